@@ -3,6 +3,7 @@
 use crate::transport::ConnectError;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use pontoon_identity::Refusal;
+use pontoon_wire::internal::{Outage, compat};
 use tonic::Code;
 
 /// The trailer in which a server sends the Kubernetes Status as JSON.
@@ -99,13 +100,18 @@ impl ClientError {
     /// Whether the server refused because it reaches no majority of the servers.
     #[must_use]
     pub fn lacks_majority(&self) -> bool {
-        self.is_unavailable() && self.to_string().contains(pontoon_wire::NO_MAJORITY)
+        self.outage() == Some(Outage::NoQuorum)
     }
 
-    /// Whether this server will refuse the same until a person acts.
-    pub(crate) fn is_lasting(&self) -> bool {
-        let says = |words: &&str| self.to_string().contains(*words);
-        self.is_unavailable() && pontoon_wire::LASTING.iter().any(says)
+    /// Why this server will refuse the same until a person acts.
+    pub(crate) fn outage(&self) -> Option<Outage> {
+        let status = match self {
+            Self::Status(status) if self.is_unavailable() => status,
+            _ => return None,
+        };
+        let mut causes = status.details.iter().flat_map(|it| &it.causes).flatten();
+        let coded = causes.find_map(|it| Outage::from_code(it.reason.as_deref()?));
+        coded.or_else(|| compat::outage_in_words(status.message.as_deref()?))
     }
 
     /// Whether the call may have been done.
@@ -238,6 +244,32 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use tonic::metadata::MetadataValue;
+
+    #[test]
+    fn an_outage_is_known_by_its_cause_or_by_the_words_of_an_older_server() {
+        for (code, cause, message, expected) in [
+            (503, "NoQuorum", "reworded", Some(Outage::NoQuorum)),
+            (
+                503,
+                "DiskFull",
+                pontoon_wire::NO_MAJORITY,
+                Some(Outage::DiskFull),
+            ),
+            (
+                503,
+                "",
+                "no majority of the servers answers: …",
+                Some(Outage::NoQuorum),
+            ),
+            (503, "", "the server is stopping", None),
+            (403, "NoQuorum", "denied", None),
+        ] {
+            let details = serde_json::json!({"causes": [{"reason": cause}]});
+            let status = serde_json::json!({"code": code, "message": message, "details": details});
+            let error = ClientError::Status(serde_json::from_value(status).unwrap());
+            assert_eq!(error.outage(), expected, "{message}");
+        }
+    }
 
     #[test]
     fn the_status_in_the_trailer_is_taken_as_it_is() {

@@ -118,7 +118,7 @@ impl Lasting {
     /// Whether this server has refused so before. Servers are tried in turn, so all others have had
     /// their chance since.
     fn note(&mut self, line: &Line, error: &ClientError) -> bool {
-        let Some(server) = line.server().filter(|_| error.is_lasting()) else {
+        let Some(server) = line.server().filter(|_| error.outage().is_some()) else {
             return false;
         };
         let is_again = self.0.contains(&server);

@@ -27,7 +27,7 @@ use crate::server::ApiServer;
 use axum::body::Body;
 use http::{Request, Response};
 use pontoon_wire::MAX_MESSAGE_BYTES;
-use pontoon_wire::node::v1::nodes_server::NodesServer;
+use pontoon_wire::internal::node::v1::nodes_server::NodesServer;
 use pontoon_wire::pontoon::v1::authorities_server::AuthoritiesServer;
 use pontoon_wire::pontoon::v1::cluster_server::ClusterServer;
 use pontoon_wire::pontoon::v1::history_server::HistoryServer;
@@ -165,8 +165,7 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     )
     .add_service(JoinServer::new(join::JoinFront::new(server.clone())))
     .add_service(
-        NodesServer::new(nodes::NodesFront(server.clone()))
-            .max_decoding_message_size(MAX_MESSAGE_BYTES),
+        NodesServer::new(nodes::front(server)).max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
     .add_service(health_service)
     .add_service(v1)

@@ -30,6 +30,7 @@ mod issuer;
 pub mod limits;
 mod local_server;
 mod metrics;
+mod outage;
 mod outbound;
 pub mod planner;
 pub mod request;

@@ -1,6 +1,7 @@
 //! The port to what a server knows and does without a majority.
 
 use pontoon_state::View;
+use pontoon_wire::internal::Outage;
 use pontoon_wire::pontoon::v1 as wire;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -11,6 +12,12 @@ use tonic::Status;
 pub trait LocalServer: Send + Sync + 'static {
     /// Whether it reaches no majority of the servers.
     fn is_alone(&self) -> bool;
+
+    /// Why its store refuses requests at present, if that lasts until a person acts.
+    #[doc(hidden)]
+    fn outage(&self) -> Option<Outage> {
+        self.is_alone().then_some(Outage::NoQuorum)
+    }
 
     /// Its faults and local backups.
     fn condition(&self) -> wire::ServerCondition;

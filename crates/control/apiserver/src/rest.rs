@@ -55,15 +55,16 @@ pub use openapi::OpenApi;
 pub async fn handle(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body> {
     let finished = Finished::start("rest");
     let (method, uri) = (request.method().clone(), request.uri().clone());
-    let served = AssertUnwindSafe(serve(server, request))
+    let served = AssertUnwindSafe(serve(server.clone(), request))
         .catch_unwind()
         .await;
-    let response = served.unwrap_or_else(|_| {
+    let mut response = served.unwrap_or_else(|_| {
         tracing::error!("a request panicked");
         answer::error(&VerbError::Internal(
             "the request failed with an internal error; see the server's log".into(),
         ))
     });
+    server.add_outage_to_rest(&mut response, method == Method::HEAD);
     let code = response.status().as_u16();
     let (labels, is_stream) = counted::labels(&method, &uri, response.extensions().get());
     if response.extensions().get::<Terminated>().is_some() {

@@ -6,7 +6,7 @@
 use super::{Inner, down};
 use crate::limits::BACKLOG_BYTES;
 use bytes::Bytes;
-use pontoon_wire::node::v1::{self as wire, PodReport, down::Message};
+use pontoon_wire::internal::node::v1::{self as wire, PodReport, down::Message};
 use prost::Message as _;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};

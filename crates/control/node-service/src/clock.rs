@@ -2,7 +2,6 @@
 
 use super::Inner;
 use crate::unreadable::readable;
-use bytes::Bytes;
 use k8s_openapi::api::core::v1::Node;
 use serde_json::{Value, json};
 use tonic::Status;
@@ -10,10 +9,12 @@ use tonic::Status;
 const CONDITION: &str = "ClockSkew";
 
 impl Inner {
-    /// Answers with the Unix time in seconds. The note is `null`, or the seconds by which the node is ahead.
-    pub(super) async fn compare_clocks(&self, node: &str, note: &[u8]) -> Result<Bytes, Status> {
-        let ahead: Option<i64> = serde_json::from_slice(note)
-            .map_err(|error| Status::invalid_argument(error.to_string()))?;
+    /// Answers with the Unix time in seconds. `ahead` is the seconds by which the node is ahead.
+    pub(super) async fn compare_clocks(
+        &self,
+        node: &str,
+        ahead: Option<i64>,
+    ) -> Result<i64, Status> {
         if let Some(ahead) = ahead
             && let skewed = self.skewed_since(node)
             && (ahead != 0 || skewed.is_some())
@@ -45,7 +46,7 @@ impl Inner {
             self.conditions(node, conditions.to_string().as_bytes())
                 .await?;
         }
-        Ok(self.world.now().as_second().to_string().into())
+        Ok(self.world.now().as_second())
     }
 
     fn skewed_since(&self, node: &str) -> Option<Value> {

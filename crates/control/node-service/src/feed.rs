@@ -13,7 +13,7 @@ use pontoon_api::volume::{VOLUMES, local};
 use pontoon_objects::references;
 use pontoon_services::Digests;
 use pontoon_state::{Key, Object, View};
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::node::v1 as wire;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use wire::down::Message;

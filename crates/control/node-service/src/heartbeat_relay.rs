@@ -6,8 +6,8 @@
 
 use super::{Inner, NodeService};
 use crate::limits::{CUT_OFF, SIGNS_DEADLINE, SIGNS_PERIOD};
-use pontoon_wire::node::v1 as wire;
-use pontoon_wire::node::v1::relay_client::RelayClient;
+use pontoon_wire::internal::node::v1 as wire;
+use pontoon_wire::internal::node::v1::relay_client::RelayClient;
 use std::time::Duration;
 use tonic::{Code, Status};
 

@@ -3,14 +3,16 @@
 use super::topics::{Entries, Kind, Topic};
 use k8s_openapi::api::core::v1::{ConfigMap, Node};
 use pontoon_objects::routing;
+use pontoon_routes::internal::{Entry, table};
 use pontoon_routes::tenancy::{EXTERNAL_NAMES_ENFORCED, Permit};
 use pontoon_routes::{Compiled, object};
 use pontoon_state::{Change, ChangeSet, Key, Object, View};
+use std::marker::PhantomData;
 use std::sync::Arc;
 
 pub(super) const KIND: Kind = Kind {
     name: pontoon_routes::TOPIC,
-    open: |node| Box::new(Sites::new(node)),
+    open: |node| Box::new(Sites::<CurrentTable>::new(node)),
     concerns,
 };
 
@@ -36,24 +38,40 @@ fn is_chosen_anew(change: &Change) -> bool {
     change.object().key.is::<Node>() && is_chosen(&change.before) != is_chosen(&change.after)
 }
 
-struct Sites {
+/// How the entries of the table are written.
+pub(super) trait Form: Send + Sync + 'static {
+    fn encode(entry: &Entry) -> Vec<u8>;
+}
+
+struct CurrentTable;
+
+impl Form for CurrentTable {
+    fn encode(entry: &Entry) -> Vec<u8> {
+        serde_json::to_vec(entry).expect("the maps of an entry have text as keys")
+    }
+}
+
+pub(super) struct Sites<F> {
+    form: PhantomData<F>,
     node: Key,
     /// `None` while the node does not serve.
     sent: Option<Arc<Compiled>>,
 }
 
 /// The topic `external-names`: which ExternalName services the node's gateway may follow.
-struct ExternalNames(Sites);
+struct ExternalNames(Sites<CurrentTable>);
 
 /// The table as JSON, for all sessions.
-struct Encoded {
+struct Encoded<F> {
+    form: PhantomData<F>,
     compiled: Arc<Compiled>,
     entries: Entries,
 }
 
-impl Sites {
-    fn new(node: &str) -> Self {
+impl<F> Sites<F> {
+    pub(super) fn new(node: &str) -> Self {
         Self {
+            form: PhantomData,
             node: Key::of::<Node>("", node),
             sent: None,
         }
@@ -65,13 +83,13 @@ impl Sites {
     }
 }
 
-impl Topic for Sites {
+impl<F: Form> Topic for Sites<F> {
     fn present(&mut self, view: &View) -> Entries {
         let serves = routing::all_serve(view)
             || view
                 .get(&self.node)
                 .is_some_and(|node| routing::is_chosen(node));
-        let encoded = serves.then(|| view.derived(&routing::SOURCES, Encoded::of));
+        let encoded = serves.then(|| view.derived(&routing::SOURCES, Encoded::<F>::of));
         self.sent = encoded.as_ref().map(|encoded| encoded.compiled.clone());
         encoded
             .map(|encoded| encoded.entries.clone())
@@ -106,22 +124,26 @@ impl Topic for ExternalNames {
     }
 }
 
-impl Encoded {
+impl<F: Form> Encoded<F> {
     /// It shares unchanged entries with `other`, so that sessions find the difference quickly.
     fn of(view: &View, other: Option<&Self>) -> Self {
         let compiled = routing::compiled(view);
         let mut entries = other.map(|other| other.entries.clone()).unwrap_or_default();
-        let before = other.map(|other| &other.compiled.entries);
+        let before = other.map(|other| table(&other.compiled));
         for (key, _) in before.into_iter().flatten() {
-            if !compiled.entries.contains_key(key) {
+            if !table(&compiled).contains_key(key) {
                 entries.remove(key);
             }
         }
-        for (key, entry) in &compiled.entries {
+        for (key, entry) in table(&compiled) {
             if before.and_then(|before| before.get(key)) != Some(entry) {
-                entries.insert(key.clone(), entry.encode().into());
+                entries.insert(key.clone(), F::encode(entry).into());
             }
         }
-        Self { compiled, entries }
+        Self {
+            form: PhantomData,
+            compiled,
+            entries,
+        }
     }
 }

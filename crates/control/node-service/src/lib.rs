@@ -17,13 +17,17 @@ mod backlog;
 mod backups;
 mod claims;
 mod clock;
+mod compat;
 mod csi;
 mod dispatcher;
 mod encryption;
 mod events;
 mod feed;
+mod front;
 mod heartbeat_relay;
 mod ingress;
+#[doc(hidden)]
+pub mod internal;
 mod ipam;
 pub mod limits;
 mod liveness;
@@ -65,7 +69,7 @@ use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::{Origin, Request};
 use pontoon_objects::{Target, VerbError, Writer};
 use pontoon_state::Replica;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::node::v1 as wire;
 use pontoon_world::World;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
@@ -141,6 +145,7 @@ struct Inner {
 struct Handle {
     down: mpsc::Sender<Result<Box<wire::Down>, tonic::Status>>,
     ended: CancellationToken,
+    capabilities: wire::Capabilities,
 }
 
 impl std::fmt::Debug for NodeService {

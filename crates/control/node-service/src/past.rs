@@ -16,8 +16,8 @@ use pontoon_api::usage::kept::Index;
 use pontoon_identity::places::Place;
 use pontoon_objects::VerbError;
 use pontoon_state::{DecodeError, Object, Summary, View};
-use pontoon_wire::PAST_TUNNEL;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::compat;
+use pontoon_wire::internal::node::v1 as wire;
 use prost::Message;
 use serde::Deserialize;
 use tokio::time::timeout;
@@ -111,10 +111,7 @@ impl NodeService {
     }
 
     async fn ask_node(&self, node: String, question: Bytes) -> Result<Answer, String> {
-        let request = Request::Forward(wire::ForwardTunnel {
-            pod_uid: PAST_TUNNEL.to_owned(),
-            port: 0,
-        });
+        let request = Request::Past(wire::PastTunnel {});
         let (inner, name, holder) = (self.inner.clone(), node.clone(), self.holder);
         // A task, because an opening that is dropped would stay registered.
         let opening =
@@ -146,8 +143,7 @@ impl Answer {
                 Err(error) => error.to_string(),
             },
             Some(Frame::ExitCode(_)) => return Ok(None),
-            // An older agent takes the name of the tunnel for the uid of a pod.
-            Some(Frame::Error(why)) if why.starts_with(&format!("pod {PAST_TUNNEL} ")) => {
+            Some(Frame::Error(why)) if compat::is_unknown_tunnel(&why) => {
                 "its agent is of an older release".to_owned()
             }
             Some(Frame::Error(why) | Frame::Lost(why)) => why,

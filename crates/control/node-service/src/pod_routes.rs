@@ -10,12 +10,11 @@ use pontoon_api::Resource as _;
 use pontoon_objects::summaries::NodeSummary;
 use pontoon_state::{Object, View};
 use pontoon_wire::POD_ROUTES;
-use pontoon_wire::node::v1::{self as wire, down::Message};
+use pontoon_wire::internal::node::v1::{self as wire, down::Message};
 use prost::Message as _;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tonic::metadata::MetadataMap;
 
 pub(super) const NODES: &str = Node::RESOURCE;
 
@@ -39,11 +38,12 @@ pub(super) struct Routes {
 }
 
 impl Encoding {
-    pub(super) fn of(call: &MetadataMap) -> Self {
-        call.get(POD_ROUTES).map_or(Self::PerSession, |sent| {
-            let digest = sent.to_str().ok().and_then(|it| it.parse().ok());
-            Self::Shared { digest }
-        })
+    pub(super) fn of(hello: &wire::Hello) -> Self {
+        let digest = hello.pod_routes_digest;
+        match hello.capabilities {
+            Some(declared) if declared.shared_pod_routes => Self::Shared { digest },
+            _ => Self::PerSession,
+        }
     }
 }
 
@@ -198,10 +198,12 @@ mod tests {
     #[test]
     fn a_node_that_returns_to_any_server_gets_routes_only_if_they_differ() {
         let here = with(&Arc::default(), &[("a", "1"), ("b", "2")]);
-        let mut call = MetadataMap::new();
         let digest = facts(here.message(None, "a", NEW)).revision;
-        call.insert(POD_ROUTES, digest.into());
-        let returned = Encoding::of(&call);
+        let returned = Encoding::of(&wire::Hello {
+            capabilities: Some(pontoon_wire::internal::CAPABILITIES),
+            pod_routes_digest: Some(digest),
+            ..Default::default()
+        });
         let there = with(&Arc::default(), &[("b", "9"), ("c", "3"), ("a", "1")]);
         assert_eq!(text(there.message(None, "a", returned)), "all +a +b +c");
         let same = with(&there, &[("c", ""), ("b", "2")]);

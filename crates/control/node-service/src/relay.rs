@@ -11,10 +11,11 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use pontoon_identity::places::Holder;
 use pontoon_objects::VerbError;
-use pontoon_wire::node::v1 as wire;
-use pontoon_wire::node::v1::relay_client::RelayClient;
-use pontoon_wire::node::v1::relay_server::{Relay, RelayServer};
-use pontoon_wire::node::v1::witnesses_server::{Witnesses, WitnessesServer};
+use pontoon_wire::internal::node::v1 as wire;
+use pontoon_wire::internal::node::v1::relay_client::RelayClient;
+use pontoon_wire::internal::node::v1::relay_server::{Relay, RelayServer};
+use pontoon_wire::internal::node::v1::witnesses_server::{Witnesses, WitnessesServer};
+use pontoon_wire::internal::{CAPABILITIES, compat};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -22,9 +23,6 @@ use tonic::service::Routes;
 use tonic::{Code, Request, Response, Status, Streaming};
 use wire::open_tunnel::Request as Asked;
 use wire::relay_frame::Frame;
-
-/// The metadata in which a server says whom a tunnel counts for.
-const HOLDER: &str = "pontoon-tunnel-holder";
 
 /// What other servers may ask of this one. To be served on the peers' port alone.
 struct RelayFront(Arc<Inner>);
@@ -77,7 +75,10 @@ impl Relay for RelayFront {
         request: Request<wire::LocateRequest>,
     ) -> Result<Response<wire::LocateResponse>, Status> {
         let here = self.0.has_session(&request.into_inner().node);
-        Ok(Response::new(wire::LocateResponse { here }))
+        Ok(Response::new(wire::LocateResponse {
+            here,
+            capabilities: Some(CAPABILITIES),
+        }))
     }
 
     async fn nodes_settled(
@@ -92,18 +93,18 @@ impl Relay for RelayFront {
         &self,
         request: Request<Streaming<wire::RelayFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
-        let named = request.metadata().get(HOLDER);
-        let holder = named.and_then(|text| Holder::decode(text.to_str().ok()?));
-        // An older server names nobody, and has kept its own count.
-        let holder = holder.unwrap_or_else(|| Holder::system("relay"));
-        let mut frames = request.into_inner();
+        let (metadata, _, mut frames) = request.into_parts();
         let first = tokio::time::timeout(TUNNEL_OPEN, frames.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no first frame came"))??;
-        let Some(Frame::Open(open)) = first.and_then(|frame| frame.frame) else {
+        let Some(Frame::Open(mut open)) = first.and_then(|frame| frame.frame) else {
             return Err(Status::invalid_argument(
                 "the first frame must open the tunnel",
             ));
         };
+        compat::upgrade_relay(&mut open, &metadata);
+        let holder = open.holder.as_deref().and_then(Holder::decode);
+        // A server that names nobody has kept its own count.
+        let holder = holder.unwrap_or_else(|| Holder::system("relay"));
         let asked = open.request.and_then(|open| open.request);
         let asked = asked.ok_or_else(|| Status::invalid_argument("the tunnel asks for nothing"))?;
         if !self.0.has_session(&open.node) {
@@ -172,9 +173,9 @@ impl Inner {
         permit: TunnelPermit,
     ) -> Result<Tunnel, VerbError> {
         let nowhere = || VerbError::Unavailable(format!("node {node} is not connected"));
-        let member = self.locate(node).await.ok_or_else(nowhere)?;
-        let opened =
-            tokio::time::timeout(2 * TUNNEL_OPEN, self.ask(member, node, asked, holder)).await;
+        let (member, capabilities) = self.locate(node).await.ok_or_else(nowhere)?;
+        let opening = self.ask(member, capabilities, node, asked, holder);
+        let opened = tokio::time::timeout(2 * TUNNEL_OPEN, opening).await;
         let opened = opened.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer")));
         let (to_member, from_member) = opened.map_err(|status| match status.code() {
             Code::NotFound => nowhere(),
@@ -199,7 +200,7 @@ impl Inner {
 
     /// Which other server has the node's session: all are asked at once, the first that has it is
     /// it.
-    async fn locate(&self, node: &str) -> Option<u64> {
+    async fn locate(&self, node: &str) -> Option<(u64, wire::Capabilities)> {
         let ask = |id: u64| async move {
             let request = wire::LocateRequest {
                 node: node.to_owned(),
@@ -209,7 +210,10 @@ impl Inner {
                 RelayClient::new(channel).locate(request).await
             };
             match tokio::time::timeout(LOCATE_DEADLINE, exchange).await {
-                Ok(Ok(answer)) => answer.into_inner().here.then_some(id),
+                Ok(Ok(answer)) => {
+                    let wire::LocateResponse { here, capabilities } = answer.into_inner();
+                    here.then_some((id, capabilities.unwrap_or_default()))
+                }
                 Ok(Err(_)) | Err(_) => {
                     self.others.forget(id);
                     None
@@ -229,25 +233,26 @@ impl Inner {
     async fn ask(
         &self,
         member: u64,
+        capabilities: wire::Capabilities,
         node: &str,
         asked: Asked,
         holder: Holder,
     ) -> Result<(mpsc::Sender<wire::RelayFrame>, Streaming<wire::TunnelFrame>), Status> {
         let (to_member, frames) = mpsc::channel(TUNNEL_FRAMES);
-        let open = Frame::Open(wire::RelayOpen {
+        let mut open = wire::RelayOpen {
             node: node.to_owned(),
             request: Some(wire::OpenTunnel {
                 tunnel_id: String::new(),
                 request: Some(asked),
             }),
-        });
-        // The channel is empty and has room.
-        let _ = to_member.try_send(wire::RelayFrame { frame: Some(open) });
-        let channel = self.others.channel(member).await?;
+            holder: Some(holder.encode()),
+        };
         let mut request = Request::new(ReceiverStream::new(frames));
-        if let Ok(holder) = holder.encode().parse() {
-            request.metadata_mut().insert(HOLDER, holder);
-        }
+        compat::downgrade_relay(&mut open, request.metadata_mut(), capabilities);
+        let frame = Some(Frame::Open(open));
+        // The channel is empty and has room.
+        let _ = to_member.try_send(wire::RelayFrame { frame });
+        let channel = self.others.channel(member).await?;
         let answer = RelayClient::new(channel).tunnel(request).await?;
         Ok((to_member, answer.into_inner()))
     }

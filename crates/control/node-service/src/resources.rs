@@ -2,34 +2,35 @@
 
 use super::node::checked;
 use super::{Inner, core_target};
-use bytes::Bytes;
 use k8s_openapi::api::core::v1::Node;
 use pontoon_api::Resource as _;
 use pontoon_objects::Start;
 use pontoon_objects::VerbError;
+use pontoon_wire::internal::node::v1::DeviceReport;
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
 
 const LISTS: [&str; 2] = ["capacity", "allocatable"];
 
 impl Inner {
-    /// Takes a note with the capacity and the allocatable number of each kind of device.
-    pub(super) async fn count_devices(&self, name: &str, note: &[u8]) -> Result<Bytes, VerbError> {
-        let counts: BTreeMap<String, [u32; 2]> = serde_json::from_slice(note)
-            .map_err(|error| VerbError::BadRequest(format!("devices cannot be read: {error}")))?;
+    /// Writes the capacity and the allocatable number of each kind of device.
+    pub(super) async fn count_devices(
+        &self,
+        name: &str,
+        report: &DeviceReport,
+    ) -> Result<(), VerbError> {
         let target = core_target(Node::RESOURCE, "", name).part("status");
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let current = draft.current(&target)?;
             let mut node = current.value.clone();
-            for (resource, counts) in &counts {
-                for (list, count) in LISTS.into_iter().zip(counts) {
+            for (resource, counts) in &report.devices {
+                for (list, count) in LISTS.into_iter().zip([counts.capacity, counts.allocatable]) {
                     node["status"][list][resource] = count.to_string().into();
                 }
             }
             Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
         });
-        written.await.map(|_| Bytes::from_static(b"null"))
+        written.await.map(drop)
     }
 }
 

@@ -12,7 +12,7 @@ use pontoon_services::{
     Buckets, Difference, Digests, LocalEndpoints, Name, Service, Slice, Spec, Table,
 };
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
-use pontoon_wire::node::v1::{self as wire, down::Message};
+use pontoon_wire::internal::node::v1::{self as wire, down::Message};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 

@@ -4,6 +4,8 @@ use super::backlog::Backlog;
 use super::dispatcher::{News, Subscription};
 use super::encryption::Standing;
 use super::feed::{Capabilities, NodeFeed};
+use super::front::node_of;
+use super::pod_routes::Encoding;
 use super::settled::Progress;
 use super::topics::Topics;
 use super::{Handle, Inner, NodeService, down};
@@ -11,23 +13,21 @@ use crate::limits::{HEARTBEAT, SESSION_MESSAGES, TUNNEL_OPEN, VOLUME_ORDER_PERIO
 use crate::metrics::OpenSession;
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use pontoon_administration::accounts::OfPod;
-use pontoon_identity::Identity;
+use futures::stream::{BoxStream, TryStreamExt as _};
 use pontoon_services::Digests;
 use pontoon_state::View;
-use pontoon_wire::node::v1 as wire;
-use pontoon_wire::node::v1::nodes_server::Nodes;
-use pontoon_wire::{SERVICE_DIGESTS, TUNNEL_ENDS};
+use pontoon_wire::internal::node::v1 as wire;
+use pontoon_wire::internal::{CAPABILITIES, compat};
 use serde_json::Value;
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Status};
 use wire::down::Message as Down;
 use wire::up::Message as Up;
 
+type Incoming = BoxStream<'static, Result<wire::Up, Status>>;
 type Receiver = mpsc::Receiver<Result<Box<wire::Down>, Status>>;
 type Sender = mpsc::Sender<Result<Box<wire::Down>, Status>>;
 
@@ -35,6 +35,7 @@ type Sender = mpsc::Sender<Result<Box<wire::Down>, Status>>;
 struct Told {
     conditions: Bytes,
     capabilities: Capabilities,
+    declared: wire::Capabilities,
     settles: bool,
     topics: Topics,
     /// Those of its services, if it takes differences.
@@ -49,48 +50,26 @@ struct Said {
     settled: Option<Progress>,
 }
 
-/// The node whose agent sends a request.
-fn node_of<T>(request: &Request<T>) -> Result<String, Status> {
-    let identity = request
-        .extensions()
-        .get::<Identity>()
-        .ok_or_else(|| Status::unauthenticated("Unauthorized"))?;
-    let node = identity.node().ok_or_else(|| {
-        Status::permission_denied(format!(
-            "user {:?} is not a node; only agents open sessions",
-            identity.user
-        ))
-    })?;
-    Ok(node.as_str().to_owned())
+/// Begins a session. Its messages are boxed: a channel keeps room for some dozens, in each session.
+///
+/// # Errors
+/// When the caller is no node, its Hello is wrong, or its Node cannot be written.
+pub fn open_session(
+    service: &NodeService,
+    request: Request<Incoming>,
+) -> BoxFuture<'_, Result<Receiver, Status>> {
+    Box::pin(service.greet(request))
 }
 
 impl NodeService {
-    /// As [`Nodes::session`], with boxed messages: a channel keeps room for some dozens, in each session.
-    ///
-    /// # Errors
-    /// When the caller is no node, its Hello is wrong, or its Node cannot be written.
-    pub fn open_session(
-        &self,
-        request: Request<Streaming<wire::Up>>,
-    ) -> BoxFuture<'_, Result<Receiver, Status>> {
-        Box::pin(self.greet(request))
-    }
-
-    async fn greet(&self, request: Request<Streaming<wire::Up>>) -> Result<Receiver, Status> {
+    async fn greet(&self, request: Request<Incoming>) -> Result<Receiver, Status> {
         let node = node_of(&request)?;
         let source = request.extensions().get::<super::Source>().copied();
-        let digests = request.metadata().get_bin(SERVICE_DIGESTS).map(|sent| {
-            let digests = sent.to_bytes().ok().and_then(|it| Digests::decode(&it));
-            let unreadable = || Status::invalid_argument("the digests of services cannot be read");
-            digests.map(Box::new).ok_or_else(unreadable)
-        });
-        let digests = digests.transpose()?;
-        let routes = crate::pod_routes::Encoding::of(request.metadata());
-        let mut up = request.into_inner();
-        let hello = tokio::time::timeout(TUNNEL_OPEN, up.message())
+        let (metadata, _, mut up) = request.into_parts();
+        let hello = tokio::time::timeout(TUNNEL_OPEN, up.try_next())
             .await
             .map_err(|_| Status::deadline_exceeded("Hello did not come"))??;
-        let Some(Up::Hello(hello)) = hello.and_then(|up| up.message) else {
+        let Some(Up::Hello(mut hello)) = hello.and_then(|up| up.message) else {
             return Err(Status::invalid_argument("a session begins with Hello"));
         };
         if hello.node_name != node {
@@ -99,6 +78,13 @@ impl NodeService {
                 hello.node_name
             )));
         }
+        compat::upgrade_hello(&mut hello, &metadata);
+        let declared = hello.capabilities.unwrap_or_default();
+        let digests = hello.service_digests.as_ref().map(|sent| {
+            let unreadable = || Status::invalid_argument("the digests of services cannot be read");
+            Digests::decode(sent).map(Box::new).ok_or_else(unreadable)
+        });
+        let digests = digests.transpose()?;
         let _turn = self.inner.starting_sessions.acquire().await;
         let mut sent: Value = serde_json::from_slice(&hello.node).map_err(|error| {
             Status::invalid_argument(format!("Hello's Node cannot be read: {error}"))
@@ -121,7 +107,7 @@ impl NodeService {
         let agent = Told {
             conditions: conditions.into(),
             capabilities: Capabilities {
-                routes: hello.routes.then_some(routes),
+                routes: hello.routes.then(|| Encoding::of(&hello)),
                 tokens: hello.tokens,
                 claims: hello
                     .topics
@@ -130,65 +116,13 @@ impl NodeService {
                 encryption,
             },
             settles: hello.settles,
-            topics: Topics::new(&node, &hello.topics),
+            topics: Topics::new(&node, &hello.topics, declared),
+            declared,
             digests,
         };
         let agent = self.inner.clone().run(node, up, sender, agent);
         tokio::spawn(agent);
         Ok(receiver)
-    }
-}
-
-#[tonic::async_trait]
-impl Nodes for NodeService {
-    type SessionStream = ReceiverStream<Result<wire::Down, Status>>;
-    type TunnelStream = ReceiverStream<Result<wire::TunnelFrame, Status>>;
-
-    async fn session(
-        &self,
-        request: Request<Streaming<wire::Up>>,
-    ) -> Result<Response<Self::SessionStream>, Status> {
-        let mut messages = self.open_session(request).await?;
-        let (sender, receiver) = mpsc::channel(1);
-        tokio::spawn(async move {
-            while let Some(message) = messages.recv().await
-                && sender.send(message.map(|it| *it)).await.is_ok()
-            {}
-        });
-        Ok(Response::new(ReceiverStream::new(receiver)))
-    }
-
-    async fn tunnel(
-        &self,
-        request: Request<Streaming<wire::TunnelFrame>>,
-    ) -> Result<Response<Self::TunnelStream>, Status> {
-        let node = node_of(&request)?;
-        let says_how = request.metadata().contains_key(TUNNEL_ENDS);
-        let stream = self
-            .inner
-            .clone()
-            .accept_tunnel(node, says_how, request.into_inner())
-            .await?;
-        Ok(Response::new(stream))
-    }
-
-    async fn tell(&self, request: Request<wire::Note>) -> Result<Response<wire::Note>, Status> {
-        let node = node_of(&request)?;
-        let mut note = request.into_inner();
-        note.body = self.inner.take_note(&node, &note).await?;
-        Ok(Response::new(note))
-    }
-
-    async fn account_token(
-        &self,
-        request: Request<wire::AccountTokenRequest>,
-    ) -> Result<Response<wire::AccountToken>, Status> {
-        let node = node_of(&request)?;
-        let asked = OfPod::from(request.into_inner());
-        let granted = self.inner.accounts.issue_to_node(&node, &asked).await?;
-        Ok(Response::new(wire::AccountToken {
-            token: granted.token,
-        }))
     }
 }
 
@@ -201,22 +135,18 @@ impl Inner {
             dns_address: self.addresses.dns_address().to_string(),
             heartbeat_millis: u32::try_from(HEARTBEAT.as_millis()).unwrap_or(u32::MAX),
             awaits_nodes: true,
+            capabilities: Some(CAPABILITIES),
         }
     }
 
     /// Lives as long as the session: until the agent goes, a newer session comes, or the server
     /// stops.
-    async fn run(
-        self: Arc<Self>,
-        node: String,
-        up: Streaming<wire::Up>,
-        sender: Sender,
-        told: Told,
-    ) {
+    async fn run(self: Arc<Self>, node: String, up: Incoming, sender: Sender, told: Told) {
         let ended = CancellationToken::new();
         let handle = Handle {
             down: sender.clone(),
             ended: ended.clone(),
+            capabilities: told.declared,
         };
         let mut said = Said {
             encryption: told.capabilities.encryption,
@@ -258,13 +188,13 @@ impl Inner {
     async fn receive(
         self: &Arc<Self>,
         node: &str,
-        mut up: Streaming<wire::Up>,
+        mut up: Incoming,
         sender: &Sender,
         said: &mut Said,
     ) -> Status {
         let (backlog, waiting) = Backlog::new();
         let reading = async move {
-            while let Some(wire::Up { message }) = up.message().await? {
+            while let Some(wire::Up { message }) = up.try_next().await? {
                 self.heard(node);
                 self.take(node, message, (sender, &backlog), said).await?;
             }

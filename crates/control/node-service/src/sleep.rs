@@ -3,17 +3,17 @@
 use super::Inner;
 use super::topics::{Entries, Kind, Topic};
 use crate::limits::{SLEEP_NOTE_BYTES, SLEEP_WRITES_AT_ONCE};
-use bytes::Bytes;
 use futures::future::join_all;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Service;
-use pontoon_api::sleep::{Stage, State};
+use pontoon_api::sleep::{Stage, State, internal::write_state};
 use pontoon_api::{Resource as _, kinds};
-use pontoon_objects::json::set_condition;
 use pontoon_objects::sleep::Sleeper;
 use pontoon_objects::{Start, Target, VerbError};
-use pontoon_routes::sleep::{Mode, Order, Report, TOPIC};
+use pontoon_routes::sleep::{Mode, Order, TOPIC};
 use pontoon_state::{Change, ChangeSet, Key, View};
+use pontoon_wire::internal::node::v1::{SleepReport, deployment_activity::Activity};
+use prost::Message as _;
 use serde_json::json;
 use std::sync::Arc;
 use tonic::Status;
@@ -77,44 +77,43 @@ fn mode(sleeper: &Sleeper) -> Mode {
 }
 
 /// `None` if the report changes nothing. `now` is Unix time in seconds.
-fn reported(view: &View, key: &Key, node: &str, report: Report, now: i64) -> Option<State> {
+fn reported(view: &View, key: &Key, node: &str, report: Activity, now: i64) -> Option<State> {
     let sleeper = Sleeper::of(view, view.get(key)?)?;
     let state = sleeper.state.as_ref()?;
     match report {
-        Report::Idle(round) => state.confirmed(node, round),
-        Report::Used(ago) => state.used(now - i64::from(ago), sleeper.after_seconds),
-        _ => None,
+        Activity::IdleInRound(round) => state.confirmed(node, round),
+        Activity::UsedSecondsAgo(ago) => state.used(now - i64::from(ago), sleeper.after_seconds),
     }
 }
 
 impl Inner {
     /// An agent repeats its reports until its orders change, so one that an old view drops is not lost.
-    pub(super) async fn take_sleep_note(&self, node: &str, note: &[u8]) -> Result<Bytes, Status> {
-        if note.len() > SLEEP_NOTE_BYTES {
-            return Err(Status::invalid_argument("a note of sleep is too large"));
+    pub(super) async fn take_sleep_report(
+        &self,
+        node: &str,
+        report: &SleepReport,
+    ) -> Result<(), Status> {
+        if report.encoded_len() > SLEEP_NOTE_BYTES {
+            return Err(Status::invalid_argument("a report of sleep is too large"));
         }
-        let reports: Vec<(String, Report)> = serde_json::from_slice(note)
-            .map_err(|error| Status::invalid_argument(error.to_string()))?;
         let mut failure = None;
-        for some in reports.chunks(SLEEP_WRITES_AT_ONCE) {
+        for some in report.deployments.chunks(SLEEP_WRITES_AT_ONCE) {
             let mut writes = Vec::new();
-            for (path, report) in some {
-                writes.push(Box::pin(self.write_sleep_report(node, path, *report)));
+            for one in some {
+                let write = |activity| Box::pin(self.write_sleep_report(node, &one.key, activity));
+                writes.extend(one.activity.map(write));
             }
             let results = join_all(writes).await;
             failure = failure.or(results.into_iter().find_map(Result::err));
         }
-        match failure {
-            Some(error) => Err(Status::from(error)),
-            None => Ok(Bytes::from_static(b"null")),
-        }
+        failure.map_or(Ok(()), |error| Err(error.into()))
     }
 
     async fn write_sleep_report(
         &self,
         node: &str,
         path: &str,
-        report: Report,
+        report: Activity,
     ) -> Result<(), VerbError> {
         let (namespace, name) = path.split_once('/').unwrap_or_default();
         let kind = kinds::by_plural("apps", "v1", "deployments").expect("it is a built-in kind");
@@ -126,7 +125,10 @@ impl Inner {
             if let Some(state) = reported(draft.view, &target.key(), node, report, now) {
                 let current = draft.current(&target)?;
                 let mut object = current.value.clone();
-                set_condition(&mut object, json!(state.condition()));
+                let stored = current.object.content::<Deployment>();
+                let mut status = stored.map_err(VerbError::from)?.status.unwrap_or_default();
+                write_state(status.conditions.get_or_insert_default(), Some(&state));
+                object["status"] = json!(status);
                 draft.amend(&target, &current, object)?;
             }
             Ok(())

@@ -7,7 +7,7 @@ use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_objects::VerbError;
 use pontoon_state::Object;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::node::v1 as wire;
 use std::pin::Pin;
 use std::time::Duration;
 use wire::open_tunnel::Request;

@@ -1,16 +1,14 @@
 //! Topics: maps of JSON that are computed from the view for a node. Its agent gets each change.
 
-use super::{Inner, down};
+use super::{compat, down};
 use crate::limits::FACTS_BYTES;
 use bytes::Bytes;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
-use pontoon_identity::authority::generations::TOPIC as AUTHORITIES;
 use pontoon_policy::{Snapshot, TOPIC as POLICY};
 use pontoon_state::{Change, ChangeSet, View};
-use pontoon_wire::node::v1::{self as wire, Fact, Facts};
+use pontoon_wire::internal::node::v1::{self as wire, Fact, Facts};
 use std::sync::Arc;
-use tonic::Status;
 
 /// JSON by key. Comparing a map with a changed clone of it costs only as much as the change.
 pub(super) type Entries = OrdMap<String, Bytes>;
@@ -50,29 +48,6 @@ pub(super) static KINDS: [Kind; 9] = [
     super::zone::KIND,
 ];
 
-impl Inner {
-    /// Answers a note. A node may speak only of itself and its own pods.
-    pub(super) async fn take_note(&self, node: &str, note: &wire::Note) -> Result<Bytes, Status> {
-        match note.topic.as_str() {
-            "devices" => Ok(self.count_devices(node, &note.body).await?),
-            AUTHORITIES => self.take_trust_note(node, &note.body).await,
-            pontoon_api::reservations::TOPIC => {
-                Ok(Box::pin(self.take_claim_note(node, &note.body)).await?)
-            }
-            pontoon_api::usage::kept::ORIGINS_TOPIC => self.tell_origins(node, &note.body),
-            "paths" => self.take_paths(node, &note.body).await,
-            pontoon_policy::encryption::TOPIC => Ok(self.take_key(node, &note.body).await?),
-            pontoon_routes::sleep::TOPIC => Box::pin(self.take_sleep_note(node, &note.body)).await,
-            "clock" => self.compare_clocks(node, &note.body).await,
-            pontoon_csi::notes::TOPIC => Box::pin(self.take_csi_note(node, &note.body)).await,
-            pontoon_csi::local::TOPIC => Box::pin(self.take_volume_note(node, &note.body)).await,
-            other => Err(Status::unimplemented(format!(
-                "this server has no topic {other:?}"
-            ))),
-        }
-    }
-}
-
 struct Followed {
     kind: &'static Kind,
     topic: Box<dyn Topic>,
@@ -88,8 +63,8 @@ pub(super) struct Topics {
 }
 
 impl Topics {
-    pub(super) fn new(node: &str, names: &[String]) -> Self {
-        let kinds = KINDS.iter();
+    pub(super) fn new(node: &str, names: &[String], agent: wire::Capabilities) -> Self {
+        let kinds = KINDS.iter().map(|it| compat::downgrade_topic(it, agent));
         let kinds = kinds.filter(|kind| names.iter().any(|name| name == kind.name));
         let followed = kinds.map(|kind| Followed {
             kind,

@@ -7,7 +7,8 @@ use crate::limits::{TUNNEL_FRAMES, TUNNEL_OPEN, TUNNELS_PER_NODE};
 use parking_lot::Mutex;
 use pontoon_identity::places::{Holder, Place, Places};
 use pontoon_objects::VerbError;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::compat;
+use pontoon_wire::internal::node::v1 as wire;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
@@ -61,6 +62,8 @@ pub(super) struct Registry {
 #[derive(Debug)]
 struct Waiting {
     node: String,
+    /// Those of its agent.
+    capabilities: wire::Capabilities,
     opened: oneshot::Sender<(
         mpsc::Sender<wire::TunnelFrame>,
         mpsc::Receiver<wire::TunnelFrame>,
@@ -131,12 +134,13 @@ impl Inner {
             id.clone(),
             Waiting {
                 node: node.to_owned(),
+                capabilities: session.capabilities,
                 opened,
             },
         );
         let message = down(Message::OpenTunnel(wire::OpenTunnel {
             tunnel_id: id.clone(),
-            request: Some(request),
+            request: Some(compat::downgrade_tunnel(request, session.capabilities)),
         }));
         let ends = async {
             session.down.send(Ok(message.into())).await.ok()?;
@@ -155,14 +159,13 @@ impl Inner {
         }
     }
 
-    /// An agent's end of a tunnel: its first frame says which. `says_how`: the agent tells how each
-    /// tunnel ends.
+    /// An agent's end of a tunnel: its first frame says which.
     pub(super) async fn accept_tunnel(
         self: Arc<Self>,
         node: String,
-        says_how: bool,
-        mut frames: tonic::Streaming<wire::TunnelFrame>,
+        call: tonic::Request<tonic::Streaming<wire::TunnelFrame>>,
     ) -> Result<ReceiverStream<Result<wire::TunnelFrame, tonic::Status>>, tonic::Status> {
+        let (metadata, _, mut frames) = call.into_parts();
         let first = tokio::time::timeout(TUNNEL_OPEN, frames.message())
             .await
             .map_err(|_| {
@@ -184,6 +187,7 @@ impl Inner {
         };
         let waiting =
             waiting.ok_or_else(|| tonic::Status::not_found("nobody waits for this tunnel"))?;
+        let says_how = waiting.capabilities.tunnel_ends || compat::declares_tunnel_ends(&metadata);
         let (to_agent, mut from_client) = mpsc::channel(TUNNEL_FRAMES);
         let (to_client, from_agent) = mpsc::channel(TUNNEL_FRAMES);
         let (out, answer) = mpsc::channel(TUNNEL_FRAMES);

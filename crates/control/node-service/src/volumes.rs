@@ -12,8 +12,8 @@ use pontoon_api::volume::{self, local};
 use pontoon_objects::volumes::{has_parameter, owner};
 use pontoon_objects::{Start, VerbError};
 use pontoon_state::{Key, Object, View};
-use pontoon_wire::node::v1::volume_order::Wish;
-use pontoon_wire::node::v1::{self as wire, VolumeOrder, VolumeReport};
+use pontoon_wire::internal::node::v1::volume_order::Wish;
+use pontoon_wire::internal::node::v1::{self as wire, VolumeOrder, VolumeReport};
 use serde_json::{Value, json};
 
 pub(super) fn is_on(volume: &Object, node: &str) -> bool {

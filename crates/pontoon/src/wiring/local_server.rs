@@ -199,6 +199,10 @@ impl LocalServer for ThisServer {
         self.consensus.no_majority().is_some()
     }
 
+    fn outage(&self) -> Option<pontoon_wire::internal::Outage> {
+        pontoon_consensus::internal::outage(&self.consensus)
+    }
+
     fn condition(&self) -> wire::ServerCondition {
         let alone = self.consensus.no_majority().map(|lost| lost.to_string());
         let faults = [

@@ -50,7 +50,7 @@ pub(crate) async fn pass(
         holder = request.extensions().get().map_or(holder, Holder::of);
         within_shares(server, services, request, holder).await
     };
-    match answered.await {
+    let response = match answered.await {
         Ok(response) => response,
         Err(error) => {
             if matches!(error, VerbError::TooManyRequests { .. }) {
@@ -58,7 +58,10 @@ pub(crate) async fn pass(
             }
             respond::grpc(&error).into_http()
         }
-    }
+    };
+    let refusal = tonic::Status::from_header_map(response.headers());
+    let refusal = refusal.and_then(|status| server.grpc_with_outage(&status));
+    refusal.map_or(response, tonic::Status::into_http)
 }
 
 async fn within_shares(

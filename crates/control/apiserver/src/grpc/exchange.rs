@@ -166,11 +166,13 @@ fn start(
             .boxed(),
         None => said,
     };
+    let server = server.clone();
     tool.clone()
         .scope(said)
         .instrument(span)
         .map(move |said| {
             drop(budget);
+            let said = said.map_err(|status| server.grpc_with_outage(&status).unwrap_or(status));
             wire::Answer {
                 number,
                 said: Some(said.unwrap_or_else(|status| Said::Failure(failure(&status)))),

@@ -1,4 +1,4 @@
-//! The service of agents. It is the node service, but for the one note that needs this server's
+//! The service of agents. It is the node service, but for the one call that needs this server's
 //! knowledge of users: who may read a node's port.
 //!
 //! A node learns only whether a caller may `get` one of four subresources of its own Node. It gets
@@ -6,35 +6,25 @@
 
 use crate::authenticate::Identity;
 use crate::error::VerbError;
-use crate::respond;
 use crate::server::ApiServer;
 use k8s_openapi::api::core::v1::Node;
 use pontoon_administration::accounts::Unrecognized;
 use pontoon_api::Resource as _;
 use pontoon_identity::CertificateSummary;
-use pontoon_node_service::NodeService;
+use pontoon_node_service::internal::{AccessReviewer, NodesFront};
 use pontoon_objects::rbac;
-use pontoon_wire::node::v1 as wire;
-use pontoon_wire::node::v1::nodes_server::Nodes;
+use pontoon_wire::internal::node::v1::AccessReview;
 use rustls::pki_types::CertificateDer;
-use serde::Deserialize;
-use serde_json::json;
 use std::sync::Arc;
-use tonic::{Request, Response, Status, Streaming};
 
-/// The topic of the note. The answer has the `code` of HTTP, and a `message` for the caller.
-const TOPIC: &str = "access";
+struct Reviewer(Arc<ApiServer>);
 
-/// A request at a node's port.
-#[derive(Deserialize)]
-struct Question {
-    /// In DER. The node has verified it, and that the caller has its key.
-    certificate: Option<Vec<u8>>,
-    token: Option<String>,
-    path: String,
+pub(super) fn front(server: &Arc<ApiServer>) -> NodesFront {
+    NodesFront {
+        service: server.nodes.clone(),
+        reviewer: Some(Arc::new(Reviewer(server.clone()))),
+    }
 }
-
-pub(super) struct NodesFront(pub(super) Arc<ApiServer>);
 
 /// The subresources of a Node that open a path, as `pkg/kubelet/server/auth.go` has them. One is
 /// enough.
@@ -47,12 +37,13 @@ fn subresources(path: &str) -> &'static [&'static str] {
     }
 }
 
-impl NodesFront {
-    /// # Errors
-    /// 401, 403, 503.
-    async fn permit(&self, node: &str, question: Question) -> Result<(), VerbError> {
+#[tonic::async_trait]
+impl AccessReviewer for Reviewer {
+    async fn permit(&self, node: &str, question: AccessReview) -> Result<(), VerbError> {
         let caller = match (question.certificate, question.token) {
-            (Some(der), _) => self.holder(&der.into()).ok_or(VerbError::Unauthorized)?,
+            (Some(der), _) => self
+                .holder(&der[..].into())
+                .ok_or(VerbError::Unauthorized)?,
             (None, Some(token)) => match self.0.bearer(&token, &[]).await {
                 Ok(bearer) => bearer.identity,
                 Err(Unrecognized::Refused(_)) => return Err(VerbError::Unauthorized),
@@ -76,7 +67,9 @@ impl NodesFront {
         }
         decided
     }
+}
 
+impl Reviewer {
     /// Nodes do not know what is revoked, and a connection may outlast its certificate.
     fn holder(&self, certificate: &CertificateDer<'_>) -> Option<Identity> {
         let summary = CertificateSummary::of(certificate).ok()?;
@@ -85,48 +78,5 @@ impl NodesFront {
             return None;
         }
         Identity::of_certificate(certificate).ok()
-    }
-}
-
-#[tonic::async_trait]
-impl Nodes for NodesFront {
-    type SessionStream = <NodeService as Nodes>::SessionStream;
-    type TunnelStream = <NodeService as Nodes>::TunnelStream;
-
-    async fn session(
-        &self,
-        request: Request<Streaming<wire::Up>>,
-    ) -> Result<Response<Self::SessionStream>, Status> {
-        Nodes::session(&self.0.nodes, request).await
-    }
-
-    async fn tunnel(
-        &self,
-        request: Request<Streaming<wire::TunnelFrame>>,
-    ) -> Result<Response<Self::TunnelStream>, Status> {
-        Nodes::tunnel(&self.0.nodes, request).await
-    }
-
-    async fn account_token(
-        &self,
-        request: Request<wire::AccountTokenRequest>,
-    ) -> Result<Response<wire::AccountToken>, Status> {
-        Nodes::account_token(&self.0.nodes, request).await
-    }
-
-    async fn tell(&self, request: Request<wire::Note>) -> Result<Response<wire::Note>, Status> {
-        let node = request.extensions().get().and_then(Identity::node);
-        let Some(node) = node.filter(|_| request.get_ref().topic == TOPIC) else {
-            return Nodes::tell(&self.0.nodes, request).await;
-        };
-        let mut note = request.into_inner();
-        let question = serde_json::from_slice(&note.body)
-            .map_err(|_| Status::invalid_argument("the note is not a question about access"))?;
-        let answer = match self.permit(node.as_str(), question).await {
-            Ok(()) => json!({"code": 200, "message": ""}),
-            Err(error) => json!({"code": respond::http_code(&error), "message": error.to_string()}),
-        };
-        note.body = answer.to_string().into();
-        Ok(Response::new(note))
     }
 }

@@ -5,14 +5,15 @@
 
 use axum::body::Body;
 use bytes::{BufMut as _, Bytes};
+use futures::StreamExt;
 use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Request, Response};
 use http_body_util::StreamBody;
 use hyper::body::Frame;
-use pontoon_node_service::NodeService;
+use pontoon_node_service::{NodeService, internal::open_session};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::codec::Codec;
-use pontoon_wire::node::v1::{Down, Up, down};
+use pontoon_wire::internal::node::v1::{Down, Up, down};
 use prost::Message as _;
 use std::time::Duration;
 use tokio::sync::mpsc::Receiver;
@@ -33,7 +34,12 @@ pub(super) async fn answer(nodes: &NodeService, request: Request<Body>) -> Respo
     let decoder = Codec::<Down, Up>::default().decoder();
     let request =
         request.map(|body| Streaming::new_request(decoder, body, None, Some(MAX_MESSAGE_BYTES)));
-    match nodes.open_session(tonic::Request::from_http(request)).await {
+    match open_session(
+        nodes,
+        tonic::Request::from_http(request).map(StreamExt::boxed),
+    )
+    .await
+    {
         Ok(messages) => {
             let nodes = nodes.clone();
             let mut response = Response::new(body(messages, move || nodes.ack_delay()));
@@ -105,7 +111,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use http_body_util::BodyExt as _;
-    use pontoon_wire::node::v1::{Assign, StatusAck};
+    use pontoon_wire::internal::node::v1::{Assign, StatusAck};
 
     #[tokio::test(start_paused = true)]
     async fn an_acknowledgement_waits_for_another_message_but_not_for_ever() {

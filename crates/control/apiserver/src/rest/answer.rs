@@ -4,6 +4,7 @@ use super::counted::Terminated;
 use super::negotiate::Encoding;
 use crate::error::VerbError;
 use crate::limits::{WARNINGS_SENT, WARNINGS_SENT_BYTES};
+use crate::outage::Unavailable;
 use crate::respond;
 use axum::body::Body;
 use bytes::Bytes;
@@ -27,6 +28,7 @@ pub(super) struct Answer {
     location: Option<String>,
     is_terminated: bool,
     retry_after: Option<u64>,
+    unavailable: Option<Unavailable>,
     switching: Option<HeaderMap>,
 }
 
@@ -48,6 +50,7 @@ impl Answer {
             location: None,
             is_terminated: false,
             retry_after: None,
+            unavailable: None,
             switching: None,
         }
     }
@@ -63,11 +66,11 @@ impl Answer {
     pub(super) fn error(error: &VerbError) -> Self {
         let code = StatusCode::from_u16(respond::http_code(error))
             .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut answer = Self::new(JSON, respond::status(error).to_string()).code(code);
-        // With the header, kubectl asks ten times before it shows the reason.
-        let is_lasting = matches!(error, VerbError::Unavailable(why)
-            if pontoon_wire::LASTING.iter().any(|words| why.contains(words)));
-        answer.retry_after = respond::retry_after(error).filter(|_| !is_lasting);
+        let json = Bytes::from(respond::status(error).to_string());
+        let mut answer = Self::new(JSON, json.clone()).code(code);
+        answer.unavailable =
+            matches!(error, VerbError::Unavailable(_)).then_some(Unavailable(json));
+        answer.retry_after = respond::retry_after(error);
         answer.is_terminated = matches!(
             error,
             VerbError::TooManyRequests { .. } | VerbError::Timeout(_)
@@ -154,6 +157,9 @@ impl Answer {
     pub(super) fn into_response(self) -> Response<Body> {
         let mut response = Response::new(self.body);
         *response.status_mut() = self.code;
+        if let Some(unavailable) = self.unavailable {
+            response.extensions_mut().insert(unavailable);
+        }
         if self.is_terminated {
             response.extensions_mut().insert(Terminated);
         }

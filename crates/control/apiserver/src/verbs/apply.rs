@@ -23,7 +23,7 @@ use input::{Item, items};
 use pontoon_api::decode::Document;
 use pontoon_api::{Part, Revision};
 use pontoon_objects::fields::{LAST_APPLIED, Mode};
-use pontoon_objects::json::{self, OBJECT_TOO_LARGE};
+use pontoon_objects::json;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Drafted, Effect, Request, Start, Stop};
 use pontoon_state::{Change, Key, RequestTag, Transaction, View};
@@ -193,14 +193,18 @@ impl Verbs {
         let request = self.apply_request(caller, items, tag, options.dry_run);
         let writer = self.writer();
         let steps = steps(items, set);
+        let mut is_item_refused = false;
         let done = writer.write_all(request, Start::Newest, steps.as_slice(), |draft, index| {
-            self.costly.run(self.world.clock(), || {
+            let step = self.costly.run(self.world.clock(), || {
                 self.draft_step(caller, draft, (items, set), *index)
-            })
+            });
+            is_item_refused = *index < items.len() && matches!(step, Err(Stop::Refused(_)));
+            step
         });
-        let mut done = Box::pin(done)
-            .await
-            .map_err(|error| too_much(error, items.len()))?;
+        let mut done = match Box::pin(done).await {
+            Err(error) if !is_item_refused => return Err(too_much(error, items.len())),
+            done => done?,
+        };
         let (mut applied, leftovers) = sorted(std::mem::take(&mut done.result));
         for one in &mut applied {
             if let Some(json) = done.stored(&one.target.key()) {
@@ -391,11 +395,9 @@ fn reapplied(item: &Item, done: &HashMap<&Key, &Change>, view: &View) -> Applied
 /// Says of a transaction that is too large how it can be made smaller.
 fn too_much(error: VerbError, count: usize) -> VerbError {
     match error {
-        VerbError::TooLarge(why) if !why.starts_with(OBJECT_TOO_LARGE) => {
-            VerbError::TooLarge(format!(
-                "{count} objects cannot be applied at once: {why}; apply them in several parts"
-            ))
-        }
+        VerbError::TooLarge(why) => VerbError::TooLarge(format!(
+            "{count} objects cannot be applied at once: {why}; apply them in several parts"
+        )),
         other => other,
     }
 }

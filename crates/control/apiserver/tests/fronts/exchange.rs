@@ -19,7 +19,7 @@ fn target(name: &str) -> Option<wire::Target> {
     })
 }
 
-fn create(number: u64, id: &str, name: &str) -> wire::Call {
+pub fn create(number: u64, id: &str, name: &str) -> wire::Call {
     let object = json!({"metadata": {"name": name}, "data": {"n": "0"}});
     wire::Call {
         number,
@@ -45,7 +45,10 @@ fn get(number: u64, name: &str) -> wire::Call {
 }
 
 /// What is said to so many calls, by their numbers.
-async fn said(answers: &mut tonic::Streaming<wire::Answers>, count: usize) -> BTreeMap<u64, Said> {
+pub async fn said(
+    answers: &mut tonic::Streaming<wire::Answers>,
+    count: usize,
+) -> BTreeMap<u64, Said> {
     let mut all = BTreeMap::new();
     while all.len() < count {
         let answers = answers.message().await.unwrap().unwrap().answers;

@@ -104,6 +104,15 @@ async fn an_apply_takes_thousands_of_objects_and_says_how_many_are_too_many() {
         message.starts_with(start) && message.ends_with(end),
         "{message}"
     );
+    // Parts do not help an object that is too large by itself.
+    let huge = map("default", "huge", &json!({"k": "\"".repeat(900_000)}));
+    let refused = client.apply(request(&[huge])).await.unwrap_err();
+    assert!(
+        refused
+            .message()
+            .starts_with("Request entity too large: the object"),
+        "{refused}"
+    );
 }
 
 #[tokio::test]

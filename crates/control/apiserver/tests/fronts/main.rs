@@ -14,6 +14,8 @@ mod node;
 mod node_port;
 mod node_restriction;
 mod once;
+mod outage;
+mod releases;
 mod rest_only;
 mod servers;
 mod sharing;

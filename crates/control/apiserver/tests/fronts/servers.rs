@@ -55,21 +55,24 @@ impl Others for Beside {
     async fn channel(&self, id: u64) -> Result<Channel, Status> {
         let server = self.all.lock().get(&id).cloned();
         let server = server.ok_or_else(|| Status::unavailable("it is away"))?;
-        let dial = tower::service_fn(move |_: http::Uri| {
-            let (ours, theirs) = tokio::io::duplex(1 << 16);
-            let routes = server.nodes().relay();
-            let incoming = tokio_stream::iter([Ok::<_, std::io::Error>(theirs)]);
-            tokio::spawn(
-                tonic::transport::Server::builder()
-                    .add_routes(routes)
-                    .serve_with_incoming(incoming),
-            );
-            async move { Ok::<_, std::io::Error>(TokioIo::new(ours)) }
-        });
-        Ok(Endpoint::from_static("http://peer").connect_with_connector_lazy(dial))
+        Ok(peer_channel(server.nodes().relay()))
     }
 
     fn forget(&self, _id: u64) {}
+}
+
+pub fn peer_channel(routes: tonic::service::Routes) -> Channel {
+    let dial = tower::service_fn(move |_: http::Uri| {
+        let (ours, theirs) = tokio::io::duplex(1 << 16);
+        let incoming = tokio_stream::iter([Ok::<_, std::io::Error>(theirs)]);
+        tokio::spawn(
+            tonic::transport::Server::builder()
+                .add_routes(routes.clone())
+                .serve_with_incoming(incoming),
+        );
+        async move { Ok::<_, std::io::Error>(TokioIo::new(ours)) }
+    });
+    Endpoint::from_static("http://peer").connect_with_connector_lazy(dial)
 }
 
 fn led_by(leader: Option<u64>) -> Leadership {
@@ -81,7 +84,7 @@ fn led_by(leader: Option<u64>) -> Leadership {
 }
 
 /// Servers 1, which leads, 2 and 3.
-async fn three() -> (Arc<Solo>, [Arc<ApiServer>; 3], Servers) {
+pub async fn three() -> (Arc<Solo>, [Arc<ApiServer>; 3], Servers) {
     let solo = Solo::new();
     let world = World::new(
         Arc::new(TokioClock(Instant::now())),

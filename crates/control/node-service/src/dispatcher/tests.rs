@@ -10,7 +10,8 @@ use pontoon_objects::json::encoded;
 use pontoon_services::{Incoming, Table};
 use pontoon_state::limits::FEED_REVISIONS;
 use pontoon_state::{Key, Solo, Transaction, Write};
-use pontoon_wire::node::v1::{self as wire, down::Message};
+use pontoon_wire::internal::CAPABILITIES;
+use pontoon_wire::internal::node::v1::{self as wire, down::Message};
 use serde_json::{Value, json};
 
 struct Cluster {
@@ -69,7 +70,10 @@ impl Cluster {
             claims: true,
             encryption: Standing::Follows,
         };
-        let (topics, revision) = (Topics::new(name, topics), self.store.view().revision());
+        let (topics, revision) = (
+            Topics::new(name, topics, CAPABILITIES),
+            self.store.view().revision(),
+        );
         let subscribed = self.dispatcher.subscribe(name, topics.names(), revision);
         let (subscription, news) = subscribed.await.unwrap();
         let asked = (

@@ -4,11 +4,13 @@ use crate::limits::MOVE_SILENCE;
 use crate::{Inner, Tunnel};
 use bytes::Bytes;
 use pontoon_identity::places::Holder;
-use pontoon_wire::MOVE_TUNNEL;
-use pontoon_wire::node::v1::move_order::Order;
-use pontoon_wire::node::v1::open_tunnel::Request;
-use pontoon_wire::node::v1::tunnel_frame::Frame;
-use pontoon_wire::node::v1::{ForwardTunnel, MoveOrder, MoveReport, ReceiveVolume, TunnelFrame};
+use pontoon_wire::internal::compat;
+use pontoon_wire::internal::node::v1::move_order::Order;
+use pontoon_wire::internal::node::v1::open_tunnel::Request;
+use pontoon_wire::internal::node::v1::tunnel_frame::Frame;
+use pontoon_wire::internal::node::v1::{
+    MoveOrder, MoveReport, MoveTunnel, ReceiveVolume, TunnelFrame,
+};
 use prost::Message as _;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use tokio::sync::mpsc;
@@ -48,10 +50,7 @@ async fn send(to: &mpsc::Sender<TunnelFrame>, bytes: Bytes) {
 
 impl End {
     async fn open(inner: &Inner, node: &str) -> Result<Self, String> {
-        let request = Request::Forward(ForwardTunnel {
-            pod_uid: MOVE_TUNNEL.to_owned(),
-            port: 0,
-        });
+        let request = Request::Move(MoveTunnel {});
         let tunnel = inner
             .open_tunnel(node, request, Holder::system("moves"))
             .await;
@@ -85,8 +84,7 @@ impl End {
                     }
                 }
                 Some(Frame::ExitCode(0)) => return Ok(Said::End),
-                // It has looked for a pod with this uid.
-                Some(Frame::Error(why)) if why.starts_with(&format!("pod {MOVE_TUNNEL} ")) => {
+                Some(Frame::Error(why)) if compat::is_unknown_tunnel(&why) => {
                     return Err(format!(
                         "the agent of node {node} is too old to move volumes"
                     ));
