@@ -29,6 +29,7 @@
 pub mod action;
 mod bring_up;
 mod conditions;
+mod environment;
 pub mod ephemeral;
 pub mod eviction;
 pub mod fit;
@@ -40,11 +41,13 @@ pub mod phase;
 mod probe;
 mod pull;
 pub mod qos;
+mod references;
 pub mod resize;
 pub mod restart;
 mod restart_all;
 mod shutdown;
 mod slot;
+mod spec;
 mod status;
 
 pub use action::{Action, Event, EventType};
@@ -55,3 +58,10 @@ pub use input::{
 pub use machine::{Machine, TimerReason};
 pub use phase::Phase;
 pub use pull::PullStep;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::environment::{ConfigError, Facts, build, expand};
+    pub use crate::references::{BadReference, PodObjects, References};
+    pub use crate::spec::{container_spec, containers, security, volumes};
+}

@@ -1,0 +1,527 @@
+//! One task per pod: it feeds the pod's machine and has its actions carried out.
+
+use super::Facilities;
+use crate::cluster::clock::SteadyClock;
+use crate::ledger::PodEntry;
+use crate::limits::POD_INPUTS_COUNT;
+use crate::metrics;
+use crate::network::services::Standing;
+use crate::pods::driver::token_files;
+use crate::pods::driver::{Answer, Driver, exit_of, explained};
+use crate::pods::view::Stage;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{Pod, PodStatus};
+use pontoon_lifecycle::internal::{PodObjects, References};
+use pontoon_lifecycle::{Action, Exit, Input, Machine, Phase};
+use pontoon_runtime::{ContainerState, ContainerStatus, SandboxId};
+use resize::{Amounts, sizes};
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{mpsc, oneshot, watch};
+use tokio::task::JoinSet;
+use tracing::Instrument as _;
+
+mod resize;
+
+/// What a pod's task is told.
+#[derive(Debug)]
+pub(crate) enum Message {
+    /// The pod or what it refers to changed.
+    Assign(Box<Assignment>),
+    /// The pod object is gone: end it within its own grace.
+    Unassign,
+    /// Something for its machine.
+    Input(Box<Input>),
+    /// A container ended.
+    Exited(Box<ContainerStatus>),
+    /// A container that ran is not there any more.
+    Vanished {
+        /// Its name.
+        container: String,
+        /// Which attempt.
+        attempt: u32,
+    },
+    /// The sandbox died.
+    SandboxLost(SandboxId),
+    /// The machine shuts down.
+    ShutDown {
+        /// The most time that containers have.
+        grace: Duration,
+        /// Dropped when the pod is at rest.
+        done: oneshot::Sender<()>,
+    },
+    /// Stop and remove everything at once, and report nothing: the node itself is going.
+    Discard {
+        /// How long containers have.
+        grace: Duration,
+        /// Becomes true when they are to have no more time.
+        hurry: watch::Receiver<bool>,
+        /// Told when it is done.
+        done: oneshot::Sender<()>,
+    },
+}
+
+/// A pod with what it refers to.
+#[derive(Clone, Debug)]
+pub(crate) struct Assignment {
+    pub(crate) pod: Pod,
+    pub(crate) references: Arc<References>,
+    /// The references as they came, for the ledger.
+    pub(crate) raw: Vec<Box<RawValue>>,
+    /// W3C `traceparent` of the write that brought it; may be empty.
+    pub(crate) trace: String,
+}
+
+/// The task's end of its queue and everything it owns.
+pub(crate) struct PodTask {
+    node: Arc<Facilities>,
+    driver: Arc<Driver>,
+    machine: Machine,
+    /// The time of the machine.
+    clock: SteadyClock,
+    raw: Vec<Box<RawValue>>,
+    /// The trace of the write that last assigned the pod: what is done for it goes on with it.
+    trace: String,
+    messages: mpsc::Receiver<Message>,
+    inputs: mpsc::Receiver<Answer>,
+    answers: mpsc::Sender<Answer>,
+    actions: JoinSet<()>,
+    /// Ends that were seen before the start they belong to was answered.
+    early: BTreeMap<(String, u32), Exit>,
+    /// `None` once the pod has been ready.
+    assigned_at: Option<Duration>,
+    /// What the pod asks for while the node has no room for it.
+    wanted: Option<Amounts>,
+    shutdown: Option<oneshot::Sender<()>>,
+    was_ready: bool,
+    phase: Phase,
+    over: bool,
+}
+
+/// Waits until `hurry` is true. If its sender is gone, it waits for ever.
+async fn hurried(mut hurry: watch::Receiver<bool>) {
+    if hurry.wait_for(|hurry| *hurry).await.is_err() {
+        std::future::pending().await
+    }
+}
+
+/// Whether a stored status says what the node's own does. Others write parts of it too.
+fn tells(stored: &PodStatus, own: &PodStatus) -> bool {
+    let conditions = |status: &PodStatus| status.conditions.clone().unwrap_or_default();
+    let stored_conditions = conditions(stored);
+    stored.phase == own.phase
+        && stored.pod_ip == own.pod_ip
+        && stored.container_statuses == own.container_statuses
+        && stored.init_container_statuses == own.init_container_statuses
+        && stored.ephemeral_container_statuses == own.ephemeral_container_statuses
+        && conditions(own)
+            .iter()
+            .all(|condition| stored_conditions.contains(condition))
+}
+
+impl PodTask {
+    pub(crate) fn new(
+        driver: Arc<Driver>,
+        machine: Machine,
+        clock: SteadyClock,
+        assignment: &Assignment,
+        messages: mpsc::Receiver<Message>,
+    ) -> Self {
+        let node = Arc::clone(&driver.node);
+        let (answers, inputs) = mpsc::channel(POD_INPUTS_COUNT);
+        Self {
+            driver,
+            raw: assignment.raw.clone(),
+            trace: assignment.trace.clone(),
+            messages,
+            inputs,
+            answers,
+            actions: JoinSet::new(),
+            early: BTreeMap::new(),
+            assigned_at: Some(node.host.monotonic()),
+            wanted: None,
+            shutdown: None,
+            was_ready: false,
+            phase: machine.phase(),
+            over: false,
+            machine,
+            clock,
+            node,
+        }
+    }
+
+    /// Runs until the pod is removed, or the agent lets go of it.
+    pub(crate) async fn run(mut self: Box<Self>, first: Input) {
+        self.driver.introduce();
+        if self.driver.view.runtime.uses_files() {
+            self.actions.spawn(Arc::clone(&self.driver.volumes).keep());
+        }
+        self.look_after_tokens();
+        self.feed(first);
+        let mut freed = self.node.admission.freed.subscribe();
+        while !self.over {
+            let timer = self.machine.poll_timeout().map(|(at, _)| at);
+            tokio::select! {
+                message = self.messages.recv() => match message {
+                    Some(Message::Discard { grace, hurry, done }) => {
+                        Box::pin(self.discard(grace, &hurry)).await;
+                        // Whoever asked may have stopped waiting.
+                        let _ = done.send(());
+                        return;
+                    }
+                    Some(message) => self.take(message),
+                    None => return,
+                },
+                Some(answer) = self.inputs.recv() => match answer {
+                    Answer::Input(input) => self.answer(input),
+                    Answer::Pull { container, image, step } => {
+                        let now = self.read_clocks();
+                        let actions = self.machine.handle_pull(now, &container, &image, step);
+                        self.act_on(actions, now);
+                    }
+                },
+                () = self.clock.sleep_until(timer) => self.feed(Input::Tick),
+                Ok(()) = freed.changed(), if self.wanted.is_some() => self.resize_again(),
+                Some(joined) = self.actions.join_next() => {
+                    if let Err(error) = joined
+                        && error.is_panic()
+                    {
+                        tracing::error!(pod = %self.driver.view.pod.name, "an action of the pod panicked");
+                    }
+                }
+            }
+        }
+    }
+
+    /// Renews the tokens in the pod's volumes.
+    fn look_after_tokens(&mut self) {
+        if token_files::wanted(self.machine.pod()).is_empty()
+            || !self.driver.view.runtime.uses_files()
+        {
+            return;
+        }
+        let driver = Arc::clone(&self.driver);
+        self.actions
+            .spawn(async move { driver.keep_tokens().await });
+    }
+
+    fn take(&mut self, message: Message) {
+        match message {
+            Message::Assign(assignment) => self.assign(*assignment),
+            Message::Unassign => {
+                let grace = self.own_grace();
+                self.feed(Input::Delete { grace });
+            }
+            Message::Input(input) => self.feed(*input),
+            Message::Exited(status) => self.exited(*status),
+            Message::Vanished { container, attempt } => {
+                let input = self.driver.unwitnessed(container, attempt);
+                self.feed(input);
+            }
+            Message::SandboxLost(id) => self.sandbox_lost(id),
+            Message::ShutDown { grace, done } => {
+                self.shutdown = Some(done);
+                let message = "Pod was terminated in response to imminent node shutdown.";
+                self.feed(Input::Fail {
+                    reason: "Terminated",
+                    message: message.to_owned(),
+                    grace,
+                });
+            }
+            Message::Discard { .. } => {}
+        }
+    }
+
+    fn own_grace(&self) -> Duration {
+        let spec = self.machine.pod().spec.as_ref();
+        let seconds = spec.and_then(|s| s.termination_grace_period_seconds);
+        Duration::from_secs(seconds.and_then(|s| u64::try_from(s).ok()).unwrap_or(30))
+    }
+
+    fn assign(&mut self, mut assignment: Assignment) {
+        self.allocate(&mut assignment.pod);
+        let changed = {
+            let mut current = self.driver.current.write();
+            let changed = *current.references != *assignment.references;
+            *current = PodObjects {
+                pod: Arc::new(assignment.pod.clone()),
+                references: assignment.references,
+            };
+            changed
+        };
+        let metadata = |pod: &Pod| {
+            (
+                pod.metadata.labels.clone(),
+                pod.metadata.annotations.clone(),
+                sizes(pod),
+            )
+        };
+        let shown = metadata(self.machine.pod()) != metadata(&assignment.pod);
+        let before = self.machine.pod();
+        let durable = changed
+            || before.spec != assignment.pod.spec
+            || before.metadata.deletion_timestamp != assignment.pod.metadata.deletion_timestamp;
+        self.raw = assignment.raw;
+        self.trace = assignment.trace;
+        self.tell_again(assignment.pod.status.as_ref());
+        self.save(&assignment.pod, None, durable);
+        self.feed(Input::Updated(Box::new(assignment.pod)));
+        self.share_pod();
+        if self.wanted.is_none() {
+            self.feed(Input::ResizePending(None));
+        }
+        if changed || shown {
+            self.feed(Input::ReferencesChanged);
+        }
+    }
+
+    /// Lets driver and machine hold one copy. A session that begins assigns every pod again.
+    fn share_pod(&self) {
+        let (mut current, shared) = (self.driver.current.write(), self.machine.shared_pod());
+        if current.pod == shared {
+            current.pod = shared;
+        }
+    }
+
+    /// Reports the status again where the cluster has another, and none is on its way: it was
+    /// restored from before it was told.
+    fn tell_again(&self, stored: Option<&PodStatus>) {
+        let pod = &self.driver.view.pod;
+        if let Some(own) = self.machine.reported()
+            && !stored.is_some_and(|stored| tells(stored, own))
+            && !self.node.cluster.reporter.waits(&pod.uid)
+        {
+            let reporter = &self.node.cluster.reporter;
+            reporter.report(pod.clone(), own, false, false);
+        }
+    }
+
+    /// Writes the pod to the ledger, with its own last status in place of the assigned one.
+    fn save(&self, pod: &Pod, status: Option<&PodStatus>, durable: bool) {
+        if !self.node.cluster.ledger.keeps() {
+            return;
+        }
+        let mut pod = pod.clone();
+        if let Some(status) = status.or(self.machine.reported()) {
+            pod.status = Some(status.clone());
+        }
+        let entry = PodEntry::new(pod, self.raw.clone());
+        let uid = &self.driver.view.pod.uid;
+        self.node.cluster.ledger.put_pod(uid, &entry, durable);
+    }
+
+    fn exited(&mut self, status: ContainerStatus) {
+        let ContainerState::Exited(exit) = status.state else {
+            return;
+        };
+        let exit = exit_of(exit);
+        self.driver.view.exited(&status.name, status.attempt);
+        let used = self.machine.attempt(&status.name);
+        if used.is_none_or(|(used, _)| status.attempt > used) {
+            self.early.insert((status.name, status.attempt), exit);
+            return;
+        }
+        self.feed(Input::ContainerExited {
+            container: status.name,
+            attempt: status.attempt,
+            exit,
+        });
+    }
+
+    fn sandbox_lost(&mut self, id: SandboxId) {
+        if self.driver.sandbox.lock().as_ref() != Some(&id) || self.machine.is_ending() {
+            return;
+        }
+        let (driver, answers) = (Arc::clone(&self.driver), self.answers.clone());
+        self.actions.spawn(async move {
+            // No process of the dead sandbox may run at the same time as the next sandbox.
+            while let Err(error) = driver.view.runtime.stop_sandbox(&id).await {
+                tracing::warn!(sandbox = %id, %error, "a dead sandbox could not be stopped");
+                tokio::time::sleep(pontoon_lifecycle::limits::STOP_RETRY).await;
+            }
+            // The task may be over: then nobody needs to know.
+            let _ = answers.send(Answer::Input(Input::SandboxLost)).await;
+        });
+    }
+
+    /// An answer of an action; the end of a container whose start it answers may have been seen
+    /// before.
+    fn answer(&mut self, input: Input) {
+        let started = match &input {
+            Input::ContainerStarted {
+                container, attempt, ..
+            }
+            | Input::ContainerStartFailed {
+                container, attempt, ..
+            } => Some((container.clone(), *attempt)),
+            Input::ContainerExited {
+                container, attempt, ..
+            } => {
+                self.driver.view.exited(container, *attempt);
+                None
+            }
+            _ => None,
+        };
+        self.feed(input);
+        if let Some((container, attempt)) = started {
+            let early = self.early.remove(&(container.clone(), attempt));
+            self.early
+                .retain(|(name, number), _| *name != container || *number > attempt);
+            if let Some(exit) = early {
+                self.driver.view.exited(&container, attempt);
+                self.feed(Input::ContainerExited {
+                    container,
+                    attempt,
+                    exit,
+                });
+            }
+        }
+    }
+
+    fn feed(&mut self, mut input: Input) {
+        if let Input::ContainerExited {
+            container,
+            attempt,
+            exit,
+        } = &mut input
+        {
+            let (view, pod) = (&self.driver.view, self.driver.snapshot().pod);
+            *exit = explained(&self.node, view, &pod, (container, *attempt), exit.clone());
+        }
+        let now = self.read_clocks();
+        let actions = self.machine.handle(now, input);
+        self.act_on(actions, now);
+    }
+
+    /// Tells the machine the time of day, and returns its steady time.
+    fn read_clocks(&mut self) -> Timestamp {
+        let now = self.clock.now();
+        self.machine
+            .set_time_of_day(now, self.node.host.world.now());
+        now
+    }
+
+    fn act_on(&mut self, actions: Vec<Action>, now: Timestamp) {
+        let uid = &self.driver.view.pod.uid;
+        let services = &self.node.network.services;
+        services.set_standing(uid, self.standing());
+        self.driver.view.stage.send_replace(self.stage());
+        for action in actions {
+            self.act(action);
+        }
+        self.resize_if_due(now);
+        if self.machine.is_at_rest() {
+            self.shutdown = None;
+        }
+    }
+
+    fn stage(&self) -> Stage {
+        match (self.machine.is_at_rest(), self.machine.is_ending()) {
+            (true, _) => Stage::AtRest,
+            (false, true) => Stage::Ending,
+            (false, false) => Stage::Live,
+        }
+    }
+
+    /// Not a matter of reports: a pod that begins to end has nothing new to say of itself.
+    fn standing(&self) -> Standing {
+        match (self.machine.is_serving(), self.machine.is_ending()) {
+            (false, _) => Standing::Unready,
+            (true, true) => Standing::Leaving,
+            (true, false) => Standing::Ready,
+        }
+    }
+
+    fn act(&mut self, action: Action) {
+        match action {
+            Action::Report(status) => self.report(&status),
+            Action::Event(event) => {
+                let reporter = &self.node.cluster.reporter;
+                reporter.event(&self.driver.view.pod, &event);
+            }
+            Action::Removed => self.removed(),
+            other => {
+                if let Action::StartContainer { attempt, .. } = &other
+                    && *attempt > 0
+                {
+                    metrics::container_restarted();
+                }
+                let (driver, answers) = (Arc::clone(&self.driver), self.answers.clone());
+                let pod = &self.driver.view.pod;
+                let span = tracing::info_span!(
+                    "pod step",
+                    namespace = pod.namespace,
+                    pod = pod.name,
+                    uid = pod.uid,
+                    step = other.name()
+                );
+                // Probes go on for as long as the pod lives, and belong to no write.
+                if !matches!(other, Action::Probe { .. }) {
+                    pontoon_telemetry::trace::adopt(&span, &self.trace);
+                }
+                let steps = async move {
+                    for input in driver.carry_out(other, &answers).await {
+                        // The task may be over: then nobody needs to know.
+                        let _ = answers.send(Answer::Input(input)).await;
+                    }
+                };
+                self.actions.spawn(steps.instrument(span));
+            }
+        }
+    }
+
+    fn report(&mut self, status: &PodStatus) {
+        let pod = &self.driver.view.pod;
+        let ready = self.machine.is_ready();
+        let phase = self.machine.phase();
+        let urgent = ready != self.was_ready || phase != self.phase;
+        if ready && let Some(assigned_at) = self.assigned_at.take() {
+            let now = self.node.host.monotonic();
+            metrics::pod_started(now.saturating_sub(assigned_at));
+        }
+        if phase.is_terminal() {
+            self.node.admission.release(&pod.uid);
+        }
+        self.was_ready = ready;
+        self.phase = phase;
+        let reporter = &self.node.cluster.reporter;
+        reporter.report(pod.clone(), status, false, urgent);
+        self.save(self.machine.pod(), Some(status), false);
+    }
+
+    fn removed(&mut self) {
+        let pod = self.driver.view.pod.clone();
+        let status = self.machine.reported().cloned().unwrap_or_default();
+        self.node.network.services.pod_removed(&pod.uid);
+        self.node.cluster.ledger.remove_pod(&pod.uid);
+        self.node.cluster.reporter.report(pod, &status, true, true);
+        self.over = true;
+    }
+
+    async fn discard(&mut self, grace: Duration, hurry: &watch::Receiver<bool>) {
+        self.actions.shutdown().await;
+        let driver = &self.driver;
+        self.node.network.services.pod_removed(&driver.view.pod.uid);
+        let running = driver.view.attempts().into_values().filter(|a| a.running);
+        let mut stops: JoinSet<()> = JoinSet::new();
+        for attempt in running {
+            let (runtime, hurry) = (Arc::clone(&driver.view.runtime), hurry.clone());
+            stops.spawn(async move {
+                let stopped = tokio::select! {
+                    stopped = runtime.stop_container(&attempt.id, grace) => stopped,
+                    () = hurried(hurry) => runtime.stop_container(&attempt.id, Duration::ZERO).await,
+                };
+                if let Err(error) = stopped {
+                    tracing::warn!(container = %attempt.id, %error, "a container could not be stopped");
+                }
+            });
+        }
+        while stops.join_next().await.is_some() {}
+        if let Err(message) = driver.remove_everything().await {
+            tracing::warn!(pod = %driver.view.pod.name, message, "a pod could not be removed");
+        }
+        self.node.cluster.ledger.remove_pod(&driver.view.pod.uid);
+    }
+}

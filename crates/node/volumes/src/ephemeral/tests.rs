@@ -1,0 +1,377 @@
+#![allow(clippy::unwrap_used)]
+use super::*;
+use crate::mounts::{mounts, sort};
+use bytes::Bytes;
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::PodSecurityContext;
+use pontoon_lifecycle::internal::References;
+use pontoon_runtime::Mount;
+use serde_json::json;
+
+struct Stage {
+    directory: tempfile::TempDir,
+    pod: Pod,
+    references: References,
+    tokens: Tokens,
+}
+
+impl Stage {
+    fn new(volumes: serde_json::Value) -> Self {
+        let pod = json!({"metadata": {"name": "web", "namespace": "shop", "labels": {"app": "web"}},
+            "spec": {"containers": [], "volumes": volumes}});
+        Self {
+            directory: tempfile::tempdir().unwrap(),
+            pod: serde_json::from_value(pod).unwrap(),
+            references: References::default(),
+            tokens: Tokens::new(),
+        }
+    }
+
+    fn refer(&mut self, objects: &[serde_json::Value]) {
+        let objects: Vec<Bytes> = objects.iter().map(|o| o.to_string().into()).collect();
+        self.references = References::parse(&objects).unwrap();
+    }
+
+    fn prepare(&self) -> Result<Vec<String>, VolumeError> {
+        self.prepare_for(Usage::Mounted)
+    }
+
+    fn prepare_for(&self, usage: Usage) -> Result<Vec<String>, VolumeError> {
+        let facts = Facts {
+            pod: &self.pod,
+            references: &self.references,
+            pod_ips: &[],
+            host_ips: &[],
+            node_cpu_millis: 0,
+            node_memory_bytes: 0,
+            services: &[],
+        };
+        let inputs = Inputs {
+            tokens: self.tokens.clone(),
+            usage,
+            memory_limit: None,
+        };
+        prepare(self.directory.path(), &facts, &inputs)
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+}
+
+impl Drop for Stage {
+    fn drop(&mut self) {
+        remove(self.directory.path()).unwrap();
+    }
+}
+
+/// Makes directories in each other, and returns the innermost.
+pub(crate) fn nest(root: &Path, depth: usize) -> fs::File {
+    use rustix::fs::{Mode, OFlags, mkdirat, openat};
+    (0..depth).fold(fs::File::open(root).unwrap(), |at, _| {
+        mkdirat(&at, "d", Mode::RWXU).unwrap();
+        openat(&at, "d", OFlags::CLOEXEC, Mode::empty())
+            .unwrap()
+            .into()
+    })
+}
+
+fn settings(colour: &str) -> serde_json::Value {
+    json!({"kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"colour": colour, "size": "9"}})
+}
+
+#[test]
+fn a_config_map_is_shown_through_links_and_changes_as_a_whole() {
+    let mut stage = Stage::new(json!([{"name": "v", "configMap": {"name": "settings"}}]));
+    stage.refer(&[settings("blue")]);
+    stage.prepare().unwrap();
+    assert_eq!(stage.read("v/colour"), "blue");
+    let first = fs::read_link(stage.path("v/..data")).unwrap();
+    stage.prepare().unwrap();
+    assert_eq!(fs::read_link(stage.path("v/..data")).unwrap(), first);
+    stage.refer(&[
+        json!({"kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"colour": "red"}}),
+    ]);
+    stage.prepare().unwrap();
+    assert_eq!(stage.read("v/colour"), "red");
+    assert!(!stage.path("v/size").exists());
+    assert!(!stage.path("v").join(first).exists());
+}
+
+#[test]
+fn items_choose_keys_paths_and_modes() {
+    let mut stage = Stage::new(
+        json!([{"name": "v", "secret": {"secretName": "keys", "defaultMode": 0o400,
+        "items": [{"key": "token", "path": "deep/down/t", "mode": 0o440}, {"key": "other", "path": "o"}]}}]),
+    );
+    stage.refer(&[json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": "YQ==", "other": "Yg=="}})]);
+    stage.prepare().unwrap();
+    let mode = |name: &str| fs::metadata(stage.path(name)).unwrap().permissions().mode() & 0o777;
+    assert_eq!(
+        (stage.read("v/deep/down/t").as_str(), mode("v/deep/down/t")),
+        ("a", 0o440)
+    );
+    assert_eq!(mode("v/o"), 0o400);
+}
+
+#[test]
+fn projected_volumes_gather_their_sources() {
+    let mut stage = Stage::new(json!([{"name": "v", "projected": {"sources": [
+        {"configMap": {"name": "settings"}},
+        {"downwardAPI": {"items": [{"path": "labels", "fieldRef": {"fieldPath": "metadata.labels"}}]}},
+        {"secret": {"name": "none", "optional": true}}]}}]));
+    stage.refer(&[settings("blue")]);
+    stage.prepare().unwrap();
+    assert_eq!(stage.read("v/labels"), "app=\"web\"");
+    assert_eq!(stage.read("v/colour"), "blue");
+}
+
+#[test]
+fn a_token_is_a_file_of_its_volume_and_its_groups_alone() {
+    let volumes =
+        json!([{"name": "v", "projected": {"sources": [{"serviceAccountToken": {"path": "t"}}]}}]);
+    let mut stage = Stage::new(volumes);
+    assert_eq!(
+        stage.prepare().unwrap_err().message,
+        "its token is not there"
+    );
+    let place = ("v".to_owned(), "t".to_owned());
+    stage.tokens.insert(place.clone(), "h.e30.s".to_owned());
+    stage.prepare().unwrap();
+    assert_eq!(stage.read("v/t"), "h.e30.s");
+    let mode = |stage: &Stage| {
+        fs::metadata(stage.path("v/t"))
+            .unwrap()
+            .permissions()
+            .mode()
+            & 0o777
+    };
+    assert_eq!(mode(&stage), 0o644);
+    stage.pod.spec.as_mut().unwrap().security_context = Some(PodSecurityContext {
+        fs_group: Some(1_000),
+        ..PodSecurityContext::default()
+    });
+    stage.prepare().unwrap();
+    assert_eq!(mode(&stage), 0o640);
+}
+
+#[test]
+fn what_is_missing_is_said_and_comes_up_later() {
+    let mut stage = Stage::new(json!([{"name": "v", "configMap": {"name": "settings"}}]));
+    let error = stage.prepare().unwrap_err();
+    assert_eq!(
+        (error.volume.as_str(), error.message.as_str()),
+        ("v", "configmap \"settings\" not found")
+    );
+    stage.refer(&[settings("blue")]);
+    stage.prepare().unwrap();
+    assert_eq!(stage.read("v/colour"), "blue");
+}
+
+#[test]
+fn paths_never_lead_outside_a_volume() {
+    let mut stage = Stage::new(json!([{"name": "v", "configMap": {"name": "settings",
+        "items": [{"key": "colour", "path": "../out"}]}}]));
+    stage.refer(&[settings("blue")]);
+    assert!(stage.prepare().is_err());
+    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
+    stage.prepare().unwrap();
+    std::os::unix::fs::symlink("/", stage.path("v/link")).unwrap();
+    let mount = |sub: &str| {
+        let container = json!({"name": "c", "volumeMounts": [{"name": "v", "mountPath": "/m", "subPath": sub}]});
+        let container = serde_json::from_value(container).unwrap();
+        mounts(stage.directory.path(), &stage.pod, &container, &[])
+    };
+    assert!(mount("link/etc").is_err());
+    assert!(mount("../x").is_err());
+    let made = mount("a/b").unwrap().remove(0).host_path;
+    assert!(made.is_dir() && made.ends_with("v/a/b"));
+}
+
+#[test]
+fn an_empty_dir_is_open_to_all_and_keeps_what_is_in_it() {
+    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
+    stage.prepare().unwrap();
+    let mode = fs::metadata(stage.path("v")).unwrap().permissions().mode() & 0o777;
+    assert_eq!(mode, 0o777);
+    fs::write(stage.path("v/file"), "x").unwrap();
+    stage.prepare().unwrap();
+    assert_eq!(stage.read("v/file"), "x");
+    remove(stage.directory.path()).unwrap();
+    assert!(!stage.path("v").exists());
+}
+
+#[test]
+fn inner_mounts_come_after_outer_ones() {
+    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}, {"name": "w", "emptyDir": {}}]));
+    stage.prepare().unwrap();
+    let container = json!({"name": "c", "volumeMounts": [
+        {"name": "v", "mountPath": "/data/inner"}, {"name": "w", "mountPath": "/data", "readOnly": true}]});
+    let container = serde_json::from_value(container).unwrap();
+    let mounts = mounts(stage.directory.path(), &stage.pod, &container, &[]).unwrap();
+    assert_eq!(mounts[0].container_path, Path::new("/data"));
+    assert!(mounts[0].read_only && !mounts[1].read_only);
+}
+
+fn mode_of(path: PathBuf) -> u32 {
+    fs::metadata(path).unwrap().permissions().mode() & 0o7777
+}
+
+#[test]
+fn volumes_belong_to_the_pods_group() {
+    use std::os::unix::fs::MetadataExt;
+    let mut stage = Stage::new(json!([{"name": "empty", "emptyDir": {}}, {"name": "secret",
+        "secret": {"secretName": "keys", "defaultMode": 0o400, "items": [{"key": "token", "path": "deep/t"}]}}]));
+    stage.refer(&[
+        json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": "YQ=="}}),
+    ]);
+    // One's own group needs no right to give to.
+    let group = rustix::process::getegid().as_raw();
+    let security = json!({"fsGroup": group});
+    stage.pod.spec.as_mut().unwrap().security_context = serde_json::from_value(security).unwrap();
+    stage.prepare().unwrap();
+    assert_eq!(mode_of(stage.path("empty")), 0o2777);
+    assert_eq!(mode_of(stage.path("secret")), 0o2755);
+    assert_eq!(mode_of(stage.path("secret/deep")), 0o2755);
+    assert_eq!(mode_of(stage.path("secret/deep/t")), 0o440);
+    let token = fs::metadata(stage.path("secret/deep/t")).unwrap();
+    assert_eq!(token.gid(), group);
+    let version = fs::read_link(stage.path("secret/..data")).unwrap();
+    stage.prepare().unwrap();
+    let same = fs::read_link(stage.path("secret/..data")).unwrap();
+    assert_eq!(same, version, "what has not changed is not written again");
+}
+
+#[test]
+fn a_part_of_a_volume_is_as_open_as_the_volume() {
+    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
+    stage.prepare().unwrap();
+    let container = json!({"name": "c", "volumeMounts": [
+        {"name": "v", "mountPath": "/m", "subPath": "a/b"}]});
+    let container = serde_json::from_value(container).unwrap();
+    mounts(stage.directory.path(), &stage.pod, &container, &[]).unwrap();
+    assert_eq!(mode_of(stage.path("v/a")), 0o777);
+    assert_eq!(mode_of(stage.path("v/a/b")), 0o777);
+}
+
+#[test]
+fn volumes_can_be_mounted_inside_a_config_map_that_changes() {
+    let mut stage = Stage::new(json!([{"name": "v", "configMap": {"name": "settings"}},
+        {"name": "cache", "emptyDir": {}}, {"name": "keys", "secret": {"secretName": "keys"}}]));
+    let mounts = json!([{"name": "c", "volumeMounts": [{"name": "v", "mountPath": "/etc/app"},
+        {"name": "cache", "mountPath": "/etc/app/var/cache"},
+        {"name": "keys", "mountPath": "/etc/app/key", "subPath": "token"}]}]);
+    stage.pod.spec.as_mut().unwrap().containers = serde_json::from_value(mounts).unwrap();
+    for colour in ["blue", "red"] {
+        let keys =
+            json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": "YQ=="}});
+        stage.refer(&[settings(colour), keys]);
+        stage.prepare().unwrap();
+        assert_eq!(stage.read("v/colour"), colour);
+        assert!(stage.path("v/var/cache").is_dir() && stage.path("v/key").is_file());
+    }
+}
+
+#[test]
+fn mounts_are_ordered_by_depth() {
+    let paths = ["/bin/tool", "/var/run/app", "/usr", "/run", "/usr/share"];
+    let mut mounts = paths.map(|path| Mount {
+        host_path: PathBuf::from("/srv"),
+        container_path: PathBuf::from(path),
+        read_only: false,
+    });
+    sort(&mut mounts);
+    let sorted = mounts.map(|mount| mount.container_path.display().to_string());
+    assert_eq!(
+        sorted,
+        ["/run", "/usr", "/bin/tool", "/usr/share", "/var/run/app"]
+    );
+}
+
+fn keys_with(token: &str) -> serde_json::Value {
+    json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": token}})
+}
+
+fn with_secret() -> Stage {
+    let mut stage = Stage::new(json!([{"name": "v", "secret": {"secretName": "keys"}}]));
+    stage.refer(&[keys_with("YQ==")]);
+    stage
+}
+
+fn is_in_memory(stage: &Stage, volume: &str) -> bool {
+    memory::is_tmpfs_of_its_own(&stage.path(volume)).unwrap()
+}
+
+#[test]
+fn the_volumes_that_kubelet_keeps_in_memory_are_in_memory() {
+    let mut stage = Stage::new(json!([
+        {"name": "secret", "secret": {"secretName": "keys"}},
+        {"name": "projected", "projected": {"sources": [{"secret": {"name": "keys"}}]}},
+        {"name": "downward", "downwardAPI": {}},
+        {"name": "settings", "configMap": {"name": "settings"}}]));
+    stage.refer(&[keys_with("YQ=="), settings("blue")]);
+    for _ in 0..2 {
+        assert_eq!(stage.prepare().unwrap(), [""; 0], "the test needs root");
+    }
+    let names = ["secret", "projected", "downward", "settings"];
+    assert_eq!(
+        names.map(|it| is_in_memory(&stage, it)),
+        [true, true, true, false]
+    );
+    let mounted = pontoon_runtime::mounts::below(stage.directory.path());
+    assert_eq!(mounted.unwrap().len(), 3);
+}
+
+#[test]
+fn a_secret_on_the_disk_gets_updates_there_until_no_container_has_it() {
+    let mut stage = with_secret();
+    let old = Payload::from([("token".into(), (b"old".to_vec(), 0o644))]);
+    atomic::write(&stage.path("v"), &old, &Default::default(), None).unwrap();
+    let notes = stage.prepare_for(Usage::Mounted).unwrap();
+    assert!(notes[0].contains("lies on the node's disk"), "{notes:?}");
+    assert!(!is_in_memory(&stage, "v"));
+    assert_eq!(stage.read("v/token"), "a");
+    stage.refer(&[keys_with("Yg==")]);
+    assert_eq!(stage.prepare_for(Usage::Unused).unwrap(), [""; 0]);
+    assert!(is_in_memory(&stage, "v"));
+    assert_eq!(stage.read("v/token"), "b");
+    memory::release(stage.directory.path()).unwrap();
+    assert_eq!(fs::read_dir(stage.path("v")).unwrap().count(), 0);
+}
+
+#[test]
+fn an_agent_that_may_not_mount_keeps_a_secret_on_the_disk_and_says_so() {
+    let stage = with_secret();
+    std::os::unix::fs::chown(stage.directory.path(), Some(1000), None).unwrap();
+    let without_root = || {
+        rustix::thread::set_thread_uid(rustix::fs::Uid::from_raw(1000)).unwrap();
+        stage.prepare_for(Usage::Unused).unwrap()
+    };
+    let notes = std::thread::scope(|scope| scope.spawn(without_root).join().unwrap());
+    assert!(
+        notes[0].contains("needs root or user namespaces"),
+        "{notes:?}"
+    );
+    assert_eq!(stage.read("v/token"), "a");
+}
+
+#[test]
+fn a_deep_volume_with_a_link_that_leads_out_is_given_to_its_group_and_removed() {
+    use std::os::unix::fs::MetadataExt;
+    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
+    stage.prepare().unwrap();
+    let outside = tempfile::NamedTempFile::new().unwrap();
+    let innermost = nest(&stage.path("v"), 3_000);
+    rustix::fs::symlinkat(outside.path(), &innermost, "link").unwrap();
+    ownership::give(&stage.path("v"), 7, GroupMay::Write).unwrap();
+    let given = innermost.metadata().unwrap();
+    assert_eq!((given.gid(), given.mode() & 0o7777), (7, 0o2770));
+    remove(stage.directory.path()).unwrap();
+    assert!(!stage.directory.path().exists());
+    let kept = fs::metadata(outside.path()).unwrap();
+    assert!(kept.gid() != 7 && kept.mode() & 0o7777 == 0o600);
+}

@@ -1,0 +1,182 @@
+//! The volumes in the life of one pod: `attach` and `set_up` before its first container and after
+//! each change, `check` before each container, and `release` after the last. All can be repeated.
+
+mod attach;
+#[doc(hidden)]
+pub(crate) mod usage;
+
+use crate::csi::CsiVolumes;
+use crate::ephemeral::{self, Inputs};
+use crate::error::{VolumeError, of_volume};
+use crate::files::blocking;
+use crate::metrics::Operation;
+use crate::ports::EventTarget;
+use crate::storage::Storage;
+use crate::{claims, mounts, nfs, plugin, published};
+use k8s_openapi::api::core::v1::{Container, Volume};
+use parking_lot::{Mutex, RwLock};
+use pontoon_lifecycle::internal::{Facts, PodObjects, volumes};
+use pontoon_runtime::PodIdentity;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The volumes of one pod. Dropping it unmounts nothing.
+pub struct PodVolumes {
+    storage: Arc<Storage>,
+    pod: PodIdentity,
+    objects: Arc<RwLock<PodObjects>>,
+    csi: CsiVolumes,
+    /// Held by a question to the pod's NFS servers, for as long as that hangs.
+    nfs_turn: Arc<tokio::sync::Mutex<()>>,
+    /// Held while volumes are mounted in kubelet's directory.
+    publishing: tokio::sync::Mutex<()>,
+    is_set_up: AtomicBool,
+    /// Its claims, by their names among its volumes.
+    measured: Mutex<BTreeMap<String, usage::Measured>>,
+}
+
+impl PodVolumes {
+    /// The caller keeps `objects` up to date.
+    pub fn new(storage: Arc<Storage>, pod: PodIdentity, objects: Arc<RwLock<PodObjects>>) -> Self {
+        Self {
+            csi: CsiVolumes::new(storage.csi.clone(), objects.clone()),
+            storage,
+            pod,
+            objects,
+            nfs_turn: Arc::default(),
+            publishing: tokio::sync::Mutex::default(),
+            is_set_up: AtomicBool::new(false),
+            measured: Mutex::default(),
+        }
+    }
+
+    /// The directory that has each volume, or a link to it, under its name.
+    pub fn directory(&self) -> PathBuf {
+        self.home().join("volumes")
+    }
+
+    /// Mounts the volumes that wait for another program or machine: those of CSI and NFS.
+    pub async fn attach(&self, objects: &PodObjects) -> Result<(), VolumeError> {
+        self.csi.mount(objects).await?;
+        for share in nfs::shares(objects) {
+            let operation = Operation::begin();
+            let mounted = share.mount(&self.directory()).await;
+            operation.end_of_mount(plugin::NFS, &mounted);
+            mounted.map_err(of_volume(share.volume))?;
+        }
+        Ok(())
+    }
+
+    /// Mounts local volumes, and brings all others up to date. It blocks, and calls must not overlap.
+    pub fn set_up(&self, facts: &Facts<'_>, inputs: &Inputs) -> Result<(), VolumeError> {
+        attach::attach(&self.directory(), facts, &self.storage.local)?;
+        let notes = ephemeral::prepare(&self.directory(), facts, inputs)?;
+        if !self.is_set_up.swap(true, Ordering::Relaxed) {
+            for note in notes {
+                self.warn("VolumeOnDisk", note);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether [`Self::set_up`] has succeeded once.
+    pub fn is_set_up(&self) -> bool {
+        self.is_set_up.load(Ordering::Relaxed)
+    }
+
+    /// Puts the pod and its volumes into kubelet's directory. The pod runs also where that fails.
+    pub async fn publish(&self) {
+        let Some(root) = &self.storage.config.kubelet_dir else {
+            return;
+        };
+        let _turn = self.publishing.lock().await;
+        let PodObjects { pod, references } = self.snapshot();
+        let (own, place) = (self.home(), root.join("pods").join(&self.pod.uid));
+        let made = blocking(move || published::make(&own, &place, &pod, &references));
+        if let Err(error) = made.await {
+            let message = format!(
+                "programs that read volumes below {}, such as Velero, miss some: {error}",
+                root.display()
+            );
+            self.warn("VolumesNotPublished", message);
+        }
+    }
+
+    /// Waits for the repair of a container's local volumes, and asks its NFS servers for an answer.
+    pub async fn check(&self, container: &Container) -> Result<(), VolumeError> {
+        let objects = self.snapshot();
+        let local = mounts::local_volumes(&objects, container);
+        for name in &local {
+            let copy = name.clone();
+            let mounted = self.storage.local.run(move |it| it.mount(&copy)).await;
+            mounted.map_err(of_volume(name))?;
+        }
+        if !local.is_empty() {
+            // A repair has taken the volume out of kubelet's directory.
+            self.publish().await;
+        }
+        for share in nfs::shares(&objects) {
+            if mounts::mounted(&objects.pod, container).any(|(_, it)| it.name == share.volume) {
+                let answered = share.ask(&self.directory(), &self.nfs_turn).await;
+                answered.map_err(of_volume(share.volume))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets mounts propagate through a volume.
+    pub fn share(&self, volume: &Volume) -> io::Result<()> {
+        let pods = self.storage.config.directory.join("pods");
+        published::share(&pods, &mounts::path_of(&self.directory(), volume))
+    }
+
+    /// Grows and refreshes mounted volumes until it is dropped. It ends if the pod can have none.
+    pub async fn keep(self: Arc<Self>) {
+        if volumes(&self.snapshot().pod).any(claims::is_linked) {
+            self.csi.keep().await;
+        }
+    }
+
+    /// Removes the pod's directory and unmounts its volumes. The data of claims stays.
+    pub async fn release(&self) -> io::Result<()> {
+        let (pod, uid, home) = (self.snapshot().pod, &self.pod.uid, self.home());
+        for Volume { name, .. } in volumes(&pod).filter(|it| it.empty_dir.is_some()) {
+            let (path, name) = (self.directory().join(name), format!("{uid}_{name}"));
+            let trash = Arc::clone(&self.storage.trash);
+            tokio::task::spawn_blocking(move || trash.discard(&path, &name)).await?;
+        }
+        if let Err(cause) = blocking(move || ephemeral::remove(&home)).await {
+            let error = format!("{}: {cause}", self.home().display());
+            tracing::warn!(pod = %self.pod.name, error, "the files of a pod could not be removed");
+            return Err(io::Error::new(cause.kind(), error));
+        }
+        self.csi.unmount(uid).await?;
+        if pontoon_types::volume::claims_of(&pod).count() > 0 {
+            let local = self.storage.local.clone();
+            tokio::task::spawn_blocking(move || local.release_unused()).await?;
+        }
+        Ok(())
+    }
+
+    /// Kubelet's name for the kind of each volume.
+    pub fn plugins(&self) -> Vec<&'static str> {
+        let PodObjects { pod, references } = self.snapshot();
+        Vec::from_iter(volumes(&pod).map(|it| plugin::of(&pod, &references, it)))
+    }
+
+    fn home(&self) -> PathBuf {
+        self.storage.config.pod_directory(&self.pod.uid)
+    }
+
+    fn snapshot(&self) -> PodObjects {
+        self.objects.read().clone()
+    }
+
+    fn warn(&self, reason: &'static str, message: String) {
+        tracing::warn!(pod = %self.pod.name, reason, message);
+        (self.storage.servers).warn(EventTarget::Pod(&self.pod), reason, message);
+    }
+}
