@@ -1,7 +1,9 @@
 //! What servers have said, and what waits to be said to them. All other subjects reach servers
 //! through this one. `session` carries the messages.
 
+mod calls;
 pub(crate) mod clock;
+mod compat;
 pub(crate) mod dial;
 pub mod enrol;
 pub(crate) mod observed;
@@ -15,7 +17,7 @@ use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use pontoon_types::name::NodeName;
 use pontoon_volumes::internal::{EventTarget, Servers};
-use pontoon_wire::node::v1::{Note, nodes_client::NodesClient};
+use pontoon_wire::internal::node::v1::{Note, nodes_client::NodesClient};
 use pontoon_world::World;
 use report::Reporter;
 use serde::{Serialize, de::DeserializeOwned};
@@ -63,6 +65,12 @@ impl Cluster {
         })
     }
 
+    /// The server of the session.
+    fn nodes(&self) -> Result<NodesClient<Connection>, Status> {
+        let nodes = self.line.borrow().clone().map(NodesClient::new);
+        nodes.ok_or_else(|| Status::unavailable("no server is connected"))
+    }
+
     /// Sends a note of a topic to the server of the session, once. Fails at once without a session.
     pub(crate) async fn tell<T: DeserializeOwned>(
         &self,
@@ -79,10 +87,9 @@ impl Servers for Cluster {
     }
 
     fn send<'a>(&'a self, topic: &'a str, body: Bytes) -> BoxFuture<'a, Result<Bytes, Status>> {
-        let (line, topic) = (self.line.borrow().clone(), topic.to_owned());
+        let topic = topic.to_owned();
         Box::pin(async move {
-            let line = line.ok_or_else(|| Status::unavailable("no server is connected"))?;
-            let answer = NodesClient::new(line).tell(Note { topic, body }).await?;
+            let answer = self.nodes()?.tell(Note { topic, body }).await?;
             Ok(answer.into_inner().body)
         })
     }

@@ -14,6 +14,7 @@ use pontoon_devices::{Devices, Request, cdi};
 use pontoon_runtime::{ContainerSpec, PodIdentity, Runtime, StartOptions};
 use pontoon_types::quantity::Quantity;
 use pontoon_volumes::internal::mounts;
+use pontoon_wire::internal::node::v1::{DeviceCount, DeviceReport};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -95,18 +96,29 @@ async fn advertise(cluster: Arc<Cluster>, devices: Arc<Devices>) {
     let (mut resources, mut line) = (devices.resources(), cluster.line.subscribe());
     let mut told = BTreeMap::new();
     loop {
-        let counts: BTreeMap<String, [usize; 2]> = resources
+        let counts: BTreeMap<String, DeviceCount> = resources
             .borrow_and_update()
             .iter()
-            .map(|(name, it)| (name.clone(), [it.capacity(), it.allocatable()]))
+            .map(|(name, it)| {
+                let [capacity, allocatable] =
+                    [it.capacity(), it.allocatable()].map(|it| it.try_into().unwrap_or(u32::MAX));
+                (
+                    name.clone(),
+                    DeviceCount {
+                        capacity,
+                        allocatable,
+                    },
+                )
+            })
             .collect();
         if counts != told {
-            let answer =
-                tokio::time::timeout(RECONNECT_MAX, cluster.tell::<()>("devices", &counts));
+            let devices = counts.clone();
+            let report = cluster.report_devices(DeviceReport { devices });
+            let answer = tokio::time::timeout(RECONNECT_MAX, report);
             // After a failure nobody knows what the Node says.
             told.clear();
             match answer.await {
-                Ok(Ok(())) => told.clone_from(&counts),
+                Ok(Ok(_)) => told.clone_from(&counts),
                 failure => tracing::debug!(?failure, "no server has taken the node's devices"),
             }
         }

@@ -27,15 +27,17 @@ use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::NodeCondition;
 use pontoon_services::{DifferenceError, Incoming};
 use pontoon_volumes::internal::Storage;
-use pontoon_wire::node::v1::nodes_client::NodesClient;
-use pontoon_wire::node::v1::{AwaitNodes, Down, Heartbeat, Hello, Settled, Up, Welcome, down, up};
-use pontoon_wire::{MAX_MESSAGE_BYTES, POD_ROUTES, SERVICE_DIGESTS};
+use pontoon_wire::internal::CAPABILITIES;
+use pontoon_wire::internal::node::v1::nodes_client::NodesClient;
+use pontoon_wire::internal::node::v1::{
+    AwaitNodes, Capabilities, Down, Heartbeat, Hello, Settled, Up, Welcome, down, up,
+};
+use pontoon_wire::{MAX_MESSAGE_BYTES, POD_ROUTES};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
-use tonic::metadata::MetadataValue;
 
 /// Why a session ended.
 #[derive(Debug, thiserror::Error)]
@@ -126,18 +128,16 @@ impl Session {
         let mut client = NodesClient::new(connection.clone())
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES);
-        let mut request = tonic::Request::new(ReceiverStream::new(requests));
-        let digests = MetadataValue::from_bytes(&self.network.services.digests().encode());
-        request.metadata_mut().insert_bin(SERVICE_DIGESTS, digests);
-        let routes = self.network.nodes.digest();
-        let routes = routes.map_or(MetadataValue::from_static(""), MetadataValue::from);
-        request.metadata_mut().insert(POD_ROUTES, routes);
-        let answer = client.session(request);
+        let answer = client.session(ReceiverStream::new(requests));
         let answer = tokio::time::timeout(WELCOME_TIMEOUT, answer).await;
         let mut down = answer.map_err(|_| SessionError::Silent)??.into_inner();
-        let heartbeat = self.greeted(&mut down).await?;
+        let (heartbeat, server) = self.greeted(&mut down).await?;
         self.cluster.line.send_replace(Some(connection.clone()));
-        let lines = Arc::new(Lines::new(connection, Arc::clone(&self.cluster.dial)));
+        let lines = Arc::new(Lines::new(
+            connection,
+            server,
+            Arc::clone(&self.cluster.dial),
+        ));
         let reading = self.read(&mut down, &lines, up.downgrade());
         // A task of its own, so that a slow runtime delays no heartbeat. It ends with the session.
         let mut measuring = tokio::task::JoinSet::new();
@@ -168,10 +168,16 @@ impl Session {
                 vec![pontoon_types::reservations::TOPIC.to_owned()],
             ]
             .concat(),
+            capabilities: Some(CAPABILITIES),
+            service_digests: Some(self.network.services.digests().encode().into()),
+            pod_routes_digest: self.network.nodes.digest(),
         }
     }
 
-    async fn greeted(&self, down: &mut Streaming<Down>) -> Result<Duration, SessionError> {
+    async fn greeted(
+        &self,
+        down: &mut Streaming<Down>,
+    ) -> Result<(Duration, Capabilities), SessionError> {
         let first = tokio::time::timeout(WELCOME_TIMEOUT, down.message()).await;
         let first = first.map_err(|_| SessionError::Silent)??;
         let Some(down::Message::Welcome(welcome)) = first.ok_or(SessionError::Ended)?.message
@@ -186,6 +192,7 @@ impl Session {
         };
         self.network.others.begin(welcome.awaits_nodes);
         self.cluster.dial.learn_range(&welcome.pod_cidr);
+        let server = welcome.capabilities.unwrap_or_default();
         self.keep_settings(welcome);
         // A pod that started now would get an address of another node.
         if !upkeep::observe(&self.network) {
@@ -195,7 +202,7 @@ impl Session {
         self.cluster.topics.begin_session();
         self.network.services.begin_session();
         self.cluster.reporter.resend();
-        Ok(heartbeat)
+        Ok((heartbeat, server))
     }
 
     fn keep_settings(&self, welcome: Welcome) {

@@ -10,7 +10,7 @@ use futures::StreamExt as _;
 use pontoon_runtime::ContainerId;
 use pontoon_runtime::internal::machine;
 use pontoon_types::usage::{Report, Usage, kept::Index};
-use pontoon_wire::node::v1::{Up, up};
+use pontoon_wire::internal::node::v1::{Up, up};
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -4,12 +4,11 @@
 use super::Cluster;
 use crate::limits::{CLOCK_PERIOD, CLOCK_SKEW_SECONDS};
 use jiff::Timestamp;
+use pontoon_wire::internal::node::v1::ClockReport;
 use pontoon_world::World;
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::Status;
-
-const TOPIC: &str = "clock";
 
 /// The shortest sleep: a timer that stays due must not spin.
 const SLEEP_MIN: Duration = Duration::from_millis(1);
@@ -53,7 +52,11 @@ pub(crate) async fn compare(cluster: Arc<Cluster>) {
     loop {
         if let Ok(ahead) = ahead(&cluster).await
             && told.is_none_or(|told| (told - ahead).abs() >= CLOCK_SKEW_SECONDS)
-            && cluster.tell::<i64>(TOPIC, &ahead).await.is_ok()
+            && let ahead_seconds = Some(ahead)
+            && cluster
+                .compare_clocks(ClockReport { ahead_seconds })
+                .await
+                .is_ok()
         {
             told = Some(ahead);
         }
@@ -64,7 +67,8 @@ pub(crate) async fn compare(cluster: Arc<Cluster>) {
 /// By how many seconds this clock is ahead at least, however long the answer took. Zero for a small difference.
 pub(crate) async fn ahead(cluster: &Cluster) -> Result<i64, Status> {
     let before = cluster.world.now().as_second();
-    let theirs: i64 = cluster.tell(TOPIC, &()).await?;
+    let answer = cluster.compare_clocks(ClockReport::default()).await?;
+    let theirs = answer.unix_seconds;
     let ahead = theirs.max(before).min(cluster.world.now().as_second()) - theirs;
     Ok(if ahead.abs() < CLOCK_SKEW_SECONDS {
         0

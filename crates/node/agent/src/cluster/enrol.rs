@@ -24,8 +24,8 @@ use pontoon_identity::tls::{self, ClientCertificate, TlsError};
 use pontoon_identity::token::TokenError;
 use pontoon_identity::{Credentials, EpochFile, JoinToken, Presented, Refusal, Role, Roots};
 use pontoon_types::name::NodeName;
-use pontoon_wire::node::v1::nodes_client::NodesClient;
-use pontoon_wire::node::v1::{Hello, Note, Up, down, up};
+use pontoon_wire::internal::node::v1::nodes_client::NodesClient;
+use pontoon_wire::internal::node::v1::{Hello, Note, Up, down, up};
 use pontoon_wire::pontoon::v1::join_client::JoinClient;
 use pontoon_wire::pontoon::v1::{JoinAgentRequest, JoinAgentResponse, RenewRequest};
 use pontoon_world::World;
@@ -467,11 +467,8 @@ async fn greeted(connection: Connection, node: &NodeName) -> Result<String, Enro
         message: Some(up::Message::Hello(Hello {
             node_name: node.as_str().to_owned(),
             node: described.into(),
-            handlers: Vec::new(),
-            routes: false,
-            settles: false,
             tokens: true,
-            topics: Vec::new(),
+            ..Hello::default()
         })),
     };
     // What is sent is followed by silence, not by the end: the server would take that for the

@@ -14,7 +14,7 @@ use crate::limits::{
 use crate::network::Network;
 use crate::past::Past;
 use parking_lot::Mutex;
-use pontoon_gateway::Supervisor;
+use pontoon_gateway::{Supervisor, internal::apply};
 use sleepers::Sleepers;
 use std::collections::BTreeMap;
 use std::io;
@@ -146,7 +146,7 @@ impl Feeder {
             let (dirty, progress) = services.take();
             if let Some(mut change) = told.change(table, dirty).await {
                 sleepers.leave_out_ending_pods(&mut change);
-                call(&self.supervisor, |it| it.apply(change)).await?;
+                call(&self.supervisor, |it| apply(it, change)).await?;
             }
             services.reached(progress);
             // After the endpoints, so that a gate never opens to pods that are gone.

@@ -10,15 +10,14 @@ use crate::limits::{PATHS_REPEAT, PROBE_ROUND, SERVER_CHECK_TIMEOUT};
 use crate::network::Network;
 use peers::{PeerPath, Peers};
 use pontoon_network::probing::Prober;
+use pontoon_wire::internal::node::v1::{self as wire, peer_path::Answers, peer_path::Reach};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
 
-const TOPIC: &str = "paths";
-
-/// The note of the topic, by the name of the other node.
+/// By the name of the other node.
 pub(crate) type Report = BTreeMap<String, PeerPath>;
 
 /// Gives the reports as they change. Does nothing on a node whose pods have no network of their own.
@@ -71,6 +70,20 @@ fn kinds(report: &Report) -> impl Iterator<Item = (&String, std::mem::Discrimina
     all.map(|(node, path)| (node, std::mem::discriminant(path)))
 }
 
+fn message(report: &Report) -> wire::PathReport {
+    let paths = report.iter().map(|(node, path)| {
+        let reach = Some(match *path {
+            PeerPath::Pods => Reach::Pods(Answers {}),
+            PeerPath::Machine => Reach::Machine(Answers {}),
+            PeerPath::LostMillis(millis) => Reach::LostMillis(millis),
+        });
+        (node.clone(), wire::PeerPath { reach })
+    });
+    wire::PathReport {
+        paths: paths.collect(),
+    }
+}
+
 /// Sends each change at once, and the whole again in a new session. It repeats the report for a new
 /// leader, and after a failure.
 async fn testify(cluster: Arc<Cluster>, mut reports: watch::Receiver<Report>) {
@@ -80,7 +93,7 @@ async fn testify(cluster: Arc<Cluster>, mut reports: watch::Receiver<Report>) {
         let report = reports.borrow_and_update().clone();
         let telling = async {
             if is_news || !report.is_empty() {
-                let told = cluster.tell::<()>(TOPIC, &report);
+                let told = cluster.report_paths(message(&report));
                 if let Ok(Err(status)) = tokio::time::timeout(PATHS_REPEAT, told).await {
                     tracing::debug!(%status, "no server takes the paths to other nodes");
                 }

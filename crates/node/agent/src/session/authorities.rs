@@ -8,6 +8,7 @@ use crate::limits::{AUTHORITIES_PODS_LOOK, AUTHORITIES_PODS_WAIT, AUTHORITIES_RE
 use crate::pods::Pods;
 use crate::pods::view::Stage;
 use pontoon_identity::authority::generations::{Announcement, TOPIC};
+use pontoon_wire::internal::node::v1::TrustReport;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -54,6 +55,10 @@ async fn follow(pods: &Pods, cluster: &Cluster, announced: &Announcement) -> Res
             .reporter
             .node_warning("PodsBehindAuthorities", message.to_owned());
     }
-    let told = cluster.tell::<()>(TOPIC, &announced.digest()).await;
+    let digest = announced.digest();
+    let told = cluster
+        .confirm_trust(TrustReport { digest })
+        .await
+        .map(drop);
     told.map_err(|status| status.message().to_owned())
 }

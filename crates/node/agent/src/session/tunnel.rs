@@ -26,12 +26,12 @@ use bytes::Bytes;
 use pontoon_network::dataplane::Dataplane;
 use pontoon_runtime::{ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize, progress};
 use pontoon_volumes::internal::Storage;
-use pontoon_wire::node::v1::nodes_client::NodesClient;
-use pontoon_wire::node::v1::{
-    ExecTunnel, ForwardTunnel, ImagesTunnel, LogsTunnel, OpenTunnel, TunnelFrame, open_tunnel,
-    tunnel_frame::Frame,
+use pontoon_wire::internal::compat;
+use pontoon_wire::internal::node::v1::nodes_client::NodesClient;
+use pontoon_wire::internal::node::v1::{
+    Capabilities, ExecTunnel, ForwardTunnel, ImagesTunnel, LogsTunnel, OpenTunnel, TunnelFrame,
+    open_tunnel, tunnel_frame::Frame,
 };
-use pontoon_wire::{MOVE_TUNNEL, PAST_TUNNEL, TUNNEL_ENDS};
 use prost::Message as _;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -40,7 +40,6 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::metadata::MetadataValue;
 use tonic::{Request, Streaming};
 
 /// A new terminal's size until the other side tells its own.
@@ -64,14 +63,16 @@ pub(crate) struct Tunnels {
 /// The connections of one session, as tunnels use them.
 pub(crate) struct Lines {
     session: Connection,
+    server: Capabilities,
     dial: Arc<dyn Dial>,
     tunnels: OnceLock<Connection>,
 }
 
 impl Lines {
-    pub(crate) fn new(session: Connection, dial: Arc<dyn Dial>) -> Self {
+    pub(crate) fn new(session: Connection, server: Capabilities, dial: Arc<dyn Dial>) -> Self {
         Self {
             session,
+            server,
             dial,
             tunnels: OnceLock::new(),
         }
@@ -80,13 +81,13 @@ impl Lines {
     /// Opens the tunnel that a server waits for.
     async fn open(&self, id: &str) -> Result<Tunnel, tonic::Status> {
         let apart = self.tunnels.get_or_init(|| self.dial.connection());
-        match connect(id, apart.clone()).await {
+        match connect(id, apart.clone(), self.server).await {
             Ok(tunnel) => Ok(tunnel),
             // A load balancer may have led to another server than the session's. The session's own
             // connection cannot miss it.
             Err(status) => {
                 tracing::debug!(%status, "a tunnel is opened on the session's connection");
-                connect(id, self.session.clone()).await
+                connect(id, self.session.clone(), self.server).await
             }
         }
     }
@@ -151,17 +152,18 @@ impl Tunnels {
         request: Option<open_tunnel::Request>,
         tunnel: &mut Tunnel,
     ) -> Result<Frame, Gone> {
+        let request = request.map(compat::upgrade_tunnel);
         let uid = match &request {
             Some(open_tunnel::Request::Logs(logs)) => &logs.pod_uid,
             Some(open_tunnel::Request::Exec(exec)) => &exec.pod_uid,
             Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid.is_empty() => {
                 return node::serve(self, forward.port, tunnel).await;
             }
-            Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid == MOVE_TUNNEL => {
+            Some(open_tunnel::Request::Move(_)) => {
                 let Tunnel { up, down } = tunnel;
                 return Ok(self.storage.serve_move(up, down).await);
             }
-            Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid == PAST_TUNNEL => {
+            Some(open_tunnel::Request::Past(_)) => {
                 return Box::pin(past::serve(self, tunnel)).await;
             }
             Some(open_tunnel::Request::Forward(forward)) => &forward.pod_uid,
@@ -180,20 +182,23 @@ impl Tunnels {
                 serve_forward(&view, &request, tunnel).await
             }
             // Answered above.
-            Some(open_tunnel::Request::Images(_)) | None => Ok(Frame::ExitCode(0)),
+            _ => Ok(Frame::ExitCode(0)),
         }
     }
 }
 
-async fn connect(id: &str, server: Connection) -> Result<Tunnel, tonic::Status> {
+async fn connect(
+    id: &str,
+    server: Connection,
+    capabilities: Capabilities,
+) -> Result<Tunnel, tonic::Status> {
     let (up, frames) = mpsc::channel(TUNNEL_FRAMES_COUNT);
     // The channel is empty and has room.
     let _ = up.try_send(TunnelFrame {
         frame: Some(Frame::Open(id.to_owned())),
     });
     let mut request = Request::new(ReceiverStream::new(frames));
-    let says_how = MetadataValue::from_static("1");
-    request.metadata_mut().insert(TUNNEL_ENDS, says_how);
+    compat::declare_tunnel_ends(request.metadata_mut(), capabilities);
     let down = NodesClient::new(server).tunnel(request).await?;
     Ok(Tunnel {
         up,

@@ -25,7 +25,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use pontoon_identity::strangers::{Stranger, Strangers};
 use pontoon_identity::tls;
-use serde::{Deserialize, Serialize};
+use pontoon_wire::internal::node::v1::{AccessDecision, AccessReview};
 use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -35,40 +35,23 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 
-/// The topic of the note that asks a server.
-const TOPIC: &str = "access";
-
-/// What a server is told of a request.
-#[derive(Serialize)]
-struct Question {
-    /// In DER.
-    certificate: Option<Vec<u8>>,
-    token: Option<String>,
-    path: String,
-}
-
-/// A server's answer.
-#[derive(Deserialize)]
-struct Verdict {
-    /// Of HTTP. Only 200 allows.
-    code: u16,
-    message: String,
-}
-
 /// What is behind the port.
 trait Node: Send + Sync + 'static {
     /// Asks a server.
     ///
     /// # Errors
     /// Why none has answered.
-    fn review(&self, question: &Question) -> impl Future<Output = Result<Verdict, String>> + Send;
+    fn review(
+        &self,
+        question: &AccessReview,
+    ) -> impl Future<Output = Result<AccessDecision, String>> + Send;
 
     fn page(&self, path: &str) -> impl Future<Output = Response<String>> + Send;
 }
 
 impl Node for Arc<Meter> {
-    async fn review(&self, question: &Question) -> Result<Verdict, String> {
-        let answer = self.cluster.tell(TOPIC, question).await;
+    async fn review(&self, question: &AccessReview) -> Result<AccessDecision, String> {
+        let answer = self.cluster.review_access(question.clone()).await;
         answer.map_err(|status| match status.code() {
             tonic::Code::Unimplemented => "it is too old for that: upgrade it".to_owned(),
             _ => "the node has no session with one".to_owned(),
@@ -188,8 +171,8 @@ impl<N: Node> Port<N> {
         let answers = service_fn(move |request: Request<Incoming>| {
             let (port, place) = (Arc::clone(&self), Arc::clone(&place));
             let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-            let question = Question {
-                certificate: certificate.clone(),
+            let question = AccessReview {
+                certificate: certificate.clone().map(Into::into),
                 token: token(&request),
                 path: request.uri().path().to_owned(),
             };
@@ -206,7 +189,7 @@ impl<N: Node> Port<N> {
     async fn answer(
         &self,
         reads: bool,
-        question: &Question,
+        question: &AccessReview,
         place: &Mutex<Place>,
     ) -> Response<String> {
         if question.certificate.is_none() && question.token.is_none() {
@@ -221,11 +204,13 @@ impl<N: Node> Port<N> {
         }
         let verdict = timeout(PORT_REVIEW_TIMEOUT, self.node.review(question)).await;
         match verdict.unwrap_or_else(|_| Err("it did not answer in time".to_owned())) {
-            Ok(Verdict { code: 200, .. }) => {}
-            Ok(Verdict { code: 401, .. }) => {
+            Ok(AccessDecision { code: 200, .. }) => {}
+            Ok(AccessDecision { code: 401, .. }) => {
                 return refusal(StatusCode::UNAUTHORIZED, "Unauthorized");
             }
-            Ok(Verdict { code: 403, message }) => return refusal(StatusCode::FORBIDDEN, &message),
+            Ok(AccessDecision { code: 403, message }) => {
+                return refusal(StatusCode::FORBIDDEN, &message);
+            }
             Ok(_) => return undecided("it cannot decide at present"),
             Err(why) => return undecided(&why),
         }

@@ -10,6 +10,7 @@ use pontoon_runtime::internal::machine;
 use pontoon_types::usage::kept::{self, Origin};
 use pontoon_types::usage::{Report, Usage};
 use pontoon_volumes::internal::ClaimUse;
+use pontoon_wire::internal::node::v1::{OriginsRequest, PodOrigin, PodReference};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::time::{sleep, timeout};
@@ -32,19 +33,30 @@ pub(crate) async fn learn_origins(meter: &Meter) {
         let drivers = meter.pods.drivers(stage);
         for driver in drivers.iter().filter(|it| !has_origin(&meter.past, it)) {
             let pod = driver.view.pod.clone();
-            asked.push([pod.namespace, pod.name, pod.uid]);
+            asked.push(PodReference {
+                namespace: pod.namespace,
+                name: pod.name,
+                uid: pod.uid,
+            });
         }
     }
     if asked.is_empty() {
         return;
     }
-    let told = meter
-        .cluster
-        .tell::<BTreeMap<String, Origin>>(kept::ORIGINS_TOPIC, &asked);
+    let told = meter.cluster.get_origins(OriginsRequest { pods: asked });
     // Without an answer, the next round asks again.
-    if let Ok(Ok(origins)) = timeout(ORIGINS_WAIT, told).await {
+    if let Ok(Ok(answer)) = timeout(ORIGINS_WAIT, told).await {
+        let origins = answer.origins.into_iter();
+        let origins = origins.map(|(uid, it)| (uid, origin(it))).collect();
         meter.past.run(|past| past.logs.register(origins)).await;
     }
+}
+
+fn origin(sent: PodOrigin) -> Origin {
+    let mut origin = Origin::default();
+    (origin.namespace_uid, origin.name) = (sent.namespace_uid, sent.name);
+    (origin.labels, origin.owners) = (sent.labels, sent.owners);
+    origin
 }
 
 fn has_origin(past: &Past, driver: &Driver) -> bool {

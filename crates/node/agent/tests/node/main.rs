@@ -5,6 +5,7 @@ mod clock;
 mod enrol;
 mod forced_deletion;
 mod host_image;
+mod older_server;
 mod pulls;
 mod runtime_aliases;
 mod stage;

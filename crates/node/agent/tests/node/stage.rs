@@ -52,10 +52,12 @@ impl Clock for TokioClock {
 
 type Answers<T> = mpsc::Sender<Result<T, Status>>;
 
-/// What a server was asked for tokens.
+/// What a server was asked.
 #[derive(Debug, Default)]
 pub struct Issued {
-    /// Every request.
+    /// Every note about the clock.
+    pub clock_notes: tokio::sync::watch::Sender<Vec<bytes::Bytes>>,
+    /// Every request for a token.
     pub requests: parking_lot::Mutex<Vec<AccountTokenRequest>>,
     /// Whether it issues none.
     pub refuses: AtomicBool,
@@ -91,6 +93,8 @@ impl Nodes for FakeNodes {
         request: Request<Streaming<TunnelFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
         let (sender, receiver) = mpsc::channel(64);
+        // This server has the released types, so it does not see the capabilities in Hello.
+        assert!(request.metadata().contains_key(pontoon_wire::TUNNEL_ENDS));
         let tunnel = (request.into_inner(), sender);
         self.tunnels
             .send(tunnel)
@@ -99,8 +103,14 @@ impl Nodes for FakeNodes {
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
 
-    async fn tell(&self, _: Request<Note>) -> Result<Response<Note>, Status> {
-        Err(Status::unimplemented("no topics"))
+    async fn tell(&self, note: Request<Note>) -> Result<Response<Note>, Status> {
+        let Note { topic, body } = note.into_inner();
+        if topic != "clock" {
+            return Err(Status::unimplemented("no such topic"));
+        }
+        self.issued.clock_notes.send_modify(|all| all.push(body));
+        let body = self.world.now().as_second().to_string().into();
+        Ok(Response::new(Note { topic, body }))
     }
 
     async fn account_token(

@@ -3,9 +3,12 @@
 use crate::cluster::topics::Known;
 use crate::limits::{SLEEP_NOTE_TIMEOUT, SLEEP_NOTES_COUNT};
 use crate::network::Network;
-use pontoon_gateway::Change;
+use pontoon_gateway::internal::Change;
 use pontoon_network::dataplane::ServiceKey;
 use pontoon_routes::sleep::{Order, Report, TOPIC};
+use pontoon_wire::internal::node::v1::{
+    DeploymentActivity, SleepReport, deployment_activity::Activity,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::net::UnixDatagram;
@@ -114,14 +117,22 @@ impl Sleepers {
         }
         // Held requests come first.
         reports.sort_by_key(|(_, report)| *report);
+        let deployments = Vec::from_iter(reports.into_iter().map(|(key, report)| {
+            let activity = match report {
+                Report::Used(ago) => Some(Activity::UsedSecondsAgo(ago)),
+                Report::Idle(round) => Some(Activity::IdleInRound(round)),
+                _ => None,
+            };
+            DeploymentActivity { key, activity }
+        }));
         let network = Arc::clone(&self.network);
         self.notes.spawn(async move {
             let told = timeout(
                 SLEEP_NOTE_TIMEOUT,
-                network.cluster.tell::<()>(TOPIC, &reports),
+                network.cluster.report_sleep(SleepReport { deployments }),
             )
             .await;
-            if !matches!(told, Ok(Ok(()))) {
+            if !matches!(told, Ok(Ok(_))) {
                 tracing::debug!(?told, "no server took the gateway's reports on sleep");
             }
         });

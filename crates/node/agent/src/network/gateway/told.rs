@@ -5,9 +5,9 @@ use crate::limits::EXTERNAL_NAME_FIRST_MAX;
 use crate::network::Network;
 use crate::network::services::follower::Destination;
 use imbl::{OrdMap, ordmap::DiffItem};
-use pontoon_gateway::Change;
+use pontoon_gateway::internal::Change;
 use pontoon_network::dataplane::ServiceKey;
-use pontoon_routes::{Entry, Target};
+use pontoon_routes::{Target, internal::Entry};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::time::Instant;
@@ -136,8 +136,8 @@ impl Told {
     /// Adds the targets that no site has named so far to `fresh`.
     fn count_targets(&mut self, key: &str, entry: Option<&Entry>, fresh: &mut BTreeSet<Target>) {
         let before = self.targets.remove(key);
-        if let Some(Entry::Site(site)) = entry {
-            let targets: BTreeSet<Target> = site.targets().cloned().collect();
+        if let Some(entry) = entry {
+            let targets: BTreeSet<Target> = entry.targets().into_iter().cloned().collect();
             for target in &targets {
                 let count = self.used.entry(target.clone()).or_default();
                 *count += 1;

@@ -8,13 +8,11 @@ use crate::cluster::observed::Observation;
 use crate::limits::{LOST_ROUNDS_COUNT, PEERS_COUNT, UNREACHABLE_ROUNDS_COUNT};
 use pontoon_network::dataplane::RemoteNode;
 use pontoon_network::probing::{Prober, Route, pod_side};
-use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 use std::time::Duration;
 
 /// How far this node reaches another one that has answered it before.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PeerPath {
     Pods,
     Machine,

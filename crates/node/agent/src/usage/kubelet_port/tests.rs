@@ -12,10 +12,10 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 struct Played;
 
 impl Node for Played {
-    async fn review(&self, question: &Question) -> Result<Verdict, String> {
+    async fn review(&self, question: &AccessReview) -> Result<AccessDecision, String> {
         let code = match (&question.certificate, question.token.as_deref()) {
             (Some(der), _) => {
-                let holder = Identity::of_certificate(&der.clone().into()).unwrap();
+                let holder = Identity::of_certificate(&der[..].into()).unwrap();
                 assert!(holder.in_group("system:masters"));
                 200
             }
@@ -23,7 +23,7 @@ impl Node for Played {
             (None, token) => token.unwrap().parse().map_err(|_| "none is there")?,
         };
         let message = "no role".to_owned();
-        Ok(Verdict { code, message })
+        Ok(AccessDecision { code, message })
     }
 
     async fn page(&self, path: &str) -> Response<String> {

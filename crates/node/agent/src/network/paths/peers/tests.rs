@@ -3,6 +3,7 @@
 use super::*;
 use crate::limits::PROBE_ROUND;
 use parking_lot::Mutex;
+use pontoon_wire::internal::compat::NoteBody as _;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -89,7 +90,7 @@ impl Witness {
     }
 
     fn report(&self) -> Value {
-        json!(self.peers.report(self.now))
+        json!(crate::network::paths::message(&self.peers.report(self.now)).into_json())
     }
 
     fn seen(&self) -> Option<(bool, &'static str)> {
