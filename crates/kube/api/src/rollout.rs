@@ -2,9 +2,9 @@
 //! manifest that has them stays portable.
 
 use crate::validation::{Errors, FieldError, Path};
-use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_types::internal::duration;
 
 /// What all these annotations begin with.
 pub const PREFIX: &str = "rollout.pontoon/";
@@ -138,11 +138,7 @@ fn amount(text: &str) -> Result<IntOrString, &'static str> {
 }
 
 fn seconds(text: &str) -> Result<i32, &'static str> {
-    let duration = text
-        .parse::<SignedDuration>()
-        .ok()
-        .filter(|duration| !duration.is_negative());
-    duration
+    duration::parse(text)
         .and_then(|duration| duration.as_secs().try_into().ok())
         .ok_or("must be a duration such as 30s, 5m or 1h")
 }

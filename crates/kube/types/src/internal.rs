@@ -1,5 +1,8 @@
 //! What other crates of Pontoon need, and no release promises.
 
+pub mod duration;
+pub mod version;
+
 use crate::validation::format::dns_subdomain;
 
 pub use crate::resource::STORED_NAMES;

@@ -1,6 +1,6 @@
 //! Pontoon's own labels and annotations of pods.
 
-use jiff::SignedDuration;
+use crate::internal::duration;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -18,6 +18,5 @@ const RESTART_PERIODS: RangeInclusive<Duration> = Duration::from_secs(1)..=Durat
 /// Reads the value of [`MAX_RESTART_PERIOD`]. `None` unless it is a duration from 1s to 5m.
 #[must_use]
 pub fn max_restart_period(text: &str) -> Option<Duration> {
-    let period = Duration::try_from(text.parse::<SignedDuration>().ok()?).ok()?;
-    RESTART_PERIODS.contains(&period).then_some(period)
+    duration::parse(text).filter(|period| RESTART_PERIODS.contains(period))
 }

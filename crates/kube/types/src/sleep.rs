@@ -1,7 +1,8 @@
 //! The annotation by which an idle Deployment sleeps, and the condition that holds its state (ADR 40).
 
+use crate::internal::duration;
 use crate::limits::SLEEP_AFTER_SECONDS;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::DeploymentCondition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
@@ -53,8 +54,7 @@ pub struct State {
 /// # Errors
 /// What is wrong, for the author.
 pub fn seconds(text: &str) -> Result<u32, &'static str> {
-    let duration = text.trim().parse::<SignedDuration>().ok();
-    duration
+    duration::parse(text)
         .and_then(|it| u32::try_from(it.as_secs()).ok())
         .filter(|it| (1..=SLEEP_AFTER_SECONDS).contains(it))
         .ok_or("must be a duration from 1s to 720h, such as 10m")
