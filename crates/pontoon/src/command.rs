@@ -2,9 +2,8 @@
 
 use crate::config::{Config, Role, settings};
 use crate::{agent, dev, restore, server};
-use clap::{Arg, ArgMatches, Command, FromArgMatches as _};
-use pontoon_cli::Globals;
-use pontoon_cli::command::{parse, surroundings, verb, with_verbs};
+use clap::{Arg, ArgMatches, Command};
+use pontoon_cli::internal as cli;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -46,7 +45,7 @@ pub(crate) fn command() -> Command {
         .subcommand(pontoon_console::command())
         .subcommand(crate::unshare::command());
     // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
-    with_verbs(command).mut_subcommand("cluster", |cluster| cluster.subcommand(restore::command())).mut_subcommand("config", |config| config.subcommand(show))
+    cli::augment(command).mut_subcommand("cluster", |cluster| cluster.subcommand(restore::command())).mut_subcommand("config", |config| config.subcommand(show))
         .about("A cluster in one binary: Kubernetes' API, Raft, a scheduler, DNS and service networking")
         .after_help(
             "Begin with `pontoon dev`, a cluster on this machine; then, in another terminal, `pontoon get nodes` and \
@@ -56,8 +55,8 @@ pub(crate) fn command() -> Command {
 
 /// Parses the command line and does what it says.
 pub(crate) fn run() -> ExitCode {
-    let matches = match parse(&command()) {
-        Ok(matches) => matches,
+    let (matches, invocation) = match cli::parse(command, env!("CARGO_PKG_VERSION")) {
+        Ok(parsed) => parsed,
         Err(code) => return code,
     };
     match matches.subcommand() {
@@ -67,19 +66,16 @@ pub(crate) fn run() -> ExitCode {
             told(restore::run(restore::Options::read(given)))
         }
         Some(("agent", given)) => with_config(given, Some(Role::Agent), |it| agent::run(&it)),
-        Some(("console", given)) => match Globals::from_arg_matches(&matches) {
-            Ok(globals) => pontoon_console::run(given, globals, &surroundings(command)),
-            Err(error) => error.exit(),
-        },
+        Some(("console", given)) => pontoon_console::internal::run(given, &|| invocation.cluster()),
         Some(("unshare", given)) => told(crate::unshare::run(given)),
         Some(("config", given)) => match given.subcommand_matches("show") {
             Some(given) => with_config(given, given.get_one("role").copied(), |config| {
                 print!("{}", config.values.show());
                 Ok(())
             }),
-            None => verb(&matches, &surroundings(command)),
+            None => cli::run(&matches, &invocation),
         },
-        _ => verb(&matches, &surroundings(command)),
+        _ => cli::run(&matches, &invocation),
     }
 }
 

@@ -1,7 +1,94 @@
 //! Forms that released programs call.
 
-use crate::{Console, Globals, Surroundings, UserCommand, Verb, run_verb};
-use std::process::ExitCode;
+pub(crate) mod verbs;
+
+use crate::command::{Invocation, Subcommand, process, variable};
+use crate::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
+use crate::{Console, Globals, Surroundings, UserCommand, Verb};
+use crate::{embed, globals::impersonation, session::Session};
+use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
+use pontoon_identity::kubeconfig::Impersonation;
+use std::{process::ExitCode, sync::OnceLock};
+
+/// The released functions have no parameter for `--as`.
+static ADOPTED: OnceLock<Impersonation> = OnceLock::new();
+
+/// Takes the flags of this process's command line. Only the first call counts.
+pub fn adopt(matches: &ArgMatches) {
+    ADOPTED.get_or_init(|| impersonation::read(matches));
+}
+
+fn invocation(globals: Globals, surroundings: &Surroundings) -> Invocation {
+    Invocation {
+        globals,
+        impersonation: ADOPTED.get().cloned().unwrap_or_default(),
+        surroundings: *surroundings,
+    }
+}
+
+/// The verbs and the global flags, and nothing else.
+pub fn command() -> Command {
+    with_verbs(Command::new("pontoon"))
+}
+
+/// Adds the verbs and the global flags behind a program's own commands. It replaces the description.
+pub fn with_verbs(program: Command) -> Command {
+    let command = Verb::augment_subcommands(program).mut_subcommand("cluster", |cluster| {
+        let recover = RecoverArgs::augment_args(Command::new("recover"));
+        let replace = ReplaceAuthoritiesArgs::augment_args(Command::new("replace-authorities"));
+        cluster.subcommands([recover, replace])
+    });
+    process::with_globals(command)
+}
+
+/// Parses the arguments of this process.
+///
+/// # Errors
+/// The code to exit with, after help or a complaint was printed.
+pub fn parse(command: &Command) -> Result<ArgMatches, ExitCode> {
+    process::arguments(command).inspect(adopt)
+}
+
+/// The clock and the variables of this process, whose whole command line is `command`.
+pub fn surroundings(command: fn() -> Command) -> Surroundings {
+    Surroundings {
+        now: jiff::Timestamp::now,
+        command,
+        version: env!("CARGO_PKG_VERSION"),
+        variable,
+    }
+}
+
+/// Runs the verb that was parsed, on a runtime of its own and with the standard streams.
+pub fn verb(matches: &ArgMatches, surroundings: &Surroundings) -> ExitCode {
+    let cluster = matches.subcommand_matches("cluster");
+    let verb = match cluster.and_then(ArgMatches::subcommand) {
+        Some(("recover", given)) => RecoverArgs::from_arg_matches(given).map(Verb::Recover),
+        Some(("replace-authorities", given)) => {
+            ReplaceAuthoritiesArgs::from_arg_matches(given).map(Verb::ReplaceAuthorities)
+        }
+        _ => Verb::from_arg_matches(matches),
+    };
+    let parsed = verb.and_then(|verb| Ok((verb, Globals::from_arg_matches(matches)?)));
+    let (verb, globals) = match parsed {
+        Ok(parsed) => parsed,
+        Err(error) => error.exit(),
+    };
+    process::block_on(verb.into(), &invocation(globals, surroundings))
+}
+
+/// Does what was typed. The answer is on the console; the code is for scripts.
+pub async fn run_verb(
+    verb: Verb,
+    globals: Globals,
+    surroundings: &Surroundings,
+    console: &mut Console,
+) -> ExitCode {
+    let invocation = invocation(globals, surroundings);
+    let open = || Session::open(&invocation);
+    let running = Subcommand::from(verb).run(&open, &invocation, console);
+    ExitCode::from(running.await)
+}
 
 /// [`run_verb`] for a [`UserCommand`].
 pub async fn run(
@@ -11,4 +98,14 @@ pub async fn run(
     console: &mut Console,
 ) -> ExitCode {
     run_verb(Verb::User(verb), globals, surroundings, console).await
+}
+
+impl embed::Cluster {
+    /// The cluster of the user's kubeconfig. Call it inside a tokio runtime.
+    ///
+    /// # Errors
+    /// When there is no kubeconfig that can be used.
+    pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, embed::Error> {
+        invocation(globals.clone(), surroundings).cluster()
+    }
 }

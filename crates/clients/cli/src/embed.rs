@@ -7,9 +7,10 @@ mod surveys;
 
 pub use crate::resources::Resource;
 
+use crate::command::{Invocation, Subcommand};
 use crate::{
-    Console, Globals, Surroundings, Verb, console::Terminal, diagnosis, error::CliError, exit,
-    finish, limits, session::Session, verbs,
+    Console, Globals, Surroundings, console::Terminal, diagnosis, error::CliError, exit, limits,
+    session::Session, verbs,
 };
 use clap::{CommandFactory as _, Parser};
 use futures::stream::LocalBoxStream;
@@ -47,7 +48,7 @@ struct Line {
     #[command(flatten)]
     globals: Globals,
     #[command(subcommand)]
-    verb: Verb,
+    verb: Subcommand,
 }
 
 /// A cluster as one user sees it.
@@ -86,22 +87,24 @@ pub fn rest_after(survey: &Survey, took: Duration) -> Duration {
     (took * limits::SURVEY_REST).min(limits::SURVEY_REST_EACH * objects)
 }
 
-impl Cluster {
+impl Invocation {
     /// The cluster of the user's kubeconfig. Call it inside a tokio runtime.
     ///
     /// # Errors
     /// When there is no kubeconfig that can be used.
-    pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, Error> {
+    pub fn cluster(&self) -> Result<Cluster, Error> {
         // It names no session, so each verb is a change of its own in the history.
-        let agent = format!("pontoon-console/{}", surroundings.version);
-        let session = Session::open_as(&agent, globals, surroundings)?;
+        let agent = format!("pontoon-console/{}", self.surroundings.version);
+        let session = Session::open_as(&agent, self)?;
         session.learn_servers();
         let Session {
             client, namespace, ..
         } = session;
-        Ok(Self { client, namespace })
+        Ok(Cluster { client, namespace })
     }
+}
 
+impl Cluster {
     /// The cluster of a client.
     #[must_use]
     pub fn new(client: Client) -> Self {
@@ -145,14 +148,12 @@ impl Cluster {
         let code = match parse(words) {
             Ok(Line { globals, verb }) => {
                 let open = || Ok(self.session_with(&globals));
-                let done = Box::pin(verbs::dispatch_with(
-                    verb,
-                    &open,
-                    &globals,
-                    &CONFINED,
-                    &mut console,
-                ));
-                finish(done.await, &mut console)
+                let invocation = Invocation {
+                    globals: globals.clone(),
+                    impersonation: Default::default(),
+                    surroundings: CONFINED,
+                };
+                verb.run(&open, &invocation, &mut console).await
             }
             Err(complaint) => {
                 console.note(&complaint);
@@ -217,12 +218,7 @@ impl Cluster {
     }
 
     fn session(&self) -> Session {
-        self.session_with(&Globals {
-            kubeconfig: None,
-            context: None,
-            namespace: None,
-            request_timeout: None,
-        })
+        self.session_with(&Globals::NONE)
     }
 
     fn session_with(&self, globals: &Globals) -> Session {

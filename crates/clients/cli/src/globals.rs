@@ -29,6 +29,15 @@ pub struct Globals {
     pub request_timeout: Option<Duration>,
 }
 
+impl Globals {
+    pub(crate) const NONE: Self = Self {
+        kubeconfig: None,
+        context: None,
+        namespace: None,
+        request_timeout: None,
+    };
+}
+
 /// What the binary knows and a verb needs.
 #[derive(Debug, Clone, Copy)]
 pub struct Surroundings {
@@ -36,7 +45,7 @@ pub struct Surroundings {
     pub now: fn() -> Timestamp,
     /// The whole command line, for completion.
     pub command: fn() -> clap::Command,
-    /// This binary's version, such as `0.1.0`.
+    /// This binary's version, such as `0.3.0+1a2b3c4d`.
     pub version: &'static str,
     /// An environment variable's value, unless it is unset or empty.
     pub variable: fn(&str) -> Option<String>,

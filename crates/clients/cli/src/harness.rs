@@ -1,11 +1,9 @@
 //! Types command lines at a cluster and captures what they print.
 #![allow(clippy::unwrap_used)]
 
-use crate::{
-    Console, Globals, Surroundings, UserCommand, Verb, console::Terminal, finish, session::Session,
-    verbs,
-};
-use clap::Parser;
+use crate::command::{Invocation, Subcommand};
+use crate::{Console, Surroundings, console::Terminal, session::Session};
+use clap::FromArgMatches as _;
 use parking_lot::Mutex;
 use pontoon_client::Client;
 use pontoon_test_cluster::{Cluster, Server};
@@ -13,13 +11,8 @@ use pontoon_world::manual;
 use std::{io::Write, sync::Arc};
 use tokio::sync::watch;
 
-#[derive(Debug, Parser)]
-#[command(name = "pontoon")]
-pub struct Line {
-    #[command(flatten)]
-    globals: Globals,
-    #[command(subcommand)]
-    verb: Verb,
+pub fn command() -> clap::Command {
+    crate::internal::augment(clap::Command::new("pontoon"))
 }
 
 /// What a command did.
@@ -98,9 +91,9 @@ pub struct Harness {
     client: Client,
 }
 
-const SURROUNDINGS: Surroundings = Surroundings {
+pub const SURROUNDINGS: Surroundings = Surroundings {
     now: || "2026-01-02T03:14:05Z".parse().unwrap(),
-    command: <Line as clap::CommandFactory>::command,
+    command,
     version: "0.1.0",
     variable: |name| match name {
         // An editor that does what the object itself says.
@@ -146,11 +139,11 @@ impl Harness {
 
     /// Types a line whose output is read while it runs.
     pub async fn start(&self, line: &str, input: &str, output: Captured, errors: Captured) -> u8 {
-        let words = words(line);
-        let line = match Line::try_parse_from(std::iter::once("pontoon".to_owned()).chain(words)) {
-            Ok(line) => line,
-            Err(error) => panic!("{error}"),
-        };
+        let matches = command()
+            .no_binary_name(true)
+            .try_get_matches_from(words(line));
+        let matches = matches.unwrap_or_else(|error| panic!("{error}"));
+        let invocation = Invocation::read(&matches, SURROUNDINGS).unwrap();
         let terminal = Terminal {
             input: false,
             output: false,
@@ -164,55 +157,17 @@ impl Harness {
             Box::new(input),
             terminal,
         );
-        let session = Session::over(self.client.clone(), "default", &line.globals, &SURROUNDINGS);
-        let verb = match line.verb {
-            Verb::User(verb) => verb,
-            Verb::Drain(args) => {
-                let done = Box::pin(args.run(&session, &mut console)).await;
-                return finish(done, &mut console);
-            }
-            Verb::Logs(args) => {
-                let done = Box::pin(args.run(&session, &mut console)).await;
-                return finish(done, &mut console);
-            }
-            Verb::History(args) => {
-                let done = Box::pin(args.run(&session, &mut console)).await;
-                return finish(done, &mut console);
-            }
-            Verb::Undo(args) => {
-                let done = Box::pin(args.run(&session, &mut console)).await;
-                return finish(done, &mut console);
-            }
-            Verb::Cp(_) | Verb::Complete(_) => unreachable!("they are tested with the program"),
-            Verb::Backup(args) => {
-                let done = Box::pin(args.run(&session, &mut console)).await;
-                return finish(done, &mut console);
-            }
-            Verb::Restore(args) => {
-                let done = Box::pin(args.run(&session, &mut console)).await;
-                return finish(done, &mut console);
-            }
-            Verb::Recover(args) => {
-                let done = Box::pin(args.run(&session, &mut console)).await;
-                return finish(done, &mut console);
-            }
-            Verb::ReplaceAuthorities(_) => unreachable!("only the program parses it"),
-            Verb::Rebalance(args) => {
-                let done = Box::pin(args.run(&session, &mut console)).await;
-                return finish(done, &mut console);
-            }
+        let (client, globals) = (&self.client, &invocation.globals);
+        let open = || {
+            Ok(Session::over(
+                client.clone(),
+                "default",
+                globals,
+                &SURROUNDINGS,
+            ))
         };
-        let done = match verb {
-            UserCommand::Version(args) => {
-                args.run(Ok(session), SURROUNDINGS.version, &mut console)
-                    .await
-            }
-            UserCommand::Completion(args) => args.run(&SURROUNDINGS, &mut console),
-            UserCommand::Explain(args) => Box::pin(args.run(|| Ok(session), &mut console)).await,
-            UserCommand::Config(config) => config.run(&line.globals, &SURROUNDINGS, &mut console),
-            verb => Box::pin(verbs::perform(verb, &session, &mut console)).await,
-        };
-        finish(done, &mut console)
+        let verb = Subcommand::from_arg_matches(&matches).unwrap();
+        verb.run(&open, &invocation, &mut console).await
     }
 }
 

@@ -5,6 +5,7 @@
 mod stopped;
 
 use crate::{
+    command::Invocation,
     error::CliError,
     globals::{Globals, Surroundings, impersonation},
 };
@@ -36,14 +37,19 @@ pub fn files(globals: &Globals, surroundings: &Surroundings) -> Result<Vec<PathB
 }
 
 /// Reads the kubeconfig that the flags and the environment choose.
-pub fn read(globals: &Globals, surroundings: &Surroundings) -> Result<Profile, CliError> {
-    read_files(&files(globals, surroundings)?, globals.context.as_deref())
+pub fn read(invocation: &Invocation) -> Result<Profile, CliError> {
+    let paths = files(&invocation.globals, &invocation.surroundings)?;
+    read_files(invocation, &paths, invocation.globals.context.as_deref())
 }
 
 /// Reads a context of files, with the impersonation of the command line.
-pub fn read_files(paths: &[PathBuf], context: Option<&str>) -> Result<Profile, CliError> {
+pub fn read_files(
+    invocation: &Invocation,
+    paths: &[PathBuf],
+    context: Option<&str>,
+) -> Result<Profile, CliError> {
     let mut profile = Profile::read(paths, context)?;
-    impersonation::apply(&mut profile.impersonation);
+    impersonation::apply(invocation.impersonation.clone(), &mut profile.impersonation);
     Ok(profile)
 }
 
@@ -116,7 +122,7 @@ impl Places {
 #[must_use]
 pub fn finds(kubeconfig: &Path, variable: fn(&str) -> Option<String>) -> bool {
     let found = places(None, variable).choose(stopped::is_stopped);
-    let found = found.and_then(|(paths, _)| read_files(&paths, None));
+    let found = found.and_then(|(paths, _)| Ok(Profile::read(&paths, None)?));
     let wanted = Profile::read(&[kubeconfig], None);
     matches!((found, wanted), (Ok(found), Ok(wanted)) if found.base == wanted.base)
 }

@@ -1,6 +1,7 @@
 //! One command's connection to the cluster, and where in it the command works.
 
 use crate::{
+    command::Invocation,
     error::CliError,
     globals::{Globals, Surroundings},
     kubeconfig,
@@ -50,18 +51,15 @@ const FOREVER: Duration = Duration::from_secs(86_400);
 
 impl Session {
     /// Of the cluster that flags and environment choose.
-    pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, CliError> {
-        let agent = agent_of_one_run(&format!("pontoon/{}", surroundings.version));
-        Self::open_as(&agent, globals, surroundings)
+    pub fn open(invocation: &Invocation) -> Result<Self, CliError> {
+        let agent = agent_of_one_run(&format!("pontoon/{}", invocation.surroundings.version));
+        Self::open_as(&agent, invocation)
     }
 
     /// The same, with this user agent.
-    pub fn open_as(
-        agent: &str,
-        globals: &Globals,
-        surroundings: &Surroundings,
-    ) -> Result<Self, CliError> {
-        let profile = kubeconfig::read(globals, surroundings)?;
+    pub fn open_as(agent: &str, invocation: &Invocation) -> Result<Self, CliError> {
+        let (globals, surroundings) = (&invocation.globals, &invocation.surroundings);
+        let profile = kubeconfig::read(invocation)?;
         let transport = Transport::from_profile(&profile, SignIn::new(&profile)?, agent)?;
         if let Some(epochs) = kubeconfig::epochs(&profile.base, surroundings.variable) {
             transport.refuse_superseded(epochs);

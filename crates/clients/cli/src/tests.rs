@@ -676,7 +676,7 @@ async fn what_the_server_has_is_listed() {
 
 #[test]
 fn the_command_line_is_consistent() {
-    <crate::harness::Line as clap::CommandFactory>::command().debug_assert();
+    crate::harness::command().debug_assert();
 }
 
 #[tokio::test]

@@ -253,7 +253,6 @@ impl Operation {
 mod tests {
     use super::*;
     use crate::route::Route;
-    use clap::{Args as _, Subcommand as _};
 
     fn words(url: &str) -> Result<Vec<String>, Problem> {
         let route = Route::parse(url);
@@ -262,9 +261,8 @@ mod tests {
 
     #[test]
     fn the_command_line_takes_the_words_of_every_action() {
-        let command =
-            pontoon_cli::Globals::augment_args(clap::Command::new("pontoon").no_binary_name(true));
-        let mut command = pontoon_cli::Verb::augment_subcommands(command);
+        let mut command =
+            pontoon_cli::internal::augment(clap::Command::new("pontoon").no_binary_name(true));
         for (page, actions) in [
             (
                 "/r/deployments.apps/a/b",

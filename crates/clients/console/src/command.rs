@@ -5,7 +5,7 @@ use crate::{
     sign_in::{Door, Keys},
 };
 use clap::{Arg, ArgMatches, Command};
-use pontoon_cli::{Globals, Surroundings, embed::Cluster};
+use pontoon_cli::embed::{self, Cluster};
 use std::net::{Ipv4Addr, TcpListener};
 use std::{error::Error, process::ExitCode};
 
@@ -23,10 +23,10 @@ pub fn command() -> Command {
         .arg(port)
 }
 
-/// Serves the console with the user's kubeconfig until the process is ended.
-pub fn run(matches: &ArgMatches, globals: Globals, surroundings: &Surroundings) -> ExitCode {
+/// Serves the console for the cluster that `open` gives, until the process is ended.
+pub fn run(matches: &ArgMatches, open: &dyn Fn() -> Result<Cluster, embed::Error>) -> ExitCode {
     let port = matches.get_one::<u16>("port").copied().unwrap_or(0);
-    match serve(port, &globals, surroundings) {
+    match serve(port, open) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("error: {error}");
@@ -35,13 +35,16 @@ pub fn run(matches: &ArgMatches, globals: Globals, surroundings: &Surroundings) 
     }
 }
 
-fn serve(port: u16, globals: &Globals, surroundings: &Surroundings) -> Result<(), Box<dyn Error>> {
+fn serve(
+    port: u16,
+    open: &dyn Fn() -> Result<Cluster, embed::Error>,
+) -> Result<(), Box<dyn Error>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
         .map_err(|error| format!("port {port} cannot be listened on: {error}"))?;
     let address = listener.local_addr()?;
     let (runtime, listener) = server::prepare(listener)?;
     // It is opened once: a later `use-context` must not turn the console to another cluster.
-    let cluster = runtime.block_on(async { Cluster::open(globals, surroundings) })?;
+    let cluster = runtime.block_on(async { open() })?;
     runtime.block_on(Box::pin(cluster.resources()))?;
     let (keys, link) = Keys::new(address);
     println!("Console: {link}");

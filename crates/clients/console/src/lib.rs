@@ -70,6 +70,7 @@
 mod action;
 mod cache;
 mod command;
+mod compat;
 mod delta;
 mod dialog;
 mod edit;
@@ -90,6 +91,13 @@ mod user;
 mod view;
 mod widgets;
 
-pub use command::{command, run};
+/// What the programs need, and no release promises.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::command::run;
+}
+
+pub use command::command;
+pub use compat::run;
 pub use oidc::Provider;
 pub use server::{USER_AGENT, serve_own, serve_team};

@@ -135,7 +135,7 @@ mod tests {
 
     fn hint(line: &str) -> Option<String> {
         let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        let command = crate::command::command();
+        let command = crate::harness::command();
         let error = command.clone().try_get_matches_from(&words).unwrap_err();
         super::hint(&command, &error, &words[1..])
     }

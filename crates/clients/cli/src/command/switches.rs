@@ -73,7 +73,7 @@ fn takes_next(root: &Command, level: &Command, text: &str) -> bool {
 mod tests {
     fn typed(line: &str) -> String {
         let words = line.split(' ').map(Into::into);
-        let plain = super::plain(&crate::command::command(), words);
+        let plain = super::plain(&crate::harness::command(), words);
         let plain: Vec<_> = plain
             .iter()
             .map(|word| word.to_str().unwrap_or("?"))

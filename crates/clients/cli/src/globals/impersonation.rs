@@ -1,38 +1,28 @@
 //! `--as`, `--as-group` and `--as-uid`.
-//!
-//! They hold for the whole process, so that no connection can be opened without them. They are not
-//! in [`Globals`](super::Globals), which programs may build whole.
 
-use crate::Verb;
+pub use crate::compat::adopt;
+
+use crate::command::Subcommand;
 use clap::{
     Arg, ArgAction, ArgMatches, Command, Subcommand as _, builder::NonEmptyStringValueParser,
 };
 use pontoon_identity::kubeconfig::Impersonation;
-use std::sync::OnceLock;
-
-static TYPED: OnceLock<Impersonation> = OnceLock::new();
 
 /// Adds the flags before the verb, and behind every verb that has no `--as` of its own. A program
-/// that calls this must call [`adopt`].
+/// that calls this and [`run_verb`](crate::run_verb) must call [`adopt`].
 #[must_use]
 pub fn with_flags(command: Command) -> Command {
     command.args(flags("before")).mut_subcommands(|verb| {
         let has_own = verb.get_arguments().any(|it| it.get_long() == Some("as"));
-        if has_own || !Verb::has_subcommand(verb.get_name()) {
+        if has_own || !Subcommand::has_subcommand(verb.get_name()) {
             return verb;
         }
         verb.args(flags("behind").map(|flag| flag.global(true)))
     })
 }
 
-/// Takes the flags of this process's command line. Only the first call counts.
-pub fn adopt(matches: &ArgMatches) {
-    TYPED.get_or_init(|| read(matches));
-}
-
 /// Each flag that was typed replaces its field of a kubeconfig.
-pub(crate) fn apply(wanted: &mut Impersonation) {
-    let typed = TYPED.get().cloned().unwrap_or_default();
+pub(crate) fn apply(typed: Impersonation, wanted: &mut Impersonation) {
     wanted.user = typed.user.or(wanted.user.take());
     wanted.uid = typed.uid.or(wanted.uid.take());
     if !typed.groups.is_empty() {
@@ -61,7 +51,7 @@ fn flags(place: &str) -> [Arg; 3] {
     })
 }
 
-fn read(matches: &ArgMatches) -> Impersonation {
+pub(crate) fn read(matches: &ArgMatches) -> Impersonation {
     let verb = matches.subcommand().map_or(matches, |(_, verb)| verb);
     let values = |name: &str| {
         let mut all: Vec<String> = Vec::new();
@@ -83,10 +73,9 @@ fn read(matches: &ArgMatches) -> Impersonation {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use clap::CommandFactory as _;
 
     fn typed(line: &str) -> Impersonation {
-        let command = with_flags(crate::harness::Line::command());
+        let command = crate::harness::command();
         read(&command.try_get_matches_from(line.split(' ')).unwrap())
     }
 

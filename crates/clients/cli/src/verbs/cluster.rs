@@ -18,8 +18,18 @@ mod token;
 pub use authorities::ReplaceAuthoritiesArgs;
 pub use recover::RecoverArgs;
 
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{command::Invocation, console::Console, error::CliError, exit, session::Session};
 use members::Shown;
+
+/// The verbs of `cluster`. Add one here, because programs may match [`Cluster`] whole.
+#[derive(Debug, clap::Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "a process has one")]
+pub(crate) enum ClusterCommand {
+    #[command(flatten)]
+    Common(Cluster),
+    Recover(RecoverArgs),
+    ReplaceAuthorities(ReplaceAuthoritiesArgs),
+}
 
 /// What there is to do with the cluster itself.
 #[derive(Debug, clap::Subcommand)]
@@ -100,12 +110,29 @@ pub struct TransferArgs {
     pub id: Option<u64>,
 }
 
-impl Cluster {
+impl ClusterCommand {
     pub(crate) async fn run(
         self,
-        session: &Session,
+        open: &dyn Fn() -> Result<Session, CliError>,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        match self {
+            Self::Common(Cluster::Init(args)) => Box::pin(args.run(invocation, console)).await,
+            Self::Common(Cluster::Join(args)) => Box::pin(args.run(invocation, console)).await,
+            Self::Common(Cluster::Check(args)) => {
+                Box::pin(args.run(open(), &invocation.surroundings, console)).await
+            }
+            Self::Common(Cluster::Backup(args)) if args.verify.is_some() => args.check(console),
+            Self::Common(verb) => Box::pin(verb.run(&open()?, console)).await,
+            Self::Recover(args) => Box::pin(args.run(&open()?, console)).await,
+            Self::ReplaceAuthorities(args) => Box::pin(args.run(invocation, console)).await,
+        }
+    }
+}
+
+impl Cluster {
+    async fn run(self, session: &Session, console: &mut Console) -> Result<u8, CliError> {
         let client = &session.client;
         match self {
             Self::Init(_) | Self::Join(_) | Self::Check(_) => {

@@ -3,6 +3,7 @@
 mod line;
 
 use crate::{
+    command::Invocation,
     console::Console,
     error::CliError,
     exit, fields,
@@ -61,9 +62,10 @@ impl CompletionArgs {
 impl CompleteArgs {
     pub(crate) async fn run(
         mut self,
-        surroundings: &Surroundings,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        let surroundings = &invocation.surroundings;
         let mut command = (surroundings.command)();
         command.build();
         let word = self.words.pop().unwrap_or_default();
@@ -74,8 +76,9 @@ impl CompleteArgs {
         if wanted == Wanted::Files {
             console.line(":files")?;
         }
-        let (globals, mut offers) = (globals(&line, surroundings), BTreeSet::new());
-        let gathering = Box::pin(gather(wanted, &globals, surroundings, &mut offers));
+        let invocation = invocation.with(globals(&line, surroundings));
+        let mut offers = BTreeSet::new();
+        let gathering = Box::pin(gather(wanted, &invocation, &mut offers));
         // After an error or too long a wait, what is known so far is offered.
         let _ = tokio::time::timeout(COMPLETION_ANSWER, gathering).await;
         for offer in offers.iter().filter(|it| !it.contains(char::is_control)) {
@@ -104,21 +107,21 @@ fn globals(line: &Line<'_>, surroundings: &Surroundings) -> Globals {
 
 async fn gather(
     wanted: Wanted,
-    globals: &Globals,
-    surroundings: &Surroundings,
+    invocation: &Invocation,
     offers: &mut BTreeSet<String>,
 ) -> Result<(), CliError> {
     match wanted {
         Wanted::Files => {}
         Wanted::Words(words) => offers.extend(words),
         Wanted::Contexts => {
-            let merged = kubeconfig::contexts(globals, surroundings)?.merged();
+            let merged =
+                kubeconfig::contexts(&invocation.globals, &invocation.surroundings)?.merged();
             let contexts = fields::list(&merged, "/contexts").iter();
             offers.extend(contexts.map(|it| fields::text(it, "/name").to_owned()));
         }
         Wanted::Kinds => {
             offers.extend(Catalog::builtin().0.into_iter().map(|kind| kind.plural));
-            let session = Session::open(globals, surroundings)?;
+            let session = Session::open(invocation)?;
             offers.extend(
                 session
                     .served()
@@ -129,7 +132,7 @@ async fn gather(
             );
         }
         Wanted::Names(kind) => {
-            let session = Session::open(globals, surroundings)?;
+            let session = Session::open(invocation)?;
             let target = session
                 .resource(&kind)
                 .await?

@@ -2,7 +2,7 @@
 
 mod volumes;
 
-pub use volumes::Drain;
+pub use crate::compat::verbs::Drain;
 
 use super::{
     cordon::{self, CordonArgs},
@@ -58,7 +58,16 @@ pub struct DrainArgs {
     pub timeout: Duration,
 }
 
-impl Drain {
+#[derive(Debug, clap::Args)]
+pub(crate) struct DrainOptions {
+    #[command(flatten)]
+    pub(crate) args: DrainArgs,
+    /// Take local volumes to other nodes: copied while their pods run, then a short stop.
+    #[arg(id = "move-volumes", long)]
+    pub(crate) move_volumes: bool,
+}
+
+impl DrainOptions {
     pub(crate) async fn run(
         self,
         session: &Session,
@@ -95,18 +104,6 @@ impl Drain {
 }
 
 impl DrainArgs {
-    pub(crate) async fn run(
-        self,
-        session: &Session,
-        console: &mut Console,
-    ) -> Result<u8, CliError> {
-        let drain = Drain {
-            args: self,
-            move_volumes: false,
-        };
-        Box::pin(drain.run(session, console)).await
-    }
-
     /// The pods that have to go; an error when some must not without being asked for.
     async fn pods(&self, session: &Session, node: &str) -> Result<Vec<Found>, CliError> {
         let selection = Selection {

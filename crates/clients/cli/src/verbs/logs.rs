@@ -19,7 +19,8 @@ use futures::{
 use pontoon_client::{ClientError, messages::LogsRequest};
 use std::time::Duration;
 
-pub use search::Logs;
+pub use crate::compat::verbs::Logs;
+pub(crate) use search::LogsOptions;
 
 /// Arguments of `logs`.
 #[derive(Debug, clap::Args)]

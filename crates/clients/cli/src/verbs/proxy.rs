@@ -1,12 +1,6 @@
 //! `proxy`: a local door to the cluster for kubectl, that stays open when a server goes.
 
-use crate::{
-    console::Console,
-    error::CliError,
-    exit,
-    globals::{Globals, Surroundings},
-    kubeconfig,
-};
+use crate::{command::Invocation, console::Console, error::CliError, exit, kubeconfig};
 use pontoon_proxy::Proxy;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -27,14 +21,14 @@ pub struct ProxyArgs {
 impl ProxyArgs {
     pub(crate) async fn run(
         self,
-        globals: &Globals,
-        surroundings: &Surroundings,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        let (globals, surroundings) = (&invocation.globals, &invocation.surroundings);
         let files = kubeconfig::files(globals, surroundings)?;
-        let upstream = kubeconfig::read_files(&files, globals.context.as_deref())?;
+        let upstream = kubeconfig::read_files(invocation, &files, globals.context.as_deref())?;
         // It stays with this cluster when the user chooses another.
-        let read = || kubeconfig::read_files(&files, Some(&upstream.context)).ok();
+        let read = || kubeconfig::read_files(invocation, &files, Some(&upstream.context)).ok();
         let directory = match self.data_dir {
             Some(directory) => directory,
             None => kubeconfig::data_home(surroundings.variable)

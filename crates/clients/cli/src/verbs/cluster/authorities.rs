@@ -1,8 +1,8 @@
 //! `cluster replace-authorities`: begins the replacement, shows its steps, and takes the caller's
 //! kubeconfig along.
 
-use crate::globals::{Globals, Surroundings, duration};
 use crate::limits::{AUTHORITIES_PAUSE, AUTHORITIES_SILENCE, AUTHORITIES_STALLED};
+use crate::{command::Invocation, globals::duration};
 use crate::{console::Console, error::CliError, exit, kubeconfig, session::Session};
 use pontoon_client::messages::{AuthoritiesStatus, ReplaceAuthoritiesRequest};
 use pontoon_identity::authority::generations::is_issued_by;
@@ -34,8 +34,7 @@ pub struct ReplaceAuthoritiesArgs {
 
 /// The caller's kubeconfig, and the key for its next certificate.
 struct Caller<'a> {
-    globals: &'a Globals,
-    surroundings: &'a Surroundings,
+    invocation: &'a Invocation,
     key: String,
     request: String,
 }
@@ -43,11 +42,10 @@ struct Caller<'a> {
 impl ReplaceAuthoritiesArgs {
     pub(crate) async fn run(
         self,
-        globals: &Globals,
-        surroundings: &Surroundings,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let client = Session::open(globals, surroundings)?.client;
+        let client = Session::open(invocation)?.client;
         let before = client.authorities_status().await?;
         let begins = before.step == 0 || !before.finished.is_empty();
         if begins {
@@ -78,8 +76,7 @@ impl ReplaceAuthoritiesArgs {
             ));
         }
         let caller = Caller {
-            globals,
-            surroundings,
+            invocation,
             key,
             request,
         };
@@ -129,7 +126,7 @@ impl Caller<'_> {
         let latest = Instant::now() + AUTHORITIES_SILENCE;
         loop {
             sleep(AUTHORITIES_PAUSE).await;
-            let session = Session::open(self.globals, self.surroundings)?;
+            let session = Session::open(self.invocation)?;
             match session.client.authorities_status().await {
                 Ok(status) => return Ok(status),
                 Err(_) if is_cut_off => {
@@ -153,7 +150,7 @@ impl Caller<'_> {
         let Ok(announced) = pem::certificates("the cluster", status.certificates.as_bytes()) else {
             return Ok(false);
         };
-        let present = kubeconfig::read(self.globals, self.surroundings)?.base;
+        let present = kubeconfig::read(self.invocation)?.base;
         // The kubeconfig of a proxy has an authority of its own.
         if !present
             .authorities
@@ -176,9 +173,9 @@ impl Caller<'_> {
             .ok()
             .filter(|_| !is_new && status.request == self.request);
         if issued.is_some() || present.authorities != announced {
-            let mut contexts = kubeconfig::contexts(self.globals, self.surroundings)?;
-            let context = self
-                .globals
+            let globals = &self.invocation.globals;
+            let mut contexts = kubeconfig::contexts(globals, &self.invocation.surroundings)?;
+            let context = globals
                 .context
                 .as_deref()
                 .unwrap_or(contexts.current())

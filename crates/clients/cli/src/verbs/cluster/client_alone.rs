@@ -2,16 +2,16 @@
 
 use super::check::{CheckArgs, Findings};
 use super::setup::{InitArgs, JoinArgs};
-use crate::{console::Console, error::CliError, globals::Surroundings};
+use crate::{command::Invocation, console::Console, error::CliError, globals::Surroundings};
 
 impl InitArgs {
-    pub(crate) async fn run(self, _: &Surroundings, _: &mut Console) -> Result<u8, CliError> {
+    pub(crate) async fn run(self, _: &Invocation, _: &mut Console) -> Result<u8, CliError> {
         Err(refusal())
     }
 }
 
 impl JoinArgs {
-    pub(crate) async fn run(self, _: &Surroundings, _: &mut Console) -> Result<u8, CliError> {
+    pub(crate) async fn run(self, _: &Invocation, _: &mut Console) -> Result<u8, CliError> {
         Err(refusal())
     }
 }

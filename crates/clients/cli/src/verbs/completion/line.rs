@@ -154,11 +154,10 @@ impl<'a> Line<'a> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use clap::CommandFactory as _;
 
     #[test]
     fn the_place_in_the_line_decides_what_is_offered() {
-        let mut command = crate::harness::Line::command();
+        let mut command = crate::harness::command();
         command.build();
         let names = |kind: &str| Wanted::Names(kind.to_owned());
         for (text, wanted, start) in [

@@ -12,68 +12,14 @@ use crate::{
     session::{Found, Session},
     verbs::written::{self, DryRun},
 };
-use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches};
 use indicatif::HumanBytes;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_client::Selection;
 use pontoon_client::messages::{StartMovesRequest, VolumeMove, volume_move::Stage};
 use tokio::time::Instant;
 
-const VERB: &str = "drain";
-const FLAG: &str = "move-volumes";
 /// The characters of a progress bar.
 const BAR: u64 = 20;
-
-/// `drain` with the flag that [`DrainArgs`] lacks: programs may build that whole.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Drain {
-    /// All other arguments.
-    pub args: DrainArgs,
-    /// Whether the node's local volumes move too.
-    pub move_volumes: bool,
-}
-
-impl Drain {
-    /// Adds the flag to the verb.
-    pub(crate) fn with_flag(verb: Command) -> Command {
-        let help =
-            "Take local volumes to other nodes: copied while their pods run, then a short stop";
-        let flag = Arg::new(FLAG).long(FLAG).action(ArgAction::SetTrue);
-        verb.arg(flag.help(help))
-    }
-}
-
-/// It takes the verb over from the list that declares it.
-impl clap::Subcommand for Drain {
-    fn augment_subcommands(command: Command) -> Command {
-        command
-    }
-
-    fn augment_subcommands_for_update(command: Command) -> Command {
-        command
-    }
-
-    fn has_subcommand(name: &str) -> bool {
-        name == VERB
-    }
-}
-
-impl FromArgMatches for Drain {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let missing = || clap::Error::new(clap::error::ErrorKind::MissingSubcommand);
-        let own = matches.subcommand_matches(VERB).ok_or_else(missing)?;
-        Ok(Self {
-            args: DrainArgs::from_arg_matches(own)?,
-            move_volumes: own.get_flag(FLAG),
-        })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
 
 /// Warns of pods that a local volume ties to the node.
 pub(super) async fn warn(session: &Session, console: &mut Console, node: &str, pods: &[Found]) {
@@ -112,7 +58,7 @@ pub(super) async fn warn(session: &Session, console: &mut Console, node: &str, p
         if let Some(claim) = claims(pod).iter().find(is_here) {
             let text = format!(
                 "pod {namespace}/{name} cannot run elsewhere: its claim {claim} is on node {node} \
-                 (--{FLAG} takes it along)"
+                 (--move-volumes takes it along)"
             );
             written::warn(console, &[text]);
         }

@@ -3,49 +3,27 @@
 use super::LogsArgs;
 use crate::verbs::history::printable;
 use crate::{console::Console, error::CliError, exit, pods, session::Session};
-use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches};
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use pontoon_client::messages::{FoundLine, SearchLogsRequest};
 
-const VERB: &str = "logs";
-const GREP: &str = "grep";
-const IGNORE_CASE: &str = "ignore-case";
 /// Servers take an age. For `--since-time` it is longer by this, in case the clocks differ.
 const CLOCK_SLACK_SECONDS: i64 = 300;
 
-/// `logs` with the flags that [`LogsArgs`] lacks: programs may build that whole.
-#[derive(Debug)]
-#[non_exhaustive]
-pub struct Logs {
-    /// All other arguments.
-    pub args: LogsArgs,
-    /// The text to search for. Without one, the verb is kubectl's.
-    pub grep: Option<String>,
-    /// Whether upper and lower case are the same to the search.
-    pub ignore_case: bool,
+#[derive(Debug, clap::Args)]
+pub(crate) struct LogsOptions {
+    #[command(flatten)]
+    pub(crate) args: LogsArgs,
+    /// Search all pods, also those that are gone, for lines with this text ('' for all).
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+    #[arg(conflicts_with_all = ["follow", "previous", "limit_bytes"])]
+    pub(crate) grep: Option<String>,
+    /// Let --grep match upper and lower case.
+    #[arg(id = "ignore-case", short, long, requires = "grep")]
+    pub(crate) ignore_case: bool,
 }
 
-impl Logs {
-    /// Adds the flags to the verb.
-    pub(crate) fn with_flags(verb: Command) -> Command {
-        let grep = Arg::new(GREP)
-            .long(GREP)
-            .value_name("TEXT")
-            .allow_hyphen_values(true)
-            .conflicts_with_all(["follow", "previous", "limit_bytes"])
-            .help(
-                "Search all pods, also those that are gone, for lines with this text ('' for all)",
-            );
-        let ignore_case = Arg::new(IGNORE_CASE)
-            .long(IGNORE_CASE)
-            .short('i')
-            .action(ArgAction::SetTrue)
-            .requires(GREP)
-            .help("Let --grep match upper and lower case");
-        verb.arg(grep).arg(ignore_case)
-    }
-
+impl LogsOptions {
     pub(crate) async fn run(
         self,
         session: &Session,
@@ -185,37 +163,5 @@ impl Logs {
         }
         text.push(b'\n');
         text
-    }
-}
-
-/// It takes the verb over from the list that declares it.
-impl clap::Subcommand for Logs {
-    fn augment_subcommands(command: Command) -> Command {
-        command
-    }
-
-    fn augment_subcommands_for_update(command: Command) -> Command {
-        command
-    }
-
-    fn has_subcommand(name: &str) -> bool {
-        name == VERB
-    }
-}
-
-impl FromArgMatches for Logs {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let missing = || clap::Error::new(clap::error::ErrorKind::MissingSubcommand);
-        let own = matches.subcommand_matches(VERB).ok_or_else(missing)?;
-        Ok(Self {
-            args: LogsArgs::from_arg_matches(own)?,
-            grep: own.get_one::<String>(GREP).cloned(),
-            ignore_case: own.get_flag(IGNORE_CASE),
-        })
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
     }
 }

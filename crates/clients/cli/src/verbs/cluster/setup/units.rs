@@ -1,10 +1,10 @@
 //! What `cluster init` and `cluster join` do with the package's systemd units.
 
 use super::{InitArgs, JoinArgs, MachineArgs};
-use crate::globals::{Globals, Surroundings};
 use crate::limits::{SERVER_START_TIMEOUT, SETUP_PAUSE, SETUP_TIMEOUT};
 use crate::verbs::cluster::acme;
 use crate::verbs::cluster::check::{Machine, Networks};
+use crate::{command::Invocation, globals::Globals};
 use crate::{console::Console, error::CliError, exit, fields, session::Session};
 use pontoon_client::Selection;
 use pontoon_client::messages::{self, CreateTokenRequest};
@@ -39,7 +39,7 @@ const AGENT: Unit = Unit {
 impl JoinArgs {
     pub(crate) async fn run(
         self,
-        surroundings: &Surroundings,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let token =
@@ -56,7 +56,7 @@ impl JoinArgs {
             ));
         }
         machine
-            .check(token.role, Some(self.url), surroundings, console)
+            .check(token.role, Some(self.url), invocation, console)
             .await?;
         let unit = if token.role == Role::Server {
             SERVER
@@ -67,7 +67,7 @@ impl JoinArgs {
         machine.set_addresses(token.role)?;
         if token.role == Role::Server {
             SERVER.start(&machine.root, console).await?;
-            machine.add_node(surroundings, console).await?;
+            machine.add_node(invocation, console).await?;
         } else {
             machine.start_node(console).await?;
         }
@@ -78,7 +78,7 @@ impl JoinArgs {
 impl InitArgs {
     pub(crate) async fn run(
         self,
-        surroundings: &Surroundings,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let (machine, authority) = (self.machine, self.authority.settings()?);
@@ -90,19 +90,19 @@ impl InitArgs {
             ));
         }
         machine
-            .check(Role::Server, None, surroundings, console)
+            .check(Role::Server, None, invocation, console)
             .await?;
         machine.set_addresses(Role::Server)?;
         SERVER.start(&machine.root, console).await?;
-        let url = machine.add_node(surroundings, console).await?;
+        let url = machine.add_node(invocation, console).await?;
         if let Some(settings) = authority {
-            let session = machine.session(surroundings)?;
+            let session = machine.session(invocation)?;
             acme::store(acme::DEFAULT, &settings, &session, console).await?;
         }
         if !machine.no_node {
-            Box::pin(await_node(&machine.session(surroundings)?, console)).await?;
+            Box::pin(await_node(&machine.session(invocation)?, console)).await?;
         }
-        let flag = match crate::finds(&kubeconfig, surroundings.variable) {
+        let flag = match crate::finds(&kubeconfig, invocation.surroundings.variable) {
             true => String::new(),
             false => format!(" --kubeconfig {}", kubeconfig.display()),
         };
@@ -139,7 +139,7 @@ impl MachineArgs {
         &self,
         role: Role,
         server: Option<reqwest::Url>,
-        surroundings: &Surroundings,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<(), CliError> {
         AGENT.read(&self.root)?;
@@ -150,7 +150,13 @@ impl MachineArgs {
             server,
             networks: self.networks(),
         };
-        if self.skip_checks || machine.check(surroundings.now).await.print(console)? == exit::OK {
+        if self.skip_checks
+            || machine
+                .check(invocation.surroundings.now)
+                .await
+                .print(console)?
+                == exit::OK
+        {
             return Ok(());
         }
         Err(CliError::hinted(
@@ -204,23 +210,20 @@ impl MachineArgs {
     }
 
     /// As the administrator, with this machine's server.
-    fn session(&self, surroundings: &Surroundings) -> Result<Session, CliError> {
-        let globals = Globals {
+    fn session(&self, invocation: &Invocation) -> Result<Session, CliError> {
+        Session::open(&invocation.with(Globals {
             kubeconfig: Some(self.root.join(SERVER.proof)),
-            context: None,
-            namespace: None,
-            request_timeout: None,
-        };
-        Session::open(&globals, surroundings)
+            ..Globals::NONE
+        }))
     }
 
     /// Starts a node beside this machine's server. Gives the server's URL.
     async fn add_node(
         &self,
-        surroundings: &Surroundings,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<String, CliError> {
-        let client = self.session(surroundings)?.client;
+        let client = self.session(invocation)?.client;
         // A server that starts on old data has its kubeconfig before it listens.
         let began = Instant::now();
         let status = loop {
