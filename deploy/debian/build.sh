@@ -8,7 +8,8 @@ out=$(realpath "${1:?usage: build.sh DIRECTORY}")
 cd "$(dirname "$0")"
 
 pontoon=$(realpath "${PONTOON:-../../target/release/pontoon}")
-version=$(${RUNNER:-} "$pontoon" version --client | grep -oE '[0-9]+\.[0-9]+\.[0-9]+[^ ]*' | head -1)
+# Without the commit: dpkg would sort by it, and take a later build for a downgrade.
+version=$(${RUNNER:-} "$pontoon" version --client | grep -oE '[0-9]+\.[0-9]+\.[0-9]+[^ +]*' | head -1)
 architecture=${ARCH:-$(dpkg --print-architecture)}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -18,7 +18,7 @@ inspect() {
     *AArch64*) export ARCH=arm64 STRIP=aarch64-linux-gnu-strip ;;
     *) echo "$1 is neither for amd64 nor for arm64" >&2; exit 1 ;;
   esac
-  version=$(${RUNNER:-} "$1" --version | cut -d ' ' -f 2)
+  version=$(${RUNNER:-} "$1" --version | cut -d ' ' -f 2 | cut -d + -f 1)
 }
 
 # archive NAME DIRECTORY: the directory has what goes below /usr/local.

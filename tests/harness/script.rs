@@ -215,6 +215,8 @@ fn word(word: &str) -> String {
     let port = |text: &str| text.len() >= 4 && text.bytes().all(|byte| byte.is_ascii_digit());
     let replaced = if is_age(core) {
         "<age>".to_owned()
+    } else if let Some(version) = without_commit(core) {
+        version.to_owned()
     } else if is_uid(core) {
         "<uid>".to_owned()
     } else if is_time(core) {
@@ -233,6 +235,13 @@ fn word(word: &str) -> String {
         generated(core)
     };
     replaced + tail
+}
+
+/// `v1.36.0-pontoon.0.3.0` of `v1.36.0-pontoon.0.3.0+1a2b3c4d`. Not every build knows its commit.
+fn without_commit(word: &str) -> Option<&str> {
+    let (version, commit) = word.rsplit_once(['+', '.'])?;
+    let is_commit = commit.len() >= 7 && commit.bytes().all(|byte| byte.is_ascii_hexdigit());
+    (is_commit && version.ends_with(env!("CARGO_PKG_VERSION"))).then_some(version)
 }
 
 fn address(word: &str, name: &str) -> String {

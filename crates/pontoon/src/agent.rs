@@ -259,7 +259,7 @@ async fn nodes(
 }
 
 fn announce(names: &[NodeName], options: &Options, running: &[Running]) {
-    let version = env!("CARGO_PKG_VERSION");
+    let version = crate::VERSION;
     match names {
         [only] => println!(
             "Pontoon {version}: node {only} has joined ({} pods).",
@@ -416,6 +416,7 @@ async fn hollow(
     static HUGE_PAGES: std::sync::Once = std::sync::Once::new();
     HUGE_PAGES.call_once(|| drop(tokio::spawn(crate::huge_pages::use_when_large())));
     let mut options = pontoon_agent::Options::default();
+    options.version = Some(crate::VERSION);
     options.hollow_tables = Some(TABLES.clone());
     options
         .runtime_aliases

@@ -55,7 +55,7 @@ pub(crate) fn command() -> Command {
 
 /// Parses the command line and does what it says.
 pub(crate) fn run() -> ExitCode {
-    let (matches, invocation) = match cli::parse(command, env!("CARGO_PKG_VERSION")) {
+    let (matches, invocation) = match cli::parse(command, crate::VERSION) {
         Ok(parsed) => parsed,
         Err(code) => return code,
     };

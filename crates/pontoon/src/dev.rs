@@ -315,7 +315,7 @@ fn announce(
     let kubeconfig = control.kubeconfig();
     println!(
         "Pontoon {} is ready after {:.2} s.",
-        env!("CARGO_PKG_VERSION"),
+        crate::VERSION,
         began.elapsed().as_secs_f64()
     );
     println!(

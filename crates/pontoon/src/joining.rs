@@ -60,7 +60,7 @@ pub(crate) async fn join(
         attempt,
         peer_address: addresses.peer.clone(),
         api_address: addresses.api.clone(),
-        version: env!("CARGO_PKG_VERSION").into(),
+        version: crate::VERSION.into(),
         level: LEVEL,
     };
     let answer = ask(JoinClient::new(transport.channel()), &request, url).await?;

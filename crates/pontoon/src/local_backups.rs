@@ -191,7 +191,7 @@ impl LocalBackups {
         }) {
             let header = Header {
                 cluster: place.cluster.clone(),
-                version: env!("CARGO_PKG_VERSION").to_owned(),
+                version: crate::VERSION.to_owned(),
                 time: now.to_string(),
                 revision: 0,
                 digest,

@@ -48,6 +48,10 @@ use std::sync::LazyLock;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+/// The version and the commit, such as `0.3.0+1a2b3c4d`. No feature may depend on it: 0.2.0 calls
+/// itself 0.1.0.
+const VERSION: &str = env!("BUILD_VERSION");
+
 /// The hidden subcommand that supervises one container.
 const SHIM: &str = "__shim";
 /// The hidden subcommand that writes the log of a container of containerd.

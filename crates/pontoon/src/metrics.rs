@@ -47,7 +47,7 @@ pub(crate) fn describe() {
 /// Tells which version runs.
 pub(crate) fn build() {
     describe_gauge!(BUILD, "The version that runs, as a label.");
-    gauge!(BUILD, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
+    gauge!(BUILD, "version" => crate::VERSION).set(1.0);
     let api = pontoon_apiserver::rest::KUBERNETES;
     let mut numbers = api.trim_start_matches('v').split('.');
     let labels = vec![
@@ -55,7 +55,7 @@ pub(crate) fn build() {
         Label::new("minor", numbers.next().unwrap_or_default()),
         Label::new(
             "git_version",
-            format!("{api}+pontoon-{}", env!("CARGO_PKG_VERSION")),
+            pontoon_types::internal::version::git_version(api, crate::VERSION),
         ),
     ];
     gauge!("kubernetes_build_info", labels).set(1.0);

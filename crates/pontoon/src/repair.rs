@@ -110,7 +110,7 @@ async fn ask(
         attempt: repair.attempt.clone(),
         peer_address: addresses.peer.clone(),
         api_address: addresses.api.clone(),
-        version: env!("CARGO_PKG_VERSION").into(),
+        version: crate::VERSION.into(),
         reason: repair.reason.clone(),
         level: LEVEL,
     };

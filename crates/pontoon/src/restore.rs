@@ -293,7 +293,7 @@ impl Plan {
             wish: Wish::Voter,
             peer_address: String::new(),
             api_address: String::new(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: crate::VERSION.to_owned(),
             level: LEVEL,
             since: self.since.clone(),
         }

@@ -137,7 +137,7 @@ async fn work(
     control.bootstrap().await?;
     println!(
         "Pontoon {} serves https://{} as member {}; kubeconfig: {}",
-        env!("CARGO_PKG_VERSION"),
+        crate::VERSION,
         control.address(),
         control.member(),
         control.kubeconfig().display()

@@ -55,7 +55,7 @@ use tonic::Status;
 use tonic::transport::Channel;
 
 /// This program's version.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+const VERSION: &str = crate::VERSION;
 
 /// Starts the threads that everything runs on.
 pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
@@ -107,7 +107,7 @@ impl Process {
         let traces = config.otlp_endpoint.clone().map(|endpoint| trace::Config {
             endpoint,
             service: "pontoon".into(),
-            version: env!("CARGO_PKG_VERSION").into(),
+            version: crate::VERSION.into(),
             instance: config.node_name.clone(),
             ratio: 1.0,
         });

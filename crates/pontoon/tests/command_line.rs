@@ -21,7 +21,7 @@ fn it_knows_its_version_and_its_commands() {
     let version = pontoon(&["--version"], &[]);
     assert_eq!(
         text(&version.stdout).trim(),
-        concat!("pontoon ", env!("CARGO_PKG_VERSION"))
+        concat!("pontoon ", env!("BUILD_VERSION"))
     );
     let help = text(&pontoon(&["--help"], &[]).stdout);
     assert!(help.starts_with("A cluster in one binary"), "{help}");

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 const LEFT_OUT: [&str; 4] = ["dev", "server", "agent", "unshare"];
 
 fn main() -> ExitCode {
-    let (matches, invocation) = match cli::parse(command, env!("CARGO_PKG_VERSION")) {
+    let (matches, invocation) = match cli::parse(command, env!("BUILD_VERSION")) {
         Ok(parsed) => parsed,
         Err(code) => return code,
     };

@@ -1,6 +1,9 @@
 //! What the client alone depends on, what it does, and how it is installed.
 #![allow(clippy::unwrap_used)]
 
+#[path = "../../../pontoon/build/commit.rs"]
+mod commit;
+
 use std::process::{Command, Output};
 
 const NEED_LINUX_OR_ROCKSDB: [&str; 9] = [
@@ -41,7 +44,8 @@ fn the_client_has_the_verbs_and_names_what_it_lacks() {
         let mut program = Command::new(env!("CARGO_BIN_EXE_pontoon-remote"));
         program.args(words.split(' ')).output().unwrap()
     };
-    says(run("version --client=true"), 0, env!("CARGO_PKG_VERSION"));
+    says(run("version --client=true"), 0, env!("BUILD_VERSION"));
+    says(run("--version"), 0, env!("BUILD_VERSION"));
     says(run("pods"), 2, "hint: pontoon get pods");
     says(run("dev --data-dir here"), 2, "needs the whole program");
 }

@@ -224,7 +224,10 @@ async fn info(context: &Context) -> NodeSystemInfo {
         container_runtime_version: runtime,
         kernel_version: line_of("/proc/sys/kernel/osrelease"),
         kube_proxy_version: String::new(),
-        kubelet_version: format!("v1.36.0-pontoon.{}", env!("CARGO_PKG_VERSION")),
+        kubelet_version: format!(
+            "v1.36.0-pontoon.{}",
+            context.options.version.unwrap_or(env!("CARGO_PKG_VERSION"))
+        ),
         machine_id: line_of("/etc/machine-id"),
         operating_system: "linux".to_owned(),
         os_image: os_image(),

@@ -40,4 +40,7 @@ pub struct Options {
     /// For hollow nodes: those with a clone of it hold one table of services together. Such a node
     /// follows services, and makes no rules, names or service links of them.
     pub hollow_tables: Option<pontoon_services::SharedTables>,
+    /// The program's version and commit, for `kubeletVersion`. Without it, this crate's version.
+    #[doc(hidden)]
+    pub version: Option<&'static str>,
 }

@@ -140,6 +140,7 @@ fn agent(values: &Values) -> Result<pontoon_agent::Options, ConfigError> {
         given.map(|path| path.or_else(|| is_usual.then(|| PathBuf::from(for_root))))
     };
     let mut options = pontoon_agent::Options::default();
+    options.version = Some(crate::VERSION);
     options.unsafe_sysctls = values.list("allowed-unsafe-sysctls", unsafe_sysctl)?;
     options.runtime_aliases = super::runtime_aliases::read(values)?;
     options.refuses_host_image = !values.is("host-image", "on", "off")?;

@@ -10,6 +10,7 @@ use crate::error::VerbError;
 use crate::server::ApiServer;
 use http::header::IF_NONE_MATCH;
 use http::{HeaderMap, Method, StatusCode};
+use pontoon_types::internal::version::{commit, git_version};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -176,8 +177,8 @@ fn version(own: &str) -> Value {
         "major": "1", "minor": "36",
         "emulationMajor": "1", "emulationMinor": "36",
         "minCompatibilityMajor": "1", "minCompatibilityMinor": "36",
-        "gitVersion": format!("{KUBERNETES}+pontoon-{own}"),
-        "gitCommit": "", "gitTreeState": "clean", "buildDate": "1970-01-01T00:00:00Z",
+        "gitVersion": git_version(KUBERNETES, own),
+        "gitCommit": commit(own), "gitTreeState": "clean", "buildDate": "1970-01-01T00:00:00Z",
         "goVersion": "", "compiler": "rustc", "platform": "linux/amd64",
     })
 }
