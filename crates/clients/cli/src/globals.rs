@@ -51,42 +51,13 @@ pub struct Surroundings {
     pub variable: fn(&str) -> Option<String>,
 }
 
-/// Reads a duration as Go writes it: `90s`, `1m30s`, `500ms`, `1h`; a bare number is seconds.
+/// Reads a duration such as `500ms`, `1m30s` or `2d`; a bare number is seconds.
 ///
 /// # Errors
 /// Says what is accepted.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let wrong = || format!("{text:?} is not a duration: use such as 30s, 5m or 1h30m");
-    if let Ok(seconds) = text.parse::<u64>() {
-        return Ok(Duration::from_secs(seconds));
-    }
-    let mut rest = text;
-    let mut total = Duration::ZERO;
-    while !rest.is_empty() {
-        let digits = rest
-            .find(|c: char| !c.is_ascii_digit() && c != '.')
-            .ok_or_else(wrong)?;
-        let number: f64 = rest[..digits].parse().map_err(|_| wrong())?;
-        rest = &rest[digits..];
-        let letters = rest
-            .find(|c: char| c.is_ascii_digit() || c == '.')
-            .unwrap_or(rest.len());
-        let unit = match &rest[..letters] {
-            "ms" => 0.001,
-            "s" => 1.0,
-            "m" => 60.0,
-            "h" => 3600.0,
-            _ => return Err(wrong()),
-        };
-        rest = &rest[letters..];
-        let part = Duration::try_from_secs_f64(number * unit).map_err(|_| wrong())?;
-        total = total.checked_add(part).ok_or_else(wrong)?;
-    }
-    if text.is_empty() {
-        Err(wrong())
-    } else {
-        Ok(total)
-    }
+    pontoon_types::internal::duration::parse_or_seconds(text)
+        .ok_or_else(|| format!("{text:?} is not a duration: use such as 30s, 5m, 1h30m or 2d"))
 }
 
 #[cfg(test)]
@@ -99,6 +70,33 @@ mod tests {
         fn any_text_is_a_duration_or_not(text in r"[0-9.hms-]{0,30}|\PC{0,20}") {
             let _ = duration(&text);
         }
+    }
+
+    #[test]
+    fn every_flag_for_a_duration_takes_the_same_forms() {
+        let (mut commands, mut flags) = (vec![crate::harness::command()], 0);
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands().cloned());
+            for flag in command.get_arguments() {
+                if flag.get_value_names().is_none_or(|it| it[0] != "DURATION") {
+                    continue;
+                }
+                flags += 1;
+                let value = clap::Arg::new("value").value_parser(flag.get_value_parser().clone());
+                for text in ["129600", "36h", "1d12h", "1.5d", "P1DT12H"] {
+                    let alone = clap::Command::new("flag").arg(&value);
+                    let read = alone.try_get_matches_from(["flag", text]).ok();
+                    let read = read.and_then(|mut it| it.remove_one("value"));
+                    assert_eq!(
+                        read,
+                        Some(Duration::from_hours(36)),
+                        "{command} {}",
+                        flag.get_id()
+                    );
+                }
+            }
+        }
+        assert!(flags > 10, "{flags}");
     }
 
     #[test]

@@ -125,3 +125,8 @@ pub async fn until_gone(
     .await?;
     Ok(gone.is_some())
 }
+
+/// When a timeout ends that begins now. A plain sum would panic for the longest that can be typed.
+pub fn deadline(timeout: Duration) -> tokio::time::Instant {
+    tokio::time::sleep(timeout).deadline()
+}

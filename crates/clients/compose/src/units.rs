@@ -2,7 +2,9 @@
 
 use crate::limits::NAME_BYTES;
 use crate::node::{Node, Result};
+use pontoon_types::internal::duration;
 use sha2::{Digest, Sha256};
+use std::time::Duration;
 
 fn is_digit(c: char) -> bool {
     c.is_ascii_digit() || c == '.'
@@ -13,30 +15,23 @@ fn split_number(text: &str) -> Option<(f64, &str)> {
     Some((number.parse().ok()?, rest))
 }
 
-/// A duration such as `1m30s`, rounded up.
+/// A duration of the Compose Specification such as `1m30s`, rounded up.
 pub(crate) fn seconds(node: &Node) -> Result<i32> {
+    rounded(node, |text| duration::parse_go(text, duration::UNITS))
+}
+
+/// A duration below `x-pontoon`, rounded up.
+pub(crate) fn own_seconds(node: &Node) -> Result<i32> {
+    rounded(node, duration::parse)
+}
+
+fn rounded(node: &Node, parse: fn(&str) -> Option<Duration>) -> Result<i32> {
     let text = node.text()?;
-    let wrong = || {
-        node.at
-            .says(format!("{text:?} is not a duration such as 1m30s"))
-    };
-    let (mut rest, mut total) = (text, 0.0);
-    while !rest.is_empty() && text != "0" {
-        let (number, after) = split_number(rest).ok_or_else(wrong)?;
-        let unit;
-        (unit, rest) = after.split_at(after.find(is_digit).unwrap_or(after.len()));
-        let units = [
-            ("ns", 1e-9),
-            ("us", 1e-6),
-            ("ms", 1e-3),
-            ("s", 1.0),
-            ("m", 60.0),
-            ("h", 3600.0),
-            ("d", 86400.0),
-        ];
-        total += number * units.iter().find(|it| it.0 == unit).ok_or_else(wrong)?.1;
+    match parse(text) {
+        Some(duration) => Ok(duration.as_secs_f64().ceil() as i32),
+        None if text.is_empty() => Ok(0),
+        None => node.refuse(format!("{text:?} is not a duration such as 1m30s")),
     }
-    Ok(total.ceil() as i32)
 }
 
 /// A size such as `1.5g`, as a quantity. All units are powers of 1024.

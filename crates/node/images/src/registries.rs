@@ -7,6 +7,7 @@
 //! Two things are stricter here. Plain HTTP is used only where a file says `http://`, for local
 //! hosts too. And a file with a mistake stops the pull instead of being left out.
 
+use pontoon_types::internal::duration::{GO_UNITS, parse_go};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::fs;
@@ -252,32 +253,7 @@ fn headers(table: &Table) -> Result<Vec<(String, String)>, String> {
 
 /// A duration as Go writes it: numbers with units, one after another.
 pub(crate) fn duration(text: &str) -> Option<Duration> {
-    let mut rest: &str = match text {
-        "" => return None,
-        "0" => "",
-        text => text,
-    };
-    let mut total: f64 = 0.0;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-        let (number, after) = rest.split_at(digits);
-        let unit_end = after
-            .find(|c: char| c.is_ascii_digit() || c == '.')
-            .unwrap_or(after.len());
-        let (unit, after) = after.split_at(unit_end);
-        let seconds = match unit {
-            "ns" => 1e-9,
-            "us" | "µs" => 1e-6,
-            "ms" => 1e-3,
-            "s" => 1.0,
-            "m" => 60.0,
-            "h" => 3600.0,
-            _ => return None,
-        };
-        total += number.parse::<f64>().ok()? * seconds;
-        rest = after;
-    }
-    Duration::try_from_secs_f64(total).ok()
+    parse_go(text, GO_UNITS)
 }
 
 #[cfg(test)]

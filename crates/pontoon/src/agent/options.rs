@@ -75,7 +75,7 @@ impl Options {
                 .map(str::to_owned)
                 .collect(),
             // The systemd unit waits for 15 minutes.
-            shutdown_grace: Duration::from_secs(values.number("shutdown-grace", 0..=840)?),
+            shutdown_grace: values.duration("shutdown-grace", 0..=840, "")?,
             token: values.given("token"),
             token_file: token_file(values)?,
             credential_providers: values.paths(

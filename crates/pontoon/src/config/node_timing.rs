@@ -1,28 +1,15 @@
 //! The settings for nodes that fail.
 
-use super::ConfigError;
+use super::{ConfigError, Values};
 use crate::limits::{NODE_GRACE_SECONDS, NODE_SPARE_SECONDS, NODE_SUSPECT_SECONDS};
 use pontoon_controllers::node_health::Timing;
-use std::ops::RangeInclusive;
-use std::time::Duration;
 
-pub(super) fn read(
-    text: impl Fn(&'static str) -> String,
-    wrong: impl Fn(&'static str, &str) -> ConfigError,
-) -> Result<Timing, ConfigError> {
-    let seconds = |name, range: RangeInclusive<u64>, or: &str| {
-        let (least, most) = (range.start(), range.end());
-        let number = text(name).parse().ok().filter(|it| range.contains(it));
-        let problem = format!("is not a number from {least} to {most}{or}");
-        number
-            .map(Duration::from_secs)
-            .ok_or_else(|| wrong(name, &problem))
-    };
+pub(super) fn read(values: &Values) -> Result<Timing, ConfigError> {
     let mut timing = Timing::STANDARD;
-    timing.grace = seconds("node-grace-seconds", NODE_GRACE_SECONDS, "")?;
-    timing.spare = seconds("node-spare-seconds", NODE_SPARE_SECONDS, "")?;
-    timing.suspect = (text("node-suspect-seconds") != "off")
-        .then(|| seconds("node-suspect-seconds", NODE_SUSPECT_SECONDS, ", or off"))
+    timing.grace = values.duration("node-grace-seconds", NODE_GRACE_SECONDS, "")?;
+    timing.spare = values.duration("node-spare-seconds", NODE_SPARE_SECONDS, "")?;
+    timing.suspect = (values.text("node-suspect-seconds") != "off")
+        .then(|| values.duration("node-suspect-seconds", NODE_SUSPECT_SECONDS, ", or off"))
         .transpose()?;
     Ok(timing)
 }

@@ -105,7 +105,7 @@ pub(crate) const GROUPS: &[(&str, &[Setting])] = &[
             .help("With --runtime docker: its socket"),
         Setting::new(AGENT, "kubelet-dir", "DIR")
             .help("Where device plugins, CSI drivers and backup tools look for kubelet [default for root: /var/lib/kubelet]"),
-        Setting::new(AGENT, "shutdown-grace", "SECONDS").or("30")
+        Setting::new(AGENT, "shutdown-grace", "DURATION").or("30")
             .help("How long pods have to end when the machine shuts down; 0 leaves them alone"),
         Setting::new(AGENT, "nodes", "N").or("1")
             .help("With --runtime hollow: the number of simulated nodes, named NODE-NAME-1, NODE-NAME-2 and so on. Each needs its own token"),
@@ -145,7 +145,7 @@ pub(crate) const GROUPS: &[(&str, &[Setting])] = &[
             .help("A Policy of audit.k8s.io/v1 that says which requests are recorded, and with which bodies [default: all, without bodies]"),
     ]),
     ("Stored data", &[
-        Setting::new(CONTROL, "history-seconds", "N").or("300")
+        Setting::new(CONTROL, "history-seconds", "DURATION").or("300")
             .help("How long old revisions are kept, for watches that resume and for --at. The same on all servers"),
         Setting::new(CONTROL, "snapshot-entries", "N").or("100000")
             .help("Log entries between two snapshots. As many older entries are kept for slow servers. The same on all servers"),
@@ -163,11 +163,11 @@ pub(crate) const GROUPS: &[(&str, &[Setting])] = &[
             .help("A command that prints the previous key, while you change the key"),
     ]),
     ("Failed nodes", &[
-        Setting::new(SERVER, "node-suspect-seconds", "N|off").or("2")
+        Setting::new(SERVER, "node-suspect-seconds", "DURATION|off").or("2")
             .help("A node that neither servers nor other nodes reach for this long gets no traffic. The same on all servers"),
-        Setting::new(SERVER, "node-spare-seconds", "N").or("5")
+        Setting::new(SERVER, "node-spare-seconds", "DURATION").or("5")
             .help("How long after that ReplicaSets start spare pods on other nodes. The same on all servers"),
-        Setting::new(SERVER, "node-grace-seconds", "N").or("50")
+        Setting::new(SERVER, "node-grace-seconds", "DURATION").or("50")
             .help("A node that is silent for this long is not ready, and the toleration time of its pods begins. The same on all servers"),
     ]),
 ];

@@ -59,7 +59,8 @@ fn history_is_kept_for_five_minutes_or_as_long_as_is_said() {
     let kept = |flags: &[&str]| read(flags, &[]).map(|config| config.history.as_secs());
     assert_eq!(kept(&[]).unwrap(), 300);
     assert_eq!(kept(&["--history-seconds", "10"]).unwrap(), 10);
-    for wrong in ["9", "5m", "604801"] {
+    assert_eq!(kept(&["--history-seconds", "1d"]).unwrap(), 86_400);
+    for wrong in ["9", "5x", "8d", "604801"] {
         let error = kept(&["--history-seconds", wrong]).unwrap_err().to_string();
         assert!(error.contains("from 10 to 604800"), "{error}");
     }
@@ -82,7 +83,7 @@ fn the_times_of_a_failed_node_are_settings() {
     );
     for (flag, said) in [
         ("--node-suspect-seconds=1", "from 2 to 3600, or off"),
-        ("--node-spare-seconds=5s", "from 0 to 86400"),
+        ("--node-spare-seconds=2d", "from 0 to 86400"),
         ("--node-grace-seconds=19", "from 20 to 3600"),
     ] {
         let error = timing(&[flag]).unwrap_err().to_string();

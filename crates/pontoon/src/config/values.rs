@@ -4,11 +4,13 @@
 use super::settings::{self, Role, Setting};
 use super::{ConfigError, file};
 use clap::ArgMatches;
+use pontoon_types::internal::duration::parse_or_seconds;
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
+use std::time::Duration;
 
 /// The setting whose value is never printed.
 const SECRET: &str = "token";
@@ -165,6 +167,20 @@ impl Values {
         let why = format!("is not a number from {} to {}", range.start(), range.end());
         number
             .filter(|it| range.contains(it))
+            .ok_or_else(|| self.wrong(name, &why))
+    }
+
+    /// A duration within a range of seconds. `or` names the setting's other values.
+    pub(crate) fn duration(
+        &self,
+        name: &'static str,
+        seconds: RangeInclusive<u64>,
+        or: &str,
+    ) -> Result<Duration, ConfigError> {
+        let (least, most) = seconds.into_inner();
+        let why = format!("is not a duration or a number of seconds from {least} to {most}{or}");
+        parse_or_seconds(&self.text(name).replace('_', ""))
+            .filter(|it| (Duration::from_secs(least)..=Duration::from_secs(most)).contains(it))
             .ok_or_else(|| self.wrong(name, &why))
     }
 

@@ -75,7 +75,7 @@ impl DrainOptions {
     ) -> Result<u8, CliError> {
         let args = &self.args;
         let dry_run = args.nodes.dry_run.dry_run;
-        let end = (args.timeout > Duration::ZERO).then(|| Instant::now() + args.timeout);
+        let end = (args.timeout > Duration::ZERO).then(|| watching::deadline(args.timeout));
         // All at first, so that no pod moves to a node that is drained next.
         let mut names = Vec::new();
         for node in args.nodes.find(session).await? {

@@ -50,7 +50,7 @@ impl WaitArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let end = Instant::now() + self.timeout;
+        let end = watching::deadline(self.timeout);
         let subjects = self.subjects.find(session, console).await?;
         if subjects.is_empty() {
             subjects::nothing_found(console, session, &self.subjects.select, true);

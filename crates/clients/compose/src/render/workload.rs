@@ -2,7 +2,7 @@
 
 use super::{Draft, Renderer, order::COMPLETED};
 use crate::node::{Node, Result};
-use crate::units::{digest, seconds};
+use crate::units::{digest, own_seconds};
 use serde_json::{Value, json};
 
 fn restart(service: &Node) -> Option<&Node> {
@@ -132,7 +132,7 @@ impl<'a> Renderer<'a> {
                 );
             }
             metadata["annotations"] =
-                json!({"pontoon/sleep-after": format!("{}s", seconds(after)?)});
+                json!({"pontoon/sleep-after": format!("{}s", own_seconds(after)?)});
         }
         // Nobody waits for a service that has no pods.
         if replicas > 0 {

@@ -16,6 +16,7 @@ use crate::store::Reader;
 use crate::{
     Backend, Cors, Filter, Headers, Match, Options, PathChange, Protocol, Redirect, Rule, Text,
 };
+use pontoon_types::internal::duration::parse_go;
 use std::collections::BTreeSet;
 
 pub(super) struct Rules<'a> {
@@ -314,19 +315,6 @@ fn path_change(path: &PathModifier) -> Option<PathChange> {
 
 /// A duration such as `1m30s` (GEP-2257).
 fn millis(text: &str) -> Option<u64> {
-    let numbers = text
-        .split(char::is_alphabetic)
-        .filter(|part| !part.is_empty());
-    let units = text.split(char::is_numeric).filter(|part| !part.is_empty());
-    let parts = numbers.zip(units).map(|(number, unit)| {
-        let unit = match unit {
-            "h" => 3_600_000,
-            "m" => 60_000,
-            "s" => 1_000,
-            "ms" => 1,
-            _ => return None,
-        };
-        number.parse::<u64>().ok()?.checked_mul(unit)
-    });
-    parts.reduce(|sum, part| sum?.checked_add(part?))?
+    let duration = parse_go(text, &["h", "m", "s", "ms"]).filter(|_| !text.contains('.'))?;
+    duration.as_millis().try_into().ok()
 }

@@ -2,6 +2,7 @@
 
 use crate::limits::{BACKUP_ANNOTATION_TIMEOUT_MAX, BACKUP_HOOK_TIMEOUT};
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_types::internal::duration::parse;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -62,10 +63,6 @@ pub(super) fn hook(pod: &Pod, prefixes: &[&str]) -> Result<Option<Hook>, String>
 
 /// An annotation such as `90s` or `1m30s`.
 pub(super) fn duration(pod: &Pod, key: &str) -> Result<Option<Duration>, String> {
-    let parse = |text: &str| match text {
-        "0" => Some(Duration::ZERO),
-        _ => Duration::try_from(text.parse::<jiff::SignedDuration>().ok()?).ok(),
-    };
     let checked = |text| {
         (parse(text).filter(|it| *it <= BACKUP_ANNOTATION_TIMEOUT_MAX))
             .ok_or_else(|| wrong(pod, key, "a time such as 30s, up to 1h"))

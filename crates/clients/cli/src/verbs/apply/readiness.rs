@@ -24,7 +24,7 @@ pub async fn wait(
     applied: &[(Found, &'static str)],
     timeout: Duration,
 ) -> Result<u8, CliError> {
-    let end = Instant::now() + timeout;
+    let end = watching::deadline(timeout);
     let progress = Progress::new(console.terminal(), "waiting".to_owned());
     let rolling = Box::pin(rolling(session, applied)).await;
     let rolling = match rolling {

@@ -45,14 +45,7 @@ pub struct TargetArgs {
 }
 
 fn period(text: &str) -> Result<Duration, String> {
-    let period = match text
-        .strip_suffix('d')
-        .and_then(|days| days.parse::<u32>().ok())
-    {
-        Some(days) => Duration::from_secs(u64::from(days) * 86_400),
-        None => globals::duration(text)?,
-    };
-    Some(period)
+    Some(globals::duration(text)?)
         .filter(|it| it.as_secs() > 0)
         .ok_or_else(|| "it must be a minute or more".to_owned())
 }

@@ -3,13 +3,13 @@
 use crate::{
     console::Console,
     error::CliError,
-    globals::duration,
     resources::Resource,
     session::{Found, Session, found},
     verbs::history::moment,
 };
 use pontoon_client::messages::{LocateTimeRequest, Object, Target};
 use pontoon_client::{ClientError, Selection};
+use pontoon_types::internal::duration;
 
 // `GetArgs::at` is a number for programs that build it. Revisions stay below 2^53, so these two
 // bits mark milliseconds since 1970, and milliseconds before the present.
@@ -50,15 +50,7 @@ pub(super) const fn is_duration(at: u64) -> bool {
 
 /// In milliseconds.
 fn ago(text: &str) -> Option<u64> {
-    let (days, rest) = text.split_once('d').unwrap_or(("0", text));
-    let rest = match rest {
-        "" if text.ends_with('d') => 0,
-        // A bare number would be taken for seconds.
-        rest if rest.ends_with(char::is_alphabetic) => duration(rest).ok()?.as_millis(),
-        _ => return None,
-    };
-    let days = days.parse::<u64>().ok()?.checked_mul(86_400_000)?;
-    days.checked_add(u64::try_from(rest).ok()?)
+    duration::parse(text)?.as_millis().try_into().ok()
 }
 
 impl Source {

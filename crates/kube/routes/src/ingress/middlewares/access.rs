@@ -6,9 +6,11 @@ use crate::ingress::annotations::ranges;
 use crate::ingress::authentication::{header_name, realm, users, without_credentials};
 use crate::ingress::url;
 use crate::steps::{BasicAuth, Limit, Password, Step};
+use pontoon_types::internal::duration::{GO_UNITS, parse_go};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
+use std::time::Duration;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "camelCase")]
@@ -134,20 +136,14 @@ pub(super) fn rate_limit(spec: &RateSpec) -> Result<Vec<Step>, String> {
     Ok(Vec::from_iter(limit.map(Step::Limit)))
 }
 
-/// A number without a unit is seconds, and the default is one.
+/// A duration of Go. A number without a unit is seconds, and the default is one.
 fn micros(period: &Value) -> Option<u64> {
     let text = match period {
         Value::Null => "1".to_owned(),
         Value::String(text) => text.clone(),
         other => other.to_string(),
     };
-    let digits = text.trim_end_matches(char::is_alphabetic);
-    let millis = match &text[digits.len()..] {
-        "ms" => 1,
-        "" | "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        _ => return None,
-    };
-    Some(u64::from(digits.parse::<u16>().ok()?) * millis * 1_000)
+    let seconds = text.parse().ok().map(Duration::from_secs);
+    let period = seconds.or_else(|| parse_go(text.trim_start_matches('+'), GO_UNITS));
+    period?.as_micros().try_into().ok()
 }
