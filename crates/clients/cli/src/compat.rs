@@ -5,7 +5,7 @@ pub(crate) mod verbs;
 use crate::command::{Invocation, Subcommand, process, variable};
 use crate::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
 use crate::{Console, Globals, Surroundings, UserCommand, Verb};
-use crate::{embed, globals::impersonation, session::Session};
+use crate::{embed, exit, globals::impersonation, session::Session};
 use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
 use pontoon_identity::kubeconfig::Impersonation;
 use std::{process::ExitCode, sync::OnceLock};
@@ -100,7 +100,36 @@ pub async fn run(
     run_verb(Verb::User(verb), globals, surroundings, console).await
 }
 
+/// What a verb did.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// See [`exit`].
+    pub code: u8,
+    /// Standard output.
+    pub out: String,
+    /// Standard error.
+    pub err: String,
+}
+
 impl embed::Cluster {
+    /// Runs the words behind `pontoon`, with `input` as standard input.
+    pub async fn run(&self, words: &[String], input: Vec<u8>) -> Outcome {
+        let (mut console, printed) = embed::confined::capture(input);
+        let code = match embed::confined::parse(words) {
+            Ok((verb, invocation)) => {
+                let open = || Ok(self.session_with(&invocation.globals));
+                verb.run(&open, &invocation, &mut console).await
+            }
+            Err(complaint) => {
+                console.note(&complaint.to_string());
+                exit::TROUBLE
+            }
+        };
+        let [out, err] = printed();
+        Outcome { code, out, err }
+    }
+
     /// The cluster of the user's kubeconfig. Call it inside a tokio runtime.
     ///
     /// # Errors

@@ -3,53 +3,21 @@
 //! A verb that runs here is confined: it reads no file or variable of this machine, fetches no URL
 //! and starts no program. So a server can run it for a user.
 
+pub(crate) mod confined;
 mod surveys;
 
+pub use crate::compat::Outcome;
 pub use crate::resources::Resource;
 
-use crate::command::{Invocation, Subcommand};
 use crate::{
-    Console, Globals, Surroundings, console::Terminal, diagnosis, error::CliError, exit, limits,
-    session::Session, verbs,
+    Globals, command::Invocation, diagnosis, error::CliError, limits, session::Session, verbs,
 };
-use clap::{CommandFactory as _, Parser};
+use confined::CONFINED;
 use futures::stream::LocalBoxStream;
 use pontoon_client::{Client, ClientError};
 use pontoon_diagnosis::{Finding, Subject, Survey};
 use serde_json::Value;
-use std::{fmt, io, sync::mpsc, time::Duration};
-
-/// The verbs that need nothing of this machine.
-const CONFINED_VERBS: [&str; 12] = [
-    "apply",
-    "cordon",
-    "create job",
-    "delete",
-    "drain",
-    "history",
-    "plan",
-    "replace",
-    "rollout",
-    "scale",
-    "uncordon",
-    "undo",
-];
-
-const CONFINED: Surroundings = Surroundings {
-    now: jiff::Timestamp::now,
-    command: Line::command,
-    version: env!("CARGO_PKG_VERSION"),
-    variable: |_| None,
-};
-
-#[derive(Parser)]
-#[command(name = "pontoon", no_binary_name = true)]
-struct Line {
-    #[command(flatten)]
-    globals: Globals,
-    #[command(subcommand)]
-    verb: Subcommand,
-}
+use std::{fmt, time::Duration};
 
 /// A cluster as one user sees it.
 #[derive(Debug, Clone)]
@@ -61,18 +29,6 @@ pub struct Cluster {
 /// Why a question has no answer.
 #[derive(Debug)]
 pub struct Error(Box<CliError>);
-
-/// What a verb did.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Outcome {
-    /// See [`exit`].
-    pub code: u8,
-    /// Standard output.
-    pub out: String,
-    /// Standard error.
-    pub err: String,
-}
 
 /// An object as `get -o yaml` prints it.
 #[must_use]
@@ -133,39 +89,6 @@ impl Cluster {
         Ok(kinds.into_iter().map(Resource::from).collect())
     }
 
-    /// Runs the words behind `pontoon`, with `input` as standard input.
-    pub async fn run(&self, words: &[String], input: Vec<u8>) -> Outcome {
-        let [(out, printed), (err, noted)] = [mpsc::channel(), mpsc::channel()];
-        let no_terminal = Terminal {
-            input: false,
-            output: false,
-            errors: false,
-            colour: false,
-        };
-        let input = Box::new(io::Cursor::new(input));
-        let mut console =
-            Console::new(Box::new(Pipe(out)), Box::new(Pipe(err)), input, no_terminal);
-        let code = match parse(words) {
-            Ok(Line { globals, verb }) => {
-                let open = || Ok(self.session_with(&globals));
-                let invocation = Invocation {
-                    globals: globals.clone(),
-                    impersonation: Default::default(),
-                    surroundings: CONFINED,
-                };
-                verb.run(&open, &invocation, &mut console).await
-            }
-            Err(complaint) => {
-                console.note(&complaint);
-                exit::TROUBLE
-            }
-        };
-        let [out, err] = [printed, noted].map(|parts| {
-            String::from_utf8_lossy(&Vec::from_iter(parts.try_iter()).concat()).into_owned()
-        });
-        Outcome { code, out, err }
-    }
-
     /// What `why` says of an object.
     ///
     /// # Errors
@@ -221,37 +144,8 @@ impl Cluster {
         self.session_with(&Globals::NONE)
     }
 
-    fn session_with(&self, globals: &Globals) -> Session {
+    pub(crate) fn session_with(&self, globals: &Globals) -> Session {
         Session::over(self.client.clone(), &self.namespace, globals, &CONFINED).confined()
-    }
-}
-
-fn parse(words: &[String]) -> Result<Line, String> {
-    let matches = Line::command().try_get_matches_from(words);
-    let matches = matches.map_err(|error| error.to_string())?;
-    let verb = match matches.subcommand() {
-        Some(("create", what)) => format!("create {}", what.subcommand_name().unwrap_or_default()),
-        other => other.map_or("", |(verb, _)| verb).to_owned(),
-    };
-    if !CONFINED_VERBS.contains(&verb.as_str()) {
-        return Err(format!(
-            "error: `pontoon {verb}` runs only on the command line"
-        ));
-    }
-    clap::FromArgMatches::from_arg_matches(&matches).map_err(|error| error.to_string())
-}
-
-/// Collects what a verb prints.
-struct Pipe(mpsc::Sender<Vec<u8>>);
-
-impl io::Write for Pipe {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.send(bytes.to_vec()).map_err(io::Error::other)?;
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
     }
 }
 
@@ -268,9 +162,9 @@ impl Error {
 
 impl fmt::Display for Error {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (&*self.0, self.0.report()) {
-            (CliError::Server(_), _) | (_, None) => self.0.fmt(f),
-            (_, Some(report)) => f.write_str(report.trim_start_matches("error: ")),
+        match &*self.0 {
+            CliError::Server(error) => error.fmt(f),
+            other => f.write_str(&other.explanation()),
         }
     }
 }

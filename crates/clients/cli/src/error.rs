@@ -35,6 +35,14 @@ pub enum CliError {
         /// What to do about it; may be empty.
         hint: String,
     },
+    /// Pods must not leave a node without a flag.
+    #[error("unable to drain node {node:?}: it is cordoned, but no pod was evicted")]
+    DrainBlocked {
+        /// Its name.
+        node: String,
+        /// Each pod as `NAMESPACE/NAME`.
+        blocked: Vec<(String, Obstacle)>,
+    },
     /// There is no kubeconfig at any place looked at.
     #[error("no cluster is configured")]
     NoKubeconfig {
@@ -74,6 +82,17 @@ pub enum CliError {
     /// The failure was told already.
     #[error("failed")]
     Told(u8),
+}
+
+/// Why a drain does not evict a pod.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Obstacle {
+    #[error("belongs to a DaemonSet (with --ignore-daemonsets it stays)")]
+    DaemonSet,
+    #[error("has no controller that replaces it (--force evicts it)")]
+    NoController,
+    #[error("would lose the data of its emptyDir volumes (--delete-emptydir-data evicts it)")]
+    EmptyDir,
 }
 
 impl CliError {
@@ -118,19 +137,31 @@ impl CliError {
                 error,
                 ..
             } => server(error, &format!("error when {doing} {place:?}: ")),
-            Self::Usage { message, hint } => with_hint(format!("error: {message}"), hint),
+            other => format!("error: {}", other.explanation()),
+        })
+    }
+
+    /// The message with its details and its hint.
+    pub fn explanation(&self) -> String {
+        match self {
+            Self::Usage { message, hint } => with_hint(message.clone(), hint),
+            Self::DrainBlocked { node, blocked } => {
+                let pods = blocked.iter().map(|(pod, why)| format!("\n  {pod} {why}"));
+                let hint = format!("`pontoon uncordon {node}` undoes the cordon");
+                with_hint(format!("{self}:{}", pods.collect::<String>()), &hint)
+            }
             Self::NoKubeconfig { tried } => {
                 let tried: String = tried
                     .iter()
                     .map(|path| format!("\n  {}", path.display()))
                     .collect();
                 with_hint(
-                    format!("error: no cluster is configured: there is no kubeconfig at{tried}"),
+                    format!("{self}: there is no kubeconfig at{tried}"),
                     "start a cluster with `pontoon dev`, or name its kubeconfig with --kubeconfig or KUBECONFIG",
                 )
             }
-            other => format!("error: {}", with_sources(other)),
-        })
+            other => with_sources(other),
+        }
     }
 }
 

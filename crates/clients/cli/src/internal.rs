@@ -1,3 +1,6 @@
 //! What the programs and the console need, and no release promises.
 
 pub use crate::command::process::{Invocation, augment, parse, run};
+pub use crate::embed::confined::{Failure, perform, plan};
+pub use crate::output::lines::{Line, Style, diff};
+pub use crate::verbs::plan::value::{Plan, Purpose, Step};

@@ -2,6 +2,7 @@
 
 pub mod custom_columns;
 pub mod describe;
+pub(crate) mod lines;
 pub mod name;
 pub mod sheet;
 pub mod table;

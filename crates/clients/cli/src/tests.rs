@@ -6,6 +6,7 @@ mod rebalance;
 mod rollouts;
 mod sets;
 mod streams;
+mod values;
 
 use rollouts::{deployment, replica_set};
 

@@ -6,6 +6,7 @@ use crate::route::{Address, Form, Place};
 use crate::tab::{Tab, Visit};
 use crate::{edit, forward, problem::Problem, sign_in, user::User, widgets};
 use maud::{Markup, html};
+use pontoon_cli::internal::{self as cli, Failure, Line, Purpose, Step, Style};
 use serde_json::json;
 use std::rc::Rc;
 
@@ -15,13 +16,14 @@ pub struct Proposal {
     pub id: String,
     action: Action,
     /// See [`premise`].
-    premise: String,
+    premise: Vec<Step>,
 }
 
 /// What an action would do now.
 #[derive(Default)]
 pub struct Plan {
-    pub text: String,
+    pub steps: Vec<Step>,
+    pub lines: Vec<Line>,
     /// The command's standard input.
     pub input: Vec<u8>,
 }
@@ -39,9 +41,11 @@ pub async fn ask(tab: Rc<Tab>, visit: Rc<Visit>, form: Form) {
                 .retain(|it| it.local.to_string() != form.get("local"));
             None
         }
-        ("forward", Place::Object(address, _)) => {
-            Some(Box::pin(reach(&user, address, &form)).await)
-        }
+        ("forward", Place::Object(address, _)) => Some(
+            Box::pin(reach(&user, address, &form))
+                .await
+                .map_err(Failure::from),
+        ),
         (_, place) => Some(Box::pin(consider(&tab, place, &form)).await),
     };
     user.cache.changed.send_replace(());
@@ -58,47 +62,45 @@ pub async fn confirm(tab: Rc<Tab>, visit: u64, proposal: Option<Proposal>) {
     let Some(proposal) = proposal else {
         let problem =
             Problem::from("This question is out of date, and nothing was done. Ask again.");
-        return show(&tab, failure(&problem, None)).await;
+        return show(&tab, failure(&problem.into(), None)).await;
     };
     if let Err(problem) = Box::pin(run(&tab, visit, &proposal)).await {
         show(&tab, failure(&problem, Some(&proposal.action))).await;
     }
 }
 
-async fn consider(tab: &Tab, place: &Place, form: &Form) -> Result<Markup, Problem> {
+async fn consider(tab: &Tab, place: &Place, form: &Form) -> Result<Markup, Failure> {
     let (user, action) = (tab.user(), Action::read(place, form)?);
-    let _turn = user.actions.try_acquire().map_err(|_| BUSY)?;
+    let _turn = user
+        .actions
+        .try_acquire()
+        .map_err(|_| Problem::from(BUSY))?;
     let planned = plan(&user, &action).await?;
     Ok(propose(tab, action, &planned, None))
 }
 
-async fn run(tab: &Tab, visit: u64, proposal: &Proposal) -> Result<(), Problem> {
+async fn run(tab: &Tab, visit: u64, proposal: &Proposal) -> Result<(), Failure> {
     let (user, action) = (tab.user(), &proposal.action);
-    let _turn = user.actions.try_acquire().map_err(|_| BUSY)?;
+    let _turn = user
+        .actions
+        .try_acquire()
+        .map_err(|_| Problem::from(BUSY))?;
     let planned = plan(&user, action).await?;
-    if premise(&planned.text) != proposal.premise {
+    if premise(&planned.steps) != proposal.premise {
         let warning = "The cluster has changed since the last plan. This is the new one.";
         show(tab, propose(tab, action.clone(), &planned, Some(warning))).await;
         return Ok(());
     }
-    let outcome = Box::pin(user.cluster.run(&action.words(), planned.input)).await;
-    if outcome.code != pontoon_cli::exit::OK {
-        return Err(format!("{}{}", outcome.out, outcome.err).into());
-    }
-    let said = match action {
-        // It prints its plan again.
-        Action::Undo(_) => outcome.out.lines().next_back().unwrap_or(""),
-        _ => outcome.out.trim_end(),
-    };
-    let text = widgets::visible(format!("{said}\n{}", outcome.err).trim());
+    let report = Box::pin(cli::perform(&user.cluster, &action.words(), planned.input)).await?;
+    let text = widgets::visible(report.trim());
     tab.send(json!({"type": "done", "visit": visit, "id": proposal.id, "text": text, "go": action.next()})).await;
     Ok(())
 }
 
-async fn plan(user: &User, action: &Action) -> Result<Plan, Problem> {
+async fn plan(user: &User, action: &Action) -> Result<Plan, Failure> {
     let input = match action {
         Action::On(address, Operation::Edit { text, opened }) => {
-            return Box::pin(edit::plan(user, address, text, opened)).await;
+            return Ok(Box::pin(edit::plan(user, address, text, opened)).await?);
         }
         Action::Apply { text, .. } => text.clone().into_bytes(),
         _ => Vec::new(),
@@ -106,38 +108,45 @@ async fn plan(user: &User, action: &Action) -> Result<Plan, Problem> {
     let Some(words) = action.plan() else {
         return Ok(Plan::default());
     };
-    let outcome = Box::pin(user.cluster.run(&words, input.clone())).await;
-    let text = format!("{}{}", outcome.out, outcome.err);
-    // `plan` ends with 1 if it finds a difference.
-    let worst = u8::from(matches!(action, Action::Apply { .. }));
-    if outcome.code > worst || !outcome.out.lines().any(|it| it.starts_with("Plan: ")) {
-        return Err(text.into());
+    let plan = Box::pin(cli::plan(&user.cluster, &words, input.clone())).await?;
+    let mut lines = plan.lines(false);
+    if let Purpose::Undo { heading } = &plan.purpose {
+        lines.insert(0, Style::Plain.line(heading));
+        if !plan.has_changes() {
+            return Err(Failure {
+                lines,
+                needs_force: false,
+            });
+        }
     }
-    Ok(Plan { text, input })
+    Ok(Plan {
+        steps: plan.steps,
+        lines,
+        input,
+    })
 }
 
 /// What a plan says about the present objects. Added lines are left out: they follow from the
-/// input, or differ each time, as a new service's address does. So are ages and the places of pods.
-fn premise(plan: &str) -> String {
-    let lines = plan.lines().take_while(|it| !it.starts_with("Plan: "));
-    let lines: Vec<_> = lines
-        .filter(|it| !it.starts_with("  +") && !it.starts_with("Change "))
-        .collect();
-    lines.join("\n")
+/// input, or differ each time, as a new service's address does.
+fn premise(steps: &[Step]) -> Vec<Step> {
+    let mut steps = steps.to_vec();
+    for step in &mut steps {
+        step.diff.retain(|line| line.style != Style::Added);
+    }
+    steps
 }
 
 fn propose(tab: &Tab, action: Action, planned: &Plan, warning: Option<&str>) -> Markup {
     let (id, (verb, subject, effect)) = (sign_in::secret(), action.describe());
-    let style = if matches!(verb, "Delete" | "Drain") {
-        "danger"
-    } else {
-        "primary"
+    let style = match action {
+        Action::On(_, Operation::Delete | Operation::Drain | Operation::ForceDrain) => "danger",
+        _ => "primary",
     };
     let question = html! {
         h2 id="question" { (verb) " " (subject) "?" }
         @if let Some(warning) = warning { (widgets::notice(warning)) }
         p.muted { (effect) }
-        @if !planned.text.is_empty() { (widgets::difference(&planned.text)) }
+        @if !planned.lines.is_empty() { (widgets::difference(&planned.lines)) }
         (widgets::command(&action::line(&action.words())))
         footer {
             button data-close autofocus { "Cancel" }
@@ -147,22 +156,18 @@ fn propose(tab: &Tab, action: Action, planned: &Plan, warning: Option<&str>) -> 
     tab.proposal.replace(Some(Proposal {
         id,
         action,
-        premise: premise(&planned.text),
+        premise: premise(&planned.steps),
     }));
     question
 }
 
-fn failure(problem: &Problem, action: Option<&Action>) -> Markup {
-    let needs_force = ["--force", "--delete-emptydir-data"]
-        .iter()
-        .any(|flag| problem.text.contains(flag));
-    let may_force = needs_force && matches!(action, Some(Action::On(_, Operation::Drain)));
+fn failure(failure: &Failure, action: Option<&Action>) -> Markup {
     html! {
         h2 id="question" { "That did not work" }
-        div role="alert" { (widgets::difference(&problem.text)) }
+        div role="alert" { (widgets::difference(&failure.lines)) }
         @if let Some(action) = action { (widgets::command(&action::line(&action.words()))) }
         footer {
-            @if may_force { (widgets::button("force-drain", "Drain anyway")) }
+            @if failure.needs_force { (widgets::button("force-drain", "Drain anyway")) }
             button data-close autofocus { "Close" }
         }
     }
@@ -197,14 +202,17 @@ async fn show(tab: &Tab, dialog: Markup) {
 
 #[cfg(test)]
 mod tests {
-    use super::premise;
+    use super::*;
 
     #[test]
     fn a_plan_is_stale_if_it_would_overwrite_something_else() {
         let of = |old: u8, new: u8| {
-            premise(&format!(
-                "service/a would be changed\n  -  port: {old}\n  +  nodePort: {new}\nPlan: 1\nnode-{new}"
-            ))
+            let after = format!("nodePort: {new}\n");
+            let diff = edit::difference(&format!("port: {old}\n"), &after);
+            premise(&[Step {
+                diff,
+                ..Step::default()
+            }])
         };
         assert_eq!(of(1, 1), of(1, 2));
         assert_ne!(of(1, 1), of(2, 1));

@@ -6,6 +6,7 @@
 use crate::{dialog::Plan, problem::Problem, route::Address, sign_in, user::User};
 use bytes::Bytes;
 use pontoon_cli::embed;
+use pontoon_cli::internal::{Line, Step, Style, diff};
 use pontoon_client::messages::{PlanResponse, WriteOptions, planned_pod::Change};
 use pontoon_client::typed::decode;
 use pontoon_diagnosis::fields;
@@ -65,13 +66,8 @@ pub fn digest(object: &Value) -> String {
     ))
 }
 
-/// The lines of a unified difference, indented as those of `plan`.
-pub fn difference(before: &str, after: &str) -> Vec<String> {
-    let found = similar::TextDiff::configure()
-        .timeout(crate::limits::FIRST_PAINT)
-        .diff_lines(before, after);
-    let unified = found.unified_diff().to_string();
-    unified.lines().map(|it| format!("  {it}")).collect()
+pub fn difference(before: &str, after: &str) -> Vec<Line> {
+    diff(before, after, Some(crate::limits::FIRST_PAINT))
 }
 
 pub async fn plan(
@@ -100,18 +96,24 @@ pub async fn plan(
         return Err("The text changes nothing.".into());
     }
     let mut lines = difference(&before, &after);
-    lines.push("Plan: 1 to change.".to_owned());
-    lines.extend(tried.warnings.iter().map(|it| format!("warning: {it}")));
+    let steps = vec![Step {
+        diff: lines.clone(),
+        ..Step::default()
+    }];
+    lines.push(Style::Total.line("Plan: 1 to change."));
+    let mut notes = Vec::from_iter(tried.warnings.iter().map(|it| format!("warning: {it}")));
     // The server forecasts only an apply, which merges. That counts if it gives the same object.
     match Box::pin(client.plan(vec![edited.to_string().into()], &address.namespace, options)).await
     {
         Ok(planned) if result(&planned).as_ref() == Some(&after) => {
-            lines.extend(forecast(&planned))
+            notes.extend(forecast(&planned))
         }
-        _ => lines.push("note: there is no forecast of pods for this edit.".to_owned()),
+        _ => notes.push("note: there is no forecast of pods for this edit.".to_owned()),
     }
+    lines.extend(notes.iter().map(|it| Style::Note.line(it)));
     Ok(Plan {
-        text: lines.join("\n"),
+        steps,
+        lines,
         input: body.to_vec(),
     })
 }

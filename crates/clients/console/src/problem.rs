@@ -1,6 +1,7 @@
 //! A failure as the user reads it.
 
 use pontoon_cli::embed;
+use pontoon_cli::internal::{Failure, Style};
 use pontoon_client::ClientError;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -8,6 +9,15 @@ pub struct Problem {
     pub text: String,
     /// The cluster did not answer, so what it said before still stands.
     pub is_transient: bool,
+}
+
+impl From<Problem> for Failure {
+    fn from(problem: Problem) -> Self {
+        Self {
+            lines: Style::Note.lines(&problem.text).collect(),
+            needs_force: false,
+        }
+    }
 }
 
 impl From<String> for Problem {

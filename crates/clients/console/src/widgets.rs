@@ -2,6 +2,7 @@
 
 use crate::{cache::Answer, index::Index, limits, row::Row};
 use maud::{Markup, html};
+use pontoon_cli::internal::{Line, Style};
 
 /// How a state looks: each has a colour and a shape. The worst comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -145,20 +146,24 @@ pub fn button(action: &str, label: &str) -> Markup {
     html! { form id={ "do-" (action) } data-ask=(action) { button { (label) } } }
 }
 
-/// The output of `plan` or `undo`, which indent differences by two spaces.
-pub fn difference(text: &str) -> Markup {
-    let class = |line: &str| match line.get(..3) {
-        Some("  +") => Some("added"),
-        Some("  -") => Some("removed"),
-        Some("  @") => Some("muted"),
-        _ if line.starts_with("Plan: ") => Some("total"),
-        _ if !line.starts_with(' ') && line.contains(" would be ") => Some("subject"),
-        _ => None,
+/// A plan, a diff or a failure.
+pub fn difference(lines: &[Line]) -> Markup {
+    let class = |line: &Line| match line.style {
+        Style::Added => Some("added"),
+        Style::Removed => Some("removed"),
+        Style::Hunk => Some("muted"),
+        Style::Total => Some("total"),
+        Style::Subject => Some("subject"),
+        Style::Plain | Style::Context | Style::Note => None,
     };
-    let mut lines = text.split_inclusive('\n');
-    let marked: Vec<&str> = lines.by_ref().take(limits::PLAN_LINES).collect();
-    let rest: String = lines.collect();
-    html! { pre.difference tabindex="0" { @for line in marked { span class=[class(line)] { (line) } } (rest) } }
+    let text = |line: &Line| html! { @if line.style.is_diff() { "  " } (line.text) "\n" };
+    let (marked, rest) = lines.split_at(lines.len().min(limits::PLAN_LINES));
+    html! {
+        pre.difference tabindex="0" {
+            @for line in marked { span class=[class(line)] { (text(line)) } }
+            @for line in rest { (text(line)) }
+        }
+    }
 }
 
 /// YAML with its keys set apart from their values.
@@ -188,8 +193,17 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_look_of_a_line_follows_from_its_style_and_not_from_its_words() {
+        let shown = difference(&[Style::Note.line("Plan: 1"), Style::Total.line("Sum")]).0;
+        assert!(
+            shown.contains("<span>Plan: 1\n</span><span class=\"total\">Sum"),
+            "{shown}"
+        );
+    }
+
+    #[test]
     fn markup_escapes_and_other_schemes_stay_text() {
-        let shown = visible(&difference("  +<b>\u{1b}[2J").0);
+        let shown = visible(&difference(&[Style::Added.line("+<b>\u{1b}[2J")]).0);
         assert!(shown.contains("&lt;b&gt;␛[2J"), "{shown}");
         assert!(!outside("javascript://%0aalert(1)").0.contains("href"));
         assert!(

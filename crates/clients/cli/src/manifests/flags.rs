@@ -14,7 +14,7 @@ const PRINT: &str = "print-manifests";
 pub(crate) struct VerbFlags {
     pub(crate) set: Option<String>,
     pub(crate) prune: bool,
-    pub(crate) print: bool,
+    pub(crate) output: Option<String>,
 }
 
 impl VerbFlags {
@@ -36,8 +36,10 @@ impl VerbFlags {
             .short('o')
             .long("output")
             .value_name("FORMAT")
-            .value_parser(["yaml"])
-            .help("Print the manifests that the files stand for, instead of the plan")
+            .value_parser(["json", "yaml"])
+            .help(
+                "json prints the plan for programs. yaml prints the manifests of the files instead",
+            )
     }
 }
 
@@ -57,7 +59,7 @@ impl clap::FromArgMatches for VerbFlags {
         Ok(Self {
             set: text(SET),
             prune: matches!(matches.try_get_one::<bool>(PRUNE), Ok(Some(true))),
-            print: text(PRINT).is_some(),
+            output: text(PRINT),
         })
     }
 

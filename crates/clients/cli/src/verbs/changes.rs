@@ -4,12 +4,14 @@ use crate::{
     error::CliError,
     fields, limits,
     manifests::Manifest,
-    output::yaml,
+    output::{
+        lines::{self, Line},
+        yaml,
+    },
     session::{Found, Session},
 };
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::{Map, Value};
-use similar::TextDiff;
 
 /// Bookkeeping of the server, which every write changes.
 const BOOKKEEPING: [&str; 6] = [
@@ -39,8 +41,8 @@ pub async fn present<'m>(
         .await
 }
 
-/// A unified difference as YAML; none when a person would see none. `Null` stands for no object.
-pub fn unified(before: &Value, after: &Value) -> Option<String> {
+/// A unified difference as YAML; empty when a person would see none. `Null` stands for no object.
+pub fn unified(before: &Value, after: &Value) -> Vec<Line> {
     let (mut before, mut after) = (shown(before), shown(after));
     mask(&mut before, &mut after);
     let text = |object: &Value| {
@@ -50,32 +52,7 @@ pub fn unified(before: &Value, after: &Value) -> Option<String> {
             yaml::block(object)
         }
     };
-    let (before, after) = (text(&before), text(&after));
-    if before == after {
-        return None;
-    }
-    let difference = TextDiff::from_lines(&before, &after);
-    Some(difference.unified_diff().context_radius(3).to_string())
-}
-
-/// A difference for a terminal, each line behind `indent`.
-pub fn coloured(difference: &str, indent: &str, colour: bool) -> String {
-    difference
-        .lines()
-        .map(|line| {
-            let code = match line.as_bytes().first() {
-                Some(b'+') => "32",
-                Some(b'-') => "31",
-                Some(b'@') => "36",
-                _ => "",
-            };
-            if colour && !code.is_empty() {
-                format!("{indent}\u{1b}[{code}m{line}\u{1b}[0m\n")
-            } else {
-                format!("{indent}{line}\n")
-            }
-        })
-        .collect()
+    lines::diff(&text(&before), &text(&after), None)
 }
 
 /// The object as far as people decide it.
@@ -136,7 +113,6 @@ fn mask(before: &mut Value, after: &mut Value) {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
     use serde_json::json;
 
@@ -146,8 +122,8 @@ mod tests {
             json!({"kind": "Deployment", "metadata": {"name": "web", "resourceVersion": version}, "spec": {"replicas": replicas},
                    "status": {"replicas": replicas}})
         };
-        assert_eq!(unified(&object("1", 1), &object("2", 1)), None);
-        let difference = unified(&object("1", 1), &object("2", 2)).unwrap();
+        assert_eq!(unified(&object("1", 1), &object("2", 1)), []);
+        let difference = lines::joined(&unified(&object("1", 1), &object("2", 2)));
         assert!(
             difference.contains("-  replicas: 1\n+  replicas: 2\n"),
             "{difference}"
@@ -157,9 +133,9 @@ mod tests {
     #[test]
     fn the_values_of_secrets_are_not_shown() {
         let secret = |value: &str| json!({"kind": "Secret", "data": {"password": value}});
-        let difference = unified(&secret("aHVudGVyMg=="), &secret("b3RoZXI=")).unwrap();
+        let difference = lines::joined(&unified(&secret("aHVudGVyMg=="), &secret("b3RoZXI=")));
         assert!(!difference.contains("aHVudGVyMg=="), "{difference}");
-        let deletion = unified(&secret("aHVudGVyMg=="), &Value::Null).unwrap();
+        let deletion = lines::joined(&unified(&secret("aHVudGVyMg=="), &Value::Null));
         assert!(!deletion.contains("aHVudGVyMg=="), "{deletion}");
         assert!(
             difference.contains("+  password: '*** (after)'")

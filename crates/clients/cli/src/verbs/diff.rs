@@ -6,6 +6,7 @@ use crate::{
     error::CliError,
     exit, fields,
     manifests::{FileArgs, VerbFlags},
+    output::lines,
     session::{Found, Session},
 };
 use serde_json::Value;
@@ -59,11 +60,12 @@ impl DiffArgs {
 
 /// Gives whether there was a difference to print.
 fn print(console: &mut Console, name: &str, old: &Value, new: &Value) -> Result<bool, CliError> {
-    let Some(difference) = changes::unified(old, new) else {
+    let difference = changes::unified(old, new);
+    if difference.is_empty() {
         return Ok(false);
-    };
+    }
     console.print(&format!("--- live/{name}\n+++ merged/{name}\n"))?;
-    console.print(&changes::coloured(&difference, "", console.colours()))?;
+    lines::print(console, &difference, "")?;
     Ok(true)
 }
 

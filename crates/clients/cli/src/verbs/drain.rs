@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     console::Console,
-    error::CliError,
+    error::{CliError, Obstacle},
     exit, fields,
     globals::duration,
     limits::EVICTION_PAUSE,
@@ -114,28 +114,23 @@ impl DrainArgs {
         let (pods, _) = session
             .list(&session.builtin("pods"), "", &selection)
             .await?;
-        let (mut leaving, mut reasons) = (Vec::new(), Vec::new());
+        let (mut leaving, mut blocked) = (Vec::new(), Vec::new());
         for pod in pods {
             match self.judge(&pod.value) {
                 Fate::Leaves => leaving.push(pod),
                 Fate::Stays => {}
-                Fate::Holds(why) => reasons.push(format!(
-                    "{}/{} {why}",
-                    fields::namespace(&pod.value),
-                    fields::name(&pod.value)
-                )),
+                Fate::Holds(obstacle) => {
+                    let (namespace, name) =
+                        (fields::namespace(&pod.value), fields::name(&pod.value));
+                    blocked.push((format!("{namespace}/{name}"), obstacle));
+                }
             }
         }
-        if reasons.is_empty() {
+        if blocked.is_empty() {
             return Ok(leaving);
         }
-        Err(CliError::hinted(
-            format!(
-                "unable to drain node {node:?}: it is cordoned, but no pod was evicted:\n  {}",
-                reasons.join("\n  ")
-            ),
-            format!("`pontoon uncordon {node}` undoes the cordon"),
-        ))
+        let node = node.to_owned();
+        Err(CliError::DrainBlocked { node, blocked })
     }
 
     fn judge(&self, pod: &Value) -> Fate {
@@ -147,16 +142,10 @@ impl DrainArgs {
             .any(|volume| volume.get("emptyDir").is_some());
         match owner {
             Some("DaemonSet") if self.ignore_daemonsets => Fate::Stays,
-            Some("DaemonSet") => {
-                Fate::Holds("belongs to a DaemonSet (with --ignore-daemonsets it stays)")
-            }
+            Some("DaemonSet") => Fate::Holds(Obstacle::DaemonSet),
             _ if is_over => Fate::Leaves,
-            None if !self.force => {
-                Fate::Holds("has no controller that replaces it (--force evicts it)")
-            }
-            _ if loses_data && !self.delete_emptydir_data => Fate::Holds(
-                "would lose the data of its emptyDir volumes (--delete-emptydir-data evicts it)",
-            ),
+            None if !self.force => Fate::Holds(Obstacle::NoController),
+            _ if loses_data && !self.delete_emptydir_data => Fate::Holds(Obstacle::EmptyDir),
             _ => Fate::Leaves,
         }
     }
@@ -264,6 +253,5 @@ impl DrainArgs {
 enum Fate {
     Leaves,
     Stays,
-    /// It must not go without being asked for; why.
-    Holds(&'static str),
+    Holds(Obstacle),
 }

@@ -2,6 +2,7 @@
 //! through with it and keeps nothing.
 
 mod pods;
+pub(crate) mod value;
 
 use super::{apply::transaction, changes};
 use crate::{
@@ -9,10 +10,11 @@ use crate::{
     error::CliError,
     exit, fields,
     manifests::{FileArgs, VerbFlags, printed},
+    output::{json, lines},
     session::Session,
 };
-use pontoon_client::messages::PlanResponse;
 use serde_json::Value;
+use value::{Action, Plan, Purpose, Step};
 
 /// Arguments of `plan`.
 #[derive(Debug, clap::Args)]
@@ -35,13 +37,34 @@ impl PlanArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        let format = self.files.flags.output.as_deref();
+        if format == Some("yaml") {
+            let files = Box::pin(self.files.open(session, console)).await?;
+            files.set(session, &self.files.flags)?;
+            console.print(&printed(&files.manifests(session).await?))?;
+            return Ok(exit::OK);
+        }
+        let plan = Box::pin(self.plan(session, console)).await?;
+        match format {
+            Some(_) => console.print(&json::pretty(&plan.document(self.summary)))?,
+            None => lines::print(console, &plan.lines(self.summary), "  ")?,
+        }
+        Ok(if plan.has_changes() {
+            exit::DIFFERENT
+        } else {
+            exit::OK
+        })
+    }
+
+    /// It prints only warnings about the files.
+    pub(crate) async fn plan(
+        &self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<Plan, CliError> {
         let files = Box::pin(self.files.open(session, console)).await?;
         let set = files.set(session, &self.files.flags)?;
         let manifests = files.manifests(session).await?;
-        if self.files.flags.print {
-            console.print(&printed(&manifests))?;
-            return Ok(exit::OK);
-        }
         if let Some(project) = &files.project {
             Box::pin(project.check(session, console, self.files.flags.prune)).await?;
             project.skip_builds(console);
@@ -54,64 +77,40 @@ impl PlanArgs {
             set.as_ref(),
         ))
         .await?;
-        let (mut created, mut changed, mut unchanged) = (0, 0, 0);
-        for (before, (after, _)) in before.iter().zip(&done.applied) {
-            let old = before.as_ref().map_or(&Value::Null, |before| &before.value);
-            let difference = changes::unified(old, &after.value);
-            let (count, action) = match (before, &difference) {
-                (None, _) => (&mut created, "would be created"),
-                (Some(_), Some(_)) => (&mut changed, "would be changed"),
-                (Some(_), None) => (&mut unchanged, "would stay as it is"),
-            };
-            *count += 1;
-            console.line(&format!(
-                "{}/{} {action}",
-                after.resource.qualified_kind(),
-                fields::name(&after.value)
-            ))?;
-            if let Some(difference) = difference.filter(|_| !self.summary) {
-                console.print(&changes::coloured(&difference, "  ", console.colours()))?;
-            }
-        }
-        for pruned in &done.pruned {
-            console.line(&format!("{} would be pruned", pruned.shown()))?;
-        }
-        let to_prune = if self.files.flags.prune || !done.pruned.is_empty() {
-            format!("{} to prune, ", done.pruned.len())
-        } else {
-            String::new()
-        };
-        console.line(&format!(
-            "Plan: {created} to create, {changed} to change, {to_prune}{unchanged} unchanged."
-        ))?;
-        tell_pods(session, console, &done.forecast, self.summary)?;
-        Ok(if created + changed + done.pruned.len() > 0 {
-            exit::DIFFERENT
-        } else {
-            exit::OK
+        let applied = before
+            .iter()
+            .zip(&done.applied)
+            .map(|(before, (after, _))| {
+                let old = before.as_ref().map_or(&Value::Null, |before| &before.value);
+                let diff = changes::unified(old, &after.value);
+                Step {
+                    kind: after.resource.qualified_kind(),
+                    namespace: fields::namespace(&after.value).to_owned(),
+                    name: fields::name(&after.value).to_owned(),
+                    action: match before {
+                        None => Action::Create,
+                        Some(_) if diff.is_empty() => Action::Keep,
+                        Some(_) => Action::Change,
+                    },
+                    diff,
+                    ..Step::default()
+                }
+            });
+        let pruned = done.pruned.into_iter().map(|it| Step {
+            kind: it.resource.qualified_kind(),
+            namespace: it.namespace,
+            name: it.name,
+            action: Action::Prune,
+            ..Step::default()
+        });
+        Ok(Plan {
+            purpose: Purpose::Apply {
+                prunes: self.files.flags.prune,
+            },
+            steps: applied.chain(pruned).collect(),
+            forecast: Some(done.forecast),
+            namespace: session.namespace.clone(),
+            notes: Vec::new(),
         })
     }
-}
-
-/// Prints what would become of pods; with `only_counts`, in one line.
-pub(super) fn tell_pods(
-    session: &Session,
-    console: &mut Console,
-    planned: &PlanResponse,
-    only_counts: bool,
-) -> Result<(), CliError> {
-    let (table, summary) = pods::table(&planned.pods, &session.namespace);
-    if !table.is_empty() {
-        if !only_counts {
-            console.print(&table)?;
-        }
-        console.line(&summary)?;
-    }
-    for warning in &planned.warnings {
-        console.note(&format!("warning: {warning}"));
-    }
-    if !planned.complete {
-        console.note("note: the forecast of pods is not complete. More pods may change.");
-    }
-    Ok(())
 }

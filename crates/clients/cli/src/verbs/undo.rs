@@ -1,16 +1,17 @@
 //! `undo`: shows the inverse of a change as a plan, asks, and has the server write it.
 
+use super::changes;
 use super::history::{heading, name, printable, revision};
-use super::{changes, plan};
+use super::plan::value::{Action, NOTHING_TO_UNDO, Plan, Purpose, Step};
 use crate::{
-    console::Console, error::CliError, exit, globals::duration, progress::Progress,
+    console::Console, error::CliError, exit, globals::duration, output::lines, progress::Progress,
     session::Session,
 };
 use pontoon_client::messages::{
     UndoRequest, UndoResponse, UndoStep, undo_request::Conflicts, undo_step::Deed,
 };
 use serde_json::Value;
-use std::time::Duration;
+use std::{fmt, time::Duration};
 use tokio::time::Instant;
 
 /// Arguments of `undo`.
@@ -40,27 +41,41 @@ pub struct UndoArgs {
     pub timeout: Duration,
 }
 
+/// An undo that was written.
+pub(crate) struct UndoResult {
+    change: u64,
+    /// Of its last transaction. Zero if there was nothing to write.
+    revision: u64,
+}
+
+impl fmt::Display for UndoResult {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.revision {
+            0 => f.write_str(NOTHING_TO_UNDO),
+            last => write!(f, "Change {} is undone, in revision {last}.", self.change),
+        }
+    }
+}
+
 impl UndoArgs {
     pub(crate) async fn run(
         self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let mut request = self.request(session);
-        let mut planned = session.client.undo(request.clone()).await?;
+        let (request, mut planned) = self.begin(session).await?;
         let change = planned.change.clone().unwrap_or_default();
-        // Whatever is written from here on, it is this change that is meant.
-        request.revision = change.revision;
         console.line(&heading(&change, session.now()))?;
         let may_go_on = self.yes || console.terminal().input;
         if !self.dry_run && may_go_on && !self.is_refused(&planned) {
             planned = self.when_ready(session, console, &request, planned).await?;
         }
-        self.show(session, console, &planned)?;
+        let plan = plan(session, &planned);
+        lines::print(console, &plan.lines(self.summary), "  ")?;
         if self.is_refused(&planned) {
             return Err(refusal(&planned));
         }
-        if self.dry_run || count(&planned, Deed::Keep) == planned.steps.len() {
+        if self.dry_run || !plan.has_changes() {
             return Ok(exit::OK);
         }
         if !self.yes
@@ -79,13 +94,40 @@ impl UndoArgs {
             };
             return Err(CliError::hinted(format!("nothing was undone{why}"), hint));
         }
-        (request.dry_run, request.digest) = (false, planned.digest);
-        let last = self.write(session, console, request).await?;
-        console.line(&format!(
-            "Change {} is undone, in revision {last}.",
-            change.revision
-        ))?;
+        let result = self.write(session, console, request, planned).await?;
+        console.line(&result.to_string())?;
         Ok(exit::OK)
+    }
+
+    /// What `--dry-run` shows, and the refusal if conflicts forbid the undo.
+    pub(crate) async fn plan(
+        &self,
+        session: &Session,
+    ) -> Result<(Plan, Option<CliError>), CliError> {
+        let (_, planned) = self.begin(session).await?;
+        let refusal = self.is_refused(&planned).then(|| refusal(&planned));
+        Ok((plan(session, &planned), refusal))
+    }
+
+    /// Undoes the change without showing the plan or asking.
+    pub(crate) async fn perform(
+        &self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<UndoResult, CliError> {
+        let (request, planned) = self.begin(session).await?;
+        match self.when_ready(session, console, &request, planned).await? {
+            planned if self.is_refused(&planned) => Err(refusal(&planned)),
+            planned => self.write(session, console, request, planned).await,
+        }
+    }
+
+    /// The first plan, and a request for the same change whatever is written from here on.
+    async fn begin(&self, session: &Session) -> Result<(UndoRequest, UndoResponse), CliError> {
+        let mut request = self.request(session);
+        let planned = session.client.undo(request.clone()).await?;
+        request.revision = planned.change.as_ref().map_or(0, |it| it.revision);
+        Ok((request, planned))
     }
 
     fn request(&self, session: &Session) -> UndoRequest {
@@ -148,13 +190,15 @@ impl UndoArgs {
         Ok(answer)
     }
 
-    /// Writes all transactions of the undo, and gives the revision of the last.
+    /// Writes all transactions of the undo, unless the plan has changed.
     async fn write(
         &self,
         session: &Session,
         console: &mut Console,
         mut request: UndoRequest,
-    ) -> Result<u64, CliError> {
+        planned: UndoResponse,
+    ) -> Result<UndoResult, CliError> {
+        (request.dry_run, request.digest) = (false, planned.digest);
         let mut last = 0;
         loop {
             let written = async {
@@ -179,89 +223,59 @@ impl UndoArgs {
             };
             last = last.max(answer.revision);
             if !answer.more {
-                return Ok(last);
+                return Ok(UndoResult {
+                    change: request.revision,
+                    revision: last,
+                });
             }
             request.digest.clear();
         }
     }
+}
 
-    fn show(
-        &self,
-        session: &Session,
-        console: &mut Console,
-        planned: &UndoResponse,
-    ) -> Result<(), CliError> {
-        for step in &planned.steps {
-            self.show_step(console, step)?;
-        }
-        let [create, change, delete, replace, keep] = [
-            Deed::Create,
-            Deed::Change,
-            Deed::Delete,
-            Deed::Replace,
-            Deed::Keep,
-        ]
-        .map(|it| count(planned, it));
-        if keep < planned.steps.len() || conflicting(planned).next().is_some() {
-            let (create, delete) = (create + replace, delete + replace);
-            console.line(&format!(
-                "Plan: {create} to create, {change} to change, {delete} to delete, {keep} unchanged."
-            ))?;
-        } else {
-            console.line("There is nothing to undo.")?;
-        }
-        if let Some(forecast) = &planned.forecast {
-            plan::tell_pods(session, console, forecast, self.summary)?;
-        }
-        for warning in &planned.warnings {
-            console.note(&format!("warning: {}", printable(warning)));
-        }
-        if planned.more {
-            console.note("note: this undo takes several transactions: it replaces objects, or is too large for one.");
-        }
-        if !planned.awaited.is_empty() {
-            console.note(&format!(
-                "note: the deletion of {} has not ended. The undo waits for it, and is checked then.",
-                awaited(planned)
-            ));
-        }
-        Ok(())
+fn plan(session: &Session, planned: &UndoResponse) -> Plan {
+    let warnings = planned.warnings.iter();
+    let mut notes: Vec<_> = warnings
+        .map(|it| format!("warning: {}", printable(it)))
+        .collect();
+    if planned.more {
+        notes.push("note: this undo takes several transactions: it replaces objects, or is too large for one.".into());
     }
-
-    fn show_step(&self, console: &mut Console, step: &UndoStep) -> Result<(), CliError> {
-        let action = match step.deed() {
-            Deed::Keep => "would stay as it is",
-            Deed::Create => "would be created",
-            Deed::Change => "would be changed",
-            Deed::Delete => "would be deleted",
-            Deed::Replace => "would be deleted and created again",
-        };
-        console.line(&format!(
-            "{} {action}",
-            name(&step.object.clone().unwrap_or_default())
-        ))?;
-        if !step.conflict.is_empty() {
-            console.line(&format!("  conflict: {}", printable(&step.conflict)))?;
-        }
-        for note in &step.notes {
-            console.line(&format!("  note: {}", printable(note)))?;
-        }
-        if !self.summary {
-            let [present, planned] = [&step.present, &step.planned]
-                .map(|json| serde_json::from_slice::<Value>(json).unwrap_or_default());
-            let difference = changes::unified(&present, &planned).unwrap_or_default();
-            console.print(&changes::coloured(&difference, "  ", console.colours()))?;
-        }
-        Ok(())
+    if !planned.awaited.is_empty() {
+        notes.push(format!(
+            "note: the deletion of {} has not ended. The undo waits for it, and is checked then.",
+            awaited(planned)
+        ));
+    }
+    let heading = heading(&planned.change.clone().unwrap_or_default(), session.now());
+    Plan {
+        purpose: Purpose::Undo { heading },
+        steps: planned.steps.iter().map(step).collect(),
+        forecast: planned.forecast.clone(),
+        namespace: session.namespace.clone(),
+        notes,
     }
 }
 
-fn count(planned: &UndoResponse, deed: Deed) -> usize {
-    planned
-        .steps
-        .iter()
-        .filter(|step| step.deed() == deed)
-        .count()
+fn step(step: &UndoStep) -> Step {
+    let object = step.object.clone().unwrap_or_default();
+    let [present, planned] = [&step.present, &step.planned]
+        .map(|json| serde_json::from_slice::<Value>(json).unwrap_or_default());
+    Step {
+        kind: object.r#type,
+        namespace: object.namespace,
+        name: object.name,
+        action: match step.deed() {
+            Deed::Keep => Action::Keep,
+            Deed::Create => Action::Create,
+            Deed::Change => Action::Change,
+            Deed::Delete => Action::Delete,
+            Deed::Replace => Action::Replace,
+        },
+        conflict: Some(step.conflict.clone()).filter(|it| !it.is_empty()),
+        notes: step.notes.clone(),
+        diff: changes::unified(&present, &planned),
+    }
 }
 
 fn conflicting(planned: &UndoResponse) -> impl Iterator<Item = &UndoStep> {

@@ -5,6 +5,7 @@ use crate::widgets::{self, link, quiet, section, short};
 use crate::{action, cache::Answer, edit, limits, problem::Problem, view::View};
 use maud::{Markup, html};
 use pontoon_api::kinds::duration::human;
+use pontoon_cli::internal::{self as cli, Style};
 use pontoon_client::messages::{HistoryChange, HistoryObject, HistoryRequest, HistoryResponse};
 use pontoon_client::{Client, Selection, messages::Target};
 use std::time::Duration;
@@ -97,15 +98,12 @@ fn inverse(view: &View<'_>, revision: u64) -> Markup {
     let answer = view.ask(
         words.join(" "),
         view.until_change(Duration::MAX),
-        |cluster| async move { Ok(Box::pin(cluster.run(&words, Vec::new())).await) },
+        |cluster| async move {
+            let plan = Box::pin(cli::plan(&cluster, &words, Vec::new())).await;
+            Ok(plan.map_or_else(|failure| failure.lines, |plan| plan.lines(false)))
+        },
     );
-    widgets::answered(answer, |outcome| {
-        let plan = outcome
-            .out
-            .split_once('\n')
-            .map_or("", |(_heading, rest)| rest);
-        widgets::difference(&format!("{plan}{}", outcome.err))
-    })
+    widgets::answered(answer, |lines| widgets::difference(lines))
 }
 
 /// How an object changed at a time. Unlike the plan of an undo, it needs only the right to read.
@@ -113,19 +111,18 @@ fn recalled(view: &View<'_>, object: &HistoryObject, time: i64) -> Option<Markup
     let target = view
         .kind(&resource(view, object)?)?
         .target(&object.namespace, &object.name);
+    let subject = Style::Subject.line(format!("{}/{}", object.r#type, object.name));
     let answer = view.ask(
         format!("{target:?} {time}"),
         limits::IDLE,
         |cluster| async move {
             let before = text_at(cluster.client(), &target, time - 1).await?;
-            Ok(
-                edit::difference(&before, &text_at(cluster.client(), &target, time).await?)
-                    .join("\n"),
-            )
+            let after = text_at(cluster.client(), &target, time).await?;
+            Ok([vec![subject], edit::difference(&before, &after)].concat())
         },
     );
     Some(widgets::answered(answer, |lines| {
-        widgets::difference(&format!("{}/{}\n{lines}", object.r#type, object.name))
+        widgets::difference(lines)
     }))
 }
 
