@@ -7,7 +7,7 @@ use crate::limits::{JOIN_PATIENCE, JOIN_PAUSE};
 use crate::sealing;
 use crate::server_record::{self, ServerRecord, Settings};
 use anyhow::{Context as _, anyhow, bail};
-use pontoon_client::{Transport, transport};
+use pontoon_client::{ClientError, Transport, transport};
 use pontoon_identity::authority::Handed;
 use pontoon_identity::authority::generations::Generations;
 use pontoon_identity::{JoinToken, Role, Wrapping, tls};
@@ -88,7 +88,7 @@ async fn ask(
             tonic::Code::Unavailable | tonic::Code::DeadlineExceeded | tonic::Code::Unknown
         );
         let why = described(&status);
-        let hopeless = !passes || why.contains("certificate") || why.contains("pinned");
+        let hopeless = !passes || matches!(status.into(), ClientError::Refused(_));
         if hopeless || begun.elapsed() > JOIN_PATIENCE {
             return Err(anyhow!("{why}"))
                 .with_context(|| format!("{url} did not let this server join its cluster"));
@@ -147,4 +147,46 @@ pub(crate) fn keep(
         &settings,
         ends,
     )
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use pontoon_identity::{Authorities, Presented, Roots, ServerNames};
+
+    #[tokio::test]
+    async fn a_server_of_another_cluster_is_not_asked_again() {
+        let (pki, world) = (tempfile::tempdir().unwrap(), World::real());
+        let authorities = Authorities::open(pki.path(), &world).unwrap();
+        let names = ServerNames::of_cluster("cluster.local");
+        let own = authorities.cluster.server(&names, world.now()).unwrap();
+        let roots = Roots::new([authorities.cluster.certificate()]).unwrap();
+        let (own, demand) = (
+            Presented::new(&own).unwrap(),
+            tls::ClientCertificate::Required,
+        );
+        let server = tls::server(own, &roots, demand, tls::GRPC_PROTOCOLS, &world).unwrap();
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("https://{}", listener.local_addr().unwrap());
+        let config = transport::Config {
+            servers: vec![url.clone()],
+            server_name: None,
+            tls: tls::pinned_client(authorities.peers.pin(), tls::GRPC_PROTOCOLS, &world).unwrap(),
+            user_agent: "test".into(),
+        };
+        let second_connection = async {
+            let acceptor = tokio_rustls::TlsAcceptor::from(server.handshake().config);
+            let _ = acceptor.accept(listener.accept().await.unwrap().0).await;
+            listener.accept().await
+        };
+        let client = JoinClient::new(Transport::new(&config).unwrap().channel());
+        let request = wire::JoinServerRequest::default();
+        tokio::select! {
+            answer = ask(client, &request, &url) => {
+                assert!(format!("{:#}", answer.unwrap_err()).contains("not of the cluster"));
+            }
+            _ = second_connection => panic!("it asked again"),
+        }
+    }
 }

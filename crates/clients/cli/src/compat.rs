@@ -138,3 +138,8 @@ impl embed::Cluster {
         invocation(globals.clone(), surroundings).cluster()
     }
 }
+
+/// A server of 0.1.0 does not name the object that it refuses.
+pub(crate) fn is_one_object_too_large(error: &pontoon_client::ClientError) -> bool {
+    error.to_string().contains("too large: the object has")
+}

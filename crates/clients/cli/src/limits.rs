@@ -112,7 +112,10 @@ pub const AUTHORITIES_PAUSE: Duration = Duration::from_millis(250);
 /// How long it goes on asking without an answer: enough for a server to start again.
 pub const AUTHORITIES_SILENCE: Duration = Duration::from_secs(120);
 
-/// After this time with the same members and nodes missing, it says what to do.
+/// How often it prints what it waits for. The reason why a member does not answer changes all the time.
+pub const AUTHORITIES_REPEAT: Duration = Duration::from_secs(5);
+
+/// When a step takes this much longer than the grace period, it says what to do.
 pub const AUTHORITIES_STALLED: Duration = Duration::from_secs(30);
 
 /// How often a wait reads the note of an Ingress again. It costs a few small reads.

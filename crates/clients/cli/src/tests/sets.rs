@@ -153,3 +153,17 @@ async fn a_compose_project_is_a_set_and_keeps_its_data() {
         "{deleted}"
     );
 }
+
+#[tokio::test]
+async fn one_object_that_is_too_large_is_named_and_nothing_is_applied() {
+    let at = Harness::new().await;
+    let large = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "large"},
+        "spec": {"containers": [{"name": "a", "image": "a", "args": ["x".repeat(2 << 20)]}]}});
+    let files = format!("{}{large}", maps("ab"));
+    let failed = at.run_with("apply -f -", &files).await.failed();
+    assert!(
+        failed.contains("(RequestEntityTooLarge): error when applying \"STDIN:9\""),
+        "{failed:.300}"
+    );
+    assert_eq!(present(&at), "");
+}

@@ -15,9 +15,6 @@ use pontoon_client::messages::{
 };
 use pontoon_client::sets::ApplyError;
 
-/// In the refusal of one object that is too large. Smaller transactions would only apply a part.
-const ONE_OBJECT: &str = "too large: the object has";
-
 /// The reason with which a server refuses a transaction of too many objects or bytes (413).
 const TOO_LARGE: &str = "RequestEntityTooLarge";
 
@@ -160,8 +157,11 @@ fn request(
     }
 }
 
+/// Not so if one object is too large: smaller transactions would only apply a part.
 fn are_too_many(refusal: &ApplyError) -> bool {
-    refusal.error.reason() == Some(TOO_LARGE) && !refusal.to_string().contains(ONE_OBJECT)
+    refusal.error.reason() == Some(TOO_LARGE)
+        && refusal.object.is_none()
+        && !crate::compat::is_one_object_too_large(&refusal.error)
 }
 
 /// How many of the bodies one request carries: at least one.

@@ -1,7 +1,9 @@
 //! `cluster replace-authorities`: begins the replacement, shows its steps, and takes the caller's
 //! kubeconfig along.
 
-use crate::limits::{AUTHORITIES_PAUSE, AUTHORITIES_SILENCE, AUTHORITIES_STALLED};
+use crate::limits::{
+    AUTHORITIES_PAUSE, AUTHORITIES_REPEAT, AUTHORITIES_SILENCE, AUTHORITIES_STALLED,
+};
 use crate::{command::Invocation, globals::duration};
 use crate::{console::Console, error::CliError, exit, kubeconfig, session::Session};
 use pontoon_client::messages::{AuthoritiesStatus, ReplaceAuthoritiesRequest};
@@ -80,7 +82,7 @@ impl ReplaceAuthoritiesArgs {
             key,
             request,
         };
-        let status = caller.watch(status, console).await?;
+        let status = caller.watch(status, self.grace, console).await?;
         console.print(&outcome(&status, caller.renew(&status)?))?;
         Ok(exit::OK)
     }
@@ -90,27 +92,29 @@ impl Caller<'_> {
     async fn watch(
         &self,
         mut status: AuthoritiesStatus,
+        grace: Duration,
         console: &mut Console,
     ) -> Result<AuthoritiesStatus, CliError> {
         let (mut step, mut waiting) = (0, Vec::new());
-        let mut changed = Some(Instant::now());
+        let (mut began, mut printed) = (None, Instant::now());
         while status.finished.is_empty() {
             if std::mem::replace(&mut step, status.step) != step {
                 console.line(&format!("{step}/{} {}", status.steps, status.activity))?;
+                began = Some(Instant::now());
+                waiting.clear();
             }
-            // The reason why a member does not answer changes all the time.
-            if !subjects(&waiting).eq(subjects(&status.waiting)) {
+            let is_due =
+                waiting.len() != status.waiting.len() || printed.elapsed() > AUTHORITIES_REPEAT;
+            if is_due && waiting != status.waiting {
                 waiting.clone_from(&status.waiting);
-                changed = Some(Instant::now());
+                printed = Instant::now();
                 if !waiting.is_empty() {
                     console.line(&format!("    waiting for {}", waiting.join(", ")))?;
                 }
             }
-            let is_late = |what: &String| what.starts_with("node ") || what.starts_with("member ");
-            if waiting.iter().any(is_late)
-                && changed
-                    .take_if(|at| at.elapsed() > AUTHORITIES_STALLED)
-                    .is_some()
+            if began
+                .take_if(|at| at.elapsed().saturating_sub(grace) > AUTHORITIES_STALLED)
+                .is_some()
             {
                 console.note("Start or remove a member that does not answer. Upgrade an old agent, or run this command with --leave-behind in another terminal.");
             }
@@ -185,10 +189,6 @@ impl Caller<'_> {
         }
         Ok(is_new || issued.is_some())
     }
-}
-
-fn subjects(waiting: &[String]) -> impl Iterator<Item = &str> {
-    waiting.iter().filter_map(|what| what.split(" (").next())
 }
 
 fn planned(status: &AuthoritiesStatus) -> String {
