@@ -6,6 +6,7 @@ mod rebalance;
 mod rollouts;
 mod sets;
 mod streams;
+mod values;
 
 use rollouts::{deployment, replica_set};
 
@@ -676,7 +677,7 @@ async fn what_the_server_has_is_listed() {
 
 #[test]
 fn the_command_line_is_consistent() {
-    <crate::harness::Line as clap::CommandFactory>::command().debug_assert();
+    crate::harness::command().debug_assert();
 }
 
 #[tokio::test]

@@ -75,7 +75,7 @@ impl Options {
                 .map(str::to_owned)
                 .collect(),
             // The systemd unit waits for 15 minutes.
-            shutdown_grace: Duration::from_secs(values.number("shutdown-grace", 0..=840)?),
+            shutdown_grace: values.duration("shutdown-grace", 0..=840, "")?,
             token: values.given("token"),
             token_file: token_file(values)?,
             credential_providers: values.paths(
@@ -140,6 +140,7 @@ fn agent(values: &Values) -> Result<pontoon_agent::Options, ConfigError> {
         given.map(|path| path.or_else(|| is_usual.then(|| PathBuf::from(for_root))))
     };
     let mut options = pontoon_agent::Options::default();
+    options.version = Some(crate::VERSION);
     options.unsafe_sysctls = values.list("allowed-unsafe-sysctls", unsafe_sysctl)?;
     options.runtime_aliases = super::runtime_aliases::read(values)?;
     options.refuses_host_image = !values.is("host-image", "on", "off")?;

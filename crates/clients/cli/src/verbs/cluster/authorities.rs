@@ -1,8 +1,10 @@
 //! `cluster replace-authorities`: begins the replacement, shows its steps, and takes the caller's
 //! kubeconfig along.
 
-use crate::globals::{Globals, Surroundings, duration};
-use crate::limits::{AUTHORITIES_PAUSE, AUTHORITIES_SILENCE, AUTHORITIES_STALLED};
+use crate::limits::{
+    AUTHORITIES_PAUSE, AUTHORITIES_REPEAT, AUTHORITIES_SILENCE, AUTHORITIES_STALLED,
+};
+use crate::{command::Invocation, globals::duration};
 use crate::{console::Console, error::CliError, exit, kubeconfig, session::Session};
 use pontoon_client::messages::{AuthoritiesStatus, ReplaceAuthoritiesRequest};
 use pontoon_identity::authority::generations::is_issued_by;
@@ -34,8 +36,7 @@ pub struct ReplaceAuthoritiesArgs {
 
 /// The caller's kubeconfig, and the key for its next certificate.
 struct Caller<'a> {
-    globals: &'a Globals,
-    surroundings: &'a Surroundings,
+    invocation: &'a Invocation,
     key: String,
     request: String,
 }
@@ -43,11 +44,10 @@ struct Caller<'a> {
 impl ReplaceAuthoritiesArgs {
     pub(crate) async fn run(
         self,
-        globals: &Globals,
-        surroundings: &Surroundings,
+        invocation: &Invocation,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let client = Session::open(globals, surroundings)?.client;
+        let client = Session::open(invocation)?.client;
         let before = client.authorities_status().await?;
         let begins = before.step == 0 || !before.finished.is_empty();
         if begins {
@@ -78,12 +78,11 @@ impl ReplaceAuthoritiesArgs {
             ));
         }
         let caller = Caller {
-            globals,
-            surroundings,
+            invocation,
             key,
             request,
         };
-        let status = caller.watch(status, console).await?;
+        let status = caller.watch(status, self.grace, console).await?;
         console.print(&outcome(&status, caller.renew(&status)?))?;
         Ok(exit::OK)
     }
@@ -93,27 +92,29 @@ impl Caller<'_> {
     async fn watch(
         &self,
         mut status: AuthoritiesStatus,
+        grace: Duration,
         console: &mut Console,
     ) -> Result<AuthoritiesStatus, CliError> {
         let (mut step, mut waiting) = (0, Vec::new());
-        let mut changed = Some(Instant::now());
+        let (mut began, mut printed) = (None, Instant::now());
         while status.finished.is_empty() {
             if std::mem::replace(&mut step, status.step) != step {
                 console.line(&format!("{step}/{} {}", status.steps, status.activity))?;
+                began = Some(Instant::now());
+                waiting.clear();
             }
-            // The reason why a member does not answer changes all the time.
-            if !subjects(&waiting).eq(subjects(&status.waiting)) {
+            let is_due =
+                waiting.len() != status.waiting.len() || printed.elapsed() > AUTHORITIES_REPEAT;
+            if is_due && waiting != status.waiting {
                 waiting.clone_from(&status.waiting);
-                changed = Some(Instant::now());
+                printed = Instant::now();
                 if !waiting.is_empty() {
                     console.line(&format!("    waiting for {}", waiting.join(", ")))?;
                 }
             }
-            let is_late = |what: &String| what.starts_with("node ") || what.starts_with("member ");
-            if waiting.iter().any(is_late)
-                && changed
-                    .take_if(|at| at.elapsed() > AUTHORITIES_STALLED)
-                    .is_some()
+            if began
+                .take_if(|at| at.elapsed().saturating_sub(grace) > AUTHORITIES_STALLED)
+                .is_some()
             {
                 console.note("Start or remove a member that does not answer. Upgrade an old agent, or run this command with --leave-behind in another terminal.");
             }
@@ -129,7 +130,7 @@ impl Caller<'_> {
         let latest = Instant::now() + AUTHORITIES_SILENCE;
         loop {
             sleep(AUTHORITIES_PAUSE).await;
-            let session = Session::open(self.globals, self.surroundings)?;
+            let session = Session::open(self.invocation)?;
             match session.client.authorities_status().await {
                 Ok(status) => return Ok(status),
                 Err(_) if is_cut_off => {
@@ -153,7 +154,7 @@ impl Caller<'_> {
         let Ok(announced) = pem::certificates("the cluster", status.certificates.as_bytes()) else {
             return Ok(false);
         };
-        let present = kubeconfig::read(self.globals, self.surroundings)?.base;
+        let present = kubeconfig::read(self.invocation)?.base;
         // The kubeconfig of a proxy has an authority of its own.
         if !present
             .authorities
@@ -176,9 +177,9 @@ impl Caller<'_> {
             .ok()
             .filter(|_| !is_new && status.request == self.request);
         if issued.is_some() || present.authorities != announced {
-            let mut contexts = kubeconfig::contexts(self.globals, self.surroundings)?;
-            let context = self
-                .globals
+            let globals = &self.invocation.globals;
+            let mut contexts = kubeconfig::contexts(globals, &self.invocation.surroundings)?;
+            let context = globals
                 .context
                 .as_deref()
                 .unwrap_or(contexts.current())
@@ -188,10 +189,6 @@ impl Caller<'_> {
         }
         Ok(is_new || issued.is_some())
     }
-}
-
-fn subjects(waiting: &[String]) -> impl Iterator<Item = &str> {
-    waiting.iter().filter_map(|what| what.split(" (").next())
 }
 
 fn planned(status: &AuthoritiesStatus) -> String {
