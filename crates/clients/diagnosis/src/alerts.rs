@@ -3,7 +3,7 @@
 use crate::{
     Finding, Health, Subject, Survey, fields,
     limits::OPEN_ALERTS_COUNT,
-    look::{Look, Pass},
+    lookup::{Look, Pass},
 };
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};

@@ -6,8 +6,8 @@ use crate::{
     Finding, Subject,
     collection::{Collection, Key},
     fields,
-    look::{Look, Pass},
-    story::Story,
+    lookup::{Look, Pass},
+    verdict::Story,
 };
 use serde_json::Value;
 

@@ -4,8 +4,8 @@ use crate::{
     collection::Key,
     fields,
     limits::EVENT_DELAY_SECONDS,
-    look::Look,
-    story::{Story, command, holds, said, verb},
+    lookup::Look,
+    verdict::{Story, command, holds, said, verb},
     workload,
 };
 use jiff::Timestamp;

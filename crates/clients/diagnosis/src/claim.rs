@@ -6,9 +6,9 @@ use crate::{
     collection::Key,
     events, fields,
     limits::REPAIR_TOLD_SECONDS,
-    look::{CLAIMS, Look, NODES, PODS},
+    lookup::{CLAIMS, Look, NODES, PODS},
     node::{self, Harm},
-    story::{Story, command, holds, is_deleted, said, verb},
+    verdict::{Story, command, holds, is_deleted, said, verb},
 };
 use pontoon_api::{quantity::Quantity, volume::local};
 use serde_json::Value;

@@ -2,7 +2,7 @@
 
 use crate::{
     Finding, Health, Subject, fields,
-    look::{Look, Pass},
+    lookup::{Look, Pass},
 };
 use pontoon_api::manifest::FOLDERS;
 use serde_json::Value;

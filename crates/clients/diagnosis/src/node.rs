@@ -5,9 +5,9 @@
 use crate::{
     events, fields,
     limits::{NAMED_COUNT, NODE_WARNING_SECONDS},
-    look::{Look, NODES},
+    lookup::{Look, NODES},
     rootless,
-    story::{Story, holds, said, verb},
+    verdict::{Story, holds, said, verb},
 };
 use pontoon_api::kinds::duration::since;
 use pontoon_api::node_features::Features;

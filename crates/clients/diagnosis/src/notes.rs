@@ -1,7 +1,7 @@
 //! What the cluster has noted about an object: in an Event that stays, or in an upgraded cluster in an
 //! annotation of the object (ADR 35).
 
-use crate::{collection::Key, fields, look::Look};
+use crate::{collection::Key, fields, lookup::Look};
 use serde_json::Value;
 
 /// The annotation with the text, the reason of the Event, and what follows the uid in its name.

@@ -11,9 +11,9 @@ pub(crate) use ready::ports;
 
 use crate::{
     claim, fields,
-    look::Look,
+    lookup::Look,
     node, pulls, rootless,
-    story::{Story, command, said, verb},
+    verdict::{Story, command, said, verb},
 };
 use jiff::Timestamp;
 use serde_json::Value;

@@ -3,9 +3,9 @@
 
 use crate::{
     fields,
-    look::{Look, NODES},
+    lookup::{Look, NODES},
     pod::statuses,
-    story::{Story, holds, said},
+    verdict::{Story, holds, said},
 };
 use serde_json::Value;
 

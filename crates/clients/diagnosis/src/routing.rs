@@ -11,9 +11,9 @@ pub(crate) use ports::{taken_ports, unopened_port};
 use crate::{
     Health,
     fields::{self, list, text},
-    look::{GATEWAY_API, Look, SERVICES},
+    lookup::{GATEWAY_API, Look, SERVICES},
     notes, service,
-    story::{Story, counted, holds, said, verb},
+    verdict::{Story, counted, holds, said, verb},
 };
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -5,12 +5,12 @@ mod targets;
 use crate::{
     Finding, Subject,
     collection::Key,
-    fields,
+    diagnose, fields,
     limits::NAMED_COUNT,
-    look::{Look, NODES},
+    lookup::{Look, NODES},
     node::{self, Harm},
-    object, pod,
-    story::{Story, WELL, command, counted, is_deleted, verb},
+    pod,
+    verdict::{Story, WELL, command, counted, is_deleted, verb},
     workload,
 };
 use serde_json::Value;
@@ -20,7 +20,7 @@ use std::collections::BTreeSet;
 pub(crate) fn finding(look: &Look<'_>, service: &Value) -> Finding {
     let (subject, known) = (Subject::of(service), &look.pass.services);
     let found = known.borrow().get(&subject).cloned();
-    let found = found.unwrap_or_else(|| object::finding(look.pass, service));
+    let found = found.unwrap_or_else(|| diagnose::finding(look.pass, service));
     for unchecked in &found.unchecked {
         look.not_checked(&unchecked.what, &unchecked.why);
     }

@@ -3,8 +3,8 @@
 use crate::{
     fields,
     limits::SLEEP_ANSWER_SECONDS,
-    look::Look,
-    story::{Story, WELL, holds, said, verb},
+    lookup::Look,
+    verdict::{Story, WELL, holds, said, verb},
     workload,
 };
 use pontoon_api::sleep::{CONDITION, SLEEP_AFTER};

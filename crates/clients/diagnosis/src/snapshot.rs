@@ -3,8 +3,9 @@
 use crate::{
     Finding, Listener, Survey,
     collection::Collection,
-    look::{Look, Pass},
-    object, survey, wait,
+    diagnose,
+    lookup::{Look, Pass},
+    survey, wait,
 };
 use jiff::Timestamp;
 use serde_json::Value;
@@ -83,7 +84,7 @@ impl Snapshot {
     /// Judges one object.
     pub fn diagnose(&self, object: &Value, now: Timestamp) -> Result<Finding, Vec<Query>> {
         let pass = Pass::new(self, now, None);
-        let finding = object::finding(&pass, object);
+        let finding = diagnose::finding(&pass, object);
         pass.finish(finding)
     }
 

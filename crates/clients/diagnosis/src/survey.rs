@@ -3,12 +3,12 @@
 mod amend;
 
 use crate::{
-    Finding, Health, Subject, Unchecked, fields,
+    Finding, Health, Subject, Unchecked, diagnose, fields,
     finding::Printable,
     limits::NAMED_COUNT,
-    look::{CLAIMS, GATEWAY_API, Kind, Look, NODES, PODS, Pass, SERVICES},
-    object, pod,
-    story::{counted, is_deleted},
+    lookup::{CLAIMS, GATEWAY_API, Kind, Look, NODES, PODS, Pass, SERVICES},
+    pod,
+    verdict::{counted, is_deleted},
 };
 use serde_json::Value;
 use std::{
@@ -75,10 +75,10 @@ pub(crate) fn of<'a>(pass: &'a Pass<'a>, namespace: &str) -> Survey {
         let present = objects.iter().filter(|it| !is_told_by_owner(&look, it));
         if kind == PODS {
             for alike in groups(&look, present) {
-                sorter.add(object::finding(pass, alike[0]), &alike[1..]);
+                sorter.add(diagnose::finding(pass, alike[0]), &alike[1..]);
             }
         } else {
-            present.for_each(|it| sorter.add(object::finding(pass, it), &[]));
+            present.for_each(|it| sorter.add(diagnose::finding(pass, it), &[]));
         }
     }
     for finding in crate::folders::findings(pass) {

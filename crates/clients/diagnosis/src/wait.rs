@@ -7,11 +7,11 @@ pub use trial::Trial;
 use crate::{
     Snapshot, claim, fields,
     finding::Printable,
-    look::{Look, Pass},
+    lookup::{Look, Pass},
     pod, pulls,
     rollout::{self, Progressed},
     routing,
-    story::{holds, is_deleted, said},
+    verdict::{holds, is_deleted, said},
 };
 use jiff::Timestamp;
 use serde_json::Value;

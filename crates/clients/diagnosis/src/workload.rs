@@ -4,11 +4,11 @@ use crate::{
     collection::{Key, TEMPLATE_LABELS},
     fields,
     limits::NAMED_COUNT,
-    look::{Look, NODES, PODS},
+    lookup::{Look, NODES, PODS},
     pod,
     rollout::{self, Progressed},
     rootless, sleep,
-    story::{Story, WELL, counted, holds, is_deleted, said, verb},
+    verdict::{Story, WELL, counted, holds, is_deleted, said, verb},
 };
 use pontoon_api::rollout::{ON_CONFIG_CHANGE, ROLLED_BACK};
 use serde_json::Value;

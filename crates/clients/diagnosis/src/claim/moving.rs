@@ -2,7 +2,7 @@
 
 use crate::{
     fields,
-    story::{Story, said},
+    verdict::{Story, said},
 };
 use serde_json::Value;
 

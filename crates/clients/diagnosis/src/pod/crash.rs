@@ -4,9 +4,9 @@ use super::{remedy, statuses};
 use crate::{
     fields,
     limits::LOG_LINE_CHARS,
-    look::Look,
+    lookup::Look,
     rights,
-    story::{Story, command, counted},
+    verdict::{Story, command, counted},
 };
 use jiff::Timestamp;
 use pontoon_api::kinds::duration::since;

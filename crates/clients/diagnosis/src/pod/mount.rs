@@ -3,9 +3,9 @@
 use super::{cannot_start, crash, statuses};
 use crate::{
     events, fields,
-    look::Look,
+    lookup::Look,
     pulls,
-    story::{Story, command, said, verb},
+    verdict::{Story, command, said, verb},
 };
 use serde_json::Value;
 

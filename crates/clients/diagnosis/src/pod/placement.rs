@@ -2,8 +2,8 @@
 
 use crate::{
     claim, fields,
-    look::Look,
-    story::{Story, command, said},
+    lookup::Look,
+    verdict::{Story, command, said},
 };
 use pontoon_api::start_order::{Dependency, GATE, START_AFTER};
 use serde_json::Value;

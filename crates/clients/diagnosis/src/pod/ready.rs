@@ -8,8 +8,8 @@ use crate::{
         SETTLED_SECONDS,
     },
     listeners::{self, BIND_ALL, Reach},
-    look::Look,
-    story::{Story, WELL, command, counted},
+    lookup::Look,
+    verdict::{Story, WELL, command, counted},
 };
 use pontoon_api::kinds::duration::since;
 use serde_json::Value;

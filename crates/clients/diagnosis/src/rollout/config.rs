@@ -1,7 +1,7 @@
 //! Workloads that roll when a ConfigMap or Secret changes. Their note has a digest of each source,
 //! and the controller renews it in the same transaction that starts the rollout.
 
-use crate::{fields, look::Look, notes};
+use crate::{fields, lookup::Look, notes};
 use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};

@@ -3,9 +3,9 @@
 use crate::{
     Health,
     fields::text,
-    look::{Look, SERVICES},
+    lookup::{Look, SERVICES},
     service,
-    story::{Story, verb},
+    verdict::{Story, verb},
 };
 use serde_json::Value;
 

@@ -4,8 +4,8 @@ use crate::{
     collection::Key,
     fields::{self, list, text},
     limits::CERTIFICATE_WARNING_SECONDS,
-    look::Look,
-    story::Story,
+    lookup::Look,
+    verdict::Story,
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use pontoon_api::kinds::duration::human;

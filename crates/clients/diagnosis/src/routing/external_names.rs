@@ -4,8 +4,8 @@ use crate::{
     events,
     fields::{self, text},
     limits::NODE_WARNING_SECONDS,
-    look::{Look, NODES},
-    story::Story,
+    lookup::{Look, NODES},
+    verdict::Story,
 };
 use serde_json::Value;
 

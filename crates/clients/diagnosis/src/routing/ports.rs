@@ -6,8 +6,8 @@ use crate::{
     fields::{self, list, text},
     limits::{NAMED_COUNT, NODE_WARNING_SECONDS},
     listeners::protocol,
-    look::{Look, NODES, SERVICES},
-    story::{Story, verb},
+    lookup::{Look, NODES, SERVICES},
+    verdict::{Story, verb},
 };
 use serde_json::Value;
 

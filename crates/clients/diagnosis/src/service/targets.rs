@@ -4,8 +4,8 @@ use crate::{
     Listener, fields,
     limits::NAMED_COUNT,
     listeners::{self, BIND_ALL, Reach, protocol},
-    look::Look,
-    story::{Story, verb},
+    lookup::Look,
+    verdict::{Story, verb},
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

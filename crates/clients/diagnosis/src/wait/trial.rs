@@ -4,9 +4,9 @@
 use crate::{
     fields,
     limits::{TRIAL_MAX_SECONDS, TRIAL_SECONDS},
-    look::{Look, PODS},
+    lookup::{Look, PODS},
     pod,
-    story::is_deleted,
+    verdict::is_deleted,
 };
 use jiff::SignedDuration;
 use serde_json::Value;

@@ -3,9 +3,9 @@
 use crate::{
     Finding, Health, Subject, batch, claim, events, fields,
     limits::{DELETION_SECONDS, NAMED_COUNT},
-    look::{Look, Pass},
+    lookup::{Look, Pass},
     node, notes, pod, routing, service,
-    story::{Story, WELL, counted, holds, is_deleted, said},
+    verdict::{Story, WELL, counted, holds, is_deleted, said},
     workload,
 };
 use pontoon_api::kinds::duration::since;
