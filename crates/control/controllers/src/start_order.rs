@@ -17,6 +17,7 @@ use pontoon_api::start_order::{self, Dependency, GATE, START_AFTER};
 use pontoon_objects::start_order::{StartAfter, inherited, workload_key};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Meta, Object, Stored, View};
+use pontoon_types::internal::reports::START_BLOCKED;
 use serde_json::Value;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -25,6 +26,13 @@ use std::sync::Arc;
 /// See the module.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct StartOrder;
+
+/// What a pod waits for.
+struct Wait {
+    message: String,
+    /// Whether a person must act.
+    is_blocked: bool,
+}
 
 impl Controller for StartOrder {
     fn name(&self) -> &'static str {
@@ -51,7 +59,7 @@ impl Controller for StartOrder {
 
     fn plan(&self, view: &View, key: &Key, _: &Context<'_>) -> Result<Plan, PlanError> {
         let (mut plan, mut bytes) = (Plan::default(), 0);
-        let mut known = BTreeMap::<Vec<Box<str>>, Option<String>>::new();
+        let mut known = BTreeMap::<Vec<Box<str>>, Option<Wait>>::new();
         for pod in waiting(view, Some(&*key.namespace)) {
             if bytes >= PLAN_BYTES || plan.writes.len() >= BURST_REPLICAS {
                 break;
@@ -60,12 +68,16 @@ impl Controller for StartOrder {
             }
             let wait = match known.entry(annotations(view, pod)?) {
                 Entry::Occupied(found) => found.into_mut(),
-                Entry::Vacant(place) => place.insert(reason(view, pod)?),
+                Entry::Vacant(place) => place.insert(wait(view, pod)?),
             };
             let (object, writes) = (pod.object(), plan.writes.len());
-            match wait {
-                Some(why) => explain(&mut plan, &object, why)?,
-                None => plan.edit(&object, remove_gate)?,
+            match next_condition(&object, wait.as_ref())? {
+                Some(condition) => plan.writes.push(Intent::Condition {
+                    base: object.clone(),
+                    condition: serde_json::to_value(condition)?,
+                }),
+                None if wait.is_none() => plan.edit(&object, remove_gate)?,
+                None => {}
             }
             bytes += (plan.writes.len() - writes) * object.json.len();
         }
@@ -78,18 +90,27 @@ impl Controller for StartOrder {
 /// # Errors
 /// An object cannot be read.
 pub fn reason(view: &View, pod: Stored<'_, Pod>) -> Result<Option<String>, PlanError> {
-    let unmet = match unmet(view, pod) {
-        Err(PlanError::Impossible(why)) => return Ok(Some(why)),
-        other => other?,
+    Ok(wait(view, pod)?.map(|it| it.message))
+}
+
+fn wait(view: &View, pod: Stored<'_, Pod>) -> Result<Option<Wait>, PlanError> {
+    let (message, is_blocked) = match unmet(view, pod) {
+        Err(PlanError::Impossible(why)) => (why, true),
+        Err(other) => return Err(other),
+        Ok(unmet) if unmet.is_empty() => return Ok(None),
+        Ok(unmet) if let Some(cycle) = cycle(view, pod, &unmet) => {
+            (format!("the start order has a cycle: {cycle}"), true)
+        }
+        Ok(unmet) => {
+            let parts = unmet.iter().map(|(it, why)| format!("{it} {}", why.text()));
+            let blocks = |it: &(_, Unmet)| matches!(it.1, Unmet::Missing | Unmet::Failed);
+            (Vec::from_iter(parts).join("; "), unmet.iter().any(blocks))
+        }
     };
-    if let Some(cycle) = cycle(view, pod, &unmet) {
-        return Ok(Some(format!("the start order has a cycle: {cycle}")));
-    }
-    let parts: Vec<String> = unmet
-        .iter()
-        .map(|(it, why)| format!("{it} {}", why.text()))
-        .collect();
-    Ok((!parts.is_empty()).then(|| parts.join("; ")))
+    Ok(Some(Wait {
+        message,
+        is_blocked,
+    }))
 }
 
 /// For forecasts, in which no Job ends: lets a pod start that waits only for Jobs that run.
@@ -223,22 +244,31 @@ fn remove_gate(pod: &mut Value) {
     }
 }
 
-fn explain(plan: &mut Plan, base: &Arc<Object>, why: &str) -> Result<(), PlanError> {
+/// The condition that a pod needs next. [`START_BLOCKED`] is true only beside a message that
+/// explains it, so it is set after the message and cleared before it.
+fn next_condition(
+    base: &Arc<Object>,
+    wait: Option<&Wait>,
+) -> Result<Option<PodCondition>, PlanError> {
     let pod = crate::pod::outline(base)?;
-    let told = crate::pod::condition(&pod, "PodScheduled");
-    if told.and_then(|it| it.message.as_deref()) != Some(why) {
-        let condition = serde_json::to_value(PodCondition {
-            type_: "PodScheduled".to_owned(),
-            status: "False".to_owned(),
-            reason: Some("SchedulingGated".to_owned()),
-            message: Some(why.to_owned()),
-            last_transition_time: pod.metadata.creation_timestamp.clone(),
-            ..PodCondition::default()
-        })?;
-        plan.writes.push(Intent::Condition {
-            base: base.clone(),
-            condition,
-        });
-    }
-    Ok(())
+    let [scheduled, blocked] =
+        ["PodScheduled", START_BLOCKED].map(|it| crate::pod::condition(&pod, it));
+    let was_blocked = blocked.is_some_and(|it| it.status == "True");
+    let is_blocked = wait.is_some_and(|it| it.is_blocked);
+    let (kind, status, message) = match wait.map(|it| &it.message) {
+        _ if was_blocked && !is_blocked => (START_BLOCKED, "False", None),
+        new @ Some(_) if new != scheduled.and_then(|it| it.message.as_ref()) => {
+            ("PodScheduled", "False", new)
+        }
+        _ if is_blocked && !was_blocked => (START_BLOCKED, "True", None),
+        _ => return Ok(None),
+    };
+    Ok(Some(PodCondition {
+        type_: kind.to_owned(),
+        status: status.to_owned(),
+        reason: message.map(|_| "SchedulingGated".to_owned()),
+        message: message.cloned(),
+        last_transition_time: pod.metadata.creation_timestamp.clone(),
+        ..PodCondition::default()
+    }))
 }

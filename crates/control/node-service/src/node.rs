@@ -12,6 +12,7 @@ use pontoon_objects::json::timestamp;
 use pontoon_objects::summaries::NodeSummary;
 use pontoon_objects::{Draft, Drafted, Start, Stop};
 use pontoon_state::Key;
+use pontoon_types::internal::reports::UNREACHABLE_NODES;
 use serde_json::{Value, json};
 
 /// What of `Node.status` is the agent's to say.
@@ -122,6 +123,7 @@ impl Inner {
 pub(super) fn checked(target: &Target, node: Value, stored: &Value) -> Result<Value, VerbError> {
     let spec = node["spec"].clone();
     let labels = node["metadata"]["labels"].clone();
+    let annotations = node["metadata"]["annotations"].clone();
     let admitted = target
         .kind
         .update(node, stored, Part::Status)
@@ -134,6 +136,9 @@ pub(super) fn checked(target: &Target, node: Value, stored: &Value) -> Result<Va
     }
     if !labels.is_null() {
         object["metadata"]["labels"] = labels;
+    }
+    if annotations.is_object() {
+        object["metadata"]["annotations"] = annotations;
     }
     Ok(object)
 }
@@ -187,9 +192,17 @@ fn refresh(node: &mut Value, sent: &Value) {
 
 /// Ready stays in the last place if the agent sends it there, because scripts look for it there.
 fn merge_node_conditions(node: &mut Value, sent: &[Value]) {
+    let mut sent = sent.to_vec();
+    if let Some(Value::Object(it)) = sent.iter_mut().find(|it| it["type"] == "PodsUnreachable") {
+        // A condition has no field for the nodes that an agent lists in it.
+        if let Some(nodes @ Value::String(_)) = it.remove(UNREACHABLE_NODES) {
+            node["metadata"]["annotations"][UNREACHABLE_NODES] = nodes;
+        } else if let Some(Value::Object(all)) = node.pointer_mut("/metadata/annotations") {
+            all.remove(UNREACHABLE_NODES);
+        }
+    }
     let stored = &mut node["status"]["conditions"];
     // An agent that connects does not know since when a condition holds.
-    let mut sent = sent.to_vec();
     for condition in sent.iter_mut().filter(|it| it.is_object()) {
         let is_same =
             |it: &&Value| it["type"] == condition["type"] && it["status"] == condition["status"];
@@ -237,6 +250,20 @@ fn give_range(node: &mut Value, range: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_lists_the_peers_that_it_does_not_reach_as_long_as_its_agent_does() {
+        let target = core_target(Node::RESOURCE, "", "one").part("status");
+        let mut stored = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one", "resourceVersion": "1"}});
+        for peers in [json!("two,three"), Value::Null] {
+            let sent =
+                json!({"type": "PodsUnreachable", "status": "True", UNREACHABLE_NODES: peers});
+            let mut node = stored.clone();
+            merge_node_conditions(&mut node, &[sent]);
+            stored = checked(&target, node, &stored).expect("the node is valid");
+            assert_eq!(stored["metadata"]["annotations"][UNREACHABLE_NODES], peers);
+        }
+    }
 
     #[test]
     fn a_node_has_the_features_of_its_last_hello() {

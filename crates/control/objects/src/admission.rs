@@ -15,6 +15,7 @@
 
 pub mod claims;
 mod classes;
+mod client_events;
 pub mod cluster_defaults;
 mod configured;
 mod critical;
@@ -69,6 +70,7 @@ const MUTATIONS: &[Mutation] = &[
     devices::mutate,
     encryption::mutate,
     cluster_defaults::mutate,
+    client_events::mutate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.

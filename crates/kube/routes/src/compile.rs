@@ -24,6 +24,8 @@ pub struct Report {
     pub service: Option<Value>,
     /// The status of a kind of Gateway API, without times and shared addresses.
     pub(crate) status: Value,
+    /// Those of the problems that are only a setting without effect.
+    pub(crate) ignored: Vec<String>,
     /// An Ingress without a class, which another controller may serve too.
     pub(crate) classless: bool,
 }
@@ -162,6 +164,14 @@ impl Compiled {
 impl Compiler<'_> {
     pub(crate) fn report(&mut self, name: &Name) -> &mut Report {
         self.reports.entry(name.clone()).or_default()
+    }
+
+    /// Reports a setting that is left out, and harms no request.
+    pub(crate) fn ignore(&mut self, name: &Name, problem: String) {
+        let known = self.report(name).problems.len();
+        self.complain(name, problem);
+        let report = self.report(name);
+        report.ignored.extend(report.problems.get(known).cloned());
     }
 
     pub(crate) fn complain(&mut self, name: &Name, mut problem: String) {

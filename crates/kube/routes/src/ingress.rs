@@ -75,7 +75,9 @@ pub fn ingress_warnings(store: &dyn Store, ingress: &serde_json::Value) -> Vec<S
     let missing = missing.map(|name| {
         format!("Middleware {name} does not exist; until it does, the Ingress answers 403")
     });
-    missing.into_iter().chain(settings.warnings).collect()
+    // Harmless ones come last, because lists of warnings are cut off.
+    let warnings = settings.warnings.into_iter().chain(settings.ignored);
+    missing.into_iter().chain(warnings).collect()
 }
 
 pub(crate) fn compile(compiler: &mut Compiler<'_>) {
@@ -110,6 +112,9 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
         compiler.report(&one.name).classless = one.ingress.class().is_none();
         for warning in &one.settings.warnings {
             compiler.complain(&one.name, warning.clone());
+        }
+        for warning in &one.settings.ignored {
+            compiler.ignore(&one.name, warning.clone());
         }
         if let Err(problem) = one.check(compiler) {
             compiler.complain(&one.name, format!("it is not served: {problem}"));

@@ -98,8 +98,13 @@ impl Stated {
             .as_ref()
             .and_then(|note| serde_json::from_str(note).ok())
             .unwrap_or_default();
-        *note = report
-            .map(|report| json!({"addresses": shared, "problems": report.problems}).to_string());
+        *note = report.map(|report| {
+            let mut note = json!({"addresses": shared, "problems": report.problems});
+            if !report.problems.is_empty() {
+                note["ignored"] = json!(report.ignored);
+            }
+            note.to_string()
+        });
         let is_ours = |item: &Value| {
             items(&before["addresses"]).contains(&item["ip"])
                 || shared.iter().any(|ip| item["ip"] == *ip)

@@ -1,6 +1,7 @@
 //! What other crates of Pontoon need, and no release promises.
 
 pub mod duration;
+pub mod reports;
 pub mod version;
 
 use crate::validation::format::dns_subdomain;

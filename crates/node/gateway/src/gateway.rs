@@ -184,6 +184,10 @@ impl Gateway {
         problems
     }
 
+    pub(crate) fn unopened_ports(&self) -> BTreeMap<String, u16> {
+        self.state.lock().ports.unopened.clone()
+    }
+
     /// Puts the orders for all Deployments that may sleep in force.
     pub(crate) fn order_sleep(&self, orders: Orders) -> Vec<(String, Report)> {
         let mut state = self.state.lock();

@@ -26,6 +26,8 @@ pub(crate) enum Placement {
 
 pub(crate) struct Ports {
     pub(crate) sockets: Sockets,
+    /// The TCP ports that could not be opened, by their problem.
+    pub(crate) unopened: BTreeMap<String, u16>,
     placement: Placement,
     open: BTreeMap<u16, Accepting>,
     udp: UdpPorts,
@@ -63,6 +65,7 @@ impl Ports {
             placement,
             udp: UdpPorts::new(udp),
             open: BTreeMap::new(),
+            unopened: BTreeMap::new(),
         }
     }
 
@@ -84,11 +87,14 @@ impl Ports {
         let mut problems = self
             .udp
             .set(&table.udp_ports().collect(), &self.placement, shared);
+        self.unopened.clear();
         for port in wanted {
             if !self.open.contains_key(&port)
                 && let Err(error) = self.listen(port, shared)
             {
-                problems.push(self.placement.explain(port, &error));
+                let problem = self.placement.explain(port, &error);
+                self.unopened.insert(problem.clone(), port);
+                problems.push(problem);
             }
         }
         problems

@@ -84,6 +84,7 @@ fn obey(agent: &mut Channel, gateway: &Gateway, identity: &str) -> io::Result<()
     let report = Report {
         problems: gateway.apply(change),
         tally: counts.then(|| gateway.take_tally()),
+        ports: gateway.unopened_ports(),
     };
     agent.send(&report, &Sockets::new())
 }

@@ -16,6 +16,15 @@ impl Cluster {
         self.pass(0);
     }
 
+    fn blocked_pods(&self) -> usize {
+        let pods = self.view.list("pods", None).map(|it| it.value().unwrap());
+        let conditions = pods.filter_map(|it| it["status"]["conditions"].as_array().cloned());
+        conditions
+            .flatten()
+            .filter(|it| it["type"] == "pontoon/StartBlocked" && it["status"] == "True")
+            .count()
+    }
+
     /// What the gated pods are told.
     fn waits(&self) -> Vec<String> {
         let pods = self.view.list("pods", None).map(|it| it.value().unwrap());
@@ -35,8 +44,10 @@ fn a_pod_waits_for_the_present_template_of_its_dependency() {
     let mut cluster = Cluster::start();
     cluster.add_ordered("Deployment", "web", "deployment/db");
     assert_eq!(cluster.waits(), ["deployment/db does not exist"]);
+    assert_eq!(cluster.blocked_pods(), 1);
     cluster.add_ordered("Deployment", "db", "");
     assert_eq!(cluster.waits(), ["deployment/db is not ready"]);
+    assert_eq!(cluster.blocked_pods(), 0);
     cluster.report("db", true, 0);
     assert!(cluster.waits().is_empty());
     cluster.report("web", true, 0);
@@ -58,10 +69,12 @@ fn a_cycle_is_named_and_ends_with_the_annotation() {
         cluster.waits()[0],
         "the start order has a cycle: deployment/a -> deployment/b -> deployment/a"
     );
+    assert_eq!(cluster.blocked_pods(), 2);
     cluster.edit("deployments.apps", Part::Main, |it| {
         it["metadata"]["annotations"] = json!({})
     });
     assert!(cluster.waits().is_empty());
+    assert_eq!(cluster.blocked_pods(), 0);
 }
 
 #[test]

@@ -42,6 +42,8 @@ const GUARDS: [&str; 11] = [
 #[derive(Default)]
 pub(super) struct Settings {
     pub(super) warnings: Vec<String>,
+    /// Warnings of annotations that have no effect.
+    pub(super) ignored: Vec<String>,
     /// The filters that keep clients out. They come before all others.
     pub(super) guards: Vec<Filter>,
     /// The steps that can answer in place of a pod.
@@ -72,6 +74,7 @@ pub(super) struct Settings {
 pub(super) struct Annotations<'a> {
     left: BTreeMap<&'a str, &'a str>,
     warnings: Vec<String>,
+    ignored: Vec<String>,
     closed: bool,
 }
 
@@ -87,6 +90,7 @@ impl Settings {
         let mut given = Annotations {
             left: left.collect(),
             warnings: Vec::new(),
+            ignored: Vec::new(),
             closed: false,
         };
         if given.left.is_empty() {
@@ -95,6 +99,7 @@ impl Settings {
         let mut guards = given.sources();
         let mut settings = Self {
             warnings: Vec::new(),
+            ignored: Vec::new(),
             authentication: Authentication::read(&mut given, &mut guards),
             middlewares: given.middlewares(),
             checks: Vec::new(),
@@ -155,6 +160,7 @@ impl Settings {
             settings.close();
         }
         settings.warnings = given.warnings;
+        settings.ignored = given.ignored;
         settings
     }
 
@@ -229,10 +235,9 @@ impl Annotations<'_> {
     fn refuse(&mut self, name: &str, why: &str) {
         if is_guard(name) {
             self.closed = true;
-            // It comes first, because lists of warnings are cut off.
             self.warnings.insert(0, format!("annotation {name} {why}; it may restrict access, so the Ingress answers 403 while it is there"));
         } else {
-            self.warnings
+            self.ignored
                 .push(format!("annotation {name} {why}; it has no effect"));
         }
     }

@@ -120,7 +120,7 @@ impl Chain<'_, '_> {
             }
             [(kind, _)] if matches!(kind.as_str(), "compress" | "retry") => {
                 let problem = wrong(format!("{kind} is not supported; it has no effect"));
-                self.compiler.complain(self.by, problem);
+                self.compiler.ignore(self.by, problem);
                 Ok(())
             }
             [(kind, spec)] => {

@@ -39,7 +39,7 @@ pub(super) fn adapt(
                 sticky.max_age_seconds = value.parse().ok().filter(|age| *age > 0);
             }
             ("passhostheader" | "sticky.cookie.httponly" | "sticky.cookie.secure", "true") => {}
-            _ => compiler.complain(
+            _ => compiler.ignore(
                 by,
                 format!(
                     "annotation {key} of Service {} is not supported with this value; it has no effect",

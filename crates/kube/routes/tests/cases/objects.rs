@@ -220,6 +220,11 @@ impl Objects {
             .unwrap_or_default();
         lines.push(format!("problems={}", lines.len()));
         let object = self.get(&name);
+        if let Some(note) = object["metadata"]["annotations"]["pontoon/ingress-status"].as_str() {
+            let note: Value = note.parse().unwrap();
+            let ignored = note["ignored"].as_array();
+            lines.extend(ignored.map(|it| format!("ignored={}", it.len())));
+        }
         let status = &object["status"];
         lines.push(format!("sets={}", status["attachedListenerSets"]));
         let mut holders = vec![(String::new(), status)];

@@ -8,11 +8,12 @@
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{
-    ConfigMap, Endpoints, Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod,
-    PodTemplateSpec, Secret, Service,
+    ConfigMap, Endpoints, Event, Namespace, Node, PersistentVolume, PersistentVolumeClaim, Pod,
+    PodTemplateSpec, ReplicationController, Secret, Service,
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use k8s_openapi::api::storage::v1::{CSIDriver, VolumeAttachment};
+use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
+use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass, VolumeAttachment};
 use serde::de::DeserializeOwned;
 
 /// As `serde_json::from_slice`. Use it for Kubernetes' types: it keeps the build short.
@@ -35,6 +36,9 @@ static COMPILED: &[fn(&[u8]) -> bool] = &[
     fits::<Deployment>,
     fits::<Endpoints>,
     fits::<EndpointSlice>,
+    fits::<Event>,
+    fits::<Ingress>,
+    fits::<IngressClass>,
     fits::<Job>,
     fits::<Namespace>,
     fits::<Node>,
@@ -43,9 +47,11 @@ static COMPILED: &[fn(&[u8]) -> bool] = &[
     fits::<Pod>,
     fits::<PodTemplateSpec>,
     fits::<ReplicaSet>,
+    fits::<ReplicationController>,
     fits::<Secret>,
     fits::<Service>,
     fits::<StatefulSet>,
+    fits::<StorageClass>,
     fits::<VolumeAttachment>,
 ];
 

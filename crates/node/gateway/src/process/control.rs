@@ -34,4 +34,7 @@ pub(super) enum Order {
 pub(super) struct Report {
     pub(super) problems: Vec<String>,
     pub(super) tally: Option<Tally>,
+    /// The TCP port of each problem that is about one.
+    #[serde(default)]
+    pub(super) ports: std::collections::BTreeMap<String, u16>,
 }

@@ -22,6 +22,7 @@ pub struct Supervisor {
     /// Sockets of the network namespace that this process has left.
     outside: Sockets,
     channel: Option<Channel>,
+    unopened: BTreeMap<String, u16>,
     requests: Vec<(pontoon_routes::Target, u64)>,
     sleepers: BTreeMap<String, sleep::Order>,
 }
@@ -35,6 +36,7 @@ impl Supervisor {
             settings,
             outside: Sockets::new(),
             channel: None,
+            unopened: BTreeMap::new(),
             requests: Vec::new(),
             sleepers: BTreeMap::new(),
         }
@@ -95,6 +97,13 @@ impl Supervisor {
     /// The gateway does not answer.
     pub fn check(&mut self) -> io::Result<Vec<String>> {
         self.ask(&Order::Check)
+    }
+
+    /// The TCP port that a problem of the last check is about.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn port_of(&self, problem: &str) -> Option<u16> {
+        self.unopened.get(problem).copied()
     }
 
     /// Keeps the orders for Deployments that may sleep. A gateway gets them when it starts, and with
@@ -163,6 +172,7 @@ impl Supervisor {
 
     fn ask(&mut self, order: &Order) -> io::Result<Vec<String>> {
         let (report, _) = self.exchange::<Report>(order)?;
+        self.unopened = report.ports;
         if let Some(mut tally) = report.tally {
             self.requests = std::mem::take(&mut tally.requests);
             tally.record();
