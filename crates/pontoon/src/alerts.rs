@@ -7,10 +7,11 @@ mod record;
 mod webhook;
 
 use crate::limits::{ALERT_MESSAGES, ALERT_PERIOD};
-use pontoon_cli::embed::{Cluster, rest_after};
+use pontoon_cli::embed::Cluster;
+use pontoon_cli::internal::{diagnose_again, rest_after, survey};
 use pontoon_client::{Client, Transport, transport};
-use pontoon_diagnosis::Health;
-use pontoon_diagnosis::alerts::{Alert, NAME, NAMESPACE, Timers};
+use pontoon_diagnosis::alerts::{self, NAME, NAMESPACE, Timers};
+use pontoon_diagnosis::{Health, internal::Finding};
 use pontoon_identity::{Kubeconfig, tls};
 use pontoon_objects::Writer;
 use pontoon_state::{Key, Replica};
@@ -113,6 +114,7 @@ impl Alerts {
                 .send(Message {
                     status: "test",
                     about: None,
+                    finding: None,
                     text,
                 })
                 .await?;
@@ -120,25 +122,21 @@ impl Alerts {
         }
         let cluster = self.connect()?;
         let began = Instant::now();
-        let mut survey = cluster.survey("").await?;
-        let rest = rest_after(&survey, began.elapsed());
-        // That messages do not arrive is untrue as soon as it arrives.
-        survey
-            .causes
-            .retain(|(cause, _)| cause.subject.kind != "Secret");
-        let due = timers.due(
+        let survey = survey(&cluster, "").await?;
+        let rest = rest_after(survey.objects, began.elapsed());
+        let due = timers.changes(
             &survey,
             &record.open,
             webhook.after.try_into()?,
             self.world.now(),
         );
         let mut sent = 0;
-        for alert in &due {
+        for (key, fault) in &due {
             if sent < ALERT_MESSAGES
-                && let Some(message) = message(&cluster, alert).await?
+                && let Some(message) = message(&cluster, key, *fault).await?
             {
                 webhook.send(message).await?;
-                record.told(alert).await;
+                record.told(key, fault.is_some()).await;
                 sent += 1;
             }
         }
@@ -147,23 +145,27 @@ impl Alerts {
 }
 
 /// None if a fault seems to have ended only because something could not be looked at.
-async fn message<'a>(cluster: &Cluster, alert: &'a Alert) -> anyhow::Result<Option<Message<'a>>> {
-    let subject = alert.key.subject();
-    let (status, text) = match &alert.fault {
+async fn message<'a>(
+    cluster: &Cluster,
+    key: &'a alerts::Key,
+    finding: Option<&'a Finding>,
+) -> anyhow::Result<Option<Message<'a>>> {
+    let subject = key.subject();
+    let (status, text) = match finding {
         Some(cause) => ("firing", cause.to_string()),
-        None => match cluster.diagnose_again(&subject).await? {
+        None => match diagnose_again(cluster, &subject).await? {
             Some(now) if now.health == Health::Ill || !now.unchecked.is_empty() => return Ok(None),
-            Some(now) => ("resolved", format!("{subject} {}", now.summary)),
+            Some(now) => ("resolved", format!("{subject} {}", now.summary())),
             None => (
                 "resolved",
                 format!("{subject} has no fault any more, or is gone."),
             ),
         },
     };
-    let about = Some(&alert.key);
     Ok(Some(Message {
         status,
-        about,
+        about: Some(key),
+        finding,
         text,
     }))
 }

@@ -1,5 +1,6 @@
 //! Forms that released programs call.
 
+pub(crate) mod findings;
 pub(crate) mod verbs;
 
 use crate::command::{Invocation, Subcommand, process, variable};

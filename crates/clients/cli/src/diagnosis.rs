@@ -3,7 +3,7 @@
 use crate::{
     error::CliError,
     fields, limits, pods,
-    session::{Found, Session, found, found_with},
+    session::{Found, Session, found},
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_client::{
@@ -13,8 +13,8 @@ use pontoon_client::{
     watcher::{self, Event},
 };
 use pontoon_diagnosis::{
-    Answer, Finding, Listener, Query, Sample, Snapshot, Survey,
-    decode::without_managed_fields,
+    Listener, Query, Sample, backups,
+    internal::{Answer, Finding, Object, Snapshot, Survey, Unavailable},
     wait::{Obstacle, obstacle},
 };
 use serde_json::Value;
@@ -60,7 +60,7 @@ pub(crate) async fn sampled_survey(session: &Session, namespace: &str) -> Result
                     let mut sample = Sample::default();
                     let pods = sampled_pods(session, namespace, fields, &mut sample).await;
                     snapshot.insert(query, unless_forbidden(pods)?);
-                    left_out.extend(sample.unchecked());
+                    left_out.extend(sample.skipped());
                 }
                 _ => queries.push(query),
             }
@@ -90,7 +90,7 @@ async fn sampled_pods(
             .list_page(&target, &selection, &token)
             .await?;
         for pod in page.items.iter().filter(|pod| sample.takes(&pod.json)) {
-            pods.push(found_with(&resource, pod, without_managed_fields)?.value);
+            pods.push(Object::decode(("v1", "Pod"), &pod.json));
         }
         token = page.continue_token;
         if token.is_empty() {
@@ -102,7 +102,7 @@ async fn sampled_pods(
 fn unless_forbidden(answer: Result<Answer, CliError>) -> Result<Answer, CliError> {
     match answer {
         Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => {
-            Ok(Answer::Unavailable("forbidden".to_owned()))
+            Ok(Answer::Unavailable(Unavailable::Forbidden))
         }
         answer => answer,
     }
@@ -110,6 +110,7 @@ fn unless_forbidden(answer: Result<Answer, CliError>) -> Result<Answer, CliError
 
 /// The finding for one object.
 pub(crate) async fn diagnose(session: &Session, object: &Value) -> Result<Finding, CliError> {
+    let object = &Object::from(object);
     resolve(session, |known| known.diagnose(object, session.now())).await
 }
 
@@ -123,17 +124,17 @@ async fn answers(session: &Session, queries: Vec<Query>) -> Result<Vec<(Query, A
 }
 
 async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer, CliError> {
-    let objects =
-        |found: Vec<Found>| Answer::Objects(found.into_iter().map(|it| it.value).collect());
     match query {
         Query::List {
             api_version,
             kind,
             namespace,
             ..
-        } if (&**api_version, &**kind) == pontoon_diagnosis::backups::KIND => Ok(Answer::Objects(
-            crate::verbs::backup::status_objects(session, namespace).await?,
-        )),
+        } if (&**api_version, &**kind) == backups::KIND => {
+            let all = crate::verbs::backup::status_objects(session, namespace).await?;
+            let decoded = all.iter().map(|it| Object::decode_value(backups::KIND, it));
+            Ok(Answer::Objects(decoded.collect()))
+        }
         Query::Object {
             api_version,
             kind,
@@ -146,7 +147,8 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
                 Some(resource) if is_name => session.find_in(&resource, namespace, name).await?,
                 _ => None,
             };
-            Ok(objects(Vec::from_iter(found)))
+            let found = found.map(|it| Object::from(&it.value));
+            Ok(Answer::Objects(Vec::from_iter(found)))
         }
         Query::List {
             api_version,
@@ -161,14 +163,14 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
                 ..Selection::default()
             };
             let Some(resource) = session.of_kind(api_version, kind).await? else {
-                return Ok(objects(Vec::new()));
+                return Ok(Answer::Objects(Vec::new()));
             };
             let target = resource.target(namespace, "");
             let items = session.client.list(&target, &selection).await?.items;
             let decoded = items
                 .into_iter()
-                .map(|it| found_with(&resource, &it, without_managed_fields));
-            decoded.collect::<Result<_, _>>().map(objects)
+                .map(|it| Object::decode((api_version, kind), &it.json));
+            Ok(Answer::Objects(decoded.collect()))
         }
         Query::Log {
             namespace,
@@ -190,7 +192,7 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
         Query::Listeners { namespace, pod } => {
             of_node(listeners(session, namespace, pod), end).await
         }
-        _ => Ok(Answer::Unavailable("this command cannot".to_owned())),
+        _ => Ok(Answer::Unavailable(Unavailable::Unsupported)),
     }
 }
 
@@ -199,13 +201,13 @@ async fn of_node(
     asking: impl Future<Output = Result<Answer, ClientError>>,
     end: Instant,
 ) -> Result<Answer, CliError> {
-    let late = || Answer::Unavailable("its node did not answer in time".to_owned());
+    let late = || Answer::Unavailable(Unavailable::NodeTimeout);
     if Instant::now() >= end {
         return Ok(late());
     }
     match timeout_at(end.min(Instant::now() + limits::NODE_WAIT), asking).await {
         Ok(Err(error)) if error.reason() != Some("Forbidden") => {
-            Ok(Answer::Unavailable(error.to_string()))
+            Ok(Answer::Unavailable(Unavailable::failed(error.to_string())))
         }
         Ok(answer) => Ok(answer?),
         Err(_) => Ok(late()),

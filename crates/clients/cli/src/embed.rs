@@ -4,20 +4,17 @@
 //! and starts no program. So a server can run it for a user.
 
 pub(crate) mod confined;
+pub(crate) mod findings;
 mod surveys;
 
-pub use crate::compat::Outcome;
+pub use crate::compat::{Outcome, findings::rest_after};
 pub use crate::resources::Resource;
 
-use crate::{
-    Globals, command::Invocation, diagnosis, error::CliError, limits, session::Session, verbs,
-};
+use crate::{Globals, command::Invocation, error::CliError, session::Session};
 use confined::CONFINED;
-use futures::stream::LocalBoxStream;
 use pontoon_client::{Client, ClientError};
-use pontoon_diagnosis::{Finding, Subject, Survey};
 use serde_json::Value;
-use std::{fmt, time::Duration};
+use std::fmt;
 
 /// A cluster as one user sees it.
 #[derive(Debug, Clone)]
@@ -34,13 +31,6 @@ pub struct Error(Box<CliError>);
 #[must_use]
 pub fn yaml(object: &Value) -> String {
     crate::output::yaml::block(object)
-}
-
-/// How long to wait before repeating a survey that `took` so long.
-#[must_use]
-pub fn rest_after(survey: &Survey, took: Duration) -> Duration {
-    let objects = u32::try_from(survey.objects).unwrap_or(u32::MAX);
-    (took * limits::SURVEY_REST).min(limits::SURVEY_REST_EACH * objects)
 }
 
 impl Invocation {
@@ -87,57 +77,6 @@ impl Cluster {
     pub async fn resources(&self) -> Result<Vec<Resource>, Error> {
         let kinds = self.client.kinds().await?;
         Ok(kinds.into_iter().map(Resource::from).collect())
-    }
-
-    /// What `why` says of an object.
-    ///
-    /// # Errors
-    /// When no server answers.
-    pub async fn diagnose(&self, object: &Value) -> Result<Finding, Error> {
-        Ok(Box::pin(diagnosis::diagnose(&self.session(), object)).await?)
-    }
-
-    /// What `why` says of a subject now. None if it is gone, or of no kind that the API serves.
-    ///
-    /// # Errors
-    /// When no server answers.
-    pub async fn diagnose_again(&self, subject: &Subject) -> Result<Option<Finding>, Error> {
-        let session = self.session();
-        let Some(resource) = session.served().await?.find(&subject.kind) else {
-            return Ok(None);
-        };
-        match session
-            .find_in(resource, &subject.namespace, &subject.name)
-            .await?
-        {
-            Some(found) => self.diagnose(&found.value).await.map(Some),
-            None => Ok(None),
-        }
-    }
-
-    /// What `why` lists for a namespace, or for all if it is empty. Of a large cluster's pods it reads
-    /// a [sample](pontoon_diagnosis::Sample). It computes for long, so give it a thread.
-    ///
-    /// # Errors
-    /// When no server answers.
-    pub async fn survey(&self, namespace: &str) -> Result<Survey, Error> {
-        let session = self.session();
-        let (survey, faults) = tokio::join!(
-            Box::pin(diagnosis::sampled_survey(&session, namespace)),
-            Box::pin(verbs::cluster::conditions::visible_faults(&session)),
-        );
-        let mut survey = survey?;
-        for fault in faults.iter().rev() {
-            survey.add_server_fault(fault.member, &fault.message);
-        }
-        Ok(survey)
-    }
-
-    /// A [survey](Self::survey) at once, and another after changes. They are made on threads of their
-    /// own until the stream is dropped. Call it inside a tokio runtime.
-    #[must_use]
-    pub fn surveys(&self, namespace: &str) -> LocalBoxStream<'static, Result<Survey, Error>> {
-        surveys::start(self, namespace)
     }
 
     fn session(&self) -> Session {
@@ -189,6 +128,8 @@ mod tests {
     use super::*;
     use crate::harness::Harness;
     use futures::StreamExt as _;
+    use pontoon_diagnosis::Survey;
+    use std::time::Duration;
 
     const SERVICE: &str =
         "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {ports: [{port: 80}]}}";

@@ -5,6 +5,7 @@
 //! | 0 | done; of `plan` and `diff`: applying would change nothing |
 //! | 1 | an error; a wait that timed out; of `plan` and `diff`: applying would change something |
 //! | 2 | of `plan` and `diff`: an error, so that 1 can only mean a difference; any command line that cannot be read |
+//! | 1, 2 | of `why --exit-code`: a fault was found; an error |
 //! | 130 | interrupted while waiting |
 //! | any | of `exec` and `run -i`: the command's own code |
 

@@ -270,15 +270,7 @@ pub enum Wanted {
 
 /// An object as it travels, read.
 pub fn found(resource: &Resource, object: &Object) -> Result<Found, CliError> {
-    found_with(resource, object, |json| serde_json::from_slice(json))
-}
-
-pub(crate) fn found_with(
-    resource: &Resource,
-    object: &Object,
-    decode: fn(&[u8]) -> serde_json::Result<Value>,
-) -> Result<Found, CliError> {
-    let mut value = decode(&object.json).map_err(|error| {
+    let mut value: Value = serde_json::from_slice(&object.json).map_err(|error| {
         CliError::Server(ClientError::Malformed(format!(
             "{} {}/{}: {error}",
             object.kind, object.namespace, object.name

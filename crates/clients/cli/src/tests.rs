@@ -1,6 +1,7 @@
 //! The verbs, typed at a cluster.
 #![allow(clippy::unwrap_used)]
 
+mod findings;
 mod habits;
 mod rebalance;
 mod rollouts;

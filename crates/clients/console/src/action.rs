@@ -50,20 +50,7 @@ pub fn about(verb: &str, address: &Address) -> Vec<String> {
 
 /// A command as a POSIX shell takes it.
 pub fn line(words: &[String]) -> String {
-    let quoted = |word: &String| {
-        let is_plain = word
-            .chars()
-            .all(|it| it.is_ascii_alphanumeric() || "-_./=:,".contains(it));
-        if is_plain && !word.is_empty() {
-            word.clone()
-        } else {
-            format!("'{}'", word.replace('\'', "'\\''"))
-        }
-    };
-    format!(
-        "pontoon {}",
-        words.iter().map(quoted).collect::<Vec<_>>().join(" ")
-    )
+    pontoon_diagnosis::internal::Command::new(words).to_string()
 }
 
 /// Only for texts without names in them.

@@ -12,7 +12,7 @@ use pontoon_api::{Kind, jsonpath::Template, kinds::duration::human};
 use pontoon_cli::embed::Resource;
 use pontoon_diagnosis::{
     events, fields,
-    rollout::{self, Progressed},
+    internal::{Object, Rollout},
 };
 use serde_json::Value;
 
@@ -149,21 +149,23 @@ fn state<'a>(kind: &str, object: &Value, status: &'a str, ready: &str) -> Option
         .split_once('/')
         .is_some_and(|(ready, wanted)| ready != wanted);
     Some(match kind {
-        "Deployment" | "StatefulSet" | "DaemonSet" => match rollout::of(object) {
-            Err(_) => (Tone::Ill, "Failed"),
-            _ if fields::condition(object, pontoon_api::sleep::CONDITION)
-                .is_some_and(|it| it["status"] == "True") =>
-            {
-                (Tone::Idle, "Asleep")
+        "Deployment" | "StatefulSet" | "DaemonSet" => {
+            match Rollout::of(&Object::decode_value(("apps/v1", kind), object)) {
+                Rollout::DeadlineExceeded { .. } => (Tone::Ill, "Failed"),
+                _ if fields::condition(object, pontoon_api::sleep::CONDITION)
+                    .is_some_and(|it| it["status"] == "True") =>
+                {
+                    (Tone::Idle, "Asleep")
+                }
+                _ if fields::is_true(object, "/spec/paused") => (Tone::Idle, "Paused"),
+                _ if crate::action::has_canary(object) => (Tone::Busy, "Canary"),
+                it if it.is_waiting() && ready.starts_with("0/") => (Tone::Busy, "Not ready"),
+                it if it.is_waiting() => (Tone::Busy, "Waiting"),
+                _ if ready == "0/0" => (Tone::Idle, "No pods"),
+                _ if is_short => (Tone::Busy, "Not ready"),
+                _ => (Tone::Well, "Ready"),
             }
-            _ if fields::is_true(object, "/spec/paused") => (Tone::Idle, "Paused"),
-            _ if crate::action::has_canary(object) => (Tone::Busy, "Canary"),
-            Ok(Progressed::Waiting(_)) if ready.starts_with("0/") => (Tone::Busy, "Not ready"),
-            Ok(Progressed::Waiting(_)) => (Tone::Busy, "Waiting"),
-            _ if ready == "0/0" => (Tone::Idle, "No pods"),
-            _ if is_short => (Tone::Busy, "Not ready"),
-            _ => (Tone::Well, "Ready"),
-        },
+        }
         "Node"
             if fields::condition(object, "Suspected").is_some_and(|it| it["status"] == "True") =>
         {

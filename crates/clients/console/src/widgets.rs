@@ -50,20 +50,6 @@ pub fn short(text: &str) -> String {
     }
 }
 
-/// A sentence without the bar that it has for terminals, such as `[##........]`.
-pub fn without_bar(text: &str) -> String {
-    let is_bar = |word: &str| {
-        word.strip_prefix('[')
-            .and_then(|it| it.strip_suffix(']'))
-            .is_some_and(|it| it.len() == 10 && it.trim_matches(['#', '.']).is_empty())
-    };
-    short(text)
-        .split(' ')
-        .filter(|word| !is_bar(word))
-        .collect::<Vec<_>>()
-        .join(" ")
-}
-
 pub fn state(tone: Tone, word: &str) -> Markup {
     let class = match tone {
         Tone::Ill => "state ill",

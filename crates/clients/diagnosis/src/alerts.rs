@@ -1,9 +1,17 @@
 //! Which faults people are told of: each lasting one once, and again when it has ended.
 
+pub use crate::compat::Alert;
+
 use crate::{
-    Finding, Health, Subject, Survey, fields,
+    Subject,
+    command::Command,
+    finding::Finding,
     limits::OPEN_ALERTS_COUNT,
-    lookup::{Look, Pass},
+    lookup::Lookup,
+    object::{ConfigMap, Kind as _},
+    survey::Survey,
+    verdict::Verdict,
+    wording::State,
 };
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -26,113 +34,86 @@ pub struct Key {
     pub name: String,
 }
 
-/// Something to tell.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Alert {
-    /// What it is about.
-    pub key: Key,
-    /// The cause, or none if the fault has ended.
-    pub fault: Option<Finding>,
-}
-
 /// Since when each object has been otherwise than people were told.
 #[derive(Debug, Default)]
 pub struct Timers(BTreeMap<(Key, bool), Timestamp>);
 
 impl Key {
     /// Pods and Jobs come and go while one fault of their workload lasts.
-    fn of(finding: &Finding) -> Self {
-        let Subject {
-            kind,
-            namespace,
-            name,
-        } = finding
-            .workload
-            .as_ref()
-            .unwrap_or(&finding.subject)
-            .clone();
+    pub(crate) fn of(subject: &Subject, workload: &Option<Subject>) -> Self {
+        let it = workload.as_ref().unwrap_or(subject).clone();
         Self {
-            kind,
-            namespace,
-            name,
+            kind: it.kind,
+            namespace: it.namespace,
+            name: it.name,
         }
     }
 
     /// The same as findings name it.
     #[must_use]
     pub fn subject(&self) -> Subject {
-        let Self {
-            kind,
-            namespace,
-            name,
-        } = self.clone();
-        Subject {
-            kind,
-            namespace,
-            name,
-        }
+        Subject::new(&self.kind, &self.namespace, &self.name)
     }
 }
 
 impl Timers {
-    /// What has differed from `open`, the faults that were told, for the time `after`. An alert
-    /// stays due until the caller has changed `open`.
-    pub fn due(
+    /// What has differed from `open`, the faults that were sent, for the time `after`: each with
+    /// its cause, or with none if it has ended. It stays due until the caller has changed `open`.
+    #[doc(hidden)]
+    pub fn changes<'a>(
         &mut self,
-        survey: &Survey,
+        survey: &'a Survey,
         open: &BTreeSet<Key>,
         after: SignedDuration,
         now: Timestamp,
-    ) -> Vec<Alert> {
-        let findings = survey
-            .causes
-            .iter()
-            .flat_map(|(cause, effects)| effects.iter().chain([cause]));
-        let ill: BTreeSet<Key> = findings.map(Key::of).collect();
-        let ended = open.difference(&ill).map(|key| (key.clone(), None));
-        let begun = (survey.causes.iter())
-            .filter(|(cause, _)| !cause.is_on_trial)
-            .map(|(cause, _)| (Key::of(cause), Some(cause)))
-            .filter(|(key, _)| !open.contains(key))
-            .take(OPEN_ALERTS_COUNT.saturating_sub(open.len()));
+    ) -> Vec<(Key, Option<&'a Finding>)> {
+        let describe = |it: &Finding| {
+            // Do not alert about the alert webhook itself.
+            let is_own = matches!(it.state, State::AlertsNotDelivered { .. });
+            (Key::of(&it.subject, &it.workload), it.is_fault() && !is_own)
+        };
+        self.advance(&survey.causes, describe, open, after, now)
+    }
+
+    /// `describe` gives the key of a finding, and whether it raises an alert.
+    pub(crate) fn advance<'a, F>(
+        &mut self,
+        causes: &'a [(F, Vec<F>)],
+        describe: fn(&F) -> (Key, bool),
+        open: &BTreeSet<Key>,
+        after: SignedDuration,
+        now: Timestamp,
+    ) -> Vec<(Key, Option<&'a F>)> {
+        let findings = causes.iter().flat_map(|it| it.1.iter().chain([&it.0]));
+        let unhealthy: BTreeSet<Key> = findings.map(|it| describe(it).0).collect();
+        let ended = open.difference(&unhealthy).map(|key| (key.clone(), None));
+        let begun = causes.iter().filter_map(|(cause, _)| {
+            let (key, raises) = describe(cause);
+            (raises && !open.contains(&key)).then_some((key, Some(cause)))
+        });
+        let begun = begun.take(OPEN_ALERTS_COUNT.saturating_sub(open.len()));
         let before = std::mem::take(&mut self.0);
-        let mut due = Vec::new();
-        for (key, fault) in begun.chain(ended) {
+        let due = begun.chain(ended).filter(|(key, fault)| {
             let timer = (key.clone(), fault.is_some());
             let since = before.get(&timer).copied().unwrap_or(now);
-            if self.0.insert(timer, since).is_none() && now.duration_since(since) >= after {
-                let fault = fault.cloned();
-                due.push(Alert { key, fault });
-            }
-        }
-        due
+            self.0.insert(timer, since).is_none() && now.duration_since(since) >= after
+        });
+        due.collect()
     }
 }
 
 /// That alerts are not delivered. Whoever may not read their record is not told.
-pub(crate) fn finding<'a>(pass: &'a Pass<'a>, namespace: &str) -> Option<Finding> {
+pub(crate) fn finding(look: &Lookup<'_>, namespace: &str) -> Option<Finding> {
     if !["", NAMESPACE].contains(&namespace) {
         return None;
     }
     let named = format!("metadata.namespace={NAMESPACE},metadata.name={NAME}");
-    let records = Look::new(pass).all(("v1", "ConfigMap"), NAMESPACE, &named)?;
-    let record = records.items.first()?;
-    let failure = fields::text(record, &format!("/data/{FAILURE}"));
-    (!failure.is_empty()).then(|| Finding {
-        subject: Subject {
-            kind: "Secret".to_owned(),
-            ..Subject::of(record)
-        },
-        health: Health::Ill,
-        summary: format!("asks for alerts, which are not delivered: {failure}."),
-        evidence: Vec::new(),
-        next: vec![format!("pontoon -n {NAMESPACE} edit secret/{NAME}")],
-        unchecked: Vec::new(),
-        cause: None,
-        workload: None,
-        is_on_trial: false,
-    })
+    let records = look.separate().list(ConfigMap::NAME, NAMESPACE, &named)?;
+    let record: &ConfigMap = records.named(NAMESPACE, NAME)?;
+    let failure = record.spec.data.as_ref()?.get(FAILURE)?;
+    let edit = Command::new(["-n", NAMESPACE, "edit", &format!("secret/{NAME}")]);
+    let verdict = Verdict::unhealthy(State::alerts_not_delivered(failure)).next(edit);
+    (!failure.is_empty()).then(|| verdict.about(Subject::new("Secret", NAMESPACE, NAME)))
 }
 
 #[cfg(test)]
@@ -151,19 +132,9 @@ pub(crate) mod tests {
                 name: name.to_owned(),
             });
             Finding {
-                subject: Subject {
-                    kind,
-                    namespace,
-                    name,
-                },
-                health: Health::Ill,
-                summary: "fails.".to_owned(),
-                evidence: Vec::new(),
-                next: Vec::new(),
-                unchecked: Vec::new(),
-                cause: None,
                 workload,
-                is_on_trial: false,
+                ..Verdict::unhealthy(State::PodNotReady)
+                    .about(Subject::new(&kind, &namespace, &name))
             }
         };
         let causes = faults.iter().map(|fault| {
@@ -181,11 +152,13 @@ pub(crate) mod tests {
         let (mut timers, mut open, mut told) = (Timers::default(), BTreeSet::new(), Vec::new());
         for (minute, faults) in (0..).zip(minutes) {
             let now = Timestamp::from_second(minute * 60).unwrap();
-            for alert in timers.due(&survey(faults), &open, SignedDuration::from_mins(1), now) {
-                let sign = if alert.fault.is_some() { '+' } else { '-' };
-                told.push(format!("{minute} {sign}{}", alert.key.name));
-                if !open.remove(&alert.key) {
-                    open.insert(alert.key);
+            for (key, fault) in
+                timers.changes(&survey(faults), &open, SignedDuration::from_mins(1), now)
+            {
+                let sign = if fault.is_some() { '+' } else { '-' };
+                told.push(format!("{minute} {sign}{}", key.name));
+                if !open.remove(&key) {
+                    open.insert(key);
                 }
             }
         }
@@ -208,7 +181,18 @@ pub(crate) mod tests {
         survey.causes[0].0.is_on_trial = true;
         let (open, now) = (BTreeSet::new(), Timestamp::UNIX_EPOCH);
         assert_eq!(
-            Timers::default().due(&survey, &open, SignedDuration::ZERO, now),
+            Timers::default().changes(&survey, &open, SignedDuration::ZERO, now),
+            []
+        );
+    }
+
+    #[test]
+    fn a_failing_webhook_gets_no_alert_about_itself() {
+        let mut survey = survey(&["Secret a/alerts"]);
+        survey.causes[0].0.state = State::alerts_not_delivered("refused");
+        let (open, now) = (BTreeSet::new(), Timestamp::UNIX_EPOCH);
+        assert_eq!(
+            Timers::default().changes(&survey, &open, SignedDuration::ZERO, now),
             []
         );
     }

@@ -3,73 +3,68 @@
 //! Each has `problems` with a `summary` and a `next`, and `notes`. Without a target there are none.
 
 use crate::{
-    Finding, Subject,
     collection::{Collection, Key},
-    fields,
-    lookup::{Look, Pass},
-    verdict::Story,
+    finding::Finding,
+    lookup::Lookup,
+    object::{Backup, Head},
+    verdict::Verdict,
+    wording::{Evidence, State},
 };
-use serde_json::Value;
+use serde::Deserialize;
 
 /// The `apiVersion` and `kind` of these queries. The API serves no such kind.
 pub const KIND: (&str, &str) = ("pontoon/v1", "Backup");
 
-/// Whoever may not ask is not told, and the rest of a finding stands without it.
-fn judged<'a>(pass: &'a Pass<'a>, namespace: &str) -> Option<&'a Collection> {
-    Look::new(pass).all(KIND, namespace, "")
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct BackupStatus {
+    problems: Vec<Problem>,
+    notes: Vec<String>,
 }
 
-fn of_cluster(all: &Collection) -> Option<&Value> {
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Problem {
+    summary: String,
+    next: String,
+}
+
+/// Whoever may not ask is not told, and the rest of a finding stands without it.
+fn statuses<'a>(look: &Lookup<'a>, namespace: &str) -> Option<&'a Collection> {
+    look.separate().list(KIND, namespace, "")
+}
+
+fn of_cluster(all: &Collection) -> Option<&Backup> {
     all.by(&Key::Within(String::new())).next()
 }
 
-fn with_problems(story: Story, judgement: &Value) -> Story {
-    fields::list(judgement, "/problems")
-        .iter()
-        .fold(story, |story, problem| {
-            let summary = fields::text(problem, "/summary");
-            let story = match story.is_ill() {
-                true => story.because(format!("It {summary}")),
-                false => story.but(summary),
-            };
-            story.next(fields::text(problem, "/next"))
-        })
+fn with_problems(verdict: Verdict, backup: &Backup) -> Verdict {
+    backup.spec.problems.iter().fold(verdict, |verdict, it| {
+        match verdict.is_unhealthy() {
+            true => verdict.because(Evidence::backup_problem(&it.summary)),
+            false => verdict.but(State::backup_failing(&it.summary)),
+        }
+        .advising(&it.next)
+    })
 }
 
-/// Adds to the story of a claim how its backups stand.
-pub(crate) fn of_claim(look: &Look<'_>, mut story: Story, claim: &Value) -> Story {
-    let (namespace, name) = (fields::namespace(claim), fields::name(claim));
-    let Some(all) = judged(look.pass, namespace) else {
-        return story;
-    };
-    let Some(own) = all.by(&Key::Name(namespace.into(), name.into())).next() else {
-        return story;
-    };
-    story = with_problems(story, own);
-    for note in fields::list(own, "/notes") {
-        story = story.because(fields::plain(note));
+/// Adds to the verdict on a claim how its backups stand.
+pub(crate) fn of_claim(look: &Lookup<'_>, mut verdict: Verdict, claim: &Head) -> Verdict {
+    if let Some(all) = statuses(look, &claim.namespace)
+        && let Some(own) = all.named::<Backup>(&claim.namespace, &claim.name)
+    {
+        let notes = own.spec.notes.iter().map(String::as_str);
+        verdict = notes.fold(with_problems(verdict, own), Verdict::quoting);
+        for it in of_cluster(all).iter().flat_map(|it| &it.spec.problems) {
+            let evidence = Evidence::cluster_backup_problem(&it.summary);
+            verdict = verdict.because(evidence).advising(&it.next);
+        }
     }
-    let general = of_cluster(all).map_or(&[][..], |it| fields::list(it, "/problems"));
-    general.iter().fold(story, |story, problem| {
-        let summary = fields::text(problem, "/summary");
-        (story.because(format!("The cluster's backup {summary}")))
-            .next(fields::text(problem, "/next"))
-    })
+    verdict
 }
 
 /// The finding for the backups of the cluster, if it has a target.
-pub(crate) fn finding<'a>(pass: &'a Pass<'a>, namespace: &str) -> Option<Finding> {
-    let judgement = of_cluster(judged(pass, namespace)?)?;
-    let story = with_problems(Story::well(""), judgement);
-    Some(Finding {
-        subject: Subject::of(judgement),
-        health: story.health,
-        summary: story.headline,
-        evidence: story.because,
-        next: story.next,
-        unchecked: Vec::new(),
-        cause: None,
-        workload: None,
-        is_on_trial: false,
-    })
+pub(crate) fn finding(look: &Lookup<'_>, namespace: &str) -> Option<Finding> {
+    let backup = of_cluster(statuses(look, namespace)?)?;
+    Some(with_problems(Verdict::open(), backup).about(backup.subject()))
 }

@@ -1,10 +1,10 @@
 //! A list of objects with an index, so that a look at a few costs no pass over all.
 
-use crate::{fields, node, routing};
-use serde_json::Value;
+use crate::{
+    object::{Body, Kind, Object, Text as _},
+    routing,
+};
 use std::collections::HashMap;
-
-pub(crate) const TEMPLATE_LABELS: &str = "/spec/template/metadata/labels";
 
 /// What objects are looked up by.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -24,17 +24,20 @@ pub(crate) enum Key {
     /// Nodes whose pods may not reach services.
     CutOff,
     /// Services that take a TCP port of an address, and events of nodes that could not open it.
-    Port(u64),
+    Port(i32),
+    /// Objects that do not fit their kind.
+    Unreadable,
 }
 
 #[derive(Debug)]
 pub(crate) struct Collection {
-    pub(crate) items: Vec<Value>,
+    pub(crate) items: Vec<Object>,
     index: HashMap<Key, Vec<usize>>,
 }
 
 impl Collection {
-    pub(crate) fn new(items: Vec<Value>) -> Self {
+    pub(crate) fn new(mut items: Vec<Object>) -> Self {
+        items.retain(|it| !matches!(&it.0, Body::Event(event) if event.is_out_of_scope()));
         let mut index: HashMap<Key, Vec<usize>> = HashMap::new();
         for (at, item) in items.iter().enumerate() {
             for key in keys(item) {
@@ -44,46 +47,56 @@ impl Collection {
         Self { items, index }
     }
 
-    pub(crate) fn by<'a>(
+    pub(crate) fn objects<'a>(
         &'a self,
         key: &Key,
-    ) -> impl ExactSizeIterator<Item = &'a Value> + use<'a> {
+    ) -> impl ExactSizeIterator<Item = &'a Object> + use<'a> {
         let found = self.index.get(key).map_or(&[][..], Vec::as_slice);
         found.iter().map(|at| &self.items[*at])
     }
+
+    pub(crate) fn by<'a, K: Kind>(&'a self, key: &Key) -> impl Iterator<Item = &'a K> + use<'a, K> {
+        self.objects(key).filter_map(K::of)
+    }
+
+    pub(crate) fn named<K: Kind>(&self, namespace: &str, name: &str) -> Option<&K> {
+        self.by(&Key::Name(namespace.into(), name.into())).next()
+    }
+
+    pub(crate) fn iter<K: Kind>(&self) -> impl Iterator<Item = &K> {
+        self.items.iter().filter_map(K::of)
+    }
 }
 
-fn keys(object: &Value) -> Vec<Key> {
-    let namespace = || fields::namespace(object).to_owned();
+fn keys(object: &Object) -> Vec<Key> {
+    let head = object.head();
+    let namespace = || head.namespace.clone();
     let mut keys = vec![
-        Key::Name(namespace(), fields::name(object).to_owned()),
+        Key::Name(namespace(), head.name.clone()),
         Key::Within(namespace()),
     ];
-    let labels = fields::entries(object, "/metadata/labels").into_iter();
-    keys.extend(
-        labels.map(|(key, value)| Key::Label(namespace(), key.into(), fields::plain(value))),
-    );
-    for (key, value) in fields::entries(object, TEMPLATE_LABELS) {
-        keys.push(Key::TemplateLabel(
-            namespace(),
-            key.into(),
-            fields::plain(value),
-        ));
+    for (key, value) in &head.labels {
+        keys.push(Key::Label(namespace(), key.into(), value.into()));
     }
-    match fields::text(object, "/kind") {
-        "Event" => {
-            let of = |field| fields::plain(&object["involvedObject"][field]);
-            keys.push(Key::About(of("namespace"), of("name")));
-            keys.extend(routing::unopened_port(object).map(Key::Port));
+    for (key, value) in object.template_labels().into_iter().flatten() {
+        keys.push(Key::TemplateLabel(namespace(), key.into(), value.into()));
+    }
+    match &object.0 {
+        Body::Event(event) => {
+            let about = &event.spec.involved_object;
+            keys.push(Key::About(
+                about.namespace.text().into(),
+                about.name.text().into(),
+            ));
+            keys.extend(routing::unopened_port(event).map(Key::Port));
         }
-        "Job"
-            if let Some(owner) = fields::controller(object)
-                && owner["kind"] == "CronJob" =>
-        {
-            keys.push(Key::RunOf(namespace(), fields::text(owner, "/name").into()));
+        Body::Job(job) => {
+            let owner = job.controller().filter(|it| it.kind == "CronJob");
+            keys.extend(owner.map(|it| Key::RunOf(namespace(), it.name.clone())));
         }
-        "Service" => keys.extend(routing::taken_ports(object).map(Key::Port)),
-        "Node" if node::is_cut_off(object) => keys.push(Key::CutOff),
+        Body::Service(service) => keys.extend(routing::taken_ports(service).map(Key::Port)),
+        Body::Node(node) if node.is_cut_off() => keys.push(Key::CutOff),
+        Body::Unreadable(_) => keys.push(Key::Unreadable),
         _ => {}
     }
     keys

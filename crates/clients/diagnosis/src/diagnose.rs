@@ -1,15 +1,18 @@
-//! The finding for one object: the story of its kind, and what holds for all kinds.
+//! The finding for one object: the verdict of its kind, and what holds for all kinds.
 
 use crate::{
-    Finding, Health, Subject, batch, claim, events, fields,
+    Health, backups, batch, claim,
+    finding::Finding,
     limits::{DELETION_SECONDS, NAMED_COUNT},
-    lookup::{Look, Pass},
-    node, notes, pod, routing, service,
-    verdict::{Story, WELL, counted, holds, is_deleted, said},
+    lookup::Lookup,
+    node, notes,
+    object::{Body, Head, Items as _, Kind as _, Object, Pod},
+    pod::{self, Status as _},
+    rollout, routing, service,
+    verdict::Verdict,
+    wording::{Age, Evidence, State},
     workload,
 };
-use pontoon_api::kinds::duration::since;
-use serde_json::Value;
 
 /// How the types of conditions end that are true while something is wrong.
 const ADVERSE: [&str; 9] = [
@@ -24,178 +27,110 @@ const ADVERSE: [&str; 9] = [
     "Unreachable",
 ];
 
-const WORKLOADS: [&str; 7] = [
-    "CronJob",
-    "Deployment",
-    "StatefulSet",
-    "DaemonSet",
-    "Job",
-    "ReplicaSet",
-    "ReplicationController",
-];
-
-pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
-    let look = &Look::new(pass);
-    let kind = fields::built_in_kind(object);
-    let story = match kind {
-        _ if is_deleted(object) => ending(look, object),
-        _ if routing::tells_of(object) => routing::story(look, object),
-        "Pod" => pod::story(look, object),
-        "Deployment" => workload::deployment(look, object),
-        "StatefulSet" | "DaemonSet" => workload::set(look, object),
-        "Job" => batch::job(look, object),
-        "CronJob" => batch::cron_job(look, object),
-        "ReplicaSet" | "ReplicationController" => workload::replica_set(look, object),
-        "Service" => service::story(look, object),
-        "PersistentVolumeClaim" => {
-            crate::backups::of_claim(look, claim::story(look, object), object)
-        }
-        "Node" => node::story(look, object),
-        _ => conditions(object),
-    };
-    let is_on_trial = story.because.is_empty() && crate::rollout::holds_canary(object);
-    let above = look.owners(object);
-    let is_workload = |it: &&&Value| WORKLOADS.contains(&fields::built_in_kind(it));
-    let workload = above.iter().rfind(is_workload).map(|it| Subject::of(it));
-    let story = owners(story, &above);
-    let mut story = certificates(pass, object)
-        .lines()
-        .fold(story, Story::because);
-    // A route's status has all present problems, and a node's story has its recent events.
-    if story.is_ill() && kind != "Node" && !routing::tells_of(object) {
-        story = warnings(look, story, object);
+pub(crate) fn finding(look: &Lookup<'_>, object: &Object) -> Finding {
+    let (look, head) = (&look.separate(), object.head());
+    let mut verdict = verdict(look, object);
+    let is_calm = verdict.evidence.is_empty();
+    let owners = look.owners(head);
+    if !owners.is_empty() {
+        let owners = owners.iter().map(|it| it.head().subject()).collect();
+        verdict = verdict.because(Evidence::Owners { owners });
     }
-    let unchecked = look.unchecked();
-    if story.health == Health::Well && !unchecked.is_empty() {
-        story.health = Health::Unknown;
+    // What the ACME client tells of an object's certificates is evidence, and decides nothing.
+    if matches!(object.0, Body::Ingress(_) | Body::Gateway(_))
+        && let Some(Some(note)) = notes::read(&look.separate(), head, notes::CERTIFICATES)
+    {
+        verdict = note.lines().fold(verdict, Verdict::quoting);
     }
-    let summary = match story.headline.strip_prefix(WELL) {
-        Some(seen) if story.health != Health::Well => format!("shows no fault: {seen}"),
-        _ => story.headline,
-    };
-    Finding {
-        is_on_trial: is_on_trial && unchecked.is_empty(),
-        subject: Subject::of(object),
-        health: story.health,
-        summary,
-        evidence: story.because,
-        next: story.next,
-        unchecked,
-        cause: story.cause,
-        workload,
+    let mut finding = verdict.about(head.subject());
+    // A route's status has all present problems, and a node's verdict has its recent events.
+    let has_events = matches!(
+        object.0,
+        Body::Node(_) | Body::Ingress(_) | Body::Gateway(_) | Body::Route(_) | Body::TlsPolicy(_)
+    );
+    if finding.health == Health::Ill && !has_events {
+        let events = look.untrusted_events(head).into_iter();
+        let warnings = events.filter(|it| it.is_warning()).take(NAMED_COUNT);
+        finding.warnings = warnings.map(|it| it.evidence(look.now)).collect();
     }
+    finding.unchecked = look.unchecked();
+    if finding.health == Health::Well && !finding.unchecked.is_empty() {
+        finding.health = Health::Unknown;
+    }
+    let is_workload =
+        |it: &&Object| it.template().is_some() || matches!(it.0, Body::Job(_) | Body::CronJob(_));
+    let workload = owners.into_iter().rfind(is_workload);
+    finding.workload = workload.map(|it| it.head().subject());
+    finding.is_on_trial = is_calm && rollout::holds_canary(head) && finding.unchecked.is_empty();
+    finding
 }
 
-/// What the ACME client tells of an object's certificates. It is evidence, and decides nothing.
-fn certificates<'a>(pass: &'a Pass<'a>, object: &Value) -> String {
-    let may_order =
-        routing::tells_of(object) && matches!(fields::text(object, "/kind"), "Ingress" | "Gateway");
-    let note = may_order.then(|| notes::read(&Look::new(pass), object, notes::CERTIFICATES));
-    note.flatten().flatten().unwrap_or_default()
+fn verdict(look: &Lookup<'_>, object: &Object) -> Verdict {
+    match &object.0 {
+        _ if object.head().is_deleted() => deleted(look, object),
+        Body::Node(it) => node::rules::verdict(look, it),
+        Body::Pod(it) => pod::verdict(look, it),
+        Body::Deployment(it) => workload::deployment(look, it),
+        Body::StatefulSet(_) | Body::DaemonSet(_) => workload::set(look, object),
+        Body::ReplicaSet(it) => workload::replica_set(look, it),
+        Body::Job(it) => batch::job(look, it),
+        Body::CronJob(it) => batch::cron_job(look, it),
+        Body::Service(it) => service::verdict(look, it),
+        Body::PersistentVolumeClaim(it) => backups::of_claim(look, claim::verdict(look, it), it),
+        Body::Ingress(it) => routing::ingress::verdict(look, it),
+        Body::Gateway(it) => routing::gateway::verdict(look, it),
+        Body::Route(it) => routing::gateway::route(look, it),
+        Body::TlsPolicy(it) => routing::gateway::tls_policy(it),
+        Body::Unreadable(it) => Verdict::unknown(State::unreadable(&it.spec.0)),
+        Body::PersistentVolume(it) => conditions(it, None, &it.status.phase),
+        Body::Other(it) => conditions(it, it.status.observed_generation, &it.status.phase),
+        _ => conditions(object.head(), None, &None),
+    }
 }
 
 /// What is deleted and still there.
-fn ending(look: &Look<'_>, object: &Value) -> Story {
-    let now = look.now;
-    let asked = fields::time(object, "/metadata/deletionTimestamp");
-    let finalizers: Vec<String> = fields::list(object, "/metadata/finalizers")
-        .iter()
-        .map(fields::plain)
-        .collect();
-    let mut story = match asked {
-        Some(until) if until > now => Story::unknown(format!(
-            "is being deleted, and has {} left.",
-            since(Some(now), until)
-        )),
-        _ if look.is_recent(asked, DELETION_SECONDS) => Story::unknown("is being deleted."),
-        _ => Story::ill(format!(
-            "is being deleted. It should have been gone {} ago.",
-            since(asked, now)
-        )),
+fn deleted(look: &Lookup<'_>, object: &Object) -> Verdict {
+    let (head, now) = (object.head(), look.now);
+    let mut verdict = match head.deleted {
+        Some(end) if end > now => Verdict::unknown(State::in_grace_period(Age::of(Some(now), end))),
+        end if look.is_recent(end, DELETION_SECONDS) => Verdict::unknown(State::Deleting),
+        end => Verdict::unhealthy(State::deletion_overdue(look.age(end))),
     };
-    if !finalizers.is_empty() {
-        story = story.because(format!(
-            "It stays until its finalizers are removed by the controllers that set them: {}.",
-            finalizers.join(", ")
-        ));
+    if !head.finalizers.is_empty() {
+        verdict = verdict.because(Evidence::finalizers(head.finalizers.clone()));
     }
-    if fields::text(object, "/kind") == "Pod" {
-        let running = fields::list(object, "/status/containerStatuses")
-            .iter()
-            .filter(|status| status.pointer("/state/running").is_some())
-            .count();
-        if running > 0 {
-            story = story.because(format!(
-                "{} still running.",
-                counted(running, "container is", "containers are")
-            ));
-        }
-        let on = fields::text(object, "/spec/nodeName");
-        if !on.is_empty() {
-            story = story.because(format!(
-                "It goes when its node {on} reports that its containers have stopped."
-            ));
-            if story.is_ill() {
-                story = node::under(look, story, object);
-            }
+    let Some(pod) = Pod::of(object) else {
+        return verdict;
+    };
+    let containers = pod.status.container_statuses.items();
+    if let running @ 1.. = containers.filter(|it| it.is_running()).count() {
+        verdict = verdict.because(Evidence::still_running(running));
+    }
+    if !pod.node().is_empty() {
+        verdict = verdict.because(Evidence::awaits_node_report(pod.node()));
+        if verdict.is_unhealthy() {
+            verdict = node::rules::under(look, verdict, pod);
         }
     }
-    story
+    verdict
 }
 
 /// Any other kind: what its conditions say.
-fn conditions(object: &Value) -> Story {
-    let conditions = fields::list(object, "/status/conditions");
-    let is_behind = fields::integer(object, "/status/observedGeneration")
-        .is_some_and(|seen| Some(seen) < fields::integer(object, "/metadata/generation"));
+fn conditions(object: &Head, observed: Option<i64>, phase: &Option<String>) -> Verdict {
     let mut proofs = ["Ready", "Available", "Established"].into_iter();
-    let mut story = match (
-        proofs.find(|it| holds(object, it).is_some()),
-        object["status"]["phase"].as_str(),
-    ) {
-        _ if is_behind => Story::ill("waits: its controller has not seen its last change."),
-        (Some(proof), _) => Story::well(format!("{WELL}its controller reports it as {proof}.")),
-        (None, Some(phase)) => Story::unknown(format!("is in the phase {phase}.")),
-        (None, None) if conditions.is_empty() => {
-            Story::unknown("exists, and reports no conditions.")
-        }
-        (None, None) => Story::unknown("reports no fault in its conditions."),
+    let mut verdict = match (proofs.find(|it| object.holds(it).is_some()), phase) {
+        _ if object.is_ahead_of(observed) => Verdict::unhealthy(State::ChangeNotObserved),
+        (Some(proof), _) => Verdict::healthy(State::reported_healthy(proof)),
+        (None, Some(phase)) => Verdict::unknown(State::in_phase(phase)),
+        (None, None) if object.conditions.is_empty() => Verdict::unknown(State::NoConditions),
+        (None, None) => Verdict::unknown(State::NoAdverseConditions),
     };
-    for condition in conditions {
-        let [kind, status] = ["/type", "/status"].map(|it| fields::text(condition, it));
-        let is_adverse = ADVERSE.iter().any(|end| kind.ends_with(end));
-        if status != if is_adverse { "False" } else { "True" } {
-            story = story
-                .but("has conditions that may tell of a fault.")
-                .because(format!("{kind} is {status}: {}", said(condition)));
+    for it in &object.conditions {
+        let is_adverse = ADVERSE.iter().any(|end| it.r#type.ends_with(end));
+        if it.status != if is_adverse { "False" } else { "True" } {
+            let evidence = Evidence::condition_status(&it.r#type, &it.status, it.explanation());
+            verdict = verdict.but(State::AdverseConditions).because(evidence);
         }
     }
-    story
-}
-
-fn owners(story: Story, owners: &[&Value]) -> Story {
-    let names: Vec<String> = owners
-        .iter()
-        .map(|owner| format!("{} {}", fields::text(owner, "/kind"), fields::name(owner)))
-        .collect();
-    if names.is_empty() {
-        story
-    } else {
-        story.because(format!("It belongs to {}.", names.join(" of ")))
-    }
-}
-
-/// The last warnings, the latest first.
-fn warnings(look: &Look<'_>, story: Story, object: &Value) -> Story {
-    let all = look.events(object).into_iter();
-    let warnings = all.filter(|event| event["type"] == "Warning");
-    warnings.take(NAMED_COUNT).fold(story, |story, event| {
-        let message = fields::text(event, "/message").trim();
-        // Behind its first words an event often repeats what a status says.
-        let gist = message.split_once(": ").map_or(message, |(_, gist)| gist);
-        if story.because.iter().any(|reason| reason.contains(gist)) {
-            return story;
-        }
-        story.because(events::told(event, look.now))
-    })
+    verdict
 }

@@ -1,35 +1,44 @@
-//! What is said about one object, and its form as text.
+//! What is found about one object, as data. Its JSON is that of `why -o json`.
 
-use crate::fields;
-use serde_json::Value;
-use std::fmt::{self, Write as _};
+use crate::{
+    command::Command,
+    wording::{Evidence, Scope, State, Unavailable},
+};
+use serde::Serialize;
+use std::collections::BTreeSet;
 
-/// The judgement of one object.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
+/// The diagnosis of one object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Finding {
     /// The object.
+    #[serde(rename = "object")]
     pub subject: Subject,
     /// The verdict.
     pub health: Health,
-    /// The state and its cause, as a sentence that follows the subject.
-    pub summary: String,
-    /// What the summary rests on.
-    pub evidence: Vec<String>,
-    /// Commands or advice, the most useful first.
-    pub next: Vec<String>,
+    /// The state and its cause.
+    pub state: State,
+    /// What the state rests on.
+    pub evidence: Vec<Evidence>,
+    /// The latest warning Events of an unhealthy object. Anybody may have written them.
+    pub warnings: Vec<Evidence>,
+    /// What to do, the most useful first.
+    pub next: Vec<Next>,
     /// What could not be looked at.
-    pub unchecked: Vec<Unchecked>,
+    pub unchecked: BTreeSet<Unchecked>,
     /// The other object whose fault this one suffers from.
     pub cause: Option<Subject>,
     /// The outermost workload that owns it.
     pub workload: Option<Subject>,
+    /// In a survey, the other pods of its owner that are in the same state.
+    pub similar_pods: usize,
     /// It waits only as it was asked to: a canary against which nothing was found.
+    #[serde(rename = "canary")]
     pub is_on_trial: bool,
 }
 
 /// Names an object.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize)]
 #[non_exhaustive]
 pub struct Subject {
     /// Such as `Pod`.
@@ -41,81 +50,52 @@ pub struct Subject {
 }
 
 /// A verdict.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub enum Health {
     /// It was seen to do what is asked of it.
+    #[serde(rename = "Healthy")]
     Well,
     /// No fault was seen, and the evidence is not enough to call it well.
     Unknown,
     /// It fails, or waits for something.
+    #[serde(rename = "Unhealthy")]
     Ill,
 }
 
 /// Something that could not be looked at.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Unchecked {
-    /// Such as `the log of pod shop/web`.
-    pub what: String,
-    /// Such as `node one is not connected`.
-    pub why: String,
+    /// What it is.
+    pub what: Scope,
+    /// Why not.
+    pub why: Unavailable,
+}
+
+/// A step that may help.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Next {
+    /// It has no placeholder, and names its namespace.
+    Command(Command),
+    /// The words of a node or a server.
+    Advice(String),
+}
+
+impl Finding {
+    /// Whether it counts for alerts and exit codes.
+    #[must_use]
+    pub fn is_fault(&self) -> bool {
+        self.health == Health::Ill && !self.is_on_trial
+    }
 }
 
 impl Subject {
-    pub(crate) fn of(object: &Value) -> Self {
+    pub(crate) fn new(kind: &str, namespace: &str, name: &str) -> Self {
         Self {
-            kind: fields::text(object, "/kind").to_owned(),
-            namespace: fields::namespace(object).to_owned(),
-            name: fields::name(object).to_owned(),
+            kind: kind.to_owned(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
         }
-    }
-}
-
-impl fmt::Display for Subject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.namespace.as_str() {
-            "" => write!(f, "{} {}", self.kind, self.name),
-            namespace => write!(f, "{} {namespace}/{}", self.kind, self.name),
-        }
-    }
-}
-
-impl fmt::Display for Unchecked {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let why = Printable(self.why.trim_end_matches('.'));
-        write!(f, "Not checked: {}: {why}.", Printable(&self.what))
-    }
-}
-
-impl fmt::Display for Finding {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} {}", self.subject, Printable(&self.summary))?;
-        for evidence in &self.evidence {
-            writeln!(f, "  - {}", Printable(evidence))?;
-        }
-        for unchecked in &self.unchecked {
-            writeln!(f, "  - {unchecked}")?;
-        }
-        for (index, command) in self.next.iter().enumerate() {
-            let label = if index == 0 { "Next:" } else { "     " };
-            writeln!(f, "{label} {}", Printable(command))?;
-        }
-        Ok(())
-    }
-}
-
-/// Text of which a container may have written a part. It cannot steer a terminal, or begin a line
-/// that looks like ours.
-pub(crate) struct Printable<'a>(pub(crate) &'a str);
-
-impl fmt::Display for Printable<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.trim().chars().try_for_each(|letter| match letter {
-            '\n' => f.write_str("\n    | "),
-            '\t' => f.write_char(' '),
-            _ if letter.is_control() => write!(f, "{}", letter.escape_default()),
-            _ => f.write_char(letter),
-        })
     }
 }

@@ -8,6 +8,8 @@
 //! Invariants:
 //! - an object is called well only if everything that its judgement asked for was answered;
 //! - a command in a finding has no placeholder, and names its namespace;
+//! - rules read typed objects and give codes, and only `wording` has sentences;
+//! - no verdict rests on an Event that a client wrote;
 //! - objects of any shape are judged without a panic.
 #![cfg_attr(
     not(test),
@@ -31,6 +33,8 @@ pub mod wait;
 mod batch;
 mod claim;
 mod collection;
+mod command;
+mod compat;
 mod diagnose;
 mod finding;
 mod folders;
@@ -38,8 +42,8 @@ mod limits;
 mod listeners;
 mod lookup;
 mod notes;
+mod object;
 mod pod;
-mod pulls;
 mod rootless;
 mod routing;
 mod sample;
@@ -47,14 +51,34 @@ mod service;
 mod sleep;
 mod snapshot;
 mod survey;
+mod upstream;
 mod verdict;
+mod wording;
 mod workload;
 
-pub use finding::{Finding, Health, Subject, Unchecked};
+use pontoon_types::internal::reports;
+
+pub use compat::{Answer, Snapshot};
+pub use finding::{Health, Subject};
 pub use listeners::Listener;
 pub use sample::Sample;
-pub use snapshot::{Answer, Query, Snapshot};
-pub use survey::Survey;
+pub use snapshot::Query;
+pub use wording::text::{Finding, Survey, Unchecked};
+
+/// Findings as codes with fields. It may change in any release.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::{
+        command::Command,
+        finding::{Finding, Next, Unchecked},
+        node::NodeHealth,
+        object::Object,
+        snapshot::{Answer, Snapshot},
+        survey::Survey,
+        wait::progress::Progress,
+        wording::*,
+    };
+}
 
 #[cfg(test)]
 mod tests;

@@ -16,7 +16,7 @@ pub(crate) const LOG_LINE_CHARS: usize = 240;
 pub(crate) const SETTLED_SECONDS: i64 = 60;
 
 /// Restarts that count as many. One or two are common while a dependency starts.
-pub(crate) const RESTARTS_COUNT: i64 = 3;
+pub(crate) const RESTARTS_COUNT: i32 = 3;
 
 /// A source that has used up its burst of events tells one in five minutes.
 pub(crate) const EVENT_REFILL_SECONDS: i64 = 300;

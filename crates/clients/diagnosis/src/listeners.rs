@@ -1,7 +1,8 @@
 //! What a pod listens on, and whether a connection from outside arrives there.
 
-use crate::{fields, limits::LISTENERS_COUNT};
-use serde_json::Value;
+use crate::object::{Items as _, Pod};
+use k8s_openapi::api::core::v1::ContainerPort;
+use pontoon_api::pod::is_sidecar;
 use std::net::{IpAddr, SocketAddr};
 
 /// A socket that accepts connections or datagrams, as a node reports it.
@@ -34,25 +35,24 @@ impl Listener {
 }
 
 /// The protocol of a container's or a service's port.
-pub(crate) fn protocol(port: &Value) -> &str {
-    port["protocol"].as_str().unwrap_or("TCP")
+pub(crate) fn protocol(protocol: &Option<String>) -> &str {
+    protocol.as_deref().unwrap_or("TCP")
 }
 
 /// The ports that a pod's containers and sidecars declare.
-pub(crate) fn declared(pod: &Value) -> impl Iterator<Item = &Value> {
-    let sidecars = fields::list(pod, "/spec/initContainers").iter();
-    let sidecars = sidecars.filter(|container| container["restartPolicy"] == "Always");
-    let containers = fields::list(pod, "/spec/containers").iter().chain(sidecars);
-    containers.flat_map(|container| fields::list(container, "/ports"))
+pub(crate) fn declared(pod: &Pod) -> impl Iterator<Item = &ContainerPort> {
+    let sidecars = pod.spec.init_containers.items().filter(|it| is_sidecar(it));
+    let containers = pod.spec.containers.iter().chain(sidecars);
+    containers.flat_map(|it| it.ports.items())
 }
 
-pub(crate) fn reach(listeners: &[Listener], protocol: &str, port: u64) -> Reach {
+pub(crate) fn reach(listeners: &[Listener], protocol: &str, port: i32) -> Reach {
     if !matches!(protocol, "TCP" | "UDP") {
         return Reach::Unknown;
     }
     let at_port = listeners
         .iter()
-        .filter(|it| it.protocol == protocol && u64::from(it.port) == port);
+        .filter(|it| it.protocol == protocol && i32::from(it.port) == port);
     match at_port.min_by_key(|it| it.is_inside()) {
         Some(best) if best.is_inside() => Reach::Inside(best.address),
         Some(_) => Reach::Open,
@@ -60,24 +60,7 @@ pub(crate) fn reach(listeners: &[Listener], protocol: &str, port: u64) -> Reach 
     }
 }
 
-/// Such as `0.0.0.0:80, 127.0.0.1:9000`.
-pub(crate) fn told(listeners: &[Listener], protocol: &str) -> String {
-    let all: Vec<String> = listeners
-        .iter()
-        .filter(|it| it.protocol == protocol)
-        .map(|it| SocketAddr::new(it.address, it.port).to_string())
-        .collect();
-    match all.len() {
-        0 => format!("no {protocol} port"),
-        1..=LISTENERS_COUNT => all.join(", "),
-        count => format!(
-            "{} and {} more",
-            all[..LISTENERS_COUNT].join(", "),
-            count - LISTENERS_COUNT
-        ),
-    }
+pub(crate) fn sockets(listeners: &[Listener], protocol: &str) -> Vec<SocketAddr> {
+    let all = listeners.iter().filter(|it| it.protocol == protocol);
+    all.map(|it| SocketAddr::new(it.address, it.port)).collect()
 }
-
-/// The cure for [`Reach::Inside`].
-pub(crate) const BIND_ALL: &str =
-    "A loopback address is reached only from inside the pod. The program must listen on 0.0.0.0.";

@@ -1,34 +1,26 @@
-//! How a judgement reads a snapshot. A lookup that gives nothing was either not asked yet, and
-//! becomes a query, or has failed, and is noted as not checked.
+//! How a rule reads a snapshot. A lookup that gives nothing was either not asked yet, and becomes
+//! a query, or has failed, and is noted as not checked.
 
 use crate::{
-    Finding, Listener, Query, Snapshot, Subject, Unchecked,
+    Listener, Query, Subject,
     collection::{Collection, Key},
-    fields,
+    finding::{Finding, Unchecked},
     limits::OWNERS_COUNT,
-    snapshot::Stored,
+    object::{Body, Event, Head, Kind, Object, PersistentVolumeClaim, Pod, Text as _, TypeName},
+    snapshot::{Snapshot, Stored},
+    wording::{Age, Scope, Unavailable},
 };
 use jiff::Timestamp;
-use pontoon_api::selector::LabelSelector;
-use serde_json::Value;
+use pontoon_api::selector::{LabelSelector, Operator};
 use std::{
     cell::RefCell,
     collections::{BTreeSet, HashMap},
 };
 
-/// An `apiVersion` and a `kind`.
-pub(crate) type Kind<'a> = (&'a str, &'a str);
-
-pub(crate) const CLAIMS: Kind<'_> = ("v1", "PersistentVolumeClaim");
-pub(crate) const NODES: Kind<'_> = ("v1", "Node");
-pub(crate) const PODS: Kind<'_> = ("v1", "Pod");
-pub(crate) const SERVICES: Kind<'_> = ("v1", "Service");
-pub(crate) const GATEWAY_API: &str = "gateway.networking.k8s.io/v1";
-
-/// One round of a judgement.
+/// One round of a diagnosis.
 pub(crate) struct Pass<'a> {
     snapshot: &'a Snapshot,
-    pub(crate) now: Timestamp,
+    now: Timestamp,
     /// In a survey, its namespace. Every lookup is then served from a list of the whole kind.
     scope: Option<&'a str>,
     missing: RefCell<BTreeSet<Query>>,
@@ -37,21 +29,30 @@ pub(crate) struct Pass<'a> {
 }
 
 /// The lookups for one finding.
-pub(crate) struct Look<'a> {
+pub(crate) struct Lookup<'a> {
     pub(crate) pass: &'a Pass<'a>,
     pub(crate) now: Timestamp,
     unchecked: RefCell<BTreeSet<Unchecked>>,
 }
 
-impl<'a> Pass<'a> {
-    pub(crate) fn new(snapshot: &'a Snapshot, now: Timestamp, scope: Option<&'a str>) -> Self {
-        Self {
+impl Pass<'_> {
+    /// Runs a rule. Gives its result, and the queries that the snapshot could not answer.
+    pub(crate) fn run<T>(
+        snapshot: &Snapshot,
+        now: Timestamp,
+        scope: Option<&str>,
+        rule: impl FnOnce(&Lookup<'_>) -> T,
+    ) -> (T, Vec<Query>) {
+        let (missing, services) = Default::default();
+        let pass = Pass {
             snapshot,
             now,
             scope,
-            missing: RefCell::default(),
-            services: RefCell::default(),
-        }
+            missing,
+            services,
+        };
+        let result = rule(&Lookup::new(&pass));
+        (result, pass.missing.take().into_iter().collect())
     }
 
     pub(crate) fn is_complete(&self) -> bool {
@@ -62,35 +63,24 @@ impl<'a> Pass<'a> {
         self.scope.is_some()
     }
 
-    pub(crate) fn finish<T>(&self, result: T) -> Result<T, Vec<Query>> {
-        if self.is_complete() {
-            return Ok(result);
-        }
-        Err(self.missing.take().into_iter().collect())
-    }
-
     fn has_asked(&self, query: &Query) -> bool {
         self.snapshot.0.contains_key(query) || self.missing.borrow().contains(query)
     }
 
-    fn list(&self, kind: Kind<'_>, namespace: &str, labels: &str, fields: &str) -> Query {
-        let namespace = if self.scope == Some("") {
-            ""
-        } else {
-            namespace
-        };
+    fn list(&self, kind: TypeName<'_>, namespace: &str, labels: &str, fields: &str) -> Query {
+        let is_whole = self.scope == Some("");
         Query::List {
             api_version: kind.0.to_owned(),
             kind: kind.1.to_owned(),
-            namespace: namespace.to_owned(),
+            namespace: if is_whole { "" } else { namespace }.to_owned(),
             labels: if self.is_survey() { "" } else { labels }.to_owned(),
             fields: fields.to_owned(),
         }
     }
 }
 
-impl<'a> Look<'a> {
-    pub(crate) fn new(pass: &'a Pass<'a>) -> Self {
+impl<'a> Lookup<'a> {
+    fn new(pass: &'a Pass<'a>) -> Self {
         Self {
             pass,
             now: pass.now,
@@ -98,13 +88,17 @@ impl<'a> Look<'a> {
         }
     }
 
-    pub(crate) fn not_checked(&self, what: impl Into<String>, why: impl Into<String>) {
-        let (what, why) = (what.into(), why.into());
+    /// For lookups whose failure does not count for this finding.
+    pub(crate) fn separate(&self) -> Self {
+        Self::new(self.pass)
+    }
+
+    pub(crate) fn not_checked(&self, what: Scope, why: Unavailable) {
         self.unchecked.borrow_mut().insert(Unchecked { what, why });
     }
 
-    pub(crate) fn unchecked(&self) -> Vec<Unchecked> {
-        self.unchecked.take().into_iter().collect()
+    pub(crate) fn unchecked(&self) -> BTreeSet<Unchecked> {
+        self.unchecked.take()
     }
 
     /// Whether a time is at most so many seconds ago.
@@ -112,9 +106,13 @@ impl<'a> Look<'a> {
         time.is_some_and(|time| self.now.duration_since(time).as_secs() <= seconds)
     }
 
+    pub(crate) fn age(&self, time: Option<Timestamp>) -> Age {
+        Age::of(time, self.now)
+    }
+
     fn ask(&self, query: Query) -> Option<&'a Stored> {
         match self.pass.snapshot.0.get(&query) {
-            Some(Stored::Unavailable(why)) => self.not_checked(what(&query), why),
+            Some(Stored::Unavailable(why)) => self.not_checked(scope(query), why.clone()),
             Some(stored) => return Some(stored),
             None => _ = self.pass.missing.borrow_mut().insert(query),
         }
@@ -122,16 +120,22 @@ impl<'a> Look<'a> {
     }
 
     fn collection(&self, query: Query) -> Option<&'a Collection> {
-        match self.ask(query)? {
-            Stored::Objects(collection) => Some(collection),
-            _ => None,
+        let Stored::Objects(all) = self.ask(query)? else {
+            return None;
+        };
+        if let Some(Object(Body::Unreadable(it))) = all.objects(&Key::Unreadable).next() {
+            self.not_checked(
+                Scope::object(&it.kind, &it.name),
+                Unavailable::failed(&it.spec.0),
+            );
         }
+        Some(all)
     }
 
     /// A kind's objects that a field selector chooses. In a survey, those of other namespaces too.
-    pub(crate) fn all(
+    pub(crate) fn list(
         &self,
-        kind: Kind<'_>,
+        kind: TypeName<'_>,
         namespace: &str,
         fields: &str,
     ) -> Option<&'a Collection> {
@@ -139,16 +143,16 @@ impl<'a> Look<'a> {
     }
 
     /// One object; `Some(None)` if it does not exist.
-    pub(crate) fn get(
+    pub(crate) fn object(
         &self,
-        kind: Kind<'_>,
+        kind: TypeName<'_>,
         namespace: &str,
         name: &str,
-    ) -> Option<Option<&'a Value>> {
+    ) -> Option<Option<&'a Object>> {
         let all = self.pass.list(kind, namespace, "", "");
         if self.pass.is_survey() || self.pass.has_asked(&all) {
             let key = Key::Name(namespace.to_owned(), name.to_owned());
-            return Some(self.collection(all)?.by(&key).next());
+            return Some(self.collection(all)?.objects(&key).next());
         }
         let one = self.collection(Query::Object {
             api_version: kind.0.to_owned(),
@@ -159,95 +163,97 @@ impl<'a> Look<'a> {
         Some(one.items.first())
     }
 
+    /// The same for a known kind.
+    pub(crate) fn get<K: Kind>(&self, namespace: &str, name: &str) -> Option<Option<&'a K>> {
+        let found = self.object(K::NAME, namespace, name)?;
+        found.map_or(Some(None), |it| K::of(it).map(Some))
+    }
+
     /// The objects that have a label.
-    pub(crate) fn labelled(
+    pub(crate) fn labelled<K: Kind>(
         &self,
-        kind: Kind<'_>,
         namespace: &str,
-        (label, value): (&str, &str),
-    ) -> Option<Vec<&'a Value>> {
+        label: &str,
+        value: &str,
+    ) -> Option<Vec<&'a K>> {
         let labels = format!("{label}={value}");
-        let all = self.collection(self.pass.list(kind, namespace, &labels, ""))?;
+        let all = self.collection(self.pass.list(K::NAME, namespace, &labels, ""))?;
         let key = Key::Label(namespace.into(), label.into(), value.into());
         Some(all.by(&key).collect())
     }
 
     /// The objects that the selector of a workload or a service chooses.
-    pub(crate) fn selected(&self, kind: Kind<'_>, owner: &Value) -> Option<Vec<&'a Value>> {
-        let Some(selector) = LabelSelector::of_spec(owner).filter(|it| !it.is_empty()) else {
+    pub(crate) fn selected<K: Kind>(&self, owner: &Head) -> Option<Vec<&'a K>> {
+        let (selector, namespace) = (&owner.selector, &owner.namespace);
+        if selector.is_empty() {
             return Some(Vec::new());
-        };
-        let namespace = fields::namespace(owner);
-        let all = self.collection(self.pass.list(kind, namespace, &selector.to_string(), ""))?;
-        let labels = ["/spec/selector", "/spec/selector/matchLabels"]
-            .into_iter()
-            .flat_map(|pointer| fields::entries(owner, pointer));
-        let rarest = labels
-            .filter_map(|(label, value)| {
-                let key = Key::Label(namespace.into(), label.into(), value.as_str()?.into());
-                Some(all.by(&key))
-            })
-            .min_by_key(ExactSizeIterator::len);
-        let candidates = rarest.unwrap_or_else(|| all.by(&Key::Within(namespace.into())));
-        let is_chosen =
-            |one: &&Value| selector.matches(|it| one["metadata"]["labels"][it].as_str());
-        Some(candidates.filter(is_chosen).collect())
+        }
+        let all = self.collection(
+            self.pass
+                .list(K::NAME, namespace, &selector.to_string(), ""),
+        )?;
+        let keys = equalities(selector)
+            .map(|(label, value)| Key::Label(namespace.into(), label.into(), value.into()));
+        let lists = keys
+            .chain([Key::Within(namespace.into())])
+            .map(|key| all.objects(&key));
+        let candidates = lists.min_by_key(ExactSizeIterator::len)?.filter_map(K::of);
+        Some(
+            candidates
+                .filter(|it| selector.matches_map(&it.labels))
+                .collect(),
+        )
     }
 
     /// The warnings about all objects of a kind. Claims tell their state in normal events too.
     pub(crate) fn events_of(&self, kind: &str, namespace: &str) -> Option<&'a Collection> {
-        let only = if kind == CLAIMS.1 {
-            ""
-        } else {
-            ",type=Warning"
-        };
-        let fields = format!("involvedObject.kind={kind}{only}");
-        self.all(("v1", "Event"), namespace, &fields)
+        let is_claim = kind == PersistentVolumeClaim::NAME.1;
+        let only = if is_claim { "" } else { ",type=Warning" };
+        self.list(
+            Event::NAME,
+            namespace,
+            &format!("involvedObject.kind={kind}{only}"),
+        )
     }
 
-    /// Those of [`Look::events_of`] that are about one object, the latest first.
-    pub(crate) fn events(&self, object: &Value) -> Vec<&'a Value> {
-        let Subject {
-            kind,
-            namespace,
-            name,
-        } = Subject::of(object);
-        let Some(all) = self.events_of(&kind, &namespace) else {
+    /// The Events about one object by anybody, the latest first. They are only to be quoted.
+    pub(crate) fn untrusted_events(&self, object: &Head) -> Vec<&'a Event> {
+        let Some(all) = self.events_of(&object.kind, &object.namespace) else {
             return Vec::new();
         };
         // An earlier object may have had this name. A node's events carry its name as uid.
-        let uids = [
-            "",
-            fields::text(object, "/metadata/uid"),
-            fields::name(object),
-        ];
-        let mut events: Vec<&Value> = all
-            .by(&Key::About(namespace, name))
-            .filter(|event| uids.contains(&fields::text(event, "/involvedObject/uid")))
+        let uids = ["", &object.uid, &object.name];
+        let mut events: Vec<_> = all
+            .by::<Event>(&Key::About(object.namespace.clone(), object.name.clone()))
+            .filter(|it| uids.contains(&it.spec.involved_object.uid.text()))
             .collect();
-        events.sort_by_cached_key(|event| std::cmp::Reverse(crate::events::last_seen(event)));
+        events.sort_by_key(|it| std::cmp::Reverse(it.times().last()));
         events
     }
 
+    /// Those of them that the cluster itself wrote.
+    pub(crate) fn events(&self, object: &Head) -> impl Iterator<Item = &'a Event> + use<'a> {
+        let all = self.untrusted_events(object).into_iter();
+        all.filter(|it| it.is_trusted())
+    }
+
     /// Who controls an object, and who controls that one.
-    pub(crate) fn owners(&self, object: &Value) -> Vec<&'a Value> {
+    pub(crate) fn owners(&self, object: &Head) -> Vec<&'a Object> {
         // An owner that may not be read says nothing about health.
-        let quiet = Look::new(self.pass);
-        let owner = |of: &Value| {
-            let reference = fields::controller(of)?;
-            let [api_version, kind, name] =
-                ["/apiVersion", "/kind", "/name"].map(|it| fields::text(reference, it));
-            quiet.get((api_version, kind), fields::namespace(object), name)?
+        let look = self.separate();
+        let owner = |of: &Head| {
+            let it = of.controller()?;
+            look.object((&it.api_version, &it.kind), &object.namespace, &it.name)?
         };
-        std::iter::successors(owner(object), |of| owner(of))
+        std::iter::successors(owner(object), |of| owner(of.head()))
             .take(OWNERS_COUNT)
             .collect()
     }
 
-    pub(crate) fn log(&self, pod: &Value, container: &str, previous: bool) -> Option<&'a str> {
+    pub(crate) fn log(&self, pod: &Pod, container: &str, previous: bool) -> Option<&'a str> {
         match self.ask(Query::Log {
-            namespace: fields::namespace(pod).to_owned(),
-            pod: fields::name(pod).to_owned(),
+            namespace: pod.namespace.clone(),
+            pod: pod.name.clone(),
             container: container.to_owned(),
             previous,
         })? {
@@ -256,31 +262,36 @@ impl<'a> Look<'a> {
         }
     }
 
-    pub(crate) fn listeners(&self, pod: &Value) -> Option<&'a [Listener]> {
-        match self.ask(Query::Listeners {
-            namespace: fields::namespace(pod).to_owned(),
-            pod: fields::name(pod).to_owned(),
-        })? {
+    pub(crate) fn listeners(&self, pod: &Pod) -> Option<&'a [Listener]> {
+        let (namespace, pod) = (pod.namespace.clone(), pod.name.clone());
+        match self.ask(Query::Listeners { namespace, pod })? {
             Stored::Listeners(listeners) => Some(listeners),
             _ => None,
         }
     }
 }
 
-/// What a query asks for, in words.
-fn what(query: &Query) -> String {
+/// The labels that each object of a selector has.
+pub(crate) fn equalities(selector: &LabelSelector) -> impl Iterator<Item = (&str, &str)> {
+    selector
+        .requirements
+        .iter()
+        .filter_map(|it| match &it.operator {
+            Operator::In(values) if values.len() == 1 => Some((&*it.key, &**values.first()?)),
+            _ => None,
+        })
+}
+
+fn scope(query: Query) -> Scope {
     match query {
-        Query::Object { kind, name, .. } => format!("{kind} {name}"),
+        Query::Object { kind, name, .. } => Scope::Object { kind, name },
         Query::List {
             kind, namespace, ..
-        } => {
-            let plural = if kind.ends_with('s') { "es" } else { "s" };
-            match namespace.as_str() {
-                "" => format!("the cluster's {kind}{plural}"),
-                _ => format!("the {kind}{plural} in {namespace}"),
-            }
-        }
-        Query::Log { namespace, pod, .. } => format!("the log of pod {namespace}/{pod}"),
-        Query::Listeners { namespace, pod } => format!("what pod {namespace}/{pod} listens on"),
+        } if namespace.is_empty() => Scope::ClusterList { kind },
+        Query::List {
+            kind, namespace, ..
+        } => Scope::List { kind, namespace },
+        Query::Log { namespace, pod, .. } => Scope::Log { namespace, pod },
+        Query::Listeners { namespace, pod } => Scope::Listeners { namespace, pod },
     }
 }

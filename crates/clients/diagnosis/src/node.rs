@@ -2,23 +2,23 @@
 //!
 //! Every condition but `Ready` is true while something is wrong. An absent one was not looked at.
 
-use crate::{
-    events, fields,
-    limits::{NAMED_COUNT, NODE_WARNING_SECONDS},
-    lookup::{Look, NODES},
-    rootless,
-    verdict::{Story, holds, said, verb},
-};
-use pontoon_api::kinds::duration::since;
-use pontoon_api::node_features::Features;
-use serde::Deserialize;
-use serde_json::Value;
+pub(crate) mod rules;
 
-/// The conditions of a node's own tests, each with what it tests the way to.
-const PATHS: [(&str, &str); 3] = [
-    ("PodsUnreachable", "pods of other nodes"),
-    ("ServicesUnreachable", "services"),
-    ("DNSUnreachable", "DNS"),
+pub use crate::compat::node::{faults, own_faults, untested};
+
+use crate::{
+    compat,
+    object::{Head, Items as _, Kind as _, Node, Object},
+    reports::{UNREACHABLE_NODES, split_advice},
+    rootless,
+    wording::{NetworkPath, NodeFault},
+};
+
+/// The conditions of a node's own tests.
+pub(crate) const PATHS: [(&str, NetworkPath); 3] = [
+    ("PodsUnreachable", NetworkPath::Pods),
+    ("ServicesUnreachable", NetworkPath::Services),
+    ("DNSUnreachable", NetworkPath::Dns),
 ];
 
 /// The conditions of a node that cannot set up its machine.
@@ -52,235 +52,130 @@ pub enum Harm {
     Restriction,
 }
 
-/// The faults of a node, the worst first.
-pub fn faults(node: &Value) -> Vec<Fault<'_>> {
-    let conditions = fields::list(node, "/status/conditions").iter();
-    let mut faults: Vec<Fault<'_>> = conditions.filter_map(fault).collect();
-    faults.sort_by_key(|fault| fault.harm);
-    faults
-}
+/// What a node reports of itself.
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy)]
+pub struct NodeHealth<'a>(&'a Node);
 
-/// [`faults`] without those that only tell of other nodes which are down. `find` gives a node by its
-/// name.
-pub fn own_faults<'a, 'b>(
-    node: &'a Value,
-    find: impl Fn(&str) -> Option<&'b Value>,
-) -> Vec<Fault<'a>> {
-    let mut faults = faults(node);
-    faults.retain(|fault| {
-        let mut peers = unreached(fault).peekable();
-        peers.peek().is_none() || !peers.all(|name| find(name).is_some_and(is_down))
-    });
-    faults
-}
-
-/// The other nodes that a fault names as out of reach.
-fn unreached<'a>(fault: &Fault<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
-    let listed = fault
-        .message
-        .split_once(" does not reach the pod network of ");
-    let listed = listed.and_then(|(_, rest)| rest.split_once(". "));
-    listed.into_iter().flat_map(|(names, _)| names.split(", "))
-}
-
-/// [`own_faults`] among the cluster's nodes.
-pub(crate) fn blamed<'a>(look: &Look<'_>, node: &'a Value) -> Vec<Fault<'a>> {
-    own_faults(node, |name| look.get(NODES, "", name).flatten())
-}
-
-/// Whether what a node and its pods said last may no longer be true.
-fn is_down(node: &Value) -> bool {
-    faults(node).iter().any(|fault| fault.harm == Harm::Down)
-}
-
-/// The same for the node of a pod.
-pub(crate) fn is_down_under(look: &Look<'_>, pod: &Value) -> bool {
-    let node = look.get(NODES, "", fields::text(pod, "/spec/nodeName"));
-    node.is_some_and(|node| node.is_none_or(is_down))
-}
-
-/// What a node reports no test of the way to, such as `services`.
-pub fn untested(node: &Value) -> Vec<&'static str> {
-    let absent = PATHS
-        .into_iter()
-        .filter(|(kind, _)| fields::condition(node, kind).is_none());
-    absent.map(|(_, path)| path).collect()
-}
-
-fn fault(condition: &Value) -> Option<Fault<'_>> {
-    let kind = fields::text(condition, "/type");
-    if (condition["status"] == "True") == (kind == "Ready") {
-        return None;
-    }
-    let harm = match kind {
-        "Ready" | "Suspected" | "AgentSilent" => Harm::Down,
-        _ if MACHINE.contains(&kind) || PATHS.iter().any(|path| path.0 == kind) => Harm::Network,
-        _ if rootless::is_restriction(kind) => Harm::Restriction,
-        _ => Harm::Strain,
-    };
-    let said = said(condition);
-    let (message, next) = said.split_once("Next: ").unwrap_or((said, ""));
-    Some(Fault {
-        condition: kind,
-        message: message.trim(),
-        next: next.trim(),
-        harm,
-    })
-}
-
-/// Whether a node runs pods that may not reach others. What a dead node said last does not count.
-pub(crate) fn is_cut_off(node: &Value) -> bool {
-    let is_silent = fields::condition(node, "Ready").is_some_and(|it| it["status"] == "Unknown");
-    !is_silent
-        && holds(node, "Suspected").is_none()
-        && holds(node, "AgentSilent").is_none()
-        && faults(node).iter().any(|it| it.harm == Harm::Network)
-}
-
-pub(crate) fn story(look: &Look<'_>, node: &Value) -> Story {
-    let mut story = match fields::condition(node, "Ready") {
-        None => Story::ill("has not reported its state yet."),
-        Some(ready) if ready["status"] == "Unknown" => Story::ill("does not answer."),
-        Some(_) if holds(node, "Suspected").is_some() => Story::ill("seems to be down."),
-        Some(_) if holds(node, "AgentSilent").is_some() => Story::ill("has a silent agent."),
-        Some(ready) if ready["status"] != "True" => Story::ill("is not ready."),
-        Some(ready) => Story::well(format!(
-            "has been ready for {}.",
-            since(fields::time(ready, "/lastTransitionTime"), look.now)
-        )),
-    };
-    let untested = untested(node);
-    if !story.is_ill() && !untested.is_empty() {
-        look.not_checked(
-            format!("the network of node {}", fields::name(node)),
-            format!("it reports no test of the way to {}", untested.join(", ")),
-        );
-    }
-    let (all, faults) = (faults(node), blamed(look, node));
-    for peer in all
-        .iter()
-        .filter(|it| !faults.contains(it))
-        .flat_map(unreached)
-    {
-        story = story.because(format!(
-            "It does not reach the pods of node {peer}, which has a fault of its own."
-        ));
-    }
-    for fault in &faults {
-        if fault.harm != Harm::Restriction {
-            story = story.but(format!("is ready, but has {}.", fault.condition));
-        }
-        // Ready repeats the message of the condition that makes the node unready.
-        let repeats = |other: &Fault<'_>| other != fault && other.message == fault.message;
-        story = match fault.condition {
-            "Ready" if faults.iter().any(repeats) => story,
-            "Ready" => story.because(fault.message),
-            kind => story.because(format!("{kind}: {}", fault.message)),
-        }
-        .next(fault.next);
-    }
-    let recent = look
-        .events(node)
-        .into_iter()
-        .filter(|event| look.is_recent(events::last_seen(event), NODE_WARNING_SECONDS));
-    for event in recent.take(NAMED_COUNT) {
-        story = story.because(events::told(event, look.now));
-    }
-    closed(story, node)
-}
-
-/// What keeps pods away.
-fn closed(mut story: Story, node: &Value) -> Story {
-    if fields::is_true(node, "/spec/unschedulable") {
-        story = story.because("It gets no new pods: it is cordoned (spec.unschedulable).");
-    }
-    for taint in fields::list(node, "/spec/taints") {
-        story = story.because(format!(
-            "It has the taint {}: only pods that tolerate the taint are {}.",
-            fields::text(taint, "/key"),
-            if fields::text(taint, "/effect") == "NoExecute" {
-                "placed on it and stay"
-            } else {
-                "placed"
+impl<'a> Fault<'a> {
+    /// The worst comes first. A condition is its type, whether it is true, and its message.
+    pub(crate) fn among(conditions: impl Iterator<Item = (&'a str, bool, &'a str)>) -> Vec<Self> {
+        let adverse = conditions.filter(|(kind, is_true, _)| *is_true != (*kind == "Ready"));
+        let mut faults = Vec::from_iter(adverse.map(|(condition, _, message)| {
+            let harm = match condition {
+                "Ready" | "Suspected" | "AgentSilent" => Harm::Down,
+                it if MACHINE.contains(&it) || PATHS.iter().any(|path| path.0 == it) => {
+                    Harm::Network
+                }
+                it if rootless::is_restriction(it) => Harm::Restriction,
+                _ => Harm::Strain,
+            };
+            let (message, next) = split_advice(message);
+            Self {
+                condition,
+                message,
+                next,
+                harm,
             }
-        ));
+        }));
+        faults.sort_by_key(|fault| fault.harm);
+        faults
     }
-    story
-}
 
-/// Adds to the story of a placed pod what is wrong with its node.
-pub(crate) fn under(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
-    let name = fields::text(pod, "/spec/nodeName");
-    let node = match look.get(NODES, "", name) {
-        Some(Some(node)) => node,
-        Some(None) => {
-            return story
-                .but("was last reported as ready, but its node is gone.")
-                .because(format!("Its node {name} does not exist."));
+    pub(crate) fn on(&self, node: &Head) -> NodeFault {
+        NodeFault {
+            node: node.name.clone(),
+            condition: self.condition.to_owned(),
+            message: self.message.to_owned(),
         }
-        None => return story,
-    };
-    for fault in blamed(look, node) {
-        let explains = fault.harm == Harm::Down || !story.is_ill();
-        story = match fault.harm {
-            Harm::Down if fault.condition == "AgentSilent" => story.but(format!(
-                "was last reported as ready, but the agent of its node {name} is silent."
-            )),
-            Harm::Down => story.but(format!(
-                "was last reported as ready, but its node {name} may be down."
-            )),
-            Harm::Network => story.but(format!(
-                "runs and is ready, but the network of its node {name} has a fault."
-            )),
-            Harm::Strain if story.is_ill() => story,
-            Harm::Strain | Harm::Restriction => continue,
-        };
-        if explains || fault.condition == "NetworkUnavailable" {
-            story = story.caused_by(node);
-        }
-        story = story
-            .because(format!("Its node {}", told(node, &fault)))
-            .next(verb("why", node));
     }
-    outdated(story, node, pod)
 }
 
-/// Adds the fields of a pod that the agent of its node does not know.
-fn outdated(story: Story, node: &Value, pod: &Value) -> Story {
-    let declared = fields::list(node, "/status/declaredFeatures");
-    let lacking = Features::lacking(
-        fields::text(node, "/status/nodeInfo/kubeletVersion"),
-        fields::text(node, "/status/nodeInfo/containerRuntimeVersion"),
-        |name| declared.iter().any(|it| it.as_str() == Some(name)),
-    );
-    // A survey must not decode every pod.
-    if lacking.is_empty() {
-        return story;
+impl<'a> NodeHealth<'a> {
+    pub fn of(node: &'a Object) -> Option<Self> {
+        Node::of(node).map(Self)
     }
-    let Ok(spec) = Deserialize::deserialize(&pod["spec"]) else {
-        return story;
-    };
-    let ignored = Features::used_by(&spec).intersection(lacking);
-    if ignored.is_empty() {
-        return story;
+
+    pub fn has_reported(self) -> bool {
+        self.0.condition("Ready").is_some()
     }
-    let name = fields::name(node);
-    story
-        .but(format!(
-            "runs and is ready, but its node {name} ignores {ignored}."
-        ))
-        .because(format!(
-            "The agent of node {name} is too old for {ignored}. Upgrade it, then replace the pod."
-        ))
+
+    pub fn is_cordoned(self) -> bool {
+        self.0.spec.unschedulable == Some(true)
+    }
+
+    /// Whether it reports that it encrypts the traffic of pods, and is still heard.
+    pub fn encrypts(self) -> bool {
+        self.0.reason("NetworkUnavailable") == "Encrypted" && !self.is_down()
+    }
+
+    /// The address at which other nodes reach it.
+    pub fn internal_ip(self) -> Option<std::net::Ipv4Addr> {
+        let addresses = self.0.status.addresses.items();
+        let mut internal = addresses.filter(|it| it.type_ == "InternalIP");
+        internal.find_map(|it| it.address.parse().ok())
+    }
+
+    pub fn name(self) -> &'a str {
+        &self.0.name
+    }
+
+    /// The worst comes first.
+    pub fn faults(self) -> Vec<Fault<'a>> {
+        let conditions = self.0.conditions.iter();
+        Fault::among(conditions.map(|it| (&*it.r#type, it.is_true(), it.explanation())))
+    }
+
+    /// Without the faults that only tell of other nodes which are down.
+    pub fn own_faults(self, is_down: impl Fn(&str) -> bool) -> Vec<Fault<'a>> {
+        let mut faults = self.faults();
+        faults.retain(|fault| {
+            let peers = self.unreached(fault);
+            peers.is_empty() || !peers.into_iter().all(&is_down)
+        });
+        faults
+    }
+
+    /// Whether what the node and its pods reported last may be out of date.
+    pub fn is_down(self) -> bool {
+        self.faults().iter().any(|it| it.harm == Harm::Down)
+    }
+
+    /// The paths that it reports no test of.
+    pub fn untested(self) -> Vec<NetworkPath> {
+        let absent = PATHS.iter().filter(|it| self.0.condition(it.0).is_none());
+        absent.map(|it| it.1).collect()
+    }
+
+    fn unreached(self, fault: &Fault<'a>) -> Vec<&'a str> {
+        unreached(fault, self.0.annotation(UNREACHABLE_NODES))
+    }
 }
 
-/// Such as `one is not ready: …`.
-pub(crate) fn told(node: &Value, fault: &Fault<'_>) -> String {
-    let name = fields::name(node);
-    match fault.condition {
-        "Ready" => format!("{name} is not ready: {}", fault.message),
-        "Suspected" => format!("{name} seems to be down: {}", fault.message),
-        "AgentSilent" => format!("{name} has a silent agent: {}", fault.message),
-        kind => format!("{name} has {kind}: {}", fault.message),
+impl Node {
+    pub(crate) fn health(&self) -> NodeHealth<'_> {
+        NodeHealth(self)
+    }
+
+    /// Whether it runs pods that may not reach others. What a dead node said last does not count.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.condition("Ready")
+            .is_none_or(|it| it.status != "Unknown")
+            && self.holds("Suspected").is_none()
+            && self.holds("AgentSilent").is_none()
+            && self
+                .health()
+                .faults()
+                .iter()
+                .any(|it| it.harm == Harm::Network)
+    }
+}
+
+/// The other nodes that a fault is about. `listed` is the annotation [`UNREACHABLE_NODES`].
+pub(crate) fn unreached<'a>(fault: &Fault<'a>, listed: Option<&'a str>) -> Vec<&'a str> {
+    match listed {
+        _ if fault.condition != PATHS[0].0 => Vec::new(),
+        Some(names) => names.split_terminator(',').collect(),
+        None => compat::reports::unreached(fault.message),
     }
 }

@@ -1,8 +1,10 @@
-//! What the cluster has noted about an object: in an Event that stays, or in an upgraded cluster in an
-//! annotation of the object (ADR 35).
+//! What controllers publish about an object: in an Event whose name no client may write, or in an
+//! upgraded cluster in an annotation of the object (ADR 35).
 
-use crate::{collection::Key, fields, lookup::Look};
-use serde_json::Value;
+use crate::{
+    lookup::Lookup,
+    object::{Event, Head, Kind as _},
+};
 
 /// The annotation with the text, the reason of the Event, and what follows the uid in its name.
 pub(crate) type Topic = [&'static str; 3];
@@ -12,23 +14,22 @@ pub(crate) const CERTIFICATES: Topic = ["acme.pontoon/status", "Certificates", "
 pub(crate) const CONFIG: Topic = [pontoon_api::rollout::CONFIG, "ConfigWatched", "config"];
 
 /// The text of an object's note; `Some(None)` if it has none.
-pub(crate) fn read(look: &Look<'_>, object: &Value, topic: Topic) -> Option<Option<String>> {
+pub(crate) fn read<'a>(look: &Lookup<'a>, object: &Head, topic: Topic) -> Option<Option<String>> {
     let [annotation, reason, suffix] = topic;
-    let text = |holder: &Value| {
-        let text = holder["metadata"]["annotations"][annotation].as_str();
-        text.map(str::to_owned)
+    let name = format!("{}.{suffix}", object.uid);
+    let chosen = match look.pass.is_survey() {
+        true => format!("reason={reason}"),
+        false => format!("metadata.name={name}"),
     };
-    if let Some(own) = text(object) {
-        return Some(Some(own));
-    }
-    let namespace = fields::namespace(object);
-    let name = format!("{}.{suffix}", fields::text(object, "/metadata/uid"));
-    let chosen = if look.pass.is_survey() {
-        format!("reason={reason}")
-    } else {
-        format!("metadata.name={name}")
+    let published = |look: &Lookup<'a>| {
+        let events = look.list(Event::NAME, &object.namespace, &chosen)?;
+        let event = events.named::<Event>(&object.namespace, &name);
+        Some(event.and_then(|it| it.annotation(annotation)))
     };
-    let events = look.all(("v1", "Event"), namespace, &chosen)?;
-    let event = events.by(&Key::Name(namespace.to_owned(), name)).next();
-    Some(event.and_then(text))
+    // The Event comes first, because the object's author can write the annotation.
+    let text = match object.annotation(annotation) {
+        Some(own) => published(&look.separate()).flatten().or(Some(own)),
+        None => published(look)?,
+    };
+    Some(text.map(str::to_owned))
 }

@@ -1,174 +1,123 @@
-//! How far the rollout of a workload has come, in kubectl's words.
+//! How far the rollout of a workload has come, by kubectl's rules.
 
 pub(crate) mod config;
-mod sets;
 
-use crate::fields;
-use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
-use serde_json::Value;
+pub use crate::compat::rollout::{Progressed, gist, of, of_deployment, rolled_back};
 
-/// How far it has come.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Progressed {
-    /// To the end; in words.
-    Done(String),
-    /// Not yet; in words.
-    Waiting(String),
-}
+use crate::{
+    object::{Body, DaemonSet, Deployment, Head, Object, StatefulSet, Text as _},
+    wording::Rollout,
+};
+use pontoon_api::{
+    rollout::{ROLLED_BACK, TRIAL},
+    sleep,
+};
 
-/// How far a Deployment, StatefulSet or DaemonSet has come; an error when it will not come further.
-pub fn of(workload: &Value) -> Result<Progressed, String> {
-    match fields::text(workload, "/kind") {
-        "StatefulSet" => Ok(sets::of_stateful_set(workload)),
-        "DaemonSet" => Ok(sets::of_daemon_set(workload)),
-        _ => of_deployment(workload),
+impl Rollout {
+    /// Of a Deployment, StatefulSet or DaemonSet.
+    #[must_use]
+    pub fn of(workload: &Object) -> Self {
+        match &workload.0 {
+            Body::Deployment(it) => deployment(it),
+            Body::StatefulSet(it) => stateful_set(it),
+            Body::DaemonSet(it) => daemon_set(it),
+            _ => Self::unobserved(&workload.head().kind),
+        }
+    }
+
+    /// Whether it has come to its end.
+    #[must_use]
+    pub const fn is_done(&self) -> bool {
+        matches!(
+            self,
+            Self::Complete { .. }
+                | Self::CompleteAsleep { .. }
+                | Self::PartitionComplete { .. }
+                | Self::RevisionComplete { .. }
+        )
+    }
+
+    /// Whether it is neither done nor has failed.
+    #[must_use]
+    pub const fn is_waiting(&self) -> bool {
+        !self.is_done() && !matches!(self, Self::DeadlineExceeded { .. })
     }
 }
 
-/// What is waited for, without the words before and after it.
-pub fn gist(waiting: &str) -> String {
-    let what = waiting
-        .split_once("rollout to finish: ")
-        .map_or(waiting, |(_, what)| what);
-    what.trim_end_matches('.').replacen("Waiting", "waiting", 1)
-}
-
-/// Why the last change of a Deployment was rolled back, if it was.
-pub fn rolled_back(deployment: &Value) -> Option<&str> {
-    deployment["metadata"]["annotations"][ROLLED_BACK].as_str()
+impl Object {
+    /// Why the last change of a Deployment was rolled back, if it was.
+    #[must_use]
+    pub fn rolled_back(&self) -> Option<&str> {
+        self.head().annotation(ROLLED_BACK)
+    }
 }
 
 /// Whether a Deployment's canary is available, and waits for its time or for a person.
-pub(crate) fn holds_canary(deployment: &Value) -> bool {
-    let reason = fields::condition(deployment, TRIAL).map(|it| fields::text(it, "/reason"));
-    matches!(reason, Some("CanaryWatched" | "CanaryAwaitsPromotion"))
+pub(crate) fn holds_canary(deployment: &Head) -> bool {
+    ["CanaryWatched", "CanaryAwaitsPromotion"].contains(&deployment.reason(TRIAL))
 }
 
-/// The share of the pods that have the new revision, such as `[##........] 1 of 5 pods`.
-fn bar(updated: i64, all: i64) -> String {
-    let cells: String = (0..10)
-        .map(|cell| {
-            if all.saturating_mul(cell) < updated.saturating_mul(10) {
-                '#'
-            } else {
-                '.'
-            }
-        })
-        .collect();
-    format!("[{cells}] {updated} of {all} pods")
+pub(crate) fn deployment(it: &Deployment) -> Rollout {
+    let desired = it.spec.replicas.unwrap_or(1);
+    let total = it.status.replicas.unwrap_or(0);
+    let updated = it.status.updated_replicas.unwrap_or(0);
+    let available = it.status.available_replicas.unwrap_or(0);
+    let trial = it.condition(TRIAL);
+    let returns = trial.is_some() && it.annotation("rollout.pontoon/auto-rollback") == Some("true");
+    if it.generation.unwrap_or(0) > it.status.observed_generation.unwrap_or(0) {
+        Rollout::unobserved(&it.kind)
+    } else if it.holds(sleep::CONDITION).is_some() {
+        Rollout::complete_asleep(&it.name)
+    } else if it.reason("Progressing") == "ProgressDeadlineExceeded" && !returns {
+        Rollout::deadline_exceeded(&it.name)
+    } else if let Some(trial) = trial {
+        Rollout::on_trial(updated, total, trial.message.text())
+    } else if updated < desired {
+        Rollout::updating(&it.kind, updated, desired)
+    } else if total > updated {
+        Rollout::old_terminating(total.saturating_sub(updated))
+    } else if available < updated {
+        Rollout::unavailable(&it.kind, available, updated)
+    } else {
+        Rollout::complete(&it.kind, &it.name)
+    }
 }
 
-/// How far a Deployment has come; an error when it will not come further.
-pub fn of_deployment(deployment: &Value) -> Result<Progressed, String> {
-    let name = fields::name(deployment);
-    let number = |pointer: &str| fields::integer(deployment, pointer).unwrap_or(0);
-    if number("/metadata/generation") > number("/status/observedGeneration") {
-        return Ok(Progressed::Waiting(
-            "Waiting for deployment spec update to be observed...".to_owned(),
-        ));
+/// With OnDelete nothing rolls, so only readiness is waited for.
+fn stateful_set(it: &StatefulSet) -> Rollout {
+    let strategy = it.spec.update_strategy.clone().unwrap_or_default();
+    let partition = strategy.rolling_update.and_then(|it| it.partition);
+    let desired = it.spec.replicas.unwrap_or(1);
+    let rolled = desired.saturating_sub(partition.unwrap_or(0));
+    let ready = it.status.ready_replicas.unwrap_or(0);
+    let updated = it.status.updated_replicas.unwrap_or(0);
+    if it.generation.unwrap_or(1) > it.status.observed_generation.unwrap_or(0) {
+        Rollout::unobserved(&it.kind)
+    } else if ready < desired {
+        Rollout::not_ready(desired.saturating_sub(ready))
+    } else if it.status.replicas > desired {
+        Rollout::scaling_down(it.status.replicas.saturating_sub(desired))
+    } else if strategy.type_.text() != "OnDelete" && updated < rolled {
+        Rollout::updating(&it.kind, updated, rolled)
+    } else if updated < desired {
+        Rollout::partition_complete(updated)
+    } else {
+        Rollout::revision_complete(updated, it.status.update_revision.text())
     }
-    if crate::sleep::is_asleep(deployment) {
-        return Ok(Progressed::Done(format!(
-            "deployment {name:?} successfully rolled out; it sleeps until the next request"
-        )));
-    }
-    let stuck = fields::condition(deployment, "Progressing")
-        .is_some_and(|condition| fields::text(condition, "/reason") == "ProgressDeadlineExceeded");
-    let trial = fields::condition(deployment, TRIAL);
-    let returns = trial.is_some()
-        && deployment["metadata"]["annotations"]["rollout.pontoon/auto-rollback"] == "true";
-    if stuck && !returns {
-        return Err(format!(
-            "deployment {name:?} exceeded its progress deadline"
-        ));
-    }
-    let wanted = fields::integer(deployment, "/spec/replicas").unwrap_or(1);
-    let updated = number("/status/updatedReplicas");
-    let available = number("/status/availableReplicas");
-    let old = number("/status/replicas") - updated;
-    let waiting = |what: String| {
-        Ok(Progressed::Waiting(format!(
-            "Waiting for deployment {name:?} rollout to finish: {what}..."
-        )))
-    };
-    if let Some(trial) = trial {
-        return waiting(format!(
-            "{} at {}",
-            bar(updated, updated + old),
-            fields::text(trial, "/message")
-        ));
-    }
-    if updated < wanted {
-        return waiting(format!(
-            "{updated} out of {wanted} new replicas have been updated"
-        ));
-    }
-    if old > 0 {
-        return waiting(format!("{old} old replicas are pending termination"));
-    }
-    if available < updated {
-        return waiting(format!(
-            "{available} of {updated} updated replicas are available"
-        ));
-    }
-    Ok(Progressed::Done(format!(
-        "deployment {name:?} successfully rolled out"
-    )))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    fn deployment(generation: i64, numbers: [i64; 4]) -> Value {
-        let [wanted, replicas, updated, available] = numbers;
-        json!({"metadata": {"name": "web", "generation": generation}, "spec": {"replicas": wanted},
-               "status": {"observedGeneration": 1, "replicas": replicas, "updatedReplicas": updated,
-                          "availableReplicas": available}})
-    }
-
-    #[test]
-    fn progress_reads_as_kubectl_prints_it() {
-        let waiting = |text: &str| Ok(Progressed::Waiting(text.to_owned()));
-        assert_eq!(
-            of_deployment(&deployment(2, [1, 1, 1, 1])),
-            waiting("Waiting for deployment spec update to be observed...")
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 3, 1, 3])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 1 out of 3 new replicas have been updated..."
-            )
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 4, 3, 3])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 1 old replicas are pending termination..."
-            )
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 3, 3, 2])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 2 of 3 updated replicas are available..."
-            )
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 3, 3, 3])),
-            Ok(Progressed::Done(
-                "deployment \"web\" successfully rolled out".to_owned()
-            ))
-        );
-    }
-
-    #[test]
-    fn a_missed_deadline_is_an_error() {
-        let mut stuck = deployment(1, [3, 3, 1, 3]);
-        stuck["status"]["conditions"] =
-            json!([{"type": "Progressing", "reason": "ProgressDeadlineExceeded"}]);
-        assert_eq!(
-            of_deployment(&stuck),
-            Err("deployment \"web\" exceeded its progress deadline".to_owned())
-        );
+fn daemon_set(it: &DaemonSet) -> Rollout {
+    let strategy = it.spec.update_strategy.clone().unwrap_or_default();
+    let desired = it.status.desired_number_scheduled;
+    let updated = it.status.updated_number_scheduled.unwrap_or(0);
+    let available = it.status.number_available.unwrap_or(0);
+    if it.generation.unwrap_or(1) > it.status.observed_generation.unwrap_or(0) {
+        Rollout::unobserved(&it.kind)
+    } else if strategy.type_.text() != "OnDelete" && updated < desired {
+        Rollout::updating(&it.kind, updated, desired)
+    } else if available < desired {
+        Rollout::unavailable(&it.kind, available, desired)
+    } else {
+        Rollout::complete(&it.kind, &it.name)
     }
 }

@@ -2,18 +2,21 @@
 //! messages name the cause and the command that allows it.
 
 use crate::{
-    fields,
-    lookup::{Look, NODES},
-    pod::statuses,
-    verdict::{Story, holds, said},
+    lookup::Lookup,
+    object::{Kind as _, Node, Pod},
+    pod::Status as _,
+    reports::split_advice,
+    verdict::Verdict,
+    wording::Evidence,
 };
-use serde_json::Value;
 
-/// The conditions, each with the pods that it can harm.
-const RESTRICTIONS: [(&str, &str); 3] = [
-    ("UserNamespacesUnavailable", "an image, a service or a name"),
-    ("SubordinateIDsUnavailable", "another user than root"),
-    ("OutboundNetworkUnavailable", "the outside network"),
+/// A condition, and the evidence that its message gives.
+type Restriction = (&'static str, fn(String) -> Evidence);
+
+const RESTRICTIONS: [Restriction; 3] = [
+    ("UserNamespacesUnavailable", Evidence::no_user_namespaces),
+    ("SubordinateIDsUnavailable", Evidence::no_subordinate_ids),
+    ("OutboundNetworkUnavailable", Evidence::no_outbound_network),
 ];
 
 pub(crate) fn is_restriction(condition: &str) -> bool {
@@ -21,54 +24,39 @@ pub(crate) fn is_restriction(condition: &str) -> bool {
 }
 
 /// Adds where the machine reaches the gateway of a node without root.
-pub(crate) fn gateway_urls(look: &Look<'_>, story: Story) -> Story {
-    let nodes = look
-        .all(NODES, "", "")
-        .into_iter()
-        .flat_map(|all| &all.items);
-    nodes
-        .filter_map(|node| fields::condition(node, "LocalPortsUnavailable"))
-        .filter_map(|condition| said(condition).split("Next: ").next())
-        .fold(story, Story::because)
+pub(crate) fn gateway_urls(look: &Lookup<'_>, verdict: Verdict) -> Verdict {
+    let lists = look.list(Node::NAME, "", "").into_iter();
+    lists
+        .flat_map(|all| all.iter::<Node>())
+        .filter_map(|node| node.condition("LocalPortsUnavailable"))
+        .map(|it| split_advice(it.explanation()).0)
+        .fold(verdict, Verdict::quoting)
 }
 
-/// Adds the restrictions of a pod's node to a story, if the pod is in trouble.
-pub(crate) fn restrictions(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
-    let on = fields::text(pod, "/spec/nodeName");
-    if on.is_empty() || !story.is_ill() || !is_troubled(look, pod) {
-        return story;
+/// Adds the restrictions of a pod's node, if the pod is in trouble.
+pub(crate) fn restrictions(look: &Lookup<'_>, mut verdict: Verdict, pod: &Pod) -> Verdict {
+    if pod.node().is_empty() || !verdict.is_unhealthy() || !is_troubled(look, pod) {
+        return verdict;
     }
-    let Some(Some(node)) = look.get(NODES, "", on) else {
-        return story;
+    let Some(Some(node)) = look.get::<Node>("", pod.node()) else {
+        return verdict;
     };
-    for (kind, need) in RESTRICTIONS {
-        if let Some(condition) = holds(node, kind)
-            && (!waits_for_image(pod) || kind == RESTRICTIONS[0].0)
-        {
-            story = story.because(format!(
-                "This is the cause if the pod needs {need}. {}",
-                said(condition)
-            ));
+    // Pulls need neither other users nor the way out of pods.
+    let lacks_image = pod.statuses().any(|it| it.pull_error().is_some());
+    for (kind, evidence) in RESTRICTIONS {
+        if !lacks_image || kind == RESTRICTIONS[0].0 {
+            verdict = verdict.because(node.holds(kind).map(|it| evidence(it.explanation().into())));
         }
     }
-    story
+    verdict
 }
 
 /// Whether a pod fails, cannot start, or runs and is not ready.
-fn is_troubled(look: &Look<'_>, pod: &Value) -> bool {
-    statuses(pod).any(
-        |status| match fields::text(status, "/state/waiting/reason") {
-            "" if status.pointer("/state/running").is_some() => !fields::is_true(status, "/ready"),
-            "" => {
-                fields::integer(status, "/state/terminated/exitCode").is_some_and(|code| code != 0)
-            }
-            "ContainerCreating" | "PodInitializing" => !look.events(pod).is_empty(),
-            _ => true,
-        },
-    )
-}
-
-/// Pulls need neither other users nor the way out of pods.
-fn waits_for_image(pod: &Value) -> bool {
-    statuses(pod).any(|status| fields::text(status, "/state/waiting/reason").contains("Image"))
+fn is_troubled(look: &Lookup<'_>, pod: &Pod) -> bool {
+    pod.statuses().any(|status| match status.waiting_reason() {
+        "" if status.is_running() => !status.ready,
+        "" => status.failure().is_some(),
+        "ContainerCreating" | "PodInitializing" => look.events(pod).next().is_some(),
+        _ => true,
+    })
 }

@@ -2,8 +2,9 @@
 //! workloads and not with their pods.
 
 use crate::{
-    Unchecked,
+    finding::Unchecked,
     limits::{SAMPLE_FROM_COUNT, SAMPLE_TROUBLED_COUNT},
+    wording::{Scope, Unavailable},
 };
 use serde::Deserialize;
 use std::collections::{BTreeMap, HashMap};
@@ -114,10 +115,11 @@ impl Sample {
 
     /// What was left out, if anything was.
     #[must_use]
-    pub fn unchecked(&self) -> Option<Unchecked> {
+    #[doc(hidden)]
+    pub fn skipped(&self) -> Option<Unchecked> {
         (self.left_out > 0).then(|| Unchecked {
-            what: format!("{} of {} pods", self.left_out, self.seen),
-            why: "others of the same owner and state stand for them".to_owned(),
+            what: Scope::some_pods(self.left_out, self.seen),
+            why: Unavailable::Sampled,
         })
     }
 }

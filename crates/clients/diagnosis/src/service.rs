@@ -3,223 +3,175 @@
 mod targets;
 
 use crate::{
-    Finding, Subject,
+    Health,
     collection::Key,
-    diagnose, fields,
+    diagnose,
     limits::NAMED_COUNT,
-    lookup::{Look, NODES},
-    node::{self, Harm},
-    pod,
-    verdict::{Story, WELL, command, counted, is_deleted, verb},
+    lookup::Lookup,
+    node::{Harm, rules::own_faults},
+    object::{EndpointSlice, Items as _, Kind as _, Node, Object, Pod, Service, Text as _},
+    pod, routing, sleep,
+    verdict::Verdict,
+    wording::{Evidence, State},
     workload,
 };
-use serde_json::Value;
+use k8s_openapi::api::{core::v1::LoadBalancerIngress, discovery::v1::Endpoint};
+use pontoon_api::pool::GATEWAY;
 use std::collections::BTreeSet;
 
-/// The finding for a service behind a route. What it could not check counts for the route too.
-pub(crate) fn finding(look: &Look<'_>, service: &Value) -> Finding {
-    let (subject, known) = (Subject::of(service), &look.pass.services);
-    let found = known.borrow().get(&subject).cloned();
-    let found = found.unwrap_or_else(|| diagnose::finding(look.pass, service));
-    for unchecked in &found.unchecked {
-        look.not_checked(&unchecked.what, &unchecked.why);
+impl Service {
+    pub(crate) fn is_load_balancer(&self) -> bool {
+        self.spec.type_.text() == "LoadBalancer"
     }
-    known.borrow_mut().insert(subject, found.clone());
-    found
+
+    pub(crate) fn addresses(&self) -> impl Iterator<Item = &LoadBalancerIngress> {
+        let balancer = self.status.load_balancer.iter();
+        balancer.flat_map(|it| it.ingress.items())
+    }
 }
 
-pub(crate) fn story(look: &Look<'_>, service: &Value) -> Story {
-    if fields::text(service, "/spec/type") == "ExternalName" {
-        let story = Story::unknown(format!(
-            "is an alias: DNS answers with {}.",
-            fields::text(service, "/spec/externalName")
-        ));
-        return crate::routing::unfollowed(look, story, service);
+/// The fault of a service behind a route. What it could not check counts for the route too.
+pub(crate) fn fault(look: &Lookup<'_>, service: &Object) -> Option<State> {
+    // The finding for a service asks for no other service's.
+    let mut known = look.pass.services.borrow_mut();
+    let found = known.entry(service.head().subject());
+    let found = found.or_insert_with(|| diagnose::finding(look, service));
+    for it in &found.unchecked {
+        look.not_checked(it.what.clone(), it.why.clone());
     }
-    let is_gateways = service["metadata"]["labels"][pontoon_api::pool::GATEWAY].is_string();
-    if is_gateways && fields::entries(service, "/spec/selector").is_empty() {
-        let story = Story::unknown("holds an address for the gateway, and needs no endpoints.");
-        return address(story, service);
+    (found.health == Health::Ill).then(|| found.state.clone())
+}
+
+pub(crate) fn verdict(look: &Lookup<'_>, service: &Service) -> Verdict {
+    if service.spec.type_.text() == "ExternalName" {
+        return routing::external_name(look, service);
+    } else if service.label(GATEWAY).is_some() && service.selector.is_empty() {
+        return with_address(Verdict::unknown(State::GatewayAddress), service);
     }
-    let slices = look.labelled(
-        ("discovery.k8s.io/v1", "EndpointSlice"),
-        fields::namespace(service),
-        ("kubernetes.io/service-name", fields::name(service)),
-    );
-    let Some(slices) = slices else {
-        return Story::unknown("exists.");
+    let Some((ready, waiting)) = endpoints(look, service) else {
+        return Verdict::open();
     };
-    let endpoints = slices.iter().flat_map(|it| fields::list(it, "/endpoints"));
-    let (mut ready, mut waiting): (Vec<&Value>, Vec<&Value>) =
-        endpoints.partition(|it| it["conditions"]["ready"] != false);
+    let pods = workload::pods_of(look, service);
+    let mut verdict = match ready.len() {
+        0 => return without_endpoints(look, service, pods),
+        ready if service.selector.is_empty() => Verdict::unknown(State::ManualEndpoints { ready }),
+        ready => Verdict::healthy(State::EndpointsReady { ready }),
+    };
+    let mut pods = pods.unwrap_or_default();
+    pods.retain(|it| it.is_ready() && !it.is_deleted());
+    let serving = Vec::from_iter(pods.iter().copied().filter(|it| pod::serves(look, it)));
+    verdict = targets::listened(look, verdict, service, &serving);
+    verdict = with_address(targets::unnamed(verdict, service, &pods), service);
+    // What is wrong so far stays wrong when all else is fixed.
+    let own_cause = verdict.is_unhealthy().then(|| verdict.cause.clone());
+    let faults = workload::unhealthy(look, &pods);
+    if !faults.is_empty() {
+        let state = State::endpoint_unhealthy(ready.len());
+        verdict = workload::cite(look, verdict.but(state), &faults);
+    }
+    verdict = with_clients(look, verdict, ready.len()).because(local_only(look, service, &ready));
+    if let Some(cause) = own_cause {
+        verdict.cause = cause;
+    }
+    verdict.because((waiting > 0).then(|| Evidence::endpoints_not_ready(waiting)))
+}
+
+/// The ready endpoints, and the number of the others.
+fn endpoints<'a>(look: &Lookup<'a>, service: &Service) -> Option<(Vec<&'a Endpoint>, usize)> {
+    let label = "kubernetes.io/service-name";
+    let slices = look.labelled::<EndpointSlice>(&service.namespace, label, &service.name)?;
+    let all = slices.into_iter().flat_map(|it| it.spec.endpoints.items());
+    let (mut ready, mut waiting): (Vec<_>, Vec<_>) =
+        all.partition(|it| it.conditions.as_ref().and_then(|it| it.ready) != Some(false));
     // An address can be in several slices.
     let mut seen = BTreeSet::new();
     for endpoints in [&mut ready, &mut waiting] {
-        endpoints.retain(|&it| it["addresses"][0].as_str().is_none_or(|it| seen.insert(it)));
+        endpoints.retain(|&it| it.addresses.first().is_none_or(|it| seen.insert(it)));
     }
-    let pods = workload::pods_of(look, service);
-    if ready.is_empty() {
-        return deserted(look, service, pods);
-    }
-    let behind = counted(ready.len(), "ready endpoint", "ready endpoints");
-    let mut story = if fields::entries(service, "/spec/selector").is_empty() {
-        Story::unknown(format!("has {behind}, and no selector."))
-    } else {
-        let ready = counted(ready.len(), "endpoint is", "endpoints are");
-        Story::well(format!("{WELL}{ready} ready behind it."))
-    };
-    let mut pods = pods.unwrap_or_default();
-    pods.retain(|it| pod::is_ready(it) && !is_deleted(it));
-    let serving: Vec<&Value> = pods
-        .iter()
-        .copied()
-        .filter(|it| pod::serves(look, it))
-        .collect();
-    story = targets::listened(look, story, service, &serving);
-    story = address(targets::unnamed(story, service, &pods), service);
-    // What is wrong so far stays wrong when all else is mended.
-    let own_cause = story.is_ill().then(|| story.cause.clone());
-    let ill = workload::ill(look, &pods);
-    if !ill.is_empty() {
-        let story_of_pods = story.but(format!("has {behind}, but a pod behind it has a fault."));
-        story = workload::name(look, story_of_pods, &ill);
-    }
-    story = local_only(look, clients(look, story, &behind), service, &ready);
-    if let Some(cause) = own_cause {
-        story.cause = cause;
-    }
-    if !waiting.is_empty() {
-        let more = counted(waiting.len(), "more is", "more are");
-        story = story.because(format!("{more} not ready yet."));
-    }
-    story
+    Some((ready, waiting.len()))
 }
 
-/// A service without a ready endpoint.
-fn deserted(look: &Look<'_>, service: &Value, pods: Option<Vec<&Value>>) -> Story {
-    let story = Story::ill("has no ready endpoint: connections to it are refused.");
-    let selector = fields::entries(service, "/spec/selector");
-    if selector.is_empty() {
-        return story.because("It has no selector: somebody has to write EndpointSlices for it.");
+fn without_endpoints(look: &Lookup<'_>, service: &Service, pods: Option<Vec<&Pod>>) -> Verdict {
+    let verdict = Verdict::unhealthy(State::NoEndpoints);
+    if service.selector.is_empty() {
+        return verdict.because(Evidence::NoSelector);
     }
     let Some(pods) = pods else {
-        return story;
+        return verdict;
     };
-    if pods.iter().all(|it| is_deleted(it) || pod::has_ended(it))
-        && let Some(asleep) = crate::sleep::service(look, service)
+    if pods.iter().all(|it| it.is_deleted() || it.has_ended())
+        && let Some(asleep) = sleep::service(look, service)
     {
         return asleep;
     }
-    // A headless Service only names its pods. Whether a Job went well is told of the Job.
-    let is_of_job = |it: &Value| {
-        fields::list(it, "/metadata/ownerReferences")
-            .iter()
-            .any(|owner| owner["kind"] == "Job")
-    };
-    if fields::text(service, "/spec/clusterIP") == "None"
-        && !pods.is_empty()
-        && pods.iter().all(|it| pod::has_ended(it) && is_of_job(it))
-    {
-        return Story::unknown("names the pods of a Job, which have ended.");
-    }
     if pods.is_empty() {
-        if let Some(owner) = workload::with_template_for(look, service) {
-            let (kind, name) = (fields::text(owner, "/kind"), fields::name(owner));
-            let story = story.because(format!(
-                "It selects the pods of {kind} {name}, which has none."
-            ));
-            return story.next(verb("why", owner));
-        }
-        let labels: Vec<String> = selector
-            .iter()
-            .map(|(key, value)| format!("{key}={}", fields::plain(value)))
-            .collect();
-        return story
-            .because(format!(
-                "No pod in its namespace has the labels of its selector: {}.",
-                labels.join(",")
-            ))
-            .next(command(service, "get pods --show-labels"));
+        return match workload::with_template_for(look, service) {
+            Some(it) => verdict
+                .because(Evidence::workload_without_pods(&it.kind, &it.name))
+                .see(it),
+            None => verdict
+                .because(Evidence::no_pod_matches(service.selector.to_string()))
+                .next(service.command(&["get", "pods", "--show-labels"])),
+        };
     }
-    let story = workload::name(look, story, &workload::ill(look, &pods));
-    let mut story = targets::unnamed(story, service, &pods);
-    if targets::unnamed(Story::well(""), service, &pods).is_ill() {
-        story.cause = None;
+    // A headless Service only names its pods. Whether a Job succeeded is told of the Job.
+    let is_past_job = |it: &&Pod| it.has_ended() && it.owners.iter().any(|it| it.kind == "Job");
+    if service.spec.cluster_ip.text() == "None" && pods.iter().all(is_past_job) {
+        return Verdict::unknown(State::JobPodsEnded);
     }
-    match pods.iter().filter(|it| pod::is_ready(it)).count() {
-        ready @ 1.. if story.because.is_empty() => story.because(format!(
-            "{} ready: endpoints follow within moments.",
-            counted(ready, "pod is", "pods are")
-        )),
-        _ => story,
+    let verdict = workload::cite(look, verdict, &workload::unhealthy(look, &pods));
+    let mut verdict = targets::unnamed(verdict, service, &pods);
+    if targets::unnamed(Verdict::open(), service, &pods).is_unhealthy() {
+        verdict.cause = None;
     }
+    let ready = pods.iter().filter(|it| it.is_ready()).count();
+    let only_lags = ready > 0 && verdict.evidence.is_empty();
+    verdict.because(only_lags.then(|| Evidence::endpoints_follow(ready)))
 }
 
-/// The nodes from which a service may not be reached.
-fn clients(look: &Look<'_>, mut story: Story, behind: &str) -> Story {
-    let Some(nodes) = look.all(NODES, "", "") else {
-        return story;
+/// Adds the nodes from which a service may not be reached.
+fn with_clients(look: &Lookup<'_>, mut verdict: Verdict, ready: usize) -> Verdict {
+    let Some(nodes) = look.list(Node::NAME, "", "") else {
+        return verdict;
     };
-    let cut_off = nodes.by(&Key::CutOff).filter_map(|one| {
-        let mut faults = node::blamed(look, one);
+    let cut_off = nodes.by::<Node>(&Key::CutOff).filter_map(|node| {
+        let mut faults = own_faults(look, node);
         faults.retain(|it| it.harm == Harm::Network);
-        (!faults.is_empty()).then_some((one, faults))
+        (!faults.is_empty()).then_some((node, faults))
     });
-    for (one, faults) in cut_off.take(NAMED_COUNT) {
-        if !story.is_ill() {
-            story = story.caused_by(one);
-        }
-        let name = fields::name(one);
-        story = story.but(format!(
-            "has {behind}, but pods on node {name} may not reach it."
-        ));
-        for fault in &faults {
-            if !story.because.iter().any(|it| it.contains(fault.message)) {
-                story = story.because(format!("Node {}", node::told(one, fault)));
+    for (node, faults) in cut_off.take(NAMED_COUNT) {
+        let state = State::unreachable_from_node(ready, &node.name);
+        verdict = verdict.or_caused_by(node).but(state).see(node);
+        for fault in faults {
+            let own = Some(Box::new(Evidence::own_node_fault(fault.on(node))));
+            let cites = |it: &_| matches!(it, Evidence::Related { reason, .. } if *reason == own);
+            if !verdict.evidence.iter().any(cites) {
+                verdict = verdict.because(Evidence::node_fault(fault.on(node)));
             }
         }
-        story = story.next(verb("why", one));
     }
-    story
+    verdict
 }
 
 /// The nodes on which a service that keeps traffic on its node leads nowhere. That may be wanted.
-fn local_only(look: &Look<'_>, story: Story, service: &Value, ready: &[&Value]) -> Story {
-    if service["spec"]["internalTrafficPolicy"] != "Local" {
-        return story;
+fn local_only(look: &Lookup<'_>, service: &Service, ready: &[&Endpoint]) -> Option<Evidence> {
+    if service.spec.internal_traffic_policy.text() != "Local" {
+        return None;
     }
-    let Some(nodes) = look.all(NODES, "", "") else {
-        return story;
-    };
-    let served: BTreeSet<&str> = ready
-        .iter()
-        .map(|it| fields::text(it, "/nodeName"))
-        .collect();
-    let names = nodes.items.iter().map(fields::name);
-    let names: Vec<&str> = names.filter(|name| !served.contains(name)).collect();
-    let place = match names[..] {
-        [] => return story,
-        [only] => format!("node {only}"),
-        [first, ..] => format!(
-            "{first} and {}",
-            counted(names.len() - 1, "more node", "more nodes")
-        ),
-    };
-    story.because(format!(
-        "Its internalTrafficPolicy is Local, so pods on {place} do not reach it: no ready endpoint is there."
-    ))
+    let served: BTreeSet<&str> = ready.iter().map(|it| it.node_name.text()).collect();
+    let nodes = look.list(Node::NAME, "", "")?.iter::<Node>();
+    let mut others = nodes.map(|it| &*it.name).filter(|it| !served.contains(it));
+    Some(Evidence::no_local_endpoint(others.next()?, others.count()))
 }
 
-/// A LoadBalancer that has no address.
-fn address(story: Story, service: &Value) -> Story {
-    if service["spec"]["type"] != "LoadBalancer"
-        || !fields::list(service, "/status/loadBalancer/ingress").is_empty()
-    {
-        return story;
+/// A LoadBalancer needs an address.
+fn with_address(verdict: Verdict, service: &Service) -> Verdict {
+    if !service.is_load_balancer() || service.addresses().next().is_some() {
+        return verdict;
     }
-    let why = match fields::condition(service, "pontoon/LoadBalancer") {
-        Some(condition) => fields::text(condition, "/message"),
-        None => fields::text(service, "/metadata/annotations/pontoon~1load-balancer"),
+    let why = match service.condition("pontoon/LoadBalancer") {
+        Some(condition) => condition.message.text(),
+        None => service.annotation("pontoon/load-balancer").unwrap_or(""),
     };
-    story.but("has no external address.").because(why)
+    verdict.but(State::NoExternalAddress).quoting(why)
 }

@@ -1,55 +1,46 @@
 //! Deployments that sleep when idle, and the Services in front of them.
 
 use crate::{
-    fields,
+    command::Command,
     limits::SLEEP_ANSWER_SECONDS,
-    lookup::Look,
-    verdict::{Story, WELL, holds, said, verb},
+    lookup::Lookup,
+    object::{Deployment, Items as _, Service, Text as _, time},
+    verdict::Verdict,
+    wording::{Evidence, State},
     workload,
 };
 use pontoon_api::sleep::{CONDITION, SLEEP_AFTER};
-use serde_json::Value;
 
-pub(crate) fn is_asleep(deployment: &Value) -> bool {
-    holds(deployment, CONDITION).is_some()
-}
-
-/// Adds how it stands with sleep to the story of a Deployment that is rolled out.
-pub(crate) fn deployment(look: &Look<'_>, mut story: Story, deployment: &Value) -> Story {
-    let Some(condition) = fields::condition(deployment, CONDITION) else {
-        return story;
+/// Adds how it stands with sleep to the verdict on a Deployment that is rolled out.
+pub(crate) fn deployment(look: &Lookup<'_>, mut verdict: Verdict, it: &Deployment) -> Verdict {
+    let mut conditions = it.status.conditions.items();
+    let Some(condition) = conditions.find(|it| it.type_ == CONDITION) else {
+        return verdict;
     };
-    let after = fields::plain(&deployment["metadata"]["annotations"][SLEEP_AFTER]);
-    let since = fields::time(condition, "/lastUpdateTime");
-    match fields::text(condition, "/reason") {
+    let period = it.annotation(SLEEP_AFTER).unwrap_or_default();
+    let (since, message) = (time(&condition.last_update_time), condition.message.text());
+    match condition.reason.text() {
         "Asleep" => {
-            story.headline = if story.is_ill() {
-                "sleeps at its last good revision.".to_owned()
-            } else {
-                format!("{WELL}it sleeps, and the next request wakes it.")
+            verdict.state = match verdict.is_unhealthy() {
+                true => State::AsleepAfterRollback,
+                false => State::Asleep,
             };
-            story.because(format!("No request came for {after} ({SLEEP_AFTER})."))
+            verdict.because(Evidence::idle(period))
         }
-        "CannotSleep" => story.but("runs, but cannot sleep.").because(said(condition)),
-        "Asking" if !look.is_recent(since, SLEEP_ANSWER_SECONDS) => story
-            .but("runs, but cannot sleep: a node does not confirm that it is idle.")
-            .because(said(condition))
-            .because("A node confirms nothing while its agent is away, or while a replaced gateway still has connections.")
-            .next("pontoon get nodes"),
-        _ => story.because(format!("It sleeps after {after} without a request ({SLEEP_AFTER}).")),
+        "CannotSleep" => verdict.but(State::CannotSleep).quoting(message),
+        "Asking" if !look.is_recent(since, SLEEP_ANSWER_SECONDS) => verdict
+            .but(State::SleepUnconfirmed)
+            .quoting(message)
+            .because(Evidence::IdleUnconfirmed)
+            .next(Command::new(["get", "nodes"])),
+        _ => verdict.because(Evidence::sleeps_when_idle(period)),
     }
 }
 
-/// The story of a Service that has no ready endpoint because its Deployment sleeps.
-pub(crate) fn service(look: &Look<'_>, service: &Value) -> Option<Story> {
-    let owner = workload::with_template_for(look, service).filter(|it| is_asleep(it))?;
-    let story = Story::well(format!(
-        "{WELL}Deployment {} sleeps, and the next request through the gateway wakes it.",
-        fields::name(owner)
-    ));
-    Some(
-        story
-            .because("Until then, connections from pods to this Service are refused.")
-            .next(verb("why", owner)),
-    )
+/// The verdict on a Service that has no ready endpoint because its Deployment sleeps.
+pub(crate) fn service(look: &Lookup<'_>, service: &Service) -> Option<Verdict> {
+    let owner = workload::with_template_for(look, service)?;
+    owner.holds(CONDITION)?;
+    let verdict = Verdict::healthy(State::backend_asleep(&owner.name));
+    Some(verdict.because(Evidence::RefusedWhileAsleep).see(owner))
 }

@@ -1,11 +1,16 @@
-//! What is known of a cluster: the answers to the queries that judgements have asked so far.
+//! What is known of a cluster: the answers to the queries that rules have asked so far.
 
 use crate::{
-    Finding, Listener, Survey,
+    Listener,
     collection::Collection,
     diagnose,
-    lookup::{Look, Pass},
-    survey, wait,
+    finding::Finding,
+    lookup::{Lookup, Pass},
+    object::Object,
+    rollout::config,
+    survey::{self, Survey},
+    wait,
+    wording::{Unavailable, Wait},
 };
 use jiff::Timestamp;
 use serde_json::Value;
@@ -16,14 +21,14 @@ use std::collections::BTreeMap;
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the fields are those of the API's requests")]
 pub enum Query {
-    /// One object. The answer is [`Answer::Objects`], empty if the object does not exist.
+    /// One object. The answer is `Answer::Objects`, empty if the object does not exist.
     Object {
         api_version: String,
         kind: String,
         namespace: String,
         name: String,
     },
-    /// A list with selectors. The answer is [`Answer::Objects`], empty if the kind is not served.
+    /// A list with selectors. The answer is `Answer::Objects`, empty if the kind is not served.
     List {
         api_version: String,
         kind: String,
@@ -43,17 +48,16 @@ pub enum Query {
 }
 
 /// What a query gave.
-#[derive(Debug, Clone, PartialEq)]
-#[non_exhaustive]
+#[derive(Debug)]
 pub enum Answer {
-    /// Objects with their `apiVersion` and `kind`.
-    Objects(Vec<Value>),
+    /// Objects.
+    Objects(Vec<Object>),
     /// Text.
     Log(String),
     /// Sockets.
     Listeners(Vec<Listener>),
     /// Why there is no answer, such as a refusal or a node that is not connected.
-    Unavailable(String),
+    Unavailable(Unavailable),
 }
 
 /// Answers. Each judgement gives its result, or the queries that it still needs answers to. It needs
@@ -66,7 +70,7 @@ pub(crate) enum Stored {
     Objects(Collection),
     Log(String),
     Listeners(Vec<Listener>),
-    Unavailable(String),
+    Unavailable(Unavailable),
 }
 
 impl Snapshot {
@@ -81,19 +85,15 @@ impl Snapshot {
         self.0.insert(query, stored);
     }
 
-    /// Judges one object.
-    pub fn diagnose(&self, object: &Value, now: Timestamp) -> Result<Finding, Vec<Query>> {
-        let pass = Pass::new(self, now, None);
-        let finding = diagnose::finding(&pass, object);
-        pass.finish(finding)
+    /// Diagnoses one object.
+    pub fn diagnose(&self, object: &Object, now: Timestamp) -> Outcome<Finding> {
+        self.run(now, None, |look| diagnose::finding(look, object))
     }
 
-    /// Finds all that is ill among the nodes and in a namespace, or in all if it is empty. It lists
-    /// each kind once.
-    pub fn survey(&self, namespace: &str, now: Timestamp) -> Result<Survey, Vec<Query>> {
-        let pass = Pass::new(self, now, Some(namespace));
-        let survey = survey::of(&pass, namespace);
-        pass.finish(survey)
+    /// Finds all that is unhealthy among the nodes and in a namespace, or in all if it is empty. It
+    /// lists each kind once.
+    pub fn survey(&self, namespace: &str, now: Timestamp) -> Outcome<Survey> {
+        self.run(now, Some(namespace), |look| survey::of(look, namespace))
     }
 
     /// Whether a change does its work. `applied` is the object as the write left it, and `present`
@@ -103,42 +103,38 @@ impl Snapshot {
         applied: &Value,
         present: &Value,
         now: Timestamp,
-    ) -> Result<wait::Progress, Vec<Query>> {
-        let pass = Pass::new(self, now, None);
-        let progress = wait::progress(&Look::new(&pass), applied, present);
-        pass.finish(progress)
+    ) -> Outcome<wait::progress::Progress> {
+        self.run(now, None, |look| wait::progress::of(look, applied, present))
     }
 
     /// What is still to be seen of an object whose [`Snapshot::progress`] is done.
-    pub fn trial(
-        &self,
-        present: &Value,
-        now: Timestamp,
-    ) -> Result<Option<wait::Trial>, Vec<Query>> {
-        let pass = Pass::new(self, now, None);
-        let trial = wait::trial::of(&Look::new(&pass), present);
-        pass.finish(trial)
+    pub fn trial(&self, present: &Object, now: Timestamp) -> Outcome<Option<wait::Trial>> {
+        self.run(now, None, |look| wait::trial::of(look, present))
     }
 
     /// The kind and name of each ConfigMap and Secret whose change rolls a workload's pods.
     pub fn config_sources(
         &self,
-        workload: &Value,
+        workload: &Object,
         now: Timestamp,
-    ) -> Result<Vec<(&'static str, String)>, Vec<Query>> {
-        let pass = Pass::new(self, now, None);
-        let sources = crate::rollout::config::sources(&Look::new(&pass), workload);
-        pass.finish(sources)
+    ) -> Outcome<Vec<(&'static str, String)>> {
+        self.run(now, None, |look| config::sources(look, workload.head()))
     }
 
     /// The ConfigMap or Secret whose change will roll a workload's pods, and has not begun to.
-    pub fn pending_config(
+    pub fn pending_config(&self, workload: &Object, now: Timestamp) -> Outcome<Option<Wait>> {
+        self.run(now, None, |look| config::pending(look, workload))
+    }
+
+    fn run<T>(
         &self,
-        workload: &Value,
         now: Timestamp,
-    ) -> Result<Option<String>, Vec<Query>> {
-        let pass = Pass::new(self, now, None);
-        let pending = crate::rollout::config::pending(&Look::new(&pass), workload);
-        pass.finish(pending)
+        scope: Option<&str>,
+        rule: impl FnOnce(&Lookup<'_>) -> T,
+    ) -> Outcome<T> {
+        let (result, missing) = Pass::run(self, now, scope, rule);
+        missing.is_empty().then_some(result).ok_or(missing)
     }
 }
+
+type Outcome<T> = Result<T, Vec<Query>>;

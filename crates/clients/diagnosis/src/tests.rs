@@ -1,5 +1,5 @@
 #![allow(clippy::unwrap_used)]
-use crate::{Answer, Query, Snapshot, fields, wait::Progress};
+use crate::{Answer, Query, Snapshot, fields, internal, reports, wait::Progress};
 use jiff::Timestamp;
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -34,7 +34,11 @@ impl Cluster {
     fn new(case: Value) -> Self {
         let mut object = case["object"].clone();
         if case["pods"].is_array() || case["replicaSets"].is_array() {
-            fill(&mut object, &json!({"spec": {"selector": {"app": "web"}}}));
+            let selector = match object["kind"] == "Service" {
+                true => json!({"app": "web"}),
+                false => json!({"matchLabels": {"app": "web"}}),
+            };
+            fill(&mut object, &json!({"spec": {"selector": selector}}));
         }
         let (name, namespace) = (fields::name(&object), fields::namespace(&object));
         let labels = json!({"app": "web", "kubernetes.io/service-name": name});
@@ -211,6 +215,96 @@ fn each_cluster_is_surveyed_as_written() {
 #[test]
 fn each_change_is_awaited_as_written() {
     run("waits.txt");
+}
+
+#[test]
+fn reports_are_read_by_their_fields() {
+    run("reports.txt");
+}
+
+#[test]
+fn an_event_of_a_client_counts_as_much_as_none() {
+    let mut decided_by_events = 0;
+    for case in include_str!("../testdata/findings.txt").split("\n\n\n") {
+        let case = pontoon_api::decode::yaml(case.split_once("----").unwrap().0.as_bytes());
+        let mut cluster = Cluster::new(case.unwrap().value);
+        let object = internal::Object::from(&cluster.object);
+        let diagnose = |cluster: &mut Cluster| internal::Finding {
+            warnings: Vec::new(),
+            ..cluster.resolve_again(|known| known.0.diagnose(&object, now()))
+        };
+        let is_warning = |it: &Value| it["type"] == "Warning";
+        let trusted = diagnose(&mut cluster);
+        for event in cluster.objects.iter_mut().filter(|it| is_warning(it)) {
+            event["metadata"]["annotations"][reports::WRITTEN_BY] = "client".into();
+        }
+        let forged = diagnose(&mut cluster);
+        cluster.objects.retain(|it| !is_warning(it));
+        assert_eq!(forged, diagnose(&mut cluster));
+        decided_by_events += usize::from(trusted.state != forged.state);
+    }
+    assert!(decided_by_events >= 5, "{decided_by_events}");
+}
+
+#[test]
+fn a_start_order_is_a_fault_when_its_controller_says_so() {
+    for (blocked, message, is_fault) in [
+        (Some("True"), "job/a", true),
+        (Some("False"), "job/a has failed", false),
+        (None, "job/a has failed", true),
+        (None, "job/a has not completed", false),
+    ] {
+        let gated = json!({"type": "PodScheduled", "status": "False", "reason": "SchedulingGated", "message": message});
+        let blocked = blocked.map(|it| json!({"type": reports::START_BLOCKED, "status": it}));
+        let conditions = Vec::from_iter(blocked.into_iter().chain([gated]));
+        let pod = json!({"spec": {"schedulingGates": [{"name": "pontoon/start-order"}]}, "status": {"conditions": conditions}});
+        let obstacle = crate::wait::obstacle(&pod, now()).unwrap();
+        assert_eq!(obstacle.is_fault, is_fault, "{pod}");
+    }
+}
+
+/// Scripts rely on codes and fields, so a change of one must show in the reference.
+#[test]
+fn the_reference_has_every_code() {
+    use internal::*;
+    let path = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../../docs/reference/findings.md"
+    );
+    let page = std::fs::read_to_string(path).unwrap();
+    let mut written = page.split_inclusive("-->\n").next().unwrap().to_owned();
+    for (title, codes) in [("States", State::CODES), ("Checks", Check::CODES)] {
+        written += &format!("\n## {title}\n\n| code | fields | text |\n|---|---|---|\n");
+        for (code, fields, text) in codes {
+            let (fields, text) = (fields.join(", "), text.replace("{}", "…"));
+            written += &format!("| `{code}` | {fields} | {text} |\n");
+        }
+    }
+    written += "\n## Other codes\n";
+    for (title, codes) in [
+        ("`evidence` and `warnings`", Evidence::CODES),
+        ("`rollout`", Rollout::CODES),
+        ("`probe`", Probe::CODES),
+        ("`demands`", Demand::CODES),
+        ("`paths`", NetworkPath::CODES),
+        ("`what`", Scope::CODES),
+        ("`why`", Unavailable::CODES),
+        ("`connections` and `isolation`", Traffic::CODES),
+    ] {
+        let codes = codes.iter().map(|(code, fields, _)| match fields {
+            [] => format!("`{code}`"),
+            _ => format!("`{code}` ({})", fields.join(", ")),
+        });
+        written += &format!(
+            "\n**In {title}:**\n{}.\n",
+            Vec::from_iter(codes).join(",\n")
+        );
+    }
+    if std::env::var_os("UPDATE_TESTDATA").is_some() {
+        std::fs::write(path, written).unwrap();
+    } else {
+        assert!(page == written, "UPDATE_TESTDATA=1 writes {path}");
+    }
 }
 
 #[test]

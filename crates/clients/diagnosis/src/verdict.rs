@@ -1,129 +1,138 @@
-//! A finding while it is put together, and the phrases that all kinds share.
+//! A finding while rules put it together.
 
-use crate::{Health, Subject, fields};
-use serde_json::Value;
+use crate::{
+    Health, Subject,
+    command::Command,
+    finding::{Finding, Next},
+    object::Head,
+    wording::{Evidence, State},
+};
 
-/// How a headline begins that calls its subject well.
-pub(crate) const WELL: &str = "is well: ";
-
-/// One sentence, what it rests on, and what to type next.
+/// A state, what it rests on, and what to do next.
 #[derive(Debug, Clone)]
-pub(crate) struct Story {
+pub(crate) struct Verdict {
     pub(crate) health: Health,
-    pub(crate) headline: String,
-    pub(crate) because: Vec<String>,
-    pub(crate) next: Vec<String>,
+    pub(crate) state: State,
+    pub(crate) evidence: Vec<Evidence>,
+    next: Vec<Next>,
     pub(crate) cause: Option<Subject>,
 }
 
-impl Story {
-    pub(crate) fn ill(headline: impl Into<String>) -> Self {
+impl Verdict {
+    fn new(health: Health, state: State) -> Self {
         Self {
-            health: Health::Ill,
-            headline: headline.into(),
-            because: Vec::new(),
+            health,
+            state,
+            evidence: Vec::new(),
             next: Vec::new(),
             cause: None,
         }
     }
 
-    pub(crate) fn well(headline: impl Into<String>) -> Self {
-        Self {
-            health: Health::Well,
-            ..Self::ill(headline)
-        }
+    pub(crate) fn healthy(state: State) -> Self {
+        Self::new(Health::Well, state)
     }
 
-    pub(crate) fn unknown(headline: impl Into<String>) -> Self {
-        Self {
-            health: Health::Unknown,
-            ..Self::ill(headline)
-        }
+    pub(crate) fn unknown(state: State) -> Self {
+        Self::new(Health::Unknown, state)
     }
 
-    pub(crate) fn is_ill(&self) -> bool {
+    pub(crate) fn unhealthy(state: State) -> Self {
+        Self::new(Health::Ill, state)
+    }
+
+    /// Nothing is known yet.
+    pub(crate) fn open() -> Self {
+        Self::unknown(State::Exists)
+    }
+
+    pub(crate) fn is_unhealthy(&self) -> bool {
         self.health == Health::Ill
     }
 
-    /// Makes it ill. A story that is ill already keeps its headline.
-    pub(crate) fn but(mut self, headline: impl Into<String>) -> Self {
-        if !self.is_ill() {
-            (self.health, self.headline) = (Health::Ill, headline.into());
+    pub(crate) fn fault(self) -> Option<Self> {
+        self.is_unhealthy().then_some(self)
+    }
+
+    /// Makes it unhealthy. One that is unhealthy already keeps its state.
+    pub(crate) fn but(mut self, state: State) -> Self {
+        if !self.is_unhealthy() {
+            (self.health, self.state) = (Health::Ill, state);
         }
         self
     }
 
-    pub(crate) fn because(mut self, reason: impl Into<String>) -> Self {
-        let reason = reason.into().trim().to_owned();
-        if !reason.is_empty() && !self.because.contains(&reason) {
-            self.because.push(reason);
-        }
+    pub(crate) fn because(mut self, evidence: impl Into<Option<Evidence>>) -> Self {
+        let new = evidence.into().filter(|it| !self.evidence.contains(it));
+        self.evidence.extend(new);
         self
     }
 
-    pub(crate) fn next(mut self, command: impl Into<String>) -> Self {
-        let command = command.into();
-        if !command.is_empty() && !self.next.contains(&command) {
-            self.next.push(command);
-        }
-        self
+    /// Adds the words of a node or a controller, if there are any.
+    pub(crate) fn quoting(self, message: &str) -> Self {
+        let message = message.trim();
+        self.because((!message.is_empty()).then(|| Evidence::message(message)))
+    }
+
+    /// Adds the verdict on another object, in short.
+    pub(crate) fn citing(self, other: &Head, own: &Self) -> Self {
+        let reason = own.evidence.first().cloned().map(Box::new);
+        self.because(Evidence::related(
+            other.subject(),
+            own.state.clone(),
+            reason,
+        ))
+    }
+
+    pub(crate) fn next(self, command: impl Into<Option<Command>>) -> Self {
+        self.step(command.into().map(Next::Command))
+    }
+
+    /// Adds what a node or a server advises, if anything.
+    pub(crate) fn advising(self, advice: &str) -> Self {
+        self.step(match Command::parse(advice) {
+            Some(command) => Some(Next::Command(command)),
+            None => (!advice.is_empty()).then(|| Next::Advice(advice.to_owned())),
+        })
+    }
+
+    /// Suggests `why` for another object.
+    pub(crate) fn see(self, other: &Head) -> Self {
+        self.next(other.verb("why"))
     }
 
     /// Names the object whose fault this is. The first one stays.
-    pub(crate) fn caused_by(mut self, object: &Value) -> Self {
-        self.cause.get_or_insert_with(|| Subject::of(object));
+    pub(crate) fn caused_by(mut self, object: &Head) -> Self {
+        self.cause.get_or_insert_with(|| object.subject());
         self
     }
 
-    /// The headline and its first reason, for the story of another object.
-    pub(crate) fn in_short(&self) -> String {
-        match self.because.first() {
-            Some(reason) => format!("{} {reason}", self.headline),
-            None => self.headline.clone(),
+    /// The same, unless it has a fault of its own.
+    pub(crate) fn or_caused_by(self, object: &Head) -> Self {
+        match self.is_unhealthy() {
+            true => self,
+            false => self.caused_by(object),
         }
     }
-}
 
-/// `pontoon` with these words, in the namespace of an object.
-pub(crate) fn command(object: &Value, words: impl AsRef<str>) -> String {
-    match fields::namespace(object) {
-        "" => format!("pontoon {}", words.as_ref()),
-        namespace => format!("pontoon {} -n {namespace}", words.as_ref()),
+    pub(crate) fn about(self, subject: Subject) -> Finding {
+        Finding {
+            subject,
+            health: self.health,
+            state: self.state,
+            evidence: self.evidence,
+            warnings: Vec::new(),
+            next: self.next,
+            unchecked: [].into(),
+            cause: self.cause,
+            workload: None,
+            similar_pods: 0,
+            is_on_trial: false,
+        }
     }
-}
 
-/// A verb for one object, such as `pontoon why pod/web -n shop`.
-pub(crate) fn verb(verb: &str, object: &Value) -> String {
-    let mut kind = fields::text(object, "/kind").to_lowercase();
-    if let ("", Some((group, _))) = (
-        fields::built_in_kind(object),
-        fields::text(object, "/apiVersion").split_once('/'),
-    ) {
-        kind = format!("{kind}.{group}");
+    fn step(mut self, next: Option<Next>) -> Self {
+        self.next.extend(next.filter(|it| !self.next.contains(it)));
+        self
     }
-    command(object, format!("{verb} {kind}/{}", fields::name(object)))
-}
-
-/// A condition's message, or else its reason.
-pub(crate) fn said(condition: &Value) -> &str {
-    ["/message", "/reason"]
-        .into_iter()
-        .map(|pointer| fields::text(condition, pointer))
-        .find(|text| !text.is_empty())
-        .unwrap_or("no reason is given")
-}
-
-/// `1 pod is` or `3 pods are`.
-pub(crate) fn counted(number: impl ToString, one: &str, many: &str) -> String {
-    let number = number.to_string();
-    format!("{number} {}", if number == "1" { one } else { many })
-}
-
-/// The condition of this type, if it is true.
-pub(crate) fn holds<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    fields::condition(object, kind).filter(|condition| condition["status"] == "True")
-}
-
-pub(crate) fn is_deleted(object: &Value) -> bool {
-    !fields::text(object, "/metadata/deletionTimestamp").is_empty()
 }

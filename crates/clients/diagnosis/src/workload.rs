@@ -1,242 +1,185 @@
 //! Workloads whose pods keep running: how many pods they lack, and why.
 
 use crate::{
-    collection::{Key, TEMPLATE_LABELS},
-    fields,
+    collection::Key,
+    command::Command,
     limits::NAMED_COUNT,
-    lookup::{Look, NODES, PODS},
-    pod,
-    rollout::{self, Progressed},
-    rootless, sleep,
-    verdict::{Story, WELL, counted, holds, is_deleted, said, verb},
+    lookup::{Lookup, equalities},
+    object::{
+        Body, DaemonSet, Deployment, Head, Items as _, Kind as _, Node, Object, Pod, ReplicaSet,
+        StatefulSet, Text as _,
+    },
+    pod, rollout, rootless, sleep,
+    verdict::Verdict,
+    wording::{Evidence, Rollout, State},
 };
 use pontoon_api::rollout::{ON_CONFIG_CHANGE, ROLLED_BACK};
-use serde_json::Value;
 
-pub(crate) fn deployment(look: &Look<'_>, deployment: &Value) -> Story {
-    let pods = pods_of(look, deployment);
-    let sets = || {
-        let sets = look.selected(("apps/v1", "ReplicaSet"), deployment);
-        sets.unwrap_or_default()
+pub(crate) fn deployment(look: &Lookup<'_>, it: &Deployment) -> Verdict {
+    let (pods, rollout) = (pods_of(look, it), rollout::deployment(it));
+    if rollout.is_done() {
+        return sleep::deployment(look, with_ready_pods(look, rolled_out(it), pods), it);
+    }
+    let sets = look.selected::<ReplicaSet>(it).unwrap_or_default();
+    let command = |verb| it.command(&["rollout", verb, &it.argument()]);
+    let verdict = if !rollout.is_waiting() {
+        // The first revision has none to go back to.
+        Verdict::unhealthy(State::RolloutStuck).next((sets.len() > 1).then(|| command("undo")))
+    } else if it.spec.paused == Some(true) {
+        let verdict = Verdict::unhealthy(State::RolloutPaused).because(Evidence::ResumeNeeded);
+        verdict.next(command("resume"))
+    } else if it.status == Default::default() {
+        Verdict::unhealthy(State::RolloutNotBegun).because(Evidence::RolloutQueued)
+    } else {
+        Verdict::unhealthy(lost_pods(it).unwrap_or(State::RollingOut { rollout }))
     };
-    let story = match rollout::of_deployment(deployment) {
-        Ok(Progressed::Done(_)) => {
-            let story = ready_pods(look, rolled_out(deployment), pods);
-            return sleep::deployment(look, story, deployment);
-        }
-        Ok(Progressed::Waiting(_)) if fields::is_true(deployment, "/spec/paused") => {
-            Story::ill("waits: its rollout is paused.")
-                .because("Nothing is rolled out until it is resumed.")
-                .next(verb("rollout resume", deployment))
-        }
-        Ok(_) if fields::entries(deployment, "/status").is_empty() => Story::ill(
-            "has not begun its first rollout.",
-        )
-        .because("While thousands of other new pods start, new Deployments wait for their turn."),
-        Ok(Progressed::Waiting(text)) => lost_pods(deployment).unwrap_or_else(|| rolling(&text)),
-        Err(_) => {
-            let story = Story::ill("is stuck: its rollout made no progress within its deadline.");
-            // The first revision has none to go back to.
-            if sets().len() > 1 {
-                story.next(verb("rollout undo", deployment))
-            } else {
-                story
-            }
-        }
-    };
-    let story = replica_failure(story, deployment);
-    ill_pods(look, sets().into_iter().fold(story, replica_failure), pods)
+    let failures = sets.iter().map(|set| replica_failure(set));
+    let verdict = failures.fold(verdict.because(replica_failure(it)), Verdict::because);
+    with_pods(look, verdict, pods)
 }
 
 /// If its rollout had ended before pods failed.
-fn lost_pods(deployment: &Value) -> Option<Story> {
-    let number = |pointer: &str| fields::integer(deployment, pointer).unwrap_or(0);
-    let (available, wanted) = (
-        number("/status/availableReplicas"),
-        number("/spec/replicas"),
-    );
-    let has_ended = holds(deployment, "Progressing")?["reason"] == "NewReplicaSetAvailable"
-        && number("/metadata/generation") == number("/status/observedGeneration");
-    (has_ended && available < wanted).then(|| {
-        Story::ill(format!(
-            "lacks pods: {available} of {wanted} are available."
-        ))
-    })
+fn lost_pods(it: &Deployment) -> Option<State> {
+    let available = it.status.available_replicas.unwrap_or(0);
+    let desired = it.spec.replicas?;
+    let has_ended = it.holds("Progressing")?.reason.text() == "NewReplicaSetAvailable"
+        && it.generation == it.status.observed_generation;
+    (has_ended && available < desired).then_some(State::PodsUnavailable { available, desired })
 }
 
-fn rolling(waiting: &str) -> Story {
-    Story::ill(format!("is rolling out: {}.", rollout::gist(waiting)))
-}
-
-fn rolled_out(deployment: &Value) -> Story {
-    let wanted = fields::integer(deployment, "/spec/replicas").unwrap_or(1);
-    let pods = counted(wanted, "pod is", "pods are");
-    let Some(why) = rollout::rolled_back(deployment) else {
-        return Story::well(format!("{WELL}it is rolled out, and {pods} available."));
+fn rolled_out(it: &Deployment) -> Verdict {
+    let pods = it.spec.replicas.unwrap_or(1);
+    let Some(why) = it.annotation(ROLLED_BACK) else {
+        return Verdict::healthy(State::RolledOut { pods });
     };
-    let mut story = Story::ill(format!(
-        "runs its last good revision, and {pods} available."
-    ))
-    .because(format!("Its {why}."));
-    if deployment["metadata"]["annotations"][ON_CONFIG_CHANGE] == "true" {
-        story = story.because(
-            "A rollback does not restore ConfigMaps and Secrets. If their data was the cause, a new pod fails too.",
-        );
-    }
-    story
-        .because("Apply a mended version, or acknowledge the rollback.")
-        .next(format!("{} {ROLLED_BACK}-", verb("annotate", deployment)))
+    let follows_config = it.annotation(ON_CONFIG_CHANGE) == Some("true");
+    Verdict::unhealthy(State::RolledBack { pods })
+        .because(Evidence::rollback(why))
+        .because(follows_config.then_some(Evidence::ConfigNotRolledBack))
+        .because(Evidence::AcknowledgeRollback)
+        .next(it.verb("annotate").args([format!("{ROLLED_BACK}-")]))
 }
 
-pub(crate) fn replica_set(look: &Look<'_>, set: &Value) -> Story {
-    let number = |pointer: &str| fields::integer(set, pointer).unwrap_or(0);
-    let wanted = fields::integer(set, "/spec/replicas").unwrap_or(1);
-    let (made, ready) = (number("/status/replicas"), number("/status/readyReplicas"));
-    let story = if wanted == 0 {
-        return Story::well("is asked for no pods: it is an old revision, or scaled down.");
-    } else if made < wanted {
-        Story::ill(format!("lacks pods: {made} of {wanted} are made."))
-    } else if ready < wanted {
-        Story::ill(format!(
-            "waits for its pods: {ready} of {wanted} are ready."
-        ))
+pub(crate) fn replica_set(look: &Lookup<'_>, set: &ReplicaSet) -> Verdict {
+    let desired = set.spec.replicas.unwrap_or(1);
+    let (created, ready) = (set.status.replicas, set.status.ready_replicas.unwrap_or(0));
+    let state = if desired == 0 {
+        return Verdict::healthy(State::ScaledToZero);
+    } else if created < desired {
+        State::PodsMissing { created, desired }
+    } else if ready < desired {
+        State::PodsNotReady { ready, desired }
     } else {
-        let story = Story::well(format!("{WELL}{ready} of {wanted} pods are ready."));
-        return ready_pods(look, story, pods_of(look, set));
+        let verdict = Verdict::healthy(State::ReplicasReady { ready, desired });
+        return with_ready_pods(look, verdict, pods_of(look, set));
     };
-    ill_pods(look, replica_failure(story, set), pods_of(look, set))
+    let verdict = Verdict::unhealthy(state).because(replica_failure(set));
+    with_pods(look, verdict, pods_of(look, set))
 }
 
 /// A StatefulSet or DaemonSet.
-pub(crate) fn set(look: &Look<'_>, set: &Value) -> Story {
-    let pods = pods_of(look, set);
-    let mut story = match rollout::of(set) {
-        Ok(Progressed::Waiting(text)) => rolling(&text),
-        _ if set["status"]["desiredNumberScheduled"] == 0 => {
-            return Story::unknown(
-                "has no pods: no node suits its node selector, affinity and tolerations.",
-            )
-            .next("pontoon get nodes --show-labels");
+pub(crate) fn set(look: &Lookup<'_>, set: &Object) -> Verdict {
+    let (pods, rollout) = (pods_of(look, set.head()), Rollout::of(set));
+    let mut verdict = match &set.0 {
+        _ if rollout.is_waiting() => Verdict::unhealthy(State::RollingOut { rollout }),
+        Body::DaemonSet(it) if it.status.desired_number_scheduled == 0 => {
+            let nodes = Command::new(["get", "nodes", "--show-labels"]);
+            return Verdict::unknown(State::NoSuitableNode).next(nodes);
         }
-        _ => {
-            let story = Story::well(format!("{WELL}all its pods are ready."));
-            return ready_pods(look, story, pods);
-        }
+        _ => return with_ready_pods(look, Verdict::healthy(State::AllPodsReady), pods),
     };
-    if set["spec"]["podManagementPolicy"] == "OrderedReady" {
-        story = story.because("Its pods start in order, each when those before it are ready.");
+    if StatefulSet::of(set).is_some_and(|it| it.spec.pod_management_policy.text() == "OrderedReady")
+    {
+        verdict = verdict.because(Evidence::OrderedStart);
     }
-    if let Some(going) = pods.iter().flatten().find(|it| is_deleted(it)) {
-        story = story
-            .because(format!(
-                "Pod {} is being deleted, and is replaced only when it is gone.",
-                fields::name(going)
-            ))
-            .next(verb("why", going))
-            .caused_by(going);
+    if let Some(pod) = pods.items().find(|it| it.is_deleted()) {
+        let evidence = Evidence::pod_terminating(&pod.name);
+        verdict = verdict.because(evidence).see(pod).caused_by(pod);
     }
-    ill_pods(look, story, pods)
+    with_pods(look, verdict, pods)
 }
 
 /// That pods cannot even be made.
-fn replica_failure(story: Story, object: &Value) -> Story {
-    match holds(object, "ReplicaFailure") {
-        Some(failure) => story.because(format!("Pods cannot be made: {}", said(failure))),
-        None => story,
-    }
+fn replica_failure(object: &Head) -> Option<Evidence> {
+    let failure = object.holds("ReplicaFailure")?;
+    Some(Evidence::replica_failure(failure.explanation()))
 }
 
 /// The pods that an object selects, those that have ended last.
-pub(crate) fn pods_of<'a>(look: &Look<'a>, owner: &Value) -> Option<Vec<&'a Value>> {
-    let mut pods = look.selected(PODS, owner)?;
+pub(crate) fn pods_of<'a>(look: &Lookup<'a>, owner: &Head) -> Option<Vec<&'a Pod>> {
+    let mut pods = look.selected::<Pod>(owner)?;
     if pods.len() > 1 {
         // One list, and not one request for the node of each pod.
-        look.all(NODES, "", "");
+        look.list(Node::NAME, "", "");
     }
-    pods.sort_by_key(|it| pod::has_ended(it));
+    pods.sort_by_key(|it| it.has_ended());
     Some(pods)
 }
 
 /// A workload whose pods a service would select.
-pub(crate) fn with_template_for<'a>(look: &Look<'a>, service: &Value) -> Option<&'a Value> {
+pub(crate) fn with_template_for<'a>(look: &Lookup<'a>, service: &Head) -> Option<&'a Head> {
+    let (namespace, selector) = (&service.namespace, &service.selector);
     // A workload that may not be read says nothing about the service's health.
-    let quiet = Look::new(look.pass);
-    let namespace = fields::namespace(service);
-    let selector = fields::entries(service, "/spec/selector");
-    let kinds = ["Deployment", "StatefulSet", "DaemonSet"];
-    let lists = kinds.map(|kind| quiet.all(("apps/v1", kind), namespace, ""));
+    let kinds = [Deployment::NAME, StatefulSet::NAME, DaemonSet::NAME];
+    let lists = kinds.map(|kind| look.separate().list(kind, namespace, ""));
     lists.into_iter().flatten().find_map(|list| {
-        let with_label = selector.iter().map(|&(label, value)| {
-            list.by(&Key::TemplateLabel(
-                namespace.into(),
-                label.into(),
-                fields::plain(value),
-            ))
-        });
-        with_label.min_by_key(ExactSizeIterator::len)?.find(|it| {
-            let labels = fields::entries(it, TEMPLATE_LABELS);
-            selector.iter().all(|wanted| labels.contains(wanted))
-        })
+        equalities(selector)
+            .map(|(label, value)| Key::TemplateLabel(namespace.into(), label.into(), value.into()))
+            .map(|key| list.objects(&key))
+            .min_by_key(ExactSizeIterator::len)?
+            .find_map(|it| {
+                selector
+                    .matches_map(it.template_labels()?)
+                    .then(|| it.head())
+            })
     })
 }
 
-/// Adds those of the pods that are ill, in short.
-pub(crate) fn ill_pods(look: &Look<'_>, story: Story, pods: Option<Vec<&Value>>) -> Story {
-    match pods {
-        None => story,
-        Some(pods) if pods.is_empty() => story.because("It has no pods."),
-        Some(pods) => name(look, story, &ill(look, &pods)),
+/// Adds those of the pods that are unhealthy, in short.
+pub(crate) fn with_pods(look: &Lookup<'_>, verdict: Verdict, pods: Option<Vec<&Pod>>) -> Verdict {
+    match pods.as_deref() {
+        None => verdict,
+        Some([]) => verdict.because(Evidence::NoPods),
+        Some(pods) => cite(look, verdict, &unhealthy(look, pods)),
     }
 }
 
-/// A workload that has all its pods is as well as they are.
-fn ready_pods(look: &Look<'_>, story: Story, pods: Option<Vec<&Value>>) -> Story {
+/// A workload that has all its pods is as healthy as they are.
+fn with_ready_pods(look: &Lookup<'_>, verdict: Verdict, pods: Option<Vec<&Pod>>) -> Verdict {
     let mut pods = pods.unwrap_or_default();
-    pods.retain(|it| pod::is_ready(it) && !is_deleted(it));
-    let mut ill = ill(look, &pods);
-    if let Some(first) = pods.iter().find(|it| pod::serves(look, it)) {
-        // Its pods have one template, so one stands for all.
-        let sockets = pod::ports(look, Story::well(""), first);
-        if sockets.is_ill() {
-            ill.retain(|(other, _)| !std::ptr::eq(*other, *first));
-            ill.insert(0, (*first, sockets));
-        }
+    pods.retain(|it| it.is_ready() && !it.is_deleted());
+    let mut faults = unhealthy(look, &pods);
+    // Its pods have one template, so one stands for all.
+    if let Some(first) = pods.iter().find(|it| pod::serves(look, it))
+        && let Some(sockets) = pod::ports(look, Verdict::open(), first).fault()
+    {
+        faults.retain(|(other, _)| other.name != first.name);
+        faults.insert(0, (first, sockets));
     }
-    if ill.is_empty() {
-        return story;
+    match faults.is_empty() {
+        true => verdict,
+        false => cite(look, verdict.but(State::PodsUnhealthy), &faults),
     }
-    name(
-        look,
-        story.but("has all its pods, but at least one has a fault."),
-        &ill,
-    )
 }
 
-pub(crate) fn ill<'a>(look: &Look<'_>, pods: &[&'a Value]) -> Vec<(&'a Value, Story)> {
-    let present = pods.iter().filter(|it| !is_deleted(it));
-    let stories = present.map(|it| (*it, pod::state(look, it)));
-    let mut ill: Vec<_> = stories.filter(|(_, story)| story.is_ill()).collect();
-    // A pod's own fault stays when its node is mended, so it comes first.
-    ill.sort_by_key(|(_, story)| story.cause.as_ref().is_some_and(|it| it.kind == NODES.1));
-    ill
+pub(crate) fn unhealthy<'a>(look: &Lookup<'_>, pods: &[&'a Pod]) -> Vec<(&'a Pod, Verdict)> {
+    let present = pods.iter().filter(|it| !it.is_deleted());
+    let faults = present.filter_map(|it| Some((*it, pod::state(look, it).fault()?)));
+    let mut faults = Vec::from_iter(faults);
+    // A pod's own fault stays when its node is fixed, so it comes first.
+    faults.sort_by_key(|(_, own)| own.cause.as_ref().is_some_and(|it| it.kind == Node::NAME.1));
+    faults
 }
 
-/// Names the first few ill pods. The very first is taken as the cause.
-pub(crate) fn name(look: &Look<'_>, mut story: Story, ill: &[(&Value, Story)]) -> Story {
-    for (index, (one, own)) in ill.iter().take(NAMED_COUNT).enumerate() {
-        story = story.because(format!("Pod {} {}", fields::name(one), own.in_short()));
+/// Names the first few unhealthy pods. The very first is taken as the cause.
+pub(crate) fn cite(look: &Lookup<'_>, mut verdict: Verdict, pods: &[(&Pod, Verdict)]) -> Verdict {
+    for (index, (pod, own)) in pods.iter().take(NAMED_COUNT).enumerate() {
+        verdict = verdict.citing(pod, own);
         if index == 0 {
-            story = pod::last_words(look, story, one);
-            story = rootless::restrictions(look, story, one)
-                .next(verb("why", one))
-                .caused_by(one);
+            verdict = pod::last_log_line(look, verdict.see(pod).caused_by(pod), pod);
+            verdict = rootless::restrictions(look, verdict, pod);
         }
     }
-    match ill.len().saturating_sub(NAMED_COUNT) {
-        0 => story,
-        more => story.because(format!(
-            "{} not well either.",
-            counted(more, "more pod is", "more pods are")
-        )),
-    }
+    let more = pods.len().saturating_sub(NAMED_COUNT);
+    verdict.because((more > 0).then(|| Evidence::more_unhealthy_pods(more)))
 }

@@ -3,7 +3,7 @@
 use super::Alerts;
 use k8s_openapi::api::core::v1::ConfigMap;
 use pontoon_api::{Part, Term};
-use pontoon_diagnosis::alerts::{Alert, FAILURE, Key, NAME, NAMESPACE};
+use pontoon_diagnosis::alerts::{FAILURE, Key, NAME, NAMESPACE};
 use pontoon_objects::{Catalogue, Origin, Request, Start, Target, User};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -48,10 +48,10 @@ impl<'a> Record<'a> {
         self.save().await;
     }
 
-    pub(super) async fn told(&mut self, alert: &Alert) {
-        match alert.fault {
-            Some(_) => self.open.insert(alert.key.clone()),
-            None => self.open.remove(&alert.key),
+    pub(super) async fn told(&mut self, key: &Key, is_firing: bool) {
+        match is_firing {
+            true => self.open.insert(key.clone()),
+            false => self.open.remove(key),
         };
         self.save().await;
     }

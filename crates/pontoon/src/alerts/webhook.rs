@@ -4,7 +4,7 @@ use crate::limits::{ALERT_AFTER, ALERT_CHARS, ALERT_TIMEOUT};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap};
 use k8s_openapi::api::core::v1::Secret;
-use pontoon_diagnosis::alerts::Key;
+use pontoon_diagnosis::{alerts::Key, internal::Finding};
 use pontoon_trust::{Trust, offering_http};
 use reqwest::{Client, Url, redirect};
 use serde_json::{Value, json};
@@ -23,6 +23,8 @@ pub(super) struct Webhook {
 pub(super) struct Message<'a> {
     pub(super) status: &'static str,
     pub(super) about: Option<&'a Key>,
+    /// The cause of an alert that fires.
+    pub(super) finding: Option<&'a Finding>,
     pub(super) text: String,
 }
 
@@ -103,6 +105,7 @@ impl Message<'_> {
         json!({
             "status": self.status,
             "object": self.about,
+            "code": self.finding.map(|it| it.state.code()),
             "message": message,
             "text": format!("Pontoon, {}:\n```\n{quoted}\n```", self.status),
         })
@@ -119,6 +122,7 @@ mod tests {
         let body = Message {
             status: "firing",
             about: None,
+            finding: None,
             text,
         }
         .body();

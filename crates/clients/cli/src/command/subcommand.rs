@@ -23,7 +23,7 @@ pub(crate) enum Subcommand {
     /// Show objects in detail, with their events.
     Describe(describe::DescribeArgs),
     /// Explain why an object waits or fails, or list all that is ill.
-    Why(why::WhyArgs),
+    Why(why::WhyOptions),
     /// Check whether something is allowed, and name the binding or the missing rule.
     CanI(can_i::CanIArgs),
     /// Create and change the objects of files, all in one transaction.
@@ -129,7 +129,11 @@ impl Subcommand {
         console: &'a mut Console,
     ) -> LocalBoxFuture<'a, u8> {
         // As for diff(1), 1 means a difference, so an error must have another code.
-        let error_code = matches!(self, Self::Plan(_) | Self::Diff(_)).then_some(exit::TROUBLE);
+        let error_code = match &self {
+            Self::Plan(_) | Self::Diff(_) => Some(exit::TROUBLE),
+            Self::Why(why) if why.exit_code => Some(exit::TROUBLE),
+            _ => None,
+        };
         Box::pin(async move {
             let result = self.dispatch(open, invocation, console).await;
             result.unwrap_or_else(|error| {

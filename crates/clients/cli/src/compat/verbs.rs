@@ -234,7 +234,11 @@ impl From<UserCommand> for Subcommand {
         match verb {
             UserCommand::Get(args) => Self::Get(args),
             UserCommand::Describe(args) => Self::Describe(args),
-            UserCommand::Why(args) => Self::Why(args),
+            UserCommand::Why(args) => Self::Why(why::WhyOptions {
+                args,
+                output: None,
+                exit_code: false,
+            }),
             UserCommand::CanI(args) => Self::CanI(args),
             UserCommand::Apply(args) => Self::Apply(args),
             UserCommand::Plan(args) => Self::Plan(args),

@@ -1,11 +1,11 @@
 //! Keeps a survey up to date. One thread looks at everything, as seldom as its cost demands.
 //! Another looks at once at each namespace that changes.
 
-use super::{Cluster, Error};
+use super::{Cluster, Error, findings};
 use crate::{diagnosis, limits, session::Session};
 use futures::{StreamExt as _, stream::LocalBoxStream};
 use pontoon_client::{ClientError, Selection, messages::Target};
-use pontoon_diagnosis::Survey;
+use pontoon_diagnosis::internal::Survey;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, VecDeque},
@@ -88,9 +88,9 @@ impl Surveyor {
     async fn look_at_everything(&self) {
         loop {
             let began = Instant::now();
-            let survey = self.cluster.survey(&self.scope).await;
+            let survey = findings::survey(&self.cluster, &self.scope).await;
             let pause = match &survey {
-                Ok(survey) => super::rest_after(survey, began.elapsed()),
+                Ok(survey) => findings::rest_after(survey.objects, began.elapsed()),
                 Err(_) => limits::SURVEY_RETRY,
             };
             let _ = self.looks.send(Look::Whole(began, survey)).await;

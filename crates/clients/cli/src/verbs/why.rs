@@ -1,15 +1,19 @@
 //! `why`: in words, why an object waits, fails or sits where it does, or what is ill in the cluster.
 
 mod connection;
+mod report;
 
 use crate::{
     console::Console,
     diagnosis,
     error::CliError,
-    exit, pods,
+    exit,
+    output::json,
+    pods,
     session::{Session, Wanted},
 };
-use pontoon_diagnosis::Survey;
+use pontoon_diagnosis::internal::Survey;
+use report::Report;
 
 /// Arguments of `why`.
 #[derive(Debug, clap::Args)]
@@ -22,12 +26,40 @@ pub struct WhyArgs {
     pub connection: connection::ConnectionArgs,
 }
 
-impl WhyArgs {
+/// `why` with all its flags.
+#[derive(Debug, clap::Args)]
+pub(crate) struct WhyOptions {
+    #[command(flatten)]
+    pub(crate) args: WhyArgs,
+    /// Print the findings with their codes and fields.
+    #[arg(short, long, value_name = "FORMAT", value_parser = ["json"])]
+    pub(crate) output: Option<String>,
+    /// Exit with 1 if a fault is found or a connection is stopped, and with 2 on an error.
+    #[arg(long)]
+    pub(crate) exit_code: bool,
+}
+
+impl WhyOptions {
     pub(crate) async fn run(
         self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        let report = Box::pin(self.args.report(session)).await?;
+        console.print(&match self.output {
+            Some(_) => json::pretty(&report.document()),
+            None => report.to_string(),
+        })?;
+        Ok(if self.exit_code {
+            report.exit_code()
+        } else {
+            exit::OK
+        })
+    }
+}
+
+impl WhyArgs {
+    async fn report(self, session: &Session) -> Result<Report, CliError> {
         // `why pod web` names one object, as everywhere; `why web` a pod.
         let named = match &self.targets[..] {
             [] if self.connection.is_asked() => {
@@ -37,11 +69,8 @@ impl WhyArgs {
             }
             [] => {
                 let survey = survey(session).await?;
-                for fault in Box::pin(super::cluster::conditions::visible_faults(session)).await {
-                    console.line(&format!("{fault}\n"))?;
-                }
-                console.print(&survey.to_string())?;
-                return Ok(exit::OK);
+                let servers = Box::pin(super::cluster::conditions::visible_faults(session)).await;
+                return Ok(Report::Survey(servers, survey));
             }
             [one] => vec![pods::parse(session, one).await?],
             several => match session.asked(several).await? {
@@ -49,22 +78,21 @@ impl WhyArgs {
                 Wanted::Collections(_) => Vec::new(),
             },
         };
-        for (index, (resource, name)) in named.into_iter().enumerate() {
+        let (mut objects, mut connections) = (Vec::new(), Vec::new());
+        for (resource, name) in named {
             let found = session.get(&resource, &name).await?;
-            if let Some(answer) = Box::pin(self.connection.explain(session, &found)).await? {
-                console.print(&answer)?;
+            if let Some(more) = Box::pin(self.connection.explain(session, &found)).await? {
+                connections.extend(more);
                 continue;
             }
             let finding = diagnosis::diagnose(session, &found.value).await?;
-            if index > 0 {
-                console.line("")?;
-            }
-            console.print(&finding.to_string())?;
-            if let Some(isolation) = Box::pin(connection::isolation(session, &found)).await {
-                console.print(&isolation)?;
-            }
+            let isolation = Box::pin(connection::isolation(session, &found)).await;
+            objects.push((finding, isolation.unwrap_or_default()));
         }
-        Ok(exit::OK)
+        Ok(match self.connection.is_asked() {
+            true => Report::Connections(connections),
+            false => Report::Objects(objects),
+        })
     }
 }
 

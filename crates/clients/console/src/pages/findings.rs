@@ -10,8 +10,14 @@ use crate::{
 };
 use futures::StreamExt as _;
 use maud::{Markup, html};
-use pontoon_cli::embed::Cluster;
-use pontoon_diagnosis::{Finding, Health, Subject, Survey, fields};
+use pontoon_cli::{
+    embed::Cluster,
+    internal::{diagnose, surveys},
+};
+use pontoon_diagnosis::{
+    Health, Subject, fields,
+    internal::{Evidence, Finding, Next, Survey},
+};
 use serde_json::Value;
 use std::rc::Rc;
 
@@ -20,7 +26,7 @@ pub fn latest(view: &View<'_>) -> Answer<Survey> {
     let latest = view.user.cache.feed(
         format!("survey {}", view.scope),
         |feed: Feed<Answer<Survey>>| {
-            let mut surveys = view.user.cluster.surveys(view.scope);
+            let mut surveys = surveys(&view.user.cluster, view.scope);
             async move {
                 while let Some(survey) = surveys.next().await {
                     feed.update(|last| *last = Some(survey.map(Rc::new).map_err(Problem::from)));
@@ -87,7 +93,7 @@ pub fn diagnosis(view: &View<'_>, object: &Rc<Value>) -> Markup {
             let work = tokio::task::spawn_blocking(move || {
                 let cluster = Cluster::new(client);
                 runtime
-                    .block_on(Box::pin(cluster.diagnose(&object)))
+                    .block_on(Box::pin(diagnose(&cluster, &object)))
                     .map_err(Problem::from)
             });
             work.await.map_err(|error| error.to_string())?
@@ -104,13 +110,14 @@ fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
         Health::Ill => state(Tone::Ill, "Problem"),
         _ => state(Tone::Idle, "Unknown"),
     };
-    let sentences = found.evidence.iter().take(limits::SECTION_ROWS);
+    let mut shown = found.shown_evidence();
+    shown.truncate(limits::SECTION_ROWS);
     html! {
         article.finding id=(route::escape(&found.subject.to_string())) {
             (verdict)
             div {
-                p { (subject(view, &found.subject)) " " (widgets::without_bar(&found.summary)) }
-                @if !found.evidence.is_empty() { p.evidence { @for sentence in sentences { (evidence(sentence)) } } }
+                p { (subject(view, &found.subject)) " " (short(&found.summary())) }
+                @if !shown.is_empty() { p.evidence { @for it in shown { (evidence(it)) } } }
                 @if let Some(cause) = &found.cause { p.muted { "Cause: " (subject(view, cause)) } }
                 @for unchecked in found.unchecked.iter().take(3) { p.muted { (short(&unchecked.to_string())) } }
                 @if !effects.is_empty() {
@@ -121,9 +128,10 @@ fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
                     }
                 }
                 @for next in found.next.iter().take(3) {
+                    @let text = next.to_string();
                     // A command that is cut short must not be copied.
-                    @if next.starts_with("pontoon ") && next.len() <= limits::TEXT_BYTES { (widgets::command(next)) }
-                    @else { p { "Next: " (short(next)) } }
+                    @if matches!(next, Next::Command(_)) && text.len() <= limits::TEXT_BYTES { (widgets::command(&text)) }
+                    @else { p { "Next: " (short(&text)) } }
                 }
             }
         }
@@ -131,16 +139,18 @@ fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
 }
 
 /// Sets a quoted log apart. A node's words about a back-off only repeat the summary with ids.
-fn evidence(sentence: &str) -> Markup {
-    let sentence = short(sentence);
-    match (
-        sentence.split_once(" ends with:"),
-        sentence.split_once(" times. back-off "),
-    ) {
-        (Some((lead, log)), _) => html! { (lead) " ends with: " samp { (log.trim()) } },
-        (_, Some((restarts, _))) => html! { (restarts) " times. " },
-        _ if sentence.contains("BackOff: Back-off restarting") => Markup::default(),
-        _ => html! { (sentence) @if sentence.ends_with('.') { " " } @else { br; } },
+fn evidence(it: &Evidence) -> Markup {
+    match it {
+        Evidence::LastLogLine { container, line } => {
+            html! { (Evidence::last_log_line(container, "")) samp { (short(line)) } }
+        }
+        Evidence::Restarts { restarts, .. } => html! { (Evidence::restarts(*restarts, "")) },
+        Evidence::Event { reason, .. } if reason == "BackOff" => Markup::default(),
+        _ => {
+            let text = it.to_string();
+            let sentence = short(text.trim());
+            html! { (sentence) @if sentence.ends_with('.') { " " } @else { br; } }
+        }
     }
 }
 

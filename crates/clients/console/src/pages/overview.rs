@@ -7,7 +7,6 @@ use crate::widgets::{self, Tone, link, section, state};
 use crate::{limits, route, view::View};
 use maud::{Markup, html};
 use pontoon_client::Selection;
-use pontoon_diagnosis::Health;
 use std::{collections::HashSet, rc::Rc};
 
 pub const EXAMPLE: &str =
@@ -29,7 +28,7 @@ pub fn page(view: &View<'_>) -> Markup {
         .flatten()
         .flat_map(|it| &it.causes)
         .flat_map(|(cause, effects)| effects.iter().chain([cause]))
-        .filter(|it| it.health == Health::Ill && !it.is_on_trial)
+        .filter(|it| it.is_fault())
         .map(|it| &it.subject)
         .map(|it| [&*it.kind, &*it.namespace, &*it.name])
         .collect();
@@ -106,7 +105,7 @@ fn application(view: &View<'_>, resource: &str, row: &Row, problem: Option<&str>
             td.muted { (row.namespace()) }
             td { @if let Some(column) = ready { (row.cell(column, view.now)) } }
             td { @for address in addresses(view, row).iter().take(2) { div { (widgets::outside(address)) } } }
-            td.prose.muted { @if let Some(links) = &row.links { (widgets::without_bar(&links.rollout)) } }
+            td.prose.muted { @if let Some(links) = &row.links { (widgets::short(&links.rollout)) } }
         }
     }
 }

@@ -6,7 +6,7 @@ use pontoon_api::{quantity::Quantity, selector::LabelSelector};
 use pontoon_cli::embed::Resource;
 use pontoon_diagnosis::{
     fields,
-    rollout::{self, Progressed},
+    internal::{Object, Rollout},
 };
 use pontoon_identity::{CertificateSummary, pem};
 use serde_json::Value;
@@ -82,10 +82,10 @@ impl Links {
             "pods" | "jobs.batch" => links.read_pods(object),
             plural if APPLICATIONS.contains(&plural) => {
                 links.read_pods(object);
-                links.rollout = match rollout::of(object) {
-                    Ok(Progressed::Waiting(what)) => rollout::gist(&what),
-                    Ok(_) => rollout::rolled_back(object).unwrap_or("").to_owned(),
-                    Err(why) => why,
+                let workload = Object::decode_value(("apps/v1", &resource.kind), object);
+                links.rollout = match Rollout::of(&workload) {
+                    it if it.is_done() => workload.rolled_back().unwrap_or("").to_owned(),
+                    it => it.to_string(),
                 };
             }
             _ => return None,

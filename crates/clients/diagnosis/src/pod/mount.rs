@@ -1,55 +1,37 @@
 //! Pods that wait for a volume. Only an event tells of that: their status shows the last run.
 
-use super::{cannot_start, crash, statuses};
+use super::{Status, crash};
 use crate::{
-    events, fields,
-    lookup::Look,
-    pulls,
-    verdict::{Story, command, said, verb},
+    lookup::Lookup,
+    object::{Items as _, Pod, time},
+    upstream,
+    verdict::Verdict,
+    wording::{Evidence, State},
 };
-use serde_json::Value;
 
-/// The story of a pod in which nothing has started since a mount last failed.
-pub(super) fn failed(look: &Look<'_>, pod: &Value) -> Option<Story> {
-    let is_further = |status: &Value| {
-        status["state"]["running"].is_object()
-            || pulls::progress(status).is_some()
-            || (cannot_start(status) && status["state"]["waiting"]["reason"] != "CrashLoopBackOff")
-    };
-    if super::is_ready(pod) || statuses(pod).any(is_further) {
-        return None;
-    }
-    let mut events = look.events(pod).into_iter();
-    let event = events.find(|event| event["reason"] == "FailedMount")?;
-    let ends = || statuses(pod).filter_map(crash::last_end);
-    if ends().any(|ended| fields::time(ended, "/startedAt") >= events::last_seen(event)) {
-        return None;
-    }
-    let message = said(event);
-    let volume = fields::list(pod, "/spec/volumes").iter().find(|volume| {
-        message.contains(&format!("for volume \"{}\"", fields::text(volume, "/name")))
+/// The verdict on a pod in which nothing has started since a mount last failed.
+pub(super) fn failed(look: &Lookup<'_>, pod: &Pod) -> Option<Verdict> {
+    let is_further = pod.statuses().any(|it| {
+        it.is_running() || it.pull().is_some() || (it.cannot_start() && !it.is_backing_off())
     });
-    let mut story = Story::ill(match volume {
-        Some(it) => format!(
-            "waits: its volume {} cannot be mounted.",
-            fields::text(it, "/name")
-        ),
-        None => "waits: a volume cannot be mounted.".to_owned(),
-    })
-    .because(message);
-    let Some(claim) = volume.and_then(|it| it["persistentVolumeClaim"]["claimName"].as_str())
-    else {
-        return Some(story.next(verb("describe", pod)));
-    };
-    if ends().any(crash::is_lost) {
-        story = story.because(format!(
-            "Node {} has lost its containers too. If that machine was replaced, the data of a local \
-             volume is still on the old one.",
-            fields::text(pod, "/spec/nodeName")
-        ));
+    if pod.is_ready() || is_further {
+        return None;
     }
-    Some(story.next(command(
-        pod,
-        format!("describe persistentvolumeclaim/{claim}"),
-    )))
+    let event = look.events(pod).find(|it| it.has_reason("FailedMount"))?;
+    let exits = || pod.statuses().filter_map(Status::last_exit);
+    if exits().any(|it| time(&it.started_at) >= event.times().last()) {
+        return None;
+    }
+    let mut volumes = pod.spec.volumes.items();
+    let volume = volumes.find(|it| upstream::names_volume(event.message(), &it.name));
+    let state = State::mount_failed(volume.map(|it| it.name.clone()));
+    let mut verdict = Verdict::unhealthy(state).quoting(event.message());
+    let Some(claim) = volume.and_then(|it| it.persistent_volume_claim.as_ref()) else {
+        return Some(verdict.next(pod.verb("describe")));
+    };
+    if exits().any(crash::is_lost) {
+        verdict = verdict.because(Evidence::containers_lost(pod.node()));
+    }
+    let claim = format!("persistentvolumeclaim/{}", claim.claim_name);
+    Some(verdict.next(pod.command(&["describe", &claim])))
 }

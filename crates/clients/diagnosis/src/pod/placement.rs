@@ -1,150 +1,105 @@
 //! Why a pod has no node, or has the one that it has.
 
 use crate::{
-    claim, fields,
-    lookup::Look,
-    verdict::{Story, command, said},
+    claim,
+    command::Command,
+    compat,
+    lookup::Lookup,
+    object::{Items as _, Pod, Text as _},
+    reports::START_BLOCKED,
+    upstream,
+    verdict::Verdict,
+    wording::{Demand, Evidence, State},
 };
-use pontoon_api::start_order::{Dependency, GATE, START_AFTER};
-use serde_json::Value;
+use pontoon_api::start_order::{Dependency, GATE};
 
-/// What nodes say of themselves by taints, behind `node.kubernetes.io/`.
-const TAINTS: [(&str, &str); 5] = [
-    (
-        "disk-pressure",
-        "more than 90% of its disk is full. It gets new pods again when there is room",
-    ),
-    ("memory-pressure", "it is short of memory"),
-    ("pid-pressure", "it has almost no process ids left"),
-    ("not-ready", "it is not ready"),
-    ("unreachable", "it does not answer"),
-];
-
-/// A pod with a start order. Its condition has one clause for each object that it waits for.
-fn awaiting_turn(pod: &Value) -> Story {
-    let why = fields::condition(pod, "PodScheduled").map(said);
-    // A new pod has Kubernetes' words for any gate, which name nothing.
-    let Some(why) = why.filter(|it| it.contains('/')) else {
-        return Story::ill(format!("waits for its turn to start ({START_AFTER})."));
+/// A pod with a start order. Its condition names each object that it waits for as `KIND/NAME`.
+fn awaiting_turn(look: &Lookup<'_>, pod: &Pod) -> Verdict {
+    let why = pod.condition("PodScheduled").map(|it| it.message.text());
+    let Some(why) = why.filter(|it| !["", upstream::GATED].contains(it)) else {
+        return Verdict::unhealthy(State::StartOrderPending);
     };
-    let story = Story::ill(format!("waits for its turn to start: {why}."))
-        .because(format!("The annotation {START_AFTER} sets the order."));
-    why.split("; ")
-        .filter_map(|clause| clause.split_once(' '))
-        .filter(|(_, state)| *state != "does not exist")
-        .filter_map(|(object, _)| Dependency::parse(object).ok())
-        .fold(story, |story, it| {
-            story.next(command(pod, format!("why {it}")))
-        })
+    let existing = why.split([' ', ',', ';']).filter_map(|word| {
+        let it = Dependency::parse(word).ok()?;
+        let kind = match it.resource {
+            "deployments.apps" => ("apps/v1", "Deployment"),
+            "statefulsets.apps" => ("apps/v1", "StatefulSet"),
+            "daemonsets.apps" => ("apps/v1", "DaemonSet"),
+            "jobs.batch" => ("batch/v1", "Job"),
+            _ => ("v1", "Service"),
+        };
+        look.separate().object(kind, &pod.namespace, &it.name)?
+    });
+    let verdict = Verdict::unhealthy(State::start_order_waiting(why)).because(Evidence::StartOrder);
+    existing.fold(verdict, |verdict, it| verdict.see(it.head()))
 }
 
 /// Whether a pod waits or has waited at the gate of its start order, and nobody needs to act.
-pub(crate) fn awaits_only_time(pod: &Value) -> bool {
-    let faults = ["does not exist", "has failed", "has a cycle", "is wrong"];
-    fields::list(pod, "/spec/schedulingGates")
-        .iter()
-        .all(|it| it["name"] == GATE)
-        && fields::condition(pod, "PodScheduled").is_some_and(|it| {
-            it["reason"] == "SchedulingGated"
-                && !faults.iter().any(|fault| said(it).contains(*fault))
+pub(crate) fn awaits_only_time(pod: &Pod) -> bool {
+    let is_blocked = |why| match pod.condition(START_BLOCKED) {
+        Some(blocked) => blocked.is_true(),
+        None => compat::reports::is_start_blocked(why),
+    };
+    pod.spec.scheduling_gates.items().all(|it| it.name == GATE)
+        && pod.condition("PodScheduled").is_some_and(|it| {
+            it.reason.text() == "SchedulingGated" && !is_blocked(it.message.text())
         })
 }
 
-pub(super) fn unplaced(look: &Look<'_>, pod: &Value) -> Story {
-    let gates: Vec<&str> = fields::list(pod, "/spec/schedulingGates")
-        .iter()
-        .map(|gate| fields::text(gate, "/name"))
-        .collect();
-    if gates.contains(&GATE) {
-        return awaiting_turn(pod);
-    }
-    if !gates.is_empty() {
-        return Story::ill("waits: it has scheduling gates.").because(format!(
-            "The scheduler places it when these gates are removed: {}.",
-            gates.join(", ")
-        ));
-    }
-    if let Some(story) = claim::in_the_way(look, pod) {
-        return story;
+pub(super) fn unplaced(look: &Lookup<'_>, pod: &Pod) -> Verdict {
+    let gates = Vec::from_iter(pod.spec.scheduling_gates.items().map(|it| it.name.clone()));
+    if gates.iter().any(|it| it == GATE) {
+        return awaiting_turn(look, pod);
+    } else if !gates.is_empty() {
+        return Verdict::unhealthy(State::SchedulingGated).because(Evidence::Gates { gates });
+    } else if let Some(verdict) = claim::blocking(look, pod) {
+        return verdict;
     }
     // The condition outlasts the gates, until the scheduler looks.
-    let scheduled =
-        fields::condition(pod, "PodScheduled").filter(|it| it["reason"] != "SchedulingGated");
-    let scheduler = fields::text(pod, "/spec/schedulerName");
-    match scheduled.filter(|scheduled| fields::text(scheduled, "/status") == "False") {
-        Some(refused) => {
-            let who = match scheduler {
-                "" | "default-scheduler" => "The scheduler".to_owned(),
-                other => format!("Its scheduler {other} (spec.schedulerName)"),
-            };
-            let mut story = Story::ill("waits for a node: no node fits.")
-                .because(format!("{who} says: {}", said(refused)));
-            for (taint, meaning) in TAINTS {
-                if said(refused).contains(&format!("node.kubernetes.io/{taint}:")) {
-                    story = story.because(format!("The taint {taint} of a node means: {meaning}."));
-                }
-            }
-            if said(refused).contains("were unschedulable") {
-                story = story.because(
-                    "An unschedulable node is cordoned: `pontoon uncordon NODE` undoes that.",
-                );
-            }
-            let wanted = wants(pod);
-            if !wanted.is_empty() {
-                story = story.because(format!("It asks for {}.", wanted.join(", ")));
-            }
-            story.next("pontoon describe nodes")
-        }
-        None if !matches!(scheduler, "" | "default-scheduler") => Story::ill(format!(
-            "waits for a node: the scheduler {scheduler} has not placed it."
-        ))
-        .because("Pontoon leaves it to that scheduler (spec.schedulerName), which must run in the cluster."),
-        None => Story::ill("waits for a node: the scheduler has not looked at it yet.").because(
-            "That takes a moment. If it takes longer, see `pontoon cluster status`: there may be no leader.",
-        ),
-    }
+    let refusal = pod
+        .condition("PodScheduled")
+        .filter(|it| it.status == "False" && it.reason.text() != "SchedulingGated")
+        .map(|it| it.explanation());
+    let scheduler = pod.spec.scheduler_name.text();
+    let is_default = matches!(scheduler, "" | "default-scheduler");
+    let Some(refusal) = refusal else {
+        let (state, hint) = match is_default {
+            true => (State::SchedulerPending, Evidence::SchedulerNeedsLeader),
+            false => (
+                State::other_scheduler_pending(scheduler),
+                Evidence::OtherScheduler,
+            ),
+        };
+        return Verdict::unhealthy(state).because(hint);
+    };
+    let verdict = Verdict::unhealthy(State::Unschedulable).because(match is_default {
+        true => Evidence::scheduler_refusal(refusal),
+        false => Evidence::other_scheduler_refusal(scheduler, refusal),
+    });
+    let demands = demands(pod);
+    upstream::scheduling_hints(refusal)
+        .fold(verdict, Verdict::because)
+        .because((!demands.is_empty()).then_some(Evidence::Demands { demands }))
+        .next(Command::new(["describe", "nodes"]))
 }
 
-/// What narrows the choice of nodes.
-fn wants(pod: &Value) -> Vec<String> {
-    let mut wants = Vec::new();
+fn demands(pod: &Pod) -> Vec<Demand> {
+    let (spec, mut all) = (&pod.spec, Vec::new());
     for resource in ["cpu", "memory"] {
-        let asked: Vec<String> = fields::list(pod, "/spec/containers")
-            .iter()
-            .map(|container| fields::text(container, &format!("/resources/requests/{resource}")))
-            .filter(|amount| !amount.is_empty())
-            .map(str::to_owned)
-            .collect();
-        if !asked.is_empty() {
-            wants.push(format!("{} {resource}", asked.join(" + ")));
-        }
+        let amounts = Vec::from_iter(spec.containers.iter().filter_map(|it| {
+            let requests = it.resources.as_ref()?.requests.as_ref()?;
+            Some(requests.get(resource)?.0.clone())
+        }));
+        all.extend((!amounts.is_empty()).then(|| Demand::resource(resource, amounts)));
     }
-    for (key, value) in fields::entries(pod, "/spec/nodeSelector") {
-        wants.push(format!("a node labelled {key}={}", fields::plain(value)));
-    }
-    if pod.pointer("/spec/affinity").is_some() {
-        wants.push("what its affinity says".to_owned());
-    }
-    let class = fields::text(pod, "/spec/runtimeClassName");
-    if !class.is_empty() {
-        wants.push(format!("the runtime class {class}"));
-    }
-    wants
+    let labels = spec.node_selector.iter().flatten();
+    all.extend(labels.map(|(key, value)| Demand::node_label(key, value)));
+    all.extend(spec.affinity.is_some().then_some(Demand::Affinity));
+    all.extend(spec.runtime_class_name.iter().map(Demand::runtime_class));
+    all
 }
 
 /// Where it is. A pod does not tell whether the scheduler or its author chose the node.
-pub(super) fn placed(story: Story, pod: &Value) -> Story {
-    let on = fields::text(pod, "/spec/nodeName");
-    if on.is_empty() {
-        return story;
-    }
-    let wanted = wants(pod);
-    if wanted.is_empty() {
-        story.because(format!("It is on node {on}."))
-    } else {
-        story.because(format!(
-            "It is on node {on}; it asks for {}.",
-            wanted.join(", ")
-        ))
-    }
+pub(super) fn placed(pod: &Pod) -> Option<Evidence> {
+    (!pod.node().is_empty()).then(|| Evidence::placement(pod.node(), demands(pod)))
 }

@@ -1,128 +1,93 @@
-//! Pods that report Ready. That is not enough to be well.
+//! Pods that report Ready. That is not enough to be healthy.
 
-use super::{crash, is_about, statuses};
+use super::{Status as _, crash};
 use crate::{
-    events, fields,
+    Health,
     limits::{
         EVENT_DELAY_SECONDS, EVENT_REFILL_SECONDS, EVENT_THROTTLED_COUNT, RESTARTS_COUNT,
         SETTLED_SECONDS,
     },
-    listeners::{self, BIND_ALL, Reach},
-    lookup::Look,
-    verdict::{Story, WELL, command, counted},
+    listeners::{self, Reach, protocol},
+    lookup::Lookup,
+    object::{Condition, Pod},
+    upstream,
+    verdict::Verdict,
+    wording::{Evidence, Probe, State},
 };
-use pontoon_api::kinds::duration::since;
-use serde_json::Value;
+use k8s_openapi::api::core::v1::ContainerStatus;
 
-pub(super) fn story(look: &Look<'_>, pod: &Value, ready: &Value) -> Story {
-    if let Some(story) = statuses(pod).find_map(|status| unsteady(look, pod, status)) {
-        return story;
+pub(super) fn verdict(look: &Lookup<'_>, pod: &Pod, ready: &Condition) -> Verdict {
+    if let Some(verdict) = pod.statuses().find_map(|it| unsteady(look, pod, it)) {
+        return verdict;
     }
-    let ready = since(fields::time(ready, "/lastTransitionTime"), look.now);
-    let mut story = Story::well(format!("{WELL}it runs, and has been ready for {ready}."));
-    for status in statuses(pod) {
-        if let Some(restarts @ 1..) = fields::integer(status, "/restartCount") {
-            let last = status.pointer("/lastState/terminated");
-            story = story.because(format!(
-                "Container {} was restarted {}. {}",
-                fields::text(status, "/name"),
-                counted(restarts, "time", "times"),
-                last.map(|it| crash::end(it, look.now)).unwrap_or_default()
-            ));
-        }
+    let mut verdict = Verdict::healthy(State::pod_ready(look.age(ready.since)));
+    for it in pod.statuses().filter(|it| it.restart_count > 0) {
+        let last = it.last_state.as_ref().and_then(|it| it.terminated.as_ref());
+        let exit = last.map(|it| crash::exit(look, it));
+        verdict = verdict.because(Evidence::earlier_restarts(&it.name, it.restart_count, exit));
     }
-    story
+    verdict
 }
 
 /// A container that is between two crashes, or whose probe cannot run.
-fn unsteady(look: &Look<'_>, pod: &Value, status: &Value) -> Option<Story> {
-    let container = fields::text(status, "/name");
-    let started = fields::time(status, "/state/running/startedAt");
-    if fields::integer(status, "/restartCount") >= Some(RESTARTS_COUNT)
-        && look.is_recent(started, SETTLED_SECONDS)
-    {
-        let story = Story::ill(format!(
-            "runs for now, but container {container} stops again and again."
-        ));
-        return Some(crash::story(look, story, pod, status));
+fn unsteady(look: &Lookup<'_>, pod: &Pod, status: &ContainerStatus) -> Option<Verdict> {
+    let (name, started) = (&status.name, status.started_at());
+    if status.restart_count >= RESTARTS_COUNT && look.is_recent(started, SETTLED_SECONDS) {
+        let state = State::between_crashes(name);
+        return Some(crash::verdict(look, state, pod, status));
     }
-    let spec = ["/spec/containers", "/spec/initContainers"]
-        .into_iter()
-        .find_map(|list| fields::find(fields::list(pod, list), "name", container))?;
+    let spec = pod.container(name)?;
     let probes = [
-        ("Readiness", "readinessProbe"),
-        ("Liveness", "livenessProbe"),
+        (Probe::Readiness, &spec.readiness_probe),
+        (Probe::Liveness, &spec.liveness_probe),
     ];
-    probes.into_iter().find_map(|(title, field)| {
-        let period = spec.get(field)?["periodSeconds"].as_i64().unwrap_or(10);
-        let errored = format!("{title} probe errored");
-        let event = look.events(pod).into_iter().find(|event| {
-            fields::text(event, "/message").contains(&errored) && is_about(event, container)
-        })?;
+    probes.into_iter().find_map(|(probe, spec)| {
+        let period = i64::from(spec.as_ref()?.period_seconds.unwrap_or(10));
+        let mut events = look.events(pod).filter(|it| it.is_about(name));
+        let event = events.find(|it| upstream::probe_errored(it.message(), probe))?;
         // A probe that still cannot run would have said so again by now.
-        let mut silence = period.saturating_mul(2).saturating_add(EVENT_DELAY_SECONDS);
-        if events::first_seen(event).1 >= EVENT_THROTTLED_COUNT {
-            silence = silence.saturating_add(EVENT_REFILL_SECONDS);
+        let (times, mut silence) = (event.times(), 2 * period + EVENT_DELAY_SECONDS);
+        if times.count() >= EVENT_THROTTLED_COUNT {
+            silence += EVENT_REFILL_SECONDS;
         }
-        let last = events::last_seen(event);
-        (last >= started && look.is_recent(last, silence)).then(|| {
-            Story::ill(format!(
-                "counts as ready, but the {} probe of container {container} cannot run.",
-                title.to_lowercase()
-            ))
-            .because(events::told(event, look.now))
-            .because("A probe that cannot run neither passes nor fails, so nothing checks the container.")
-            .next(command(pod, format!("describe pod/{}", fields::name(pod))))
+        (times.last() >= started && look.is_recent(times.last(), silence)).then(|| {
+            Verdict::unhealthy(State::probe_cannot_run(name, probe))
+                .because(event.evidence(look.now))
+                .because(Evidence::ProbeChecksNothing)
+                .next(pod.verb("describe"))
         })
     })
 }
 
 /// Compares the ports that a ready pod declares with its sockets.
-pub(crate) fn ports(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
-    let declared: Vec<(&str, u64)> = listeners::declared(pod)
-        .filter_map(|port| Some((listeners::protocol(port), port["containerPort"].as_u64()?)))
-        .collect();
+pub(crate) fn ports(look: &Lookup<'_>, mut verdict: Verdict, pod: &Pod) -> Verdict {
+    let ports = || listeners::declared(pod).map(|it| (protocol(&it.protocol), it.container_port));
     // Nothing is expected of a pod that declares no port. But the answer shows that its node is
     // connected, and so that its status is up to date.
-    let is_left_out = look.pass.is_survey() || fields::is_true(pod, "/spec/hostNetwork");
-    if declared.is_empty() && is_left_out {
-        return story;
+    if ports().next().is_none() && (look.pass.is_survey() || pod.spec.host_network == Some(true)) {
+        return verdict;
     }
     let Some(sockets) = look.listeners(pod) else {
-        return story;
+        return verdict;
     };
-    let mut tcp = sockets.iter().filter(|it| it.protocol == "TCP").peekable();
-    let has_tcp = tcp.peek().is_some();
-    let is_inside = has_tcp && tcp.all(|it| it.is_inside());
-    let reaches = declared
-        .iter()
-        .map(|(protocol, port)| listeners::reach(sockets, protocol, *port));
-    let is_deaf = reaches.clone().all(|reach| reach == Reach::Closed);
-    for ((protocol, port), reach) in declared.iter().zip(reaches) {
-        story = match reach {
-            Reach::Inside(address) => story
-                .but(format!(
-                    "runs and is ready, but listens on port {port} only at {address}."
-                ))
-                .because(BIND_ALL),
-            Reach::Closed if is_deaf => story.but(format!(
-                "runs and is ready, but nothing listens on its port {port}/{protocol}."
-            )),
-            Reach::Closed => story.because(format!(
-                "It declares port {port}/{protocol}, on which nothing listens."
-            )),
-            Reach::Open | Reach::Unknown => story,
+    let all_closed = ports().all(|it| listeners::reach(sockets, it.0, it.1) == Reach::Closed);
+    for (protocol, port) in ports() {
+        verdict = match listeners::reach(sockets, protocol, port) {
+            Reach::Inside(address) => verdict
+                .but(State::PortOnLoopback { port, address })
+                .because(Evidence::BindAllAddresses),
+            Reach::Closed if all_closed => verdict.but(State::port_closed(port, protocol)),
+            Reach::Closed => verdict.because(Evidence::unused_port(port, protocol)),
+            Reach::Open | Reach::Unknown => verdict,
         };
     }
-    if is_inside && !story.is_ill() {
-        story.health = crate::Health::Unknown;
-        story.headline = "runs and is ready, and only its own containers can reach it.".to_owned();
+    let tcp = listeners::sockets(sockets, "TCP");
+    if !verdict.is_unhealthy() {
+        if tcp.is_empty() {
+            return verdict;
+        } else if tcp.iter().all(|it| it.ip().to_canonical().is_loopback()) {
+            (verdict.health, verdict.state) = (Health::Unknown, State::OnlyLoopback);
+        }
     }
-    if has_tcp || story.is_ill() {
-        story = story.because(format!(
-            "It listens on {}.",
-            listeners::told(sockets, "TCP")
-        ));
-    }
-    story
+    verdict.because(Evidence::sockets(tcp))
 }

@@ -1,14 +1,19 @@
 //! Workloads that roll when a ConfigMap or Secret changes. Their note has a digest of each source,
 //! and the controller renews it in the same transaction that starts the rollout.
 
-use crate::{fields, lookup::Look, notes};
+use crate::{
+    lookup::Lookup,
+    notes,
+    object::{Body, Head, Object},
+    wording::Wait,
+};
 use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE};
-use serde_json::{Value, json};
+use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 /// The note of a workload that asks for such rollouts.
-fn noted(look: &Look<'_>, workload: &Value) -> Option<String> {
-    let asks = workload["metadata"]["annotations"][ON_CONFIG_CHANGE] == "true";
+fn noted(look: &Lookup<'_>, workload: &Head) -> Option<String> {
+    let asks = workload.annotation(ON_CONFIG_CHANGE) == Some("true");
     asks.then(|| notes::read(look, workload, notes::CONFIG))??
 }
 
@@ -25,39 +30,43 @@ fn entries(noted: &str) -> impl Iterator<Item = (&'static str, &str, &str)> {
 }
 
 /// The kind and name of each ConfigMap and Secret whose change rolls a workload's pods.
-pub(crate) fn sources(look: &Look<'_>, workload: &Value) -> Vec<(&'static str, String)> {
+pub(crate) fn sources(look: &Lookup<'_>, workload: &Head) -> Vec<(&'static str, String)> {
     let noted = noted(look, workload).unwrap_or_default();
     let named = entries(&noted).map(|(kind, name, _)| (kind, name.to_owned()));
     named.collect()
 }
 
 /// A source whose data is not what the controller has seen.
-pub(crate) fn pending(look: &Look<'_>, workload: &Value) -> Option<String> {
-    let (noted, namespace) = (noted(look, workload)?, fields::namespace(workload));
+pub(crate) fn pending(look: &Lookup<'_>, workload: &Object) -> Option<Wait> {
+    let head = workload.head();
+    let noted = noted(look, head)?;
     let changed = entries(&noted).filter_map(|(kind, name, known)| {
-        let source = look.get(("v1", kind), namespace, name)??;
-        (digest(source) != known).then(|| format!("{kind} {name}"))
+        let source = look.object(("v1", kind), &head.namespace, name)??;
+        (digest(source)? != known).then_some((kind, name))
     });
     // All are looked up, so that one round of queries is enough.
-    changed.min().or_else(|| {
-        let is_apart = workload["metadata"]["annotations"][CONFIG].is_null();
-        (is_apart && has_rolled_since(look, workload)).then(|| "its configuration".to_owned())
-    })
+    match changed.min() {
+        Some((kind, name)) => Some(Wait::config_source(kind, name)),
+        None if head.annotation(CONFIG).is_some() => None,
+        None => {
+            // A rollout may have begun after the caller read the workload, and before its note was read.
+            let present = look.object(("apps/v1", &head.kind), &head.namespace, &head.name)??;
+            (stamp(present) != stamp(workload)).then_some(Wait::AnyConfig)
+        }
+    }
 }
 
-/// Whether a rollout has begun after the caller read the workload, and before its note was read.
-fn has_rolled_since(look: &Look<'_>, workload: &Value) -> bool {
-    let kind = ("apps/v1", fields::text(workload, "/kind"));
-    let present = look.get(kind, fields::namespace(workload), fields::name(workload));
-    let stamp = |it: &Value| it["spec"]["template"]["metadata"]["annotations"][CONFIG].clone();
-    present
-        .flatten()
-        .is_some_and(|it| stamp(it) != stamp(workload))
+fn stamp(workload: &Object) -> Option<&String> {
+    let metadata = workload.template()?.metadata.as_ref()?;
+    metadata.annotations.as_ref()?.get(CONFIG)
 }
 
 /// The form is that of stored notes. Another one would roll every such workload.
-fn digest(source: &Value) -> String {
-    let salt = (source["kind"] == "Secret").then_some(&source["metadata"]["uid"]);
-    let content = json!([salt, source["data"], source["binaryData"]]);
-    format!("{:.16x}", Sha256::digest(content.to_string()))
+fn digest(source: &Object) -> Option<String> {
+    let content = match &source.0 {
+        Body::ConfigMap(it) => json!([null, it.spec.data, it.spec.binary_data]),
+        Body::Secret(it) => json!([it.uid, it.spec.data, null]),
+        _ => return None,
+    };
+    Some(format!("{:.16x}", Sha256::digest(content.to_string())))
 }

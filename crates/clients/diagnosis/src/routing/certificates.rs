@@ -1,59 +1,43 @@
 //! The certificates of Ingresses and listeners that have expired, or soon will.
 
 use crate::{
-    collection::Key,
-    fields::{self, list, text},
     limits::CERTIFICATE_WARNING_SECONDS,
-    lookup::Look,
-    verdict::Story,
+    lookup::Lookup,
+    object::{Kind as _, Secret},
+    verdict::Verdict,
+    wording::{Evidence, State},
 };
-use base64::{Engine as _, engine::general_purpose::STANDARD};
-use pontoon_api::kinds::duration::human;
-use serde_json::Value;
 use std::collections::BTreeSet;
 
-pub(super) fn expiry(look: &Look<'_>, mut story: Story, object: &Value) -> Story {
-    for (namespace, name) in secrets(object) {
-        let all = look.all(("v1", "Secret"), namespace, "type=kubernetes.io/tls");
-        let secret = all.and_then(|all| all.by(&Key::Name(namespace.into(), name.into())).next());
+/// Each Secret is its namespace and its name.
+pub(super) fn expiry(
+    look: &Lookup<'_>,
+    mut verdict: Verdict,
+    secrets: BTreeSet<(&str, &str)>,
+) -> Verdict {
+    for (namespace, name) in secrets {
+        let all = look.list(Secret::NAME, namespace, "type=kubernetes.io/tls");
         // The status tells of one that is missing or cannot be read.
-        let Some((from, until)) = secret.and_then(validity) else {
+        let Some((from, until)) = all.and_then(|all| validity(all.named(namespace, name)?)) else {
             continue;
         };
-        let left = until - look.now.as_second();
         // Renewal comes earlier, also for a certificate that lasts only days.
-        let when = match left {
-            ..0 => format!("expired {} ago", human(-left)),
-            _ if left < CERTIFICATE_WARNING_SECONDS.min((until - from) / 10) => {
-                format!("expires in {}", human(left))
-            }
-            _ => continue,
+        verdict = match until - look.now.as_second() {
+            left @ ..0 => verdict
+                .but(State::certificate_expired(-left))
+                .because(Evidence::secret_expired(name, -left)),
+            left if left < CERTIFICATE_WARNING_SECONDS.min((until - from) / 10) => verdict
+                .but(State::certificate_expiring(left))
+                .because(Evidence::secret_expiring(name, left)),
+            _ => verdict,
         };
-        story = story
-            .but(format!("has a certificate that {when}."))
-            .because(format!(
-                "Secret {name} needs a new certificate: its own {when}."
-            ));
     }
-    story
-}
-
-fn secrets(object: &Value) -> BTreeSet<(&str, &str)> {
-    let of_ingress = list(object, "/spec/tls")
-        .iter()
-        .map(|it| (fields::namespace(object), text(it, "/secretName")));
-    let references = list(object, "/spec/listeners")
-        .iter()
-        .flat_map(|it| list(it, "/tls/certificateRefs"));
-    of_ingress
-        .chain(references.map(|it| super::referent(object, it)))
-        .collect()
+    verdict
 }
 
 /// In seconds since 1970.
-fn validity(secret: &Value) -> Option<(i64, i64)> {
-    let bytes = STANDARD.decode(text(secret, "/data/tls.crt")).ok()?;
-    let chain = pontoon_api::text::read(&bytes).ok()?;
+fn validity(secret: &Secret) -> Option<(i64, i64)> {
+    let chain = pontoon_api::text::read(&secret.spec.data.as_ref()?.get("tls.crt")?.0).ok()?;
     let (_, first) = x509_parser::pem::parse_x509_pem(chain.as_bytes()).ok()?;
     let validity = first.parse_x509().ok()?.validity().clone();
     Some((
@@ -65,8 +49,8 @@ fn validity(secret: &Value) -> Option<(i64, i64)> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use super::*;
     use crate::{Answer, Query, Snapshot};
+    use base64::{Engine as _, engine::general_purpose::STANDARD};
     use serde_json::json;
 
     /// Of an Ingress whose certificate is valid from 1 January to 1 April 2026.

@@ -1,76 +1,94 @@
-//! Who holds the ports at which the gateway should answer.
+//! Who holds the ports of the gateway, and what else nodes report of their gateways.
 
 use crate::{
     collection::Key,
-    events,
-    fields::{self, list, text},
+    compat,
     limits::{NAMED_COUNT, NODE_WARNING_SECONDS},
     listeners::protocol,
-    lookup::{Look, NODES, SERVICES},
-    verdict::{Story, verb},
+    lookup::Lookup,
+    object::{Event, Items as _, Kind as _, Node, Service, Text as _},
+    reports::GatewayPart,
+    rootless,
+    verdict::Verdict,
+    wording::{Evidence, State},
 };
-use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// The TCP ports that a LoadBalancer service takes at its addresses. One that only holds the
 /// address of a Gateway takes none.
-pub(crate) fn taken_ports(service: &Value) -> impl Iterator<Item = u64> {
-    let takes = service["spec"]["type"] == "LoadBalancer"
-        && service["metadata"]["labels"]["pontoon/gateway"].is_null();
-    let ports = list(service, "/spec/ports").iter();
-    ports
-        .filter(move |port| takes && protocol(port) == "TCP")
-        .filter_map(|port| port["port"].as_u64())
+pub(crate) fn taken_ports(service: &Service) -> impl Iterator<Item = i32> {
+    let takes = service.is_load_balancer() && service.label(pontoon_api::pool::GATEWAY).is_none();
+    let ports = service.spec.ports.items();
+    ports.filter_map(move |it| (takes && protocol(&it.protocol) == "TCP").then_some(it.port))
 }
 
 /// The port of which a node's event says that the gateway could not open it.
-pub(crate) fn unopened_port(event: &Value) -> Option<u64> {
-    let message = text(event, "/message");
-    let (tried, _) = message.split_once(" cannot be opened")?;
-    // A node may have moved the port, and then names the one that was meant in its advice.
-    let meant = message.rsplit_once("--gateway-ports ");
-    let meant = meant.and_then(|(_, advice)| advice.strip_suffix("=PORT"));
-    let port = meant.or(tried.rsplit(' ').next())?.parse().ok();
-    port.filter(|_| event["reason"] == "GatewayProblem")
+pub(crate) fn unopened_port(event: &Event) -> Option<i32> {
+    match failing_part(event)? {
+        GatewayPart::Port(port) => Some(port.into()),
+        GatewayPart::ExternalName(..) => None,
+    }
 }
 
-/// The story of what the gateway should serve at these addresses and ports.
-pub(super) fn served(look: &Look<'_>, addresses: &[&str], ports: &[u64]) -> Story {
-    let at = addresses.join(", ");
-    let mut story = Story::well(format!("is served at {at}."));
-    if addresses.contains(&"127.0.0.1") {
-        story = crate::rootless::gateway_urls(look, story);
+/// The verdict on what the gateway should serve at these addresses and ports.
+pub(super) fn served(look: &Lookup<'_>, addresses: &[String], ports: BTreeSet<i32>) -> Verdict {
+    let is_ours = |address: &str| addresses.iter().any(|it| it == address);
+    let mut verdict = Verdict::healthy(State::served(addresses));
+    if is_ours("127.0.0.1") {
+        verdict = rootless::gateway_urls(look, verdict);
     }
-    let services = look.all(SERVICES, "", "spec.type=LoadBalancer");
-    let warnings = look.events_of(NODES.1, "");
+    let services = look.list(Service::NAME, "", "spec.type=LoadBalancer");
+    let warnings = look.events_of(Node::NAME.1, "");
     for port in ports {
-        let key = Key::Port(*port);
-        let overlaps = |service: &&Value| {
-            let mut own = list(service, "/status/loadBalancer/ingress").iter();
-            own.any(|entry| addresses.contains(&text(entry, "/ip")))
-        };
+        let key = Key::Port(port);
+        let overlaps = |it: &&Service| it.addresses().any(|it| is_ours(it.ip.text()));
         if let Some(holder) = services.and_then(|all| all.by(&key).find(overlaps)) {
-            let name = format!("{}/{}", fields::namespace(holder), fields::name(holder));
-            story = story
-                .but(format!("gets no requests on port {port}: Service {name} has taken it."))
-                .because(format!(
-                    "Service {name} is a LoadBalancer with port {port} at the same address, and comes before the gateway."
-                ))
-                .because("Give that service another port, or an address of a pool.")
-                .next(verb("edit", holder));
+            verdict = verdict
+                .but(State::port_taken(port, holder.subject()))
+                .because(Evidence::load_balancer_first(port, holder.subject()))
+                .because(Evidence::MoveLoadBalancer)
+                .next(holder.verb("edit"));
         }
-        let recent = (warnings.into_iter().flat_map(|all| all.by(&key)))
-            .filter(|event| look.is_recent(events::last_seen(event), NODE_WARNING_SECONDS));
-        for event in recent.take(NAMED_COUNT) {
-            story = story
-                .but(format!(
-                    "may not be served at {at}: a node could not open port {port}."
-                ))
-                .because(format!(
-                    "Node {}, {}",
-                    text(event, "/involvedObject/name"),
-                    events::told(event, look.now)
-                ));
+        let events = warnings.into_iter().flat_map(|all| all.by(&key));
+        for evidence in events.filter_map(|it| recent(look, it)).take(NAMED_COUNT) {
+            let state = State::port_not_opened(port, addresses);
+            verdict = verdict.but(state).because(evidence);
         }
     }
-    story
+    verdict
+}
+
+/// An ExternalName service. Only nodes resolve its name.
+pub(crate) fn external_name(look: &Lookup<'_>, service: &Service) -> Verdict {
+    let target = service.spec.external_name.text();
+    let part = GatewayPart::ExternalName(&service.namespace, &service.name);
+    let lists = look.events_of(Node::NAME.1, "").into_iter();
+    let report = lists
+        .flat_map(|all| all.iter::<Event>())
+        .filter(|it| failing_part(it) == Some(part))
+        // The service may have got another target since.
+        .filter(|it| {
+            it.message()
+                .split([' ', ':', ','])
+                .any(|word| word == target)
+        })
+        .find_map(|it| recent(look, it));
+    match report {
+        Some(evidence) => Verdict::unhealthy(State::AliasNotFollowed).because(evidence),
+        None => Verdict::unknown(State::alias(target)),
+    }
+}
+
+fn failing_part(event: &Event) -> Option<GatewayPart<'_>> {
+    match &event.spec.involved_object.field_path {
+        _ if !event.has_reason("GatewayProblem") || !event.is_trusted() => None,
+        Some(path) => GatewayPart::parse(path),
+        None => compat::reports::gateway_part(event.message()),
+    }
+}
+
+fn recent(look: &Lookup<'_>, event: &Event) -> Option<Evidence> {
+    let node = event.spec.involved_object.name.text();
+    look.is_recent(event.times().last(), NODE_WARNING_SECONDS)
+        .then(|| Evidence::node_event(node, event.evidence(look.now)))
 }

@@ -1,53 +1,57 @@
 //! Adds to a survey what was learned beside it or after it.
 
-use crate::{Finding, Health, Subject, Survey};
+use super::Survey;
+use crate::{
+    Subject,
+    command::Command,
+    finding::{Finding, Unchecked},
+    verdict::Verdict,
+    wording::{Scope, State},
+};
+
+impl Finding {
+    /// The fault of a server. The subject's kind is `Server`, which the API does not serve.
+    #[must_use]
+    pub fn of_server(member: u64, area: &str, message: &str) -> Self {
+        Verdict::unhealthy(State::server_fault(area, message))
+            .next(Command::new(["cluster", "check"]))
+            .about(Subject::new("Server", "", &member.to_string()))
+    }
+}
 
 impl Survey {
-    /// Puts the fault of a server first. The subject's kind is `Server`, which the API does not serve.
-    pub fn add_server_fault(&mut self, member: u64, message: &str) {
-        let finding = Finding {
-            subject: Subject {
-                kind: "Server".to_owned(),
-                namespace: String::new(),
-                name: member.to_string(),
-            },
-            health: Health::Ill,
-            summary: format!("has a fault: {message}."),
-            evidence: Vec::new(),
-            next: vec!["pontoon cluster check".to_owned()],
-            unchecked: Vec::new(),
-            cause: None,
-            workload: None,
-            is_on_trial: false,
-        };
-        self.causes.insert(0, (finding, Vec::new()));
-    }
-
     /// Replaces what is said of one namespace with a newer survey of that namespace.
-    pub fn renew(&mut self, namespace: &str, newer: &Self) {
-        let is_inside = |finding: &Finding| finding.subject.namespace == namespace;
-        self.causes.retain_mut(|(cause, effects)| {
-            effects.retain(|it| !is_inside(it));
-            !is_inside(cause)
-        });
-        let of_pod = format!("pod {namespace}/");
-        self.unchecked.retain(|it| !it.what.contains(&of_pod));
-        self.unchecked.extend(
-            newer
-                .unchecked
-                .iter()
-                .filter(|it| it.what.contains(&of_pod))
-                .cloned(),
-        );
-        let others = self.causes.len();
-        for (cause, effects) in &newer.causes {
-            let mut known = self.causes[..others].iter_mut();
-            match known.find(|(known, _)| known.subject == cause.subject) {
-                Some((_, known)) => {
-                    known.extend(effects.iter().filter(|it| is_inside(it)).cloned())
-                }
-                None => self.causes.push((cause.clone(), effects.clone())),
+    pub fn renew(&mut self, renewed: &str, newer: &Self) {
+        let is_inside = |it: &&Unchecked| match &it.what {
+            Scope::Log { namespace, .. } | Scope::Listeners { namespace, .. } => {
+                namespace == renewed
             }
+            _ => false,
+        };
+        self.unchecked.retain(|it| !is_inside(&it));
+        self.unchecked
+            .extend(newer.unchecked.iter().filter(is_inside).cloned());
+        renew(&mut self.causes, renewed, &newer.causes, |it| &it.subject);
+    }
+}
+
+pub(crate) fn renew<F: Clone>(
+    causes: &mut Vec<(F, Vec<F>)>,
+    namespace: &str,
+    newer: &[(F, Vec<F>)],
+    subject: fn(&F) -> &Subject,
+) {
+    let is_inside = |finding: &F| subject(finding).namespace == namespace;
+    causes.retain_mut(|(cause, effects)| {
+        effects.retain(|it| !is_inside(it));
+        !is_inside(cause)
+    });
+    let others = causes.len();
+    for (cause, effects) in newer {
+        let mut known = causes[..others].iter_mut();
+        match known.find(|(known, _)| subject(known) == subject(cause)) {
+            Some((_, known)) => known.extend(effects.iter().filter(|it| is_inside(it)).cloned()),
+            None => causes.push((cause.clone(), effects.clone())),
         }
     }
 }

@@ -2,14 +2,14 @@
 //! sees it run for a while before it calls a change done.
 
 use crate::{
-    fields,
     limits::{TRIAL_MAX_SECONDS, TRIAL_SECONDS},
-    lookup::{Look, PODS},
-    pod,
-    verdict::is_deleted,
+    lookup::Lookup,
+    object::{Items as _, Kind as _, Object, Pod, Text as _, time},
+    pod::Status as _,
+    wording::Wait,
 };
 use jiff::SignedDuration;
-use serde_json::Value;
+use k8s_openapi::api::core::v1::{Container, ContainerStatus};
 use std::time::Duration;
 
 /// Containers that have not shown yet that they keep running.
@@ -33,24 +33,23 @@ impl Trial {
     }
 }
 
-pub(crate) fn of(look: &Look<'_>, object: &Value) -> Option<Trial> {
+pub(crate) fn of(look: &Lookup<'_>, object: &Object) -> Option<Trial> {
     let mut runs = Vec::new();
     let mut longest: Option<(Duration, &str)> = None;
     for pod in pods(look, object) {
-        let name = fields::name(pod);
-        for status in fields::list(pod, "/status/containerStatuses") {
-            let container = fields::text(status, "/name");
-            if !is_unprobed(&pod["spec"], container) {
+        let name = &*pod.name;
+        for status in pod.status.container_statuses.items() {
+            let container = &status.name;
+            if !pod.container(container).is_some_and(is_unprobed) {
                 continue;
             }
             if let Some(left) = time_left(look, status) {
-                let uid = fields::text(pod, "/metadata/uid");
-                runs.push(format!("{uid} {container} {}", status["restartCount"]));
+                runs.push(format!("{} {container} {}", pod.uid, status.restart_count));
                 longest = longest.max(Some((left, name)));
             } else if has_stopped(pod, status) {
                 return Some(Trial {
                     wait: Duration::from_secs(TRIAL_SECONDS.unsigned_abs()),
-                    summary: format!("container {container} of pod {name} has stopped"),
+                    summary: Wait::container_stopped(name, container).to_string(),
                     runs: None,
                 });
             }
@@ -59,60 +58,45 @@ pub(crate) fn of(look: &Look<'_>, object: &Value) -> Option<Trial> {
     runs.sort_unstable();
     longest.map(|(wait, name)| Trial {
         wait,
-        summary: format!("pod {name} has only just started"),
+        summary: Wait::just_started(name).to_string(),
         runs: Some(runs),
     })
 }
 
 /// The pods that are meant to keep running for an object.
-fn pods<'a>(look: &Look<'a>, object: &'a Value) -> Vec<&'a Value> {
-    let (kind, name) = (fields::built_in_kind(object), fields::name(object));
-    let template = &object["spec"]["template"]["spec"];
-    let mut containers = fields::list(template, "/containers").iter();
-    let mut pods = match kind {
-        "Pod" => vec![object],
-        "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet" | "ReplicationController"
-            if containers.any(|it| is_unprobed(template, fields::text(it, "/name"))) =>
-        {
-            look.selected(PODS, object).unwrap_or_default()
-        }
-        _ => Vec::new(),
-    };
-    // A selector may match the pods of others too, such as those of a Job.
-    let is_own = |pod: &Value| {
-        let owner = fields::controller(pod).unwrap_or(&Value::Null);
-        let set = fields::text(owner, "/name").rsplit_once('-');
-        match kind {
-            "Pod" => true,
-            "Deployment" => owner["kind"] == "ReplicaSet" && set.is_some_and(|it| it.0 == name),
-            _ => owner["kind"] == kind && owner["name"] == name,
-        }
-    };
-    pods.retain(|it| is_own(it) && !is_deleted(it) && !pod::has_ended(it));
+fn pods<'a>(look: &Lookup<'a>, object: &'a Object) -> Vec<&'a Pod> {
+    let (head, mut pods) = (object.head(), Vec::from_iter(Pod::of(object)));
+    let template = object.template().and_then(|it| it.spec.as_ref());
+    if template.is_some_and(|it| it.containers.iter().any(is_unprobed)) {
+        pods = look.selected(head).unwrap_or_default();
+        // A selector may match the pods of others too, such as those of a Job.
+        pods.retain(|pod| match pod.controller() {
+            Some(set) if head.kind == "Deployment" => {
+                let stem = set.name.rsplit_once('-');
+                set.kind == "ReplicaSet" && stem.is_some_and(|it| it.0 == head.name)
+            }
+            owner => owner.is_some_and(|it| it.kind == head.kind && it.name == head.name),
+        });
+    }
+    pods.retain(|it| !it.is_deleted() && !it.has_ended());
     pods
 }
 
-fn is_unprobed(spec: &Value, container: &str) -> bool {
-    let found = fields::find(fields::list(spec, "/containers"), "name", container);
-    found.is_some_and(|it| it["readinessProbe"].is_null() && it["startupProbe"].is_null())
+fn is_unprobed(container: &Container) -> bool {
+    container.readiness_probe.is_none() && container.startup_probe.is_none()
 }
 
-fn has_stopped(pod: &Value, status: &Value) -> bool {
-    let counts = |ended: &Value| match fields::text(pod, "/spec/restartPolicy") {
-        "Never" | "OnFailure" => ended["exitCode"] != 0,
-        _ => true,
-    };
-    status["state"]["running"].is_null() && pod::last_end(status).is_some_and(counts)
+fn has_stopped(pod: &Pod, status: &ContainerStatus) -> bool {
+    let may_end = matches!(pod.spec.restart_policy.text(), "Never" | "OnFailure");
+    let exit = status.last_exit().filter(|_| !status.is_running());
+    exit.is_some_and(|it| !may_end || it.exit_code != 0)
 }
 
 /// How much longer a container that runs has to, if at all.
-fn time_left(look: &Look<'_>, status: &Value) -> Option<Duration> {
-    let started = fields::time(status, "/state/running/startedAt")?;
-    let last_run = pod::last_end(status).and_then(|ended| {
-        let (from, to) = (
-            fields::time(ended, "/startedAt")?,
-            fields::time(ended, "/finishedAt")?,
-        );
+fn time_left(look: &Lookup<'_>, status: &ContainerStatus) -> Option<Duration> {
+    let started = status.started_at()?;
+    let last_run = status.last_exit().and_then(|ended| {
+        let (from, to) = (time(&ended.started_at)?, time(&ended.finished_at)?);
         Some(to.duration_since(from).as_secs().max(0) + 1)
     });
     let seconds = (last_run.unwrap_or(0) + TRIAL_SECONDS).min(TRIAL_MAX_SECONDS);

@@ -10,7 +10,10 @@ use crate::{
     watching::{self, Watched},
 };
 use pontoon_client::Selection;
-use pontoon_diagnosis::wait;
+use pontoon_diagnosis::{
+    internal::{Object, Progress as Change},
+    wait,
+};
 use std::{cell::RefCell, collections::BTreeSet, fmt, ops::ControlFlow, time::Duration};
 use tokio::{
     sync::Notify,
@@ -63,6 +66,7 @@ async fn rolling(session: &Session, applied: &[(Found, &str)]) -> Result<Vec<Fou
                 if uids.contains(fields::text(value, "/metadata/uid")) {
                     continue;
                 }
+                let value = &Object::from(value);
                 let sources = diagnosis::resolve(session, |it| it.config_sources(value, now));
                 let is_changed =
                     |(kind, name): &(&str, String)| changed.contains(&(namespace, *kind, &**name));
@@ -141,15 +145,15 @@ async fn proven(
             let judged =
                 diagnosis::resolve(session, |it| it.progress(&applied.value, present, now));
             match judged.await? {
-                wait::Progress::Done => {
+                Change::Done => {
+                    let present = &Object::from(present);
                     let trial = diagnosis::resolve(session, |it| it.trial(present, now));
                     return Ok(ControlFlow::Break(trial.await?));
                 }
-                wait::Progress::Failed(why) => {
+                Change::Failed(why) => {
                     return Err(CliError::usage(format!("{shown}: {why}")));
                 }
-                wait::Progress::Waiting(what) => tell(what),
-                _ => {}
+                Change::Waiting(what) => tell(what.to_string()),
             }
             Ok(ControlFlow::Continue(()))
         });

@@ -19,7 +19,11 @@ pub(super) use machine::Machine;
 #[cfg(feature = "machine")]
 pub(super) use networks::Networks;
 
-use crate::{console::Console, error::CliError, exit, globals::Surroundings, session::Session};
+use crate::{
+    console::Console, error::CliError, exit, globals::Surroundings, output::json, session::Session,
+};
+use pontoon_diagnosis::internal::Check;
+use serde_json::{Value, json};
 use std::path::PathBuf;
 
 /// Arguments of `cluster check`.
@@ -43,18 +47,21 @@ pub struct CheckArgs {
     /// The same for the range of pods.
     #[arg(long, value_name = "CIDR")]
     pod_cidr: Option<ipnet::Ipv4Net>,
+    /// Print the results with their codes and fields.
+    #[arg(short, long, value_name = "FORMAT", value_parser = ["json"])]
+    output: Option<String>,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 enum Verdict {
     Ok,
     Warning,
     Problem,
 }
 
-/// Verdicts, each with its subject and its words.
+/// Verdicts, each with its subject and what was seen.
 #[derive(Debug, Default)]
-pub(super) struct Findings(Vec<(Verdict, &'static str, String)>);
+pub(super) struct Findings(Vec<(Verdict, &'static str, Check)>);
 
 impl CheckArgs {
     pub(crate) async fn run(
@@ -64,6 +71,7 @@ impl CheckArgs {
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let has_no_cluster = matches!(session, Err(CliError::NoKubeconfig { .. }));
+        let is_json = self.output.is_some();
         let has_range = self.service_cidr.or(self.pod_cidr).is_some();
         let findings = if self.machine
             || has_range
@@ -75,7 +83,11 @@ impl CheckArgs {
         } else {
             members::check(&session?, surroundings.now).await?
         };
-        findings.print(console)
+        if !is_json {
+            return findings.print(console);
+        }
+        console.print(&json::pretty(&findings.document()))?;
+        Ok(findings.exit_code())
     }
 
     #[cfg(feature = "machine")]
@@ -105,39 +117,55 @@ pub(super) fn server_url(text: &str) -> Result<reqwest::Url, String> {
 }
 
 impl Findings {
-    /// Gives the exit code: an error for problems, not for warnings.
+    /// Gives the exit code.
     pub(super) fn print(&self, console: &mut Console) -> Result<u8, CliError> {
-        let mut code = exit::OK;
-        for (verdict, subject, words) in &self.0 {
+        for (verdict, subject, check) in &self.0 {
             let label = match verdict {
                 Verdict::Ok => "ok",
                 Verdict::Warning => "warning",
-                Verdict::Problem => {
-                    code = exit::ERROR;
-                    "PROBLEM"
-                }
+                Verdict::Problem => "PROBLEM",
             };
-            console.line(&format!("{label:8} {subject:9} {words}"))?;
+            console.line(&format!("{label:8} {subject:9} {check}"))?;
         }
-        Ok(code)
+        Ok(self.exit_code())
+    }
+
+    fn document(&self) -> Value {
+        let checks = self
+            .0
+            .iter()
+            .map(|(level, area, state)| json!({"level": level, "area": area, "state": state}));
+        json!({"problems": self.problems(), "checks": Vec::from_iter(checks)})
+    }
+
+    /// An error for problems, not for warnings.
+    fn exit_code(&self) -> u8 {
+        match self.problems() {
+            0 => exit::OK,
+            _ => exit::ERROR,
+        }
+    }
+
+    fn problems(&self) -> usize {
+        self.0.iter().filter(|it| it.0 == Verdict::Problem).count()
     }
 
     /// Says that a subject is well, unless something was found.
-    fn otherwise(&mut self, subject: &'static str, words: impl Into<String>) {
+    fn otherwise(&mut self, subject: &'static str, check: Check) {
         if self.0.iter().all(|(_, other, _)| *other != subject) {
-            self.ok(subject, words);
+            self.ok(subject, check);
         }
     }
 
-    fn ok(&mut self, subject: &'static str, words: impl Into<String>) {
-        self.0.push((Verdict::Ok, subject, words.into()));
+    fn ok(&mut self, subject: &'static str, check: Check) {
+        self.0.push((Verdict::Ok, subject, check));
     }
 
-    fn warning(&mut self, subject: &'static str, words: impl Into<String>) {
-        self.0.push((Verdict::Warning, subject, words.into()));
+    fn warning(&mut self, subject: &'static str, check: Check) {
+        self.0.push((Verdict::Warning, subject, check));
     }
 
-    fn problem(&mut self, subject: &'static str, words: impl Into<String>) {
-        self.0.push((Verdict::Problem, subject, words.into()));
+    fn problem(&mut self, subject: &'static str, check: Check) {
+        self.0.push((Verdict::Problem, subject, check));
     }
 }

@@ -3,6 +3,7 @@
 use crate::{console::Console, error::CliError, output::table, session::Session};
 use pontoon_client::ClientError;
 use pontoon_client::messages::ServerCondition;
+use pontoon_diagnosis::internal::{Check, Finding};
 use std::fmt;
 
 /// One thing that is wrong with a server.
@@ -14,9 +15,19 @@ pub struct Fault {
     pub message: String,
 }
 
+impl Fault {
+    pub(crate) fn finding(&self) -> Finding {
+        Finding::of_server(self.member, &self.subject, &self.message)
+    }
+
+    pub(crate) fn check(&self) -> Check {
+        Check::server_fault(self.member, &self.subject, &self.message)
+    }
+}
+
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Member {}: {}.", self.member, self.message)
+        self.check().fmt(f)
     }
 }
 

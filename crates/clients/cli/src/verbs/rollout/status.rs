@@ -11,6 +11,7 @@ use crate::{
     watching::{self, Watched},
 };
 use pontoon_api::rollout::ROLLED_BACK;
+use pontoon_diagnosis::internal::{Command, Object, Rollout};
 use serde_json::Value;
 use std::{cell::RefCell, ops::ControlFlow, time::Duration};
 
@@ -74,46 +75,47 @@ impl StatusArgs {
         };
         let (console, waits) = (RefCell::new(console), tokio::sync::Notify::new());
         let mut told = String::new();
-        let done = watching::until_async(session, &watched, limit, async |workload| {
-            let workload = workload.ok_or_else(|| CliError::usage("object has been deleted"))?;
-            let pending =
-                diagnosis::resolve(session, |it| it.pending_config(workload, session.now()));
-            let progressed = match pending.await? {
-                Some(source) => Progressed::Waiting(format!(
-                    "Waiting for the change of {source} to be observed..."
-                )),
-                None => of(workload).map_err(CliError::usage)?,
-            };
-            match progressed {
-                Progressed::Done(_) if let Some(why) = rolled_back(workload) => {
-                    let Watched {
-                        name, namespace, ..
-                    } = &watched;
-                    let command =
-                        format!("pontoon annotate deployment/{name} -n {namespace} {ROLLED_BACK}-");
-                    Err(CliError::hinted(
-                        why,
-                        format!("the good revision runs; `{command}` acknowledges this"),
-                    ))
-                }
-                Progressed::Done(text) => {
-                    console.borrow_mut().line(&text)?;
-                    Ok(ControlFlow::Break(()))
-                }
-                Progressed::Waiting(text) => {
-                    if text != told {
-                        console.borrow_mut().line(&text)?;
-                        told = text;
+        let done =
+            watching::until_async(session, &watched, limit, async |workload| {
+                let workload =
+                    workload.ok_or_else(|| CliError::usage("object has been deleted"))?;
+                let workload = &Object::from(workload);
+                let pending =
+                    diagnosis::resolve(session, |it| it.pending_config(workload, session.now()));
+                let rollout = match pending.await? {
+                    Some(source) => Rollout::config_unobserved(source.to_string()),
+                    None => Rollout::of(workload),
+                };
+                let text = rollout.status_line(&found.resource.kind, &watched.name);
+                match workload.rolled_back() {
+                    Some(why) if rollout.is_done() => {
+                        let command =
+                            Command::new(["annotate", &format!("deployment/{}", watched.name)])
+                                .args(["-n", &watched.namespace, &format!("{ROLLED_BACK}-")]);
+                        Err(CliError::hinted(
+                            why,
+                            format!("the good revision runs; `{command}` acknowledges this"),
+                        ))
                     }
-                    waits.notify_one();
-                    Ok(if self.watch {
-                        ControlFlow::Continue(())
-                    } else {
-                        ControlFlow::Break(())
-                    })
+                    None if rollout.is_done() => {
+                        console.borrow_mut().line(&text)?;
+                        Ok(ControlFlow::Break(()))
+                    }
+                    _ if !rollout.is_waiting() => Err(CliError::usage(text)),
+                    _ => {
+                        if text != told {
+                            console.borrow_mut().line(&text)?;
+                            told = text;
+                        }
+                        waits.notify_one();
+                        Ok(if self.watch {
+                            ControlFlow::Continue(())
+                        } else {
+                            ControlFlow::Break(())
+                        })
+                    }
                 }
-            }
-        });
+            });
         let mut faults = Faults::default();
         let follow = async {
             waits.notified().await;

@@ -1,18 +1,19 @@
 //! `why --to` and `--from`: which network policies allow or stop a connection.
 
+use super::report::ConnectionReport;
 use crate::{
     error::CliError,
     fields, pods,
     session::{Found, Session},
 };
 use pontoon_client::Selection;
+use pontoon_diagnosis::internal::Traffic;
 use pontoon_policy::{
     Connection, Direction, End, Endpoint, GATEWAY_LABEL, Labels, Policy, Protocol,
     SYSTEM_NAMESPACE, Verdict, dns_advice, judge,
 };
 use serde::Deserialize as _;
 use serde_json::Value;
-use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 
 /// The name server's address is this far behind that of the service `kubernetes`.
@@ -66,7 +67,7 @@ impl ConnectionArgs {
         &self,
         session: &Session,
         found: &Found,
-    ) -> Result<Option<String>, CliError> {
+    ) -> Result<Option<Vec<ConnectionReport>>, CliError> {
         let Some(peer) = self.to.as_ref().or(self.from.as_ref()) else {
             return Ok(None);
         };
@@ -79,21 +80,22 @@ impl ConnectionArgs {
         } else {
             (peer, own)
         };
-        let mut text = String::new();
+        let mut reports = Vec::new();
         for to in &destination.parties {
             for port in destination.ports(to, self.port) {
                 for from in &source.parties {
-                    text += &tell((from, &source.policies), (to, &destination.policies), port);
+                    let (from, to) = ((from, &*source.policies), (to, &*destination.policies));
+                    reports.push(report(from, to, port));
                 }
             }
         }
-        if text.is_empty() {
+        if reports.is_empty() {
             return Err(CliError::usage(match destination.service {
                 Some(_) => "the service has no such port, or its pods lack the target port",
                 None => "the destination declares no port: name one with --port",
             }));
         }
-        Ok(Some(text))
+        Ok(Some(reports))
     }
 }
 
@@ -205,11 +207,11 @@ impl Side {
     }
 }
 
-fn tell(
+fn report(
     source: (&Party, &[Policy]),
     destination: (&Party, &[Policy]),
     (protocol, port): (Protocol, u16),
-) -> String {
+) -> ConnectionReport {
     let (from, to) = (source.0, destination.0);
     let connection = Connection {
         from: &from.end,
@@ -217,45 +219,35 @@ fn tell(
         protocol,
         port,
     };
-    let (mut outcome, mut reasons) = ("allowed", String::new());
+    let mut evidence = Vec::new();
     if matches!(from.end, End::Address(address) if to.node == Some(address)) {
-        reasons += "  - A node always reaches its own pods.\n";
+        evidence.push(Traffic::OwnNode);
     } else {
         for ((party, policies), direction) in [
             (source, Direction::Egress),
             (destination, Direction::Ingress),
         ] {
-            let reason = match judge(policies, connection, direction) {
-                Verdict::Open => "no policy limits it".to_owned(),
-                Verdict::Allowed(policy) => format!("NetworkPolicy {} allows it", policy.name),
-                Verdict::Stopped(policies) => {
-                    outcome = "stopped";
-                    format!(
-                        "isolated by {}, and no rule there matches",
-                        names(&policies)
-                    )
-                }
-            };
-            let _ = writeln!(reasons, "  - {direction:?} of {}: {reason}.", party.title);
+            let (way, party) = (format!("{direction:?}"), &party.title);
+            evidence.push(match judge(policies, connection, direction) {
+                Verdict::Open => Traffic::unrestricted(way, party),
+                Verdict::Allowed(policy) => Traffic::allowed(way, party, &policy.name),
+                Verdict::Stopped(policies) => Traffic::denied(way, party, names(&policies)),
+            });
         }
     }
-    if outcome == "stopped" && from.end.pod() == Some(&Endpoint::gateway(None)) {
-        let (key, value) = GATEWAY_LABEL;
-        let _ = writeln!(
-            reasons,
-            "Next: allow ingress from pods with {key}={value} in namespace {SYSTEM_NAMESPACE}"
-        );
+    let is_denied = evidence
+        .iter()
+        .any(|it| matches!(it, Traffic::Denied { .. }));
+    ConnectionReport {
+        state: Traffic::connection(&from.title, &to.title, port, protocol.name(), !is_denied),
+        evidence,
+        advice: (is_denied && from.end.pod() == Some(&Endpoint::gateway(None)))
+            .then(|| Traffic::allow_gateway(GATEWAY_LABEL.0, GATEWAY_LABEL.1, SYSTEM_NAMESPACE)),
     }
-    format!(
-        "A connection from {} to {} on port {port}/{} is {outcome}.\n{reasons}",
-        from.title,
-        to.title,
-        protocol.name()
-    )
 }
 
 /// What policies do to a pod, or to the first pod of an object. Nothing for a user who may not read them.
-pub(super) async fn isolation(session: &Session, found: &Found) -> Option<String> {
+pub(super) async fn isolation(session: &Session, found: &Found) -> Option<Vec<Traffic>> {
     let object = &match fields::built_in_kind(&found.value) {
         "Pod" => found.value.clone(),
         "PersistentVolumeClaim" | "PodDisruptionBudget" | "" => return None,
@@ -266,8 +258,8 @@ pub(super) async fn isolation(session: &Session, found: &Found) -> Option<String
     };
     let (pod, name) = (endpoint(object)?, fields::name(object));
     let policies = policies(session, &pod.namespace).await.ok()?;
-    let mut text = String::new();
-    for (direction, flag) in [(Direction::Ingress, "--from"), (Direction::Egress, "--to")] {
+    let mut limits = Vec::new();
+    for direction in [Direction::Ingress, Direction::Egress] {
         let isolating: Vec<&Policy> = policies
             .iter()
             .filter(|policy| policy.isolates(&pod, direction))
@@ -275,19 +267,16 @@ pub(super) async fn isolation(session: &Session, found: &Found) -> Option<String
         if isolating.is_empty() {
             continue;
         }
-        let _ = writeln!(
-            text,
-            "{direction:?} of pod {name} is limited by {}. Check a connection with {flag} PEER.",
-            names(&isolating)
-        );
+        let way = format!("{direction:?}");
+        limits.push(Traffic::isolated(way, name, names(&isolating)));
         if direction == Direction::Egress {
             let server = name_server(session).await.ok()?;
             if !isolating.iter().any(|policy| policy.allows_dns(&server)) {
-                let _ = writeln!(text, "So it cannot look up names: {}.", dns_advice());
+                limits.push(Traffic::dns_denied(dns_advice()));
             }
         }
     }
-    Some(text)
+    Some(limits)
 }
 
 async fn name_server(session: &Session) -> Result<End, CliError> {
@@ -308,9 +297,8 @@ async fn name_server(session: &Session) -> Result<End, CliError> {
     ))
 }
 
-fn names(policies: &[&Policy]) -> String {
-    let names: Vec<&str> = policies.iter().map(|policy| policy.name.as_str()).collect();
-    format!("NetworkPolicy {}", names.join(" and "))
+fn names(policies: &[&Policy]) -> Vec<String> {
+    policies.iter().map(|it| it.name.clone()).collect()
 }
 
 fn endpoint(pod: &Value) -> Option<Endpoint> {

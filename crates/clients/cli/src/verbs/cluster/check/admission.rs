@@ -1,8 +1,9 @@
 //! Who can become root on a node by creating a pod.
 
-use super::Findings;
+use super::{Check, Findings};
 use crate::{fields, session::Session};
 use pontoon_client::Selection;
+use pontoon_diagnosis::internal::Command;
 use serde_json::Value;
 
 const SUBJECT: &str = "admission";
@@ -21,46 +22,32 @@ pub(super) async fn check(session: &Session, findings: &mut Findings) {
             judge(&found, findings);
         }
         // The other checks need no right to read namespaces.
-        Err(error) => findings.warning(SUBJECT, format!("Not checked: {error}")),
+        Err(error) => findings.warning(SUBJECT, Check::not_checked(error.to_string())),
     }
 }
 
 fn judge(namespaces: &[Value], findings: &mut Findings) {
     let defaults = namespaces.iter().find(|one| fields::name(one) == DEFAULTS);
     let default = |key| label(defaults?, key);
-    let command = |label: &str| format!("`pontoon label namespace {DEFAULTS} {label} --overwrite`");
-    let cause = match default(DEFAULT_HOST_IMAGE) {
-        None => {
-            Some("This cluster was upgraded from a version without a permission for image: host")
-        }
-        Some("allowed") => Some("This cluster allows image: host by default"),
-        Some(_) => None,
+    let set = |key, value| {
+        Command::new(["label", "namespace", DEFAULTS])
+            .args([&format!("{key}={value}"), "--overwrite"])
     };
-    if let Some(cause) = cause {
-        let restrict = command(&format!("{DEFAULT_HOST_IMAGE}=restricted"));
-        findings.warning(SUBJECT, format!(
-            "{cause}, so whoever may create pods can be root on the nodes. When all servers run this version, end that with {restrict}."
-        ));
+    if let setting @ (None | Some("allowed")) = default(DEFAULT_HOST_IMAGE) {
+        let command = set(DEFAULT_HOST_IMAGE, "restricted");
+        let check = Check::host_image_allowed(setting.is_none(), command);
+        findings.warning(SUBJECT, check);
     } else {
         let allows = |one: &&Value| label(one, HOST_IMAGE) == Some("allowed");
-        let open: Vec<_> = namespaces.iter().filter(allows).map(fields::name).collect();
-        let except = if open.is_empty() {
-            String::new()
-        } else {
-            format!(", except in {}", open.join(", "))
-        };
-        findings.ok(
-            SUBJECT,
-            format!("Only cluster administrators may run image: host{except}."),
-        );
+        let open = namespaces.iter().filter(allows);
+        let exceptions = open.map(|it| fields::name(it).to_owned()).collect();
+        findings.ok(SUBJECT, Check::HostImageRestricted { exceptions });
     }
-    findings.ok(SUBJECT, match default(DEFAULT_LEVEL) {
-        None | Some("privileged") => format!(
-            "The default Pod Security level is privileged, which allows hostPath and privileged containers. Raise it with {}.",
-            command(&format!("{DEFAULT_LEVEL}=baseline"))
-        ),
-        Some(level) => format!("The default Pod Security level is {level}."),
-    });
+    let level = match default(DEFAULT_LEVEL) {
+        None | Some("privileged") => Check::pod_security_privileged(set(DEFAULT_LEVEL, "baseline")),
+        Some(level) => Check::pod_security(level),
+    };
+    findings.ok(SUBJECT, level);
 }
 
 fn label<'a>(namespace: &'a Value, key: &str) -> Option<&'a str> {
@@ -81,7 +68,7 @@ mod tests {
         let mut findings = Findings::default();
         judge(&namespaces, &mut findings);
         let found = findings.0.into_iter();
-        found.map(|(verdict, _, words)| (verdict, words)).collect()
+        found.map(|it| (it.0, it.2.to_string())).collect()
     }
 
     #[test]

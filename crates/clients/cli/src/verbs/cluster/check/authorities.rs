@@ -1,6 +1,6 @@
 //! A replacement of the certificate authorities that is under way, or that left nodes behind.
 
-use super::Findings;
+use super::{Check, Findings};
 use crate::session::Session;
 use crate::verbs::cluster::authorities::way_back;
 
@@ -11,21 +11,14 @@ pub(super) async fn check(session: &Session, findings: &mut Findings) {
         Ok(status) => status,
         // Older servers replace nothing.
         Err(error) if error.reason() == Some("MethodNotAllowed") => return,
-        Err(error) => return findings.warning(SUBJECT, format!("Not checked: {error}")),
+        Err(error) => return findings.warning(SUBJECT, Check::not_checked(error.to_string())),
     };
     if status.step > 0 && status.finished.is_empty() {
-        findings.warning(SUBJECT, format!(
-            "The authorities are being replaced since {}, at step {} of {}. Until the end the old keys work, nothing joins, and no \
-             backup goes to the target. `pontoon cluster replace-authorities` shows what it waits for.",
-            status.began, status.step, status.steps
-        ));
+        let check = Check::ca_rotation(&status.began, status.step, status.steps);
+        findings.warning(SUBJECT, check);
     }
     let left = status.nodes_left_behind.iter();
     for node in left.filter(|node| status.nodes_down.contains(node)) {
-        let next = way_back(node);
-        findings.problem(
-            SUBJECT,
-            format!("Node {node} has a certificate of the old authority. Next: {next}"),
-        );
+        findings.problem(SUBJECT, Check::old_certificate(node, way_back(node)));
     }
 }

@@ -1,10 +1,9 @@
 //! Whether objects and volumes have a fresh backup in a target.
 
-use super::Findings;
+use super::{Check, Findings};
 use crate::limits::CLAIMS_NAMED;
 use crate::session::Session;
 use crate::verbs::backup;
-use pontoon_api::kinds::duration::human;
 use pontoon_client::messages::{BackupStatus, ClaimBackup};
 
 const SUBJECT: &str = "target";
@@ -13,64 +12,45 @@ pub(super) async fn check(session: &Session, findings: &mut Findings) {
     match backup::status(session, "").await {
         Ok(Some(status)) => judge(&status, session.now().as_second(), findings),
         Ok(None) => {}
-        Err(error) => findings.warning(SUBJECT, format!("Not checked: {error}")),
+        Err(error) => findings.warning(SUBJECT, Check::not_checked(error.to_string())),
     }
 }
 
 fn judge(status: &BackupStatus, now: i64, findings: &mut Findings) {
     let Some(target) = &status.target else {
         if let Some(claims) = named(status.claims.iter()) {
-            findings.warning(SUBJECT, format!(
-                "No backup has the data of {claims}. Name a place for backups with `pontoon backup target`."
-            ));
+            findings.warning(SUBJECT, Check::NoBackupTarget { claims });
         }
         return;
     };
     for problem in &status.problems {
-        let mut words = format!("The backup {}", problem.summary);
-        if !problem.next.is_empty() {
-            words += &format!(" Next: {}", problem.next);
-        }
-        findings.problem(SUBJECT, words);
+        let check = Check::backup_failing(&problem.summary, &problem.next);
+        findings.problem(SUBJECT, check);
     }
     let ill = status
         .claims
         .iter()
         .filter_map(|it| Some((it, it.problem.as_ref()?)));
     for (claim, problem) in ill.clone().take(CLAIMS_NAMED) {
-        let words = format!(
-            "Claim {}/{} {}",
-            claim.namespace, claim.name, problem.summary
-        );
-        findings.problem(SUBJECT, words);
+        let check = Check::claim_backup_failing(&claim.namespace, &claim.name, &problem.summary);
+        findings.problem(SUBJECT, check);
     }
     if let more @ 1.. = ill.skip(CLAIMS_NAMED).count() {
-        findings.problem(
-            SUBJECT,
-            format!("`pontoon why` tells of {more} more claims."),
-        );
+        findings.problem(SUBJECT, Check::more_claims_failing(more));
     }
     match &status.last {
         Some(last) => {
-            let (age, location) = (human(now - last.time), &target.location);
-            findings.otherwise(
-                SUBJECT,
-                format!("The last backup in {location} is {age} old."),
-            );
+            let check = Check::last_backup(&target.location, now - last.time);
+            findings.otherwise(SUBJECT, check);
         }
-        None => findings.warning(SUBJECT, format!("{} has no backup yet.", target.location)),
+        None => findings.warning(SUBJECT, Check::no_backup_yet(&target.location)),
     }
     if let Some(claims) = named(status.claims.iter().filter(|it| !it.is_covered)) {
-        findings.warning(SUBJECT, format!("Backups do not cover {claims}."));
+        findings.warning(SUBJECT, Check::ClaimsNotCovered { claims });
     }
 }
 
-/// Such as `claim a/b` or `7 claims, such as a/b`.
-fn named<'a>(mut claims: impl Iterator<Item = &'a ClaimBackup>) -> Option<String> {
-    let first = claims.next()?;
-    let first = format!("{}/{}", first.namespace, first.name);
-    Some(match claims.count() {
-        0 => format!("claim {first}"),
-        more => format!("{} claims, such as {first}", more + 1),
-    })
+fn named<'a>(claims: impl Iterator<Item = &'a ClaimBackup>) -> Option<Vec<String>> {
+    let names = Vec::from_iter(claims.map(|it| format!("{}/{}", it.namespace, it.name)));
+    (!names.is_empty()).then_some(names)
 }

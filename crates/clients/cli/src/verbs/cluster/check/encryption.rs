@@ -1,85 +1,71 @@
 //! Whether the packets of pods cross a public network in the clear.
 
-use super::Findings;
+use super::{Check, Findings};
 use crate::fields;
-use crate::session::{Found, Session};
+use crate::session::Session;
 use pontoon_client::Selection;
-use pontoon_diagnosis::node::{Harm, faults};
+use pontoon_diagnosis::internal::{Command, NodeHealth};
 use pontoon_policy::SYSTEM_NAMESPACE;
 use pontoon_policy::encryption::{LABEL, ON, PORT};
-use serde_json::Value;
 use std::net::Ipv4Addr;
 
 const SUBJECT: &str = "traffic";
 
-pub(super) async fn check(session: &Session, nodes: &[Found], findings: &mut Findings) {
+pub(super) async fn check(session: &Session, nodes: &[NodeHealth<'_>], findings: &mut Findings) {
     let (namespaces, all) = (session.builtin("namespaces"), Selection::default());
     match session.list(&namespaces, "", &all).await {
         Ok((found, _)) => {
             let is_on = found.iter().map(|it| &it.value).any(|it| {
                 fields::name(it) == SYSTEM_NAMESPACE && it["metadata"]["labels"][LABEL] == ON
             });
-            let nodes: Vec<&Value> = nodes.iter().map(|it| &it.value).collect();
-            judge(is_on, &nodes, findings);
+            judge(is_on, nodes, findings);
         }
-        Err(error) => findings.warning(SUBJECT, format!("Not checked: {error}")),
+        Err(error) => findings.warning(SUBJECT, Check::not_checked(error.to_string())),
     }
 }
 
-fn judge(is_on: bool, nodes: &[&Value], findings: &mut Findings) {
-    let public: Vec<_> = nodes.iter().filter_map(|it| public_address(it)).collect();
+fn judge(is_on: bool, nodes: &[NodeHealth<'_>], findings: &mut Findings) {
+    let public: Vec<_> = nodes.iter().filter_map(public_address).collect();
     if is_on {
-        let mut unconfirmed = nodes.iter().filter(|it| !encrypts(it));
-        match unconfirmed.next().map(|it| fields::name(it)) {
-            None => findings.ok(
+        let mut unconfirmed = nodes.iter().filter(|it| !it.encrypts());
+        match unconfirmed.next().map(|it| it.name()) {
+            None => findings.ok(SUBJECT, Check::Encrypted),
+            Some(first) => findings.warning(
                 SUBJECT,
-                "Nodes encrypt the packets of pods, apart from those between pods with hostNetwork.",
+                Check::encryption_unconfirmed(1 + unconfirmed.count(), nodes.len(), first),
             ),
-            Some(first) => findings.warning(SUBJECT, format!(
-                "Encryption between nodes is on. {} of {} nodes do not confirm it, and may send in the clear. The first is {first}.",
-                1 + unconfirmed.count(),
-                nodes.len()
-            )),
         }
     } else if let (Some((name, address)), 2..) = (public.first(), nodes.len()) {
-        let more = match public.len() - 1 {
-            0 => String::new(),
-            more => format!(", and so do {more} more"),
-        };
-        findings.warning(SUBJECT, format!(
-            "Packets of pods cross between nodes without encryption. Node {name} has a public address ({address}){more}. \
-             Open UDP port {PORT}, and turn WireGuard on with `pontoon label namespace {SYSTEM_NAMESPACE} {LABEL}={ON} --overwrite`."
-        ));
+        let label = format!("{LABEL}={ON}");
+        let command = Command::new([
+            "label",
+            "namespace",
+            SYSTEM_NAMESPACE,
+            &label,
+            "--overwrite",
+        ]);
+        let more = public.len() - 1;
+        let check = Check::public_cleartext(*name, address.to_string(), more, PORT, command);
+        findings.warning(SUBJECT, check);
     } else if nodes.len() > 1 {
-        findings.ok(
-            SUBJECT,
-            "Nodes talk at private addresses, without encryption.",
-        );
+        findings.ok(SUBJECT, Check::PrivateCleartext);
     }
-}
-
-/// Whether a node says so, and is still heard.
-fn encrypts(node: &Value) -> bool {
-    let network = fields::condition(node, "NetworkUnavailable");
-    network.is_some_and(|it| it["reason"] == "Encrypted")
-        && faults(node).iter().all(|it| it.harm != Harm::Down)
 }
 
 /// The node's name and the address at which other nodes reach it, if that is public.
-fn public_address(node: &Value) -> Option<(&str, Ipv4Addr)> {
-    let addresses = fields::list(node, "/status/addresses").iter();
-    let mut own = addresses.filter(|it| it["type"] == "InternalIP");
-    let ip: Ipv4Addr = own.find_map(|it| fields::text(it, "/address").parse().ok())?;
+fn public_address<'a>(node: &NodeHealth<'a>) -> Option<(&'a str, Ipv4Addr)> {
+    let ip = node.internal_ip()?;
     // VPNs such as Tailscale use 100.64.0.0/10 (RFC 6598).
     let is_shared = matches!(ip.octets(), [100, 64..128, ..]);
     let is_private = ip.is_private() || ip.is_loopback() || ip.is_link_local() || is_shared;
-    (!is_private).then(|| (fields::name(node), ip))
+    (!is_private).then(|| (node.name(), ip))
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::Verdict;
     use super::*;
+    use pontoon_diagnosis::internal::Object;
     use serde_json::json;
 
     fn verdict(is_on: bool, addresses: &[&str], (reason, silent): (&str, &str)) -> Option<Verdict> {
@@ -93,9 +79,14 @@ mod tests {
                 ],
             }})
         };
-        let nodes: Vec<Value> = addresses.iter().map(node).collect();
+        let objects = Vec::from_iter(
+            addresses
+                .iter()
+                .map(|it| Object::decode_value(("v1", "Node"), &node(it))),
+        );
+        let nodes = Vec::from_iter(objects.iter().filter_map(NodeHealth::of));
         let mut findings = Findings::default();
-        judge(is_on, &nodes.iter().collect::<Vec<_>>(), &mut findings);
+        judge(is_on, &nodes, &mut findings);
         findings.0.first().map(|found| found.0)
     }
 

@@ -1,10 +1,11 @@
 //! Whether this machine's firewall closes ports. Rules are read, not evaluated, so a finding is a warning.
 //! The agent opens other programs' chains for pods, unless a program owns its table.
 
-use super::Findings;
 use super::machine::{Port, output};
+use super::{Check, Findings};
 use crate::fields;
 use ipnet::Ipv4Net;
+use pontoon_diagnosis::internal::Command;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -12,10 +13,7 @@ use std::collections::BTreeSet;
 pub(super) fn check(ports: &[Port], pods: Option<Ipv4Net>, findings: &mut Findings) {
     let listed = output("nft", &["--json", "list", "chains"]);
     let Some(listed) = listed.and_then(|json| serde_json::from_str::<Value>(&json).ok()) else {
-        return findings.warning(
-            "firewall",
-            "It is not checked: that needs root and the program nft.",
-        );
+        return findings.warning("firewall", Check::FirewallNotChecked);
     };
     let chains = fields::list(&listed, "/nftables")
         .iter()
@@ -39,18 +37,15 @@ pub(super) fn check(ports: &[Port], pods: Option<Ipv4Net>, findings: &mut Findin
                     findings.warning("firewall", doubt);
                 }
             }
-            None => findings.warning("firewall", format!("The table {name} cannot be read.")),
+            None => findings.warning("firewall", Check::table_unreadable(name)),
         }
     }
     if std::fs::read_to_string("/proc/net/ip_tables_names")
         .is_ok_and(|names| names.contains("filter"))
     {
-        findings.warning("firewall", "The rules of iptables-legacy are not checked.");
+        findings.warning("firewall", Check::LegacyIptables);
     }
-    findings.otherwise(
-        "firewall",
-        "No rule of this machine closes a port that Pontoon needs. Firewalls of the network are not checked.",
-    );
+    findings.otherwise("firewall", Check::FirewallOpen);
 }
 
 fn firewalld_trusts(pods: Ipv4Net) -> bool {
@@ -61,8 +56,8 @@ fn firewalld_trusts(pods: Ipv4Net) -> bool {
     .is_some()
 }
 
-/// What speaks against a table, a sentence each.
-fn doubts(name: &str, rules: &str, ports: &[Port], pods: Option<Ipv4Net>) -> Vec<String> {
+/// What speaks against a table.
+fn doubts(name: &str, rules: &str, ports: &[Port], pods: Option<Ipv4Net>) -> Vec<Check> {
     let mut doubts = Vec::new();
     let refuses = |rule: &str| {
         rule.split([' ', ';', ',', '\t'])
@@ -73,13 +68,11 @@ fn doubts(name: &str, rules: &str, ports: &[Port], pods: Option<Ipv4Net>) -> Vec
     }
     let is_owned = |rule: &str| rule.trim().starts_with("flags ") && rule.contains("owner");
     if let Some(pods) = pods.filter(|_| rules.lines().any(is_owned)) {
-        let cure = match name {
-            "inet firewalld" => format!(
-                "Run `firewall-cmd --permanent --zone=trusted --add-source={pods} && firewall-cmd --reload`."
-            ),
-            _ => format!("Accept packets from and to {pods} there."),
-        };
-        doubts.push(format!("Only its owner can change the table {name}, which may drop the traffic and DNS queries of pods. {cure}"));
+        let source = format!("--add-source={pods}");
+        let trust =
+            Command::program("firewall-cmd").args(["--permanent", "--zone=trusted", &source]);
+        let command = (name == "inet firewalld").then_some(trust);
+        doubts.push(Check::table_owned(name, pods.to_string(), command));
     }
     // Rules for forwarded packets, such as Docker's, close no port of the machine.
     let chains = || rules.split("chain ");
@@ -90,18 +83,13 @@ fn doubts(name: &str, rules: &str, ports: &[Port], pods: Option<Ipv4Net>) -> Vec
     let mut unknown = Vec::new();
     for port @ (protocol, number, purpose) in ports.iter().filter(|_| may_refuse) {
         if closes(rules, port) {
-            doubts.push(format!(
-                "The table {name} seems to close {protocol} port {number}. Open it for {purpose}."
-            ));
+            doubts.push(Check::port_blocked(name, *protocol, *number, *purpose));
         } else if !rules.lines().any(|rule| names(rule, port)) {
             unknown.push(format!("{number}/{protocol}"));
         }
     }
     if !unknown.is_empty() {
-        doubts.push(format!(
-            "The table {name} drops some packets, and it is not known whether those for {} pass.",
-            unknown.join(", ")
-        ));
+        doubts.push(Check::ports_may_be_blocked(name, unknown));
     }
     doubts
 }
@@ -148,7 +136,9 @@ mod tests {
             &[("tcp", 80, "HTTP")],
             pods,
         )
-        .join(" ")
+        .iter()
+        .map(Check::to_string)
+        .collect()
     }
 
     #[test]

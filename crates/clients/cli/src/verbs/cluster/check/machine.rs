@@ -1,6 +1,6 @@
 //! This machine: clock, addresses, ports, kernel, disk and firewall. Nothing on it is changed.
 
-use super::{Findings, Networks, firewall, networks, server};
+use super::{Check, Findings, Networks, firewall, networks, server};
 use crate::limits::{DISK_FREE_BYTES, SYNC_PROBES, SYNC_SLOW};
 use jiff::Timestamp;
 use std::io::Write as _;
@@ -52,18 +52,15 @@ impl Machine {
             &["show", "--property=NTPSynchronized", "--value"],
         );
         if is_kept.is_none_or(|answer| answer.trim() != "yes") {
-            findings.warning(
-                "time",
-                "No service is known to keep the clock right. Run `timedatectl set-ntp true`.",
-            );
+            findings.warning("time", Check::NoTimeService);
         }
         if let Some(url) = &self.server {
             if server::check(url, now, &mut findings).await && self.is_server {
                 server::check_peer_port(url, &mut findings).await;
             }
-            findings.otherwise("servers", format!("{url} is reached and ready."));
+            findings.otherwise("servers", Check::server_reached(url.as_str()));
         }
-        findings.otherwise("time", "The clock is synchronised.");
+        findings.otherwise("time", Check::ClockSynchronised);
         let pods = networks::check(self, &mut findings);
         let of_server = SERVER_PORTS.into_iter().filter(|_| self.is_server);
         let needed: Vec<Port> = of_server
@@ -81,10 +78,8 @@ impl Machine {
             .find(|path| path.exists())
             .unwrap_or(Path::new("."));
         if let Err(error) = disk(directory, &mut findings) {
-            findings.problem(
-                "disk",
-                format!("{} cannot be written: {error}.", directory.display()),
-            );
+            let path = directory.to_string_lossy();
+            findings.problem("disk", Check::disk_not_writable(path, error.to_string()));
         }
         findings
     }
@@ -117,7 +112,7 @@ fn ports(needed: &[Port], findings: &mut Findings) {
             "--processes",
         ],
     ) else {
-        return findings.warning("ports", "They are not checked: install iproute2.");
+        return findings.warning("ports", Check::PortsNotChecked);
     };
     for port @ (protocol, number, purpose) in needed {
         let listening = sockets
@@ -125,18 +120,13 @@ fn ports(needed: &[Port], findings: &mut Findings) {
             .filter(|line| line.starts_with(protocol) && line.contains(&format!(":{number} ")))
             // The kernel's socket for VXLAN has no program, and all tunnels share it.
             .filter(|line| *protocol == "tcp" || line.contains('"'));
-        let mut programs = listening.map(|line| {
-            line.split('"')
-                .nth(1)
-                .unwrap_or("a program of another user")
-        });
-        if let Some(program) = programs.find(|program| !program.contains("pontoon")) {
-            let words =
-                format!("Port {number} is needed for {purpose}, but {program} listens there.");
+        let mut programs = listening.map(|line| line.split('"').nth(1));
+        if let Some(program) = programs.find(|it| it.is_none_or(|it| !it.contains("pontoon"))) {
+            let check = Check::port_in_use(*number, *purpose, program.map(str::to_owned));
             if SERVER_PORTS.contains(port) {
-                findings.problem("ports", words);
+                findings.problem("ports", check);
             } else {
-                findings.warning("ports", words);
+                findings.warning("ports", check);
             }
         }
     }
@@ -144,10 +134,7 @@ fn ports(needed: &[Port], findings: &mut Findings) {
         .iter()
         .map(|(protocol, number, _)| format!("{number}/{protocol}"))
         .collect();
-    findings.otherwise(
-        "ports",
-        format!("No other program listens on {}.", checked.join(", ")),
-    );
+    findings.otherwise("ports", Check::ports_free(checked));
 }
 
 fn kernel(findings: &mut Findings) {
@@ -157,88 +144,58 @@ fn kernel(findings: &mut Findings) {
     match read(&format!("/boot/config-{release}")).or_else(|| output("zcat", &["/proc/config.gz"]))
     {
         Some(options) => kernel_options(&options, findings),
-        None => findings.warning(
-            "kernel",
-            format!("Its options are not checked: /boot/config-{release} is missing."),
-        ),
+        None => findings.warning("kernel", Check::kernel_not_checked(release)),
     }
     let unified = read("/sys/fs/cgroup/cgroup.controllers").unwrap_or_default();
     for controller in ["cpu", "memory", "pids"] {
         if !unified.split_whitespace().any(|name| name == controller)
             && !Path::new("/sys/fs/cgroup").join(controller).exists()
         {
-            findings.warning(
-                "kernel",
-                format!(
-                    "The cgroup controller {controller} is off, so such limits of pods do not hold."
-                ),
-            );
+            findings.warning("kernel", Check::cgroup_off(controller));
         }
     }
     if output("nft", &["--version"]).is_none() {
-        findings.problem(
-            "kernel",
-            "Services need the program nft. Run `apt-get install nftables`.",
-        );
+        findings.problem("kernel", Check::NftMissing);
     }
-    findings.otherwise(
-        "kernel",
-        format!("Linux {release} has namespaces, nftables, VXLAN, overlayfs and cgroups."),
-    );
+    findings.otherwise("kernel", Check::kernel_supported(release));
 }
 
 fn kernel_version(release: &str, findings: &mut Findings) {
     let parts = release.split(|c: char| !c.is_ascii_digit());
     let mut numbers = parts.map_while(|part| part.parse::<u32>().ok());
     let (major, minor) = OLDEST_KERNEL;
-    let needed = format!("A node needs Linux {major}.{minor} or later");
+    let needed = format!("{major}.{minor}");
     match numbers.next().zip(numbers.next()) {
         Some(version) if version >= OLDEST_KERNEL => {}
-        Some(_) => findings.problem(
-            "kernel",
-            format!("{needed}, and this is {release}. Install a newer kernel."),
-        ),
-        None => findings.warning(
-            "kernel",
-            format!("{needed}. The version of this one is not known."),
-        ),
+        Some(_) => findings.problem("kernel", Check::kernel_too_old(release, needed)),
+        None => findings.warning("kernel", Check::kernel_unknown(needed)),
     }
 }
 
 fn kernel_options(options: &str, findings: &mut Findings) {
     for (option, lack) in KERNEL_OPTIONS {
         if !options.contains(&format!("CONFIG_{option}=")) {
-            findings.warning(
-                "kernel",
-                format!("It is built without CONFIG_{option}, so {lack}."),
-            );
+            findings.warning("kernel", Check::kernel_option_missing(option, lack));
         }
     }
 }
 
 fn disk(directory: &Path, findings: &mut Findings) -> std::io::Result<()> {
-    let (name, space) = (directory.display(), rustix::fs::statvfs(directory)?);
+    let name = &*directory.to_string_lossy();
+    let space = rustix::fs::statvfs(directory)?;
     let free = space.f_bavail.saturating_mul(space.f_frsize);
     if free < DISK_FREE_BYTES {
-        findings.warning("disk", format!("{name} has only {} MiB free.", free >> 20));
+        findings.warning("disk", Check::disk_space_low(name, free));
     }
     if rustix::fs::statfs(directory)?.f_type == TMPFS {
-        findings.warning(
-            "disk",
-            format!("{name} is in memory. A reboot loses its data."),
-        );
+        findings.warning("disk", Check::disk_in_memory(name));
     }
     let sync = sync_time(directory)?;
+    let micros = u64::try_from(sync.as_micros()).unwrap_or(u64::MAX);
     if sync > SYNC_SLOW {
-        findings.warning("disk", format!("A sync in {name} takes {sync:.1?}, and every write of a server waits for one. Use an SSD."));
+        findings.warning("disk", Check::disk_slow(name, micros));
     }
-    findings.otherwise(
-        "disk",
-        format!(
-            "{name} has {} GiB free, and a sync takes {sync:.1?}.",
-            free >> 30
-        ),
-    );
+    findings.otherwise("disk", Check::disk_healthy(name, free, micros));
     Ok(())
 }
 

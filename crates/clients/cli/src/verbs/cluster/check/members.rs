@@ -1,16 +1,14 @@
 //! The servers and nodes of a cluster.
 
-use super::{Findings, admission, server, server_url};
+use super::{Check, Findings, admission, server, server_url};
 use crate::verbs::cluster::{conditions, members::Shown};
-use crate::{
-    error::CliError,
-    fields,
-    session::{Found, Session},
-};
+use crate::{error::CliError, session::Session};
 use jiff::Timestamp;
 use pontoon_client::Selection;
-use pontoon_diagnosis::node::{self, Harm};
-use serde_json::Value;
+use pontoon_diagnosis::{
+    internal::{Command, NodeHealth, Object},
+    node::Harm,
+};
 
 pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<Findings, CliError> {
     let mut findings = Findings::default();
@@ -19,24 +17,13 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     for member in &status.members {
         let (id, state) = (member.id, Shown::of(&status).state(member));
         if state == "silent" {
-            findings.problem(
-                "servers",
-                format!(
-                    "The leader does not hear member {id}. Start it, or open the way to {}.",
-                    member.address
-                ),
-            );
+            findings.problem("servers", Check::member_silent(id, &member.address));
         } else if !member.voter {
-            findings.warning("servers", format!("Member {id} does not vote yet."));
+            findings.warning("servers", Check::member_not_voting(id));
         }
         if !member.version.is_empty() && member.version != status.version {
-            findings.warning(
-                "servers",
-                format!(
-                    "Member {id} runs {}, and another {}. Finish the upgrade.",
-                    member.version, status.version
-                ),
-            );
+            let check = Check::mixed_versions(id, &member.version, &status.version);
+            findings.warning("servers", check);
         }
     }
     // At once, because each server that is down takes its time.
@@ -53,33 +40,29 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
         .0
         .extend(futures::future::join_all(reached).await.concat());
     if status.leader_id == 0 {
-        findings.problem(
-            "servers",
-            "No majority of the servers answers, so nothing can be read or changed.",
-        );
+        findings.problem("servers", Check::NoQuorum);
         return Ok(findings);
     }
     let voters = status.members.iter().filter(|member| member.voter).count();
     if voters < 3 {
-        findings.warning(
-            "servers",
-            "With fewer than three servers, the API stops when one fails.",
-        );
+        findings.warning("servers", Check::FewServers);
     }
-    findings.otherwise("servers", format!("{voters} vote and are ready."));
+    findings.otherwise("servers", Check::ServersReady { voters });
     let (nodes, _) = session
         .list(&session.builtin("nodes"), "", &Selection::default())
         .await?;
+    let objects = Vec::from_iter(nodes.into_iter().map(|it| Object::from(&it.value)));
+    let nodes = Vec::from_iter(objects.iter().filter_map(NodeHealth::of));
     if nodes.is_empty() {
-        findings.warning("nodes", "The cluster has no node, so no pod can run.");
+        findings.warning("nodes", Check::NoNodes);
     }
     for node in &nodes {
-        check_node(&node.value, &nodes, &mut findings);
+        check_node(*node, &nodes, &mut findings);
     }
-    findings.otherwise("nodes", format!("{0} of {0} are ready.", nodes.len()));
+    findings.otherwise("nodes", Check::nodes_ready(nodes.len()));
     check_paths(&nodes, &mut findings);
     super::encryption::check(session, &nodes, &mut findings).await;
-    findings.otherwise("time", "No clock of a server or a node is known to differ.");
+    findings.otherwise("time", Check::ClocksAgree);
     admission::check(session, &mut findings).await;
     super::traffic::check(session, &mut findings).await;
     super::authorities::check(session, &mut findings).await;
@@ -94,67 +77,42 @@ async fn check_conditions(session: &Session, findings: &mut Findings) {
         // Servers of 0.1.0 tell nothing.
         Err(error) if error.reason() == Some("MethodNotAllowed") => return,
         Err(error) => {
-            let words = format!("Not checked: the servers' disks and their backups ({error}).");
-            return findings.warning("disks", words);
+            return findings.warning("disks", Check::servers_not_checked(error.to_string()));
         }
     };
     for fault in conditions::faults_of(&servers) {
-        findings.problem("servers", fault.to_string());
+        findings.problem("servers", fault.check());
     }
 }
 
 /// Says that the network works only if every node has tested it.
-fn check_paths(nodes: &[Found], findings: &mut Findings) {
-    let untested = nodes.iter().map(|it| node::untested(&it.value));
+fn check_paths(nodes: &[NodeHealth<'_>], findings: &mut Findings) {
+    let untested = nodes.iter().map(|it| it.untested());
     let untested: Vec<_> = untested.filter(|paths| !paths.is_empty()).collect();
-    let mut faults = nodes.iter().flat_map(|it| node::faults(&it.value));
+    let mut faults = nodes.iter().flat_map(|it| it.faults());
     if let Some(paths) = untested.first() {
-        let (some, all, paths) = (untested.len(), nodes.len(), paths.join(", "));
-        let words =
-            format!("Not checked: {some} of {all} nodes report no test of the way to {paths}.");
-        findings.warning("paths", words);
+        let check = Check::paths_untested(untested.len(), nodes.len(), paths.clone());
+        findings.warning("paths", check);
     } else if !nodes.is_empty() && !faults.any(|it| it.harm <= Harm::Network) {
-        findings.ok(
-            "paths",
-            "Every node reaches other nodes' pods, services and DNS.",
-        );
+        findings.ok("paths", Check::PathsWork);
     }
 }
 
-fn check_node(node: &Value, all: &[Found], findings: &mut Findings) {
-    let name = fields::name(node);
-    if fields::condition(node, "Ready").is_none() {
-        findings.warning(
-            "nodes",
-            format!("Node {name} has not reported its state yet."),
-        );
+fn check_node(node: NodeHealth<'_>, all: &[NodeHealth<'_>], findings: &mut Findings) {
+    let name = node.name();
+    if !node.has_reported() {
+        findings.warning("nodes", Check::node_not_reported(name));
     }
-    let find = |name: &str| {
-        all.iter()
-            .map(|it| &it.value)
-            .find(|it| fields::name(it) == name)
-    };
-    for fault in node::own_faults(node, find) {
-        let message = fault.message.trim_end_matches('.');
-        let mut words = match fault.condition {
-            "Ready" => format!("Node {name} is not ready: {message}."),
-            "AgentSilent" => format!("{message}."),
-            "ClockSkew" => format!("Node {name}: {message}."),
-            kind => format!("Node {name} has {kind}: {message}."),
-        };
-        if !fault.next.is_empty() {
-            words += &format!(" Next: {}", fault.next);
-        }
+    for fault in node.own_faults(|peer| all.iter().any(|it| it.name() == peer && it.is_down())) {
+        let check = Check::node_fault(name, fault.condition, fault.message, fault.next);
         match (fault.condition, fault.harm) {
-            ("ClockSkew", _) => findings.problem("time", words),
-            (_, Harm::Down | Harm::Network) => findings.problem("nodes", words),
-            _ => findings.warning("nodes", words),
+            ("ClockSkew", _) => findings.problem("time", check),
+            (_, Harm::Down | Harm::Network) => findings.problem("nodes", check),
+            _ => findings.warning("nodes", check),
         }
     }
-    if fields::is_true(node, "/spec/unschedulable") {
-        findings.warning(
-            "nodes",
-            format!("Node {name} gets no new pods until `pontoon uncordon {name}`."),
-        );
+    if node.is_cordoned() {
+        let command = Command::new(["uncordon", name]);
+        findings.warning("nodes", Check::cordoned(name, command));
     }
 }

@@ -1,7 +1,7 @@
 //! This machine's addresses: whether the choice among them is open, and whether they overlap the
 //! ranges of the cluster.
 
-use super::{Findings, Machine};
+use super::{Check, Findings, Machine};
 use ipnet::Ipv4Net;
 use pontoon_network::interfaces::Interfaces;
 use serde_json::Value;
@@ -79,7 +79,7 @@ pub(super) fn check(machine: &Machine, findings: &mut Findings) -> Ipv4Net {
             ranges(machine, &interfaces, findings)
         }
         Err(error) => {
-            findings.warning("addresses", format!("They are not checked: {error}."));
+            findings.warning("addresses", Check::addresses_not_checked(error.to_string()));
             PODS
         }
     }
@@ -88,10 +88,9 @@ pub(super) fn check(machine: &Machine, findings: &mut Findings) -> Ipv4Net {
 fn addresses(machine: &Machine, interfaces: &Interfaces, findings: &mut Findings) {
     let networks = &machine.networks;
     if let Some(Err(why)) = networks.node_ip.map(|ip| interfaces.check_node_address(ip)) {
-        return findings.problem("addresses", format!("--node-ip: {why}."));
+        return findings.problem("addresses", Check::wrong_node_ip(why));
     }
     let candidates = interfaces.candidates();
-    let listed = candidates.join(", ");
     // A node beside a server has that server's address.
     let (is_chosen, flag) = match machine.is_server {
         true => (
@@ -100,19 +99,14 @@ fn addresses(machine: &Machine, interfaces: &Interfaces, findings: &mut Findings
         ),
         false => (networks.has_node_address(), "--node-ip"),
     };
-    let way = match machine.is_server && machine.server.is_none() {
-        true => "the default route",
-        false => "the way to the server",
-    };
+    let joins = !machine.is_server || machine.server.is_some();
     match candidates.len() {
-        0 => findings.warning("addresses", "This machine has no IPv4 address for other machines."),
+        0 => findings.warning("addresses", Check::NoAddress),
         2.. if !is_chosen => findings.warning(
             "addresses",
-            format!(
-                "This machine has several: {listed}. Without {flag}, the cluster uses that of {way}. Traffic between pods is not encrypted by default."
-            ),
+            Check::several_addresses(candidates, flag, joins),
         ),
-        _ => findings.ok("addresses", format!("This machine has {listed}.")),
+        _ => findings.ok("addresses", Check::addresses(candidates)),
     }
 }
 
@@ -136,23 +130,18 @@ fn ranges(machine: &Machine, interfaces: &Interfaces, findings: &mut Findings) -
     match interfaces.overlap(services, pods) {
         None => findings.ok(
             "ranges",
-            format!("No network of this machine overlaps {services} (services) or {pods} (pods)."),
+            Check::ranges_free(services.to_string(), pods.to_string()),
         ),
-        Some(overlap) if is_guessed => findings.warning(
-            "ranges",
-            format!("If the cluster has the default ranges, {overlap}."),
-        ),
+        Some(overlap) if is_guessed => {
+            findings.warning("ranges", Check::default_range_overlaps(overlap.to_string()))
+        }
         Some(overlap) if overlap.is_in_wider_route => findings.warning(
             "ranges",
-            format!("Nodes and pods will reach no machine in {}: {overlap}.", overlap.range),
+            Check::range_hides_route(overlap.range.to_string(), overlap.to_string()),
         ),
         Some(overlap) => findings.problem(
             "ranges",
-            format!(
-                "Addresses would have two meanings: {overlap}. Move that network, or make the cluster with another `{}-cidr` in \
-                 /etc/pontoon/server.yaml.",
-                overlap.kind
-            ),
+            Check::range_overlaps(overlap.kind, overlap.to_string()),
         ),
     }
     pods

@@ -1,6 +1,6 @@
 //! One server as this machine sees it: whether it is reached and ready, and its clock.
 
-use super::Findings;
+use super::{Check, Findings};
 use crate::limits::{CHECK_TIMEOUT, CLOCK_SKEW_SECONDS};
 use jiff::Timestamp;
 use reqwest::{Client, Response, Url, header, redirect};
@@ -12,19 +12,17 @@ pub(super) async fn check(url: &Url, now: fn() -> Timestamp, findings: &mut Find
     let mut answer = match ask(&name).await {
         Ok(answer) => answer,
         Err(error) => {
-            let why = if error.is_timeout() {
-                "Nothing answers: the machine is down, or a firewall drops the packets".to_owned()
+            let check = if error.is_timeout() {
+                Check::server_timeout(name)
             } else {
                 let causes =
                     std::iter::successors(Some(&error as &dyn std::error::Error), |&error| {
                         error.source()
                     });
-                causes.last().map(ToString::to_string).unwrap_or_default()
+                let cause = causes.last().map(ToString::to_string).unwrap_or_default();
+                Check::server_unreachable(name, cause)
             };
-            findings.problem(
-                "servers",
-                format!("{name} is not reached from here. {why}."),
-            );
+            findings.problem("servers", check);
             return false;
         }
     };
@@ -32,10 +30,7 @@ pub(super) async fn check(url: &Url, now: fn() -> Timestamp, findings: &mut Find
         // The server read its clock between the two readings here.
         let ahead = theirs.max(before).min(now().as_second()) - theirs;
         if ahead.abs() >= CLOCK_SKEW_SECONDS {
-            let (seconds, way) = (ahead.abs(), if ahead > 0 { "ahead of" } else { "behind" });
-            findings.problem("time", format!(
-                "This machine's clock is {seconds} s {way} that of {name}. Certificates and tokens have dates: run `timedatectl set-ntp true` on both."
-            ));
+            findings.problem("time", Check::clock_skew(&name, ahead));
         }
     }
     if !answer.status().is_success() {
@@ -45,16 +40,10 @@ pub(super) async fn check(url: &Url, now: fn() -> Timestamp, findings: &mut Find
             .lines()
             .filter_map(|line| line.strip_prefix("[-]"))
             // Administrators get the reasons from the servers' conditions.
-            .map(|line| line.trim_end_matches(": reason withheld"))
+            .map(|line| line.trim_end_matches(": reason withheld").to_owned())
             .collect();
-        findings.problem(
-            "servers",
-            format!(
-                "{name} is not ready ({}). {}",
-                answer.status(),
-                failed.join("; ").escape_debug()
-            ),
-        );
+        let status = answer.status().to_string();
+        findings.problem("servers", Check::server_not_ready(name, status, failed));
     }
     true
 }
@@ -71,10 +60,7 @@ pub(super) async fn check_peer_port(url: &Url, findings: &mut Findings) {
         tokio::time::timeout(CHECK_TIMEOUT, connecting).await,
         Ok(Ok(_))
     ) {
-        findings.warning(
-            "servers",
-            format!("{address} is not reached from here. Open TCP port {port} between servers."),
-        );
+        findings.warning("servers", Check::peer_port_unreachable(&address, port));
     }
 }
 

@@ -1,6 +1,6 @@
 //! What takes the traffic of others, and still works because it is older than the rules against that.
 
-use super::Findings;
+use super::{Check, Findings};
 use crate::{fields, session::Session};
 
 const SUBJECT: &str = "traffic";
@@ -13,10 +13,10 @@ pub(super) async fn check(session: &Session, findings: &mut Findings) {
     match session.find_in(&maps, LIST.0, LIST.1).await {
         Ok(Some(list)) => {
             for line in fields::text(&list.value, "/data/uses").lines() {
-                findings.warning(SUBJECT, format!("From before the upgrade: {line}"));
+                findings.warning(SUBJECT, Check::excused_traffic(line));
             }
         }
         Ok(None) => {}
-        Err(error) => findings.warning(SUBJECT, format!("Not checked: {error}")),
+        Err(error) => findings.warning(SUBJECT, Check::not_checked(error.to_string())),
     }
 }

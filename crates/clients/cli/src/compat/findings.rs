@@ -1,0 +1,52 @@
+//! Findings in words.
+
+use crate::embed::{Cluster, Error, findings};
+use futures::{StreamExt as _, stream::LocalBoxStream};
+use pontoon_diagnosis::{Finding, Subject, Survey};
+use serde_json::Value;
+use std::time::Duration;
+
+/// How long to wait before repeating a survey that `took` so long.
+#[must_use]
+pub fn rest_after(survey: &Survey, took: Duration) -> Duration {
+    findings::rest_after(survey.objects, took)
+}
+
+impl Cluster {
+    /// What `why` says of an object.
+    ///
+    /// # Errors
+    /// When no server answers.
+    pub async fn diagnose(&self, object: &Value) -> Result<Finding, Error> {
+        Ok((&findings::diagnose(self, object).await?).into())
+    }
+
+    /// What `why` says of a subject now. None if it is gone, or of no kind that the API serves.
+    ///
+    /// # Errors
+    /// When no server answers.
+    pub async fn diagnose_again(&self, subject: &Subject) -> Result<Option<Finding>, Error> {
+        Ok(findings::diagnose_again(self, subject)
+            .await?
+            .as_ref()
+            .map(Finding::from))
+    }
+
+    /// What `why` lists for a namespace, or for all if it is empty. Of a large cluster's pods it reads
+    /// a [sample](pontoon_diagnosis::Sample). It computes for long, so give it a thread.
+    ///
+    /// # Errors
+    /// When no server answers.
+    pub async fn survey(&self, namespace: &str) -> Result<Survey, Error> {
+        Ok((&findings::survey(self, namespace).await?).into())
+    }
+
+    /// A [survey](Self::survey) at once, and another after changes. They are made on threads of their
+    /// own until the stream is dropped. Call it inside a tokio runtime.
+    #[must_use]
+    pub fn surveys(&self, namespace: &str) -> LocalBoxStream<'static, Result<Survey, Error>> {
+        findings::surveys(self, namespace)
+            .map(|it| Ok((&it?).into()))
+            .boxed_local()
+    }
+}

@@ -1,0 +1,100 @@
+//! What scripts get of `why` and `cluster check`.
+
+use super::*;
+
+const SERVICE: &str = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}";
+
+async fn document(at: &Harness, line: &str) -> (u8, Value) {
+    let done = at.run(&format!("{line} -o json")).await;
+    (done.code, done.output.parse().expect(&done.errors))
+}
+
+#[tokio::test]
+async fn why_gives_codes_and_exits_by_its_faults_if_asked() {
+    let at = Harness::new().await;
+    at.run_with("apply -f -", SERVICE).await.fine();
+    for line in ["why service/web", "why -n default"] {
+        let (code, report) = document(&at, line).await;
+        assert_eq!(code, 0);
+        let mut findings = report["findings"].as_array().unwrap().iter();
+        let finding = findings.find(|it| it["object"]["name"] == "web").unwrap();
+        assert_eq!(finding["health"], "Unhealthy");
+        assert_eq!(finding["state"]["code"], "NoEndpoints");
+        assert_eq!(finding["evidence"][0]["selector"], "app=web");
+        let command = ["pontoon", "get", "pods", "--show-labels", "-n", "default"];
+        assert_eq!(finding["next"], json!([{"command": command}]));
+        assert_eq!(at.run(&format!("{line} --exit-code")).await.code, 1);
+    }
+    assert_eq!(at.run("why namespace/default --exit-code").await.code, 0);
+    assert_eq!(at.run("why service/none --exit-code").await.code, 2);
+    assert_eq!(at.run("why service/none").await.code, 1);
+}
+
+#[tokio::test]
+async fn a_stopped_connection_is_a_fault() {
+    let at = Harness::new().await;
+    at.cluster.put(json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "default", "name": "web"},
+        "spec": {"containers": [{"name": "web", "image": "web"}]}, "status": {"podIP": "10.244.0.2"},
+    }));
+    let line = "why web --from gateway --port 80 --exit-code";
+    assert_eq!(at.run(line).await.code, 0);
+    let policy = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {}}}";
+    at.run_with("apply -f -", policy).await.fine();
+    let (code, report) = document(&at, line).await;
+    let denied = &report["connections"][0]["evidence"][1];
+    assert_eq!((code, &denied["policies"]), (1, &json!(["closed"])));
+}
+
+#[tokio::test]
+async fn only_the_clusters_own_event_makes_a_fault() {
+    let at = Harness::new().await;
+    let alias = "{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {type: ExternalName, externalName: db.test}}";
+    at.run_with("apply -f -", alias).await.fine();
+    let node =
+        json!({"kind": "Node", "name": "one", "fieldPath": "gateway.externalNames{default/db}"});
+    let event = |name: &str, level: &str| {
+        json!({
+            "apiVersion": "v1", "kind": "Event", "metadata": {"namespace": "default", "name": name},
+            "involvedObject": node, "type": level, "reason": "GatewayProblem", "message": "db.test",
+            "lastTimestamp": "2999-01-01T00:00:00Z",
+        })
+    };
+    let newer = json!({
+        "apiVersion": "events.k8s.io/v1", "kind": "Event", "metadata": {"name": "newer"},
+        "regarding": node, "type": "Warning", "reason": "GatewayProblem", "note": "db.test", "action": "Look",
+        "eventTime": "2999-01-01T00:00:00.000000Z", "reportingController": "a.test/b", "reportingInstance": "b",
+    });
+    for (line, input) in [
+        ("create -f -", event("created", "Warning")),
+        ("replace -f -", event("created", "Warning")),
+        ("annotate event/created pontoon/written-by-", Value::Null),
+        ("apply -f -", event("applied", "Normal")),
+        ("apply -f -", event("applied", "Warning")),
+        ("create -f -", newer),
+    ] {
+        at.run_with(line, &input.to_string()).await.fine();
+        assert_eq!(
+            at.run("why svc/db --exit-code").await.code,
+            0,
+            "{line} {input}"
+        );
+    }
+    at.cluster.put(event("own", "Warning"));
+    assert_eq!(at.run("why svc/db --exit-code").await.code, 1);
+}
+
+#[tokio::test]
+async fn cluster_check_gives_the_same_results_as_json() {
+    let at = Harness::new().await;
+    let text = at.run("cluster check").await;
+    let (code, report) = document(&at, "cluster check").await;
+    let checks = report["checks"].as_array().unwrap();
+    assert_eq!(
+        (code, checks.len()),
+        (text.code, text.output.lines().count())
+    );
+    let nodes = checks.iter().find(|it| it["area"] == "nodes").unwrap();
+    assert_eq!(nodes["level"], "Warning");
+    assert_eq!(nodes["state"]["code"], "NoNodes");
+}

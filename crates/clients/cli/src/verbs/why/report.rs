@@ -1,0 +1,95 @@
+//! What `why` has found, and its forms as text, JSON and exit code.
+
+use crate::{exit, verbs::cluster::conditions::Fault};
+use pontoon_diagnosis::internal::{Finding, Survey, Traffic};
+use serde_json::{Value, json};
+use std::fmt;
+
+pub(super) enum Report {
+    /// The faults of servers, and those of objects.
+    Survey(Vec<Fault>, Survey),
+    /// Each named object, with what network policies do to its pods.
+    Objects(Vec<(Finding, Vec<Traffic>)>),
+    Connections(Vec<ConnectionReport>),
+}
+
+#[derive(serde::Serialize)]
+pub(super) struct ConnectionReport {
+    pub(super) state: Traffic,
+    pub(super) evidence: Vec<Traffic>,
+    pub(super) advice: Option<Traffic>,
+}
+
+impl Report {
+    /// For `--exit-code`.
+    pub(super) fn exit_code(&self) -> u8 {
+        match self {
+            _ if self.faults() > 0 => exit::ERROR,
+            Self::Survey(_, it) if it.objects == 0 && !it.unchecked.is_empty() => exit::TROUBLE,
+            _ => exit::OK,
+        }
+    }
+
+    pub(super) fn document(&self) -> Value {
+        let with = |finding: &Finding, key: &str, more: Value| {
+            let mut finding = json!(finding);
+            finding[key] = more;
+            finding
+        };
+        let faults = self.faults();
+        match self {
+            Self::Survey(servers, survey) => {
+                let servers = servers.iter().map(|it| (it.finding(), Vec::new()));
+                let causes = servers.chain(survey.causes.iter().cloned());
+                let findings = causes.map(|(it, effects)| with(&it, "effects", json!(effects)));
+                json!({
+                    "faults": faults, "findings": Vec::from_iter(findings),
+                    "objects": survey.objects, "unchecked": survey.unchecked,
+                })
+            }
+            Self::Objects(all) => {
+                let findings = all.iter().map(|it| with(&it.0, "isolation", json!(it.1)));
+                json!({"faults": faults, "findings": Vec::from_iter(findings)})
+            }
+            Self::Connections(all) => json!({"faults": faults, "connections": all}),
+        }
+    }
+
+    fn faults(&self) -> usize {
+        match self {
+            Self::Survey(servers, survey) => {
+                let counts = |it: &&(Finding, Vec<_>)| it.0.is_fault() || !it.1.is_empty();
+                servers.len() + survey.causes.iter().filter(counts).count()
+            }
+            Self::Objects(all) => all.iter().filter(|it| it.0.is_fault()).count(),
+            Self::Connections(all) => all
+                .iter()
+                .filter(|it| matches!(it.state, Traffic::Connection { allowed: false, .. }))
+                .count(),
+        }
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Survey(servers, survey) => {
+                servers.iter().try_for_each(|it| writeln!(f, "{it}\n"))?;
+                survey.fmt(f)
+            }
+            Self::Objects(all) => (0..).zip(all).try_for_each(|(at, (finding, isolation))| {
+                write!(f, "{}{finding}", if at > 0 { "\n" } else { "" })?;
+                isolation.iter().try_for_each(|it| writeln!(f, "{it}"))
+            }),
+            Self::Connections(all) => all.iter().try_for_each(|it| {
+                writeln!(f, "{}", it.state)?;
+                it.evidence
+                    .iter()
+                    .try_for_each(|it| writeln!(f, "  - {it}"))?;
+                it.advice
+                    .iter()
+                    .try_for_each(|it| writeln!(f, "Next: {it}"))
+            }),
+        }
+    }
+}

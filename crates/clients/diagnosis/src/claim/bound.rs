@@ -1,0 +1,148 @@
+//! What can be wrong with a claim that has its volume.
+
+use crate::{
+    collection::Key,
+    command::Command,
+    limits::REPAIR_TOLD_SECONDS,
+    lookup::Lookup,
+    node::Harm,
+    object::{
+        Items as _, Kind as _, Node, PersistentVolume, PersistentVolumeClaim as Claim, Text as _,
+    },
+    reports::split_advice,
+    verdict::Verdict,
+    wording::{Evidence, State},
+};
+use k8s_openapi::{api::core::v1::NodeSelectorRequirement, apimachinery::pkg::api::resource};
+use pontoon_api::{quantity::Quantity, volume::local};
+use std::collections::BTreeMap;
+
+/// The conditions that a node gives a claim.
+pub(super) const FAULTS: [(&str, State); 2] = [
+    ("FileSystemError", State::FileSystemError),
+    ("SpaceNotReserved", State::SpaceNotReserved),
+];
+
+const HOST: &str = "kubernetes.io/hostname";
+
+pub(super) fn verdict(look: &Lookup<'_>, claim: &Claim) -> Verdict {
+    let size = storage(&claim.status.capacity);
+    let mut verdict = Verdict::healthy(State::bound(claim.spec.volume_name.text(), size));
+    for fault in FAULTS {
+        verdict = with_fault(verdict, claim, fault);
+    }
+    verdict = with_found_volume(look, with_move(verdict, claim), claim);
+    let resources = claim.spec.resources.as_ref();
+    let requested = resources.map_or("", |it| storage(&it.requests));
+    let bytes = |text: &str| text.parse::<Quantity>().ok().map(|it| it.nanos());
+    if bytes(size).is_some() && bytes(requested) > bytes(size) {
+        verdict = verdict.but(State::resize_pending(size, requested));
+    }
+    for it in claim.conditions.iter().filter(|it| it.is_true()) {
+        if it.r#type.ends_with("Error") {
+            verdict = verdict.but(State::claim_degraded(&it.r#type));
+        }
+        if FAULTS.iter().all(|fault| fault.0 != it.r#type) {
+            verdict = verdict.because(Evidence::condition(&it.r#type, it.explanation()));
+        }
+    }
+    with_node(look, verdict, claim).because(repair(look, claim))
+}
+
+fn storage(amounts: &Option<BTreeMap<String, resource::Quantity>>) -> &str {
+    let amount = amounts.as_ref().and_then(|it| it.get("storage"));
+    amount.map_or("", |it| &it.0)
+}
+
+pub(super) fn with_fault(verdict: Verdict, claim: &Claim, (kind, state): (&str, State)) -> Verdict {
+    let Some(condition) = claim.holds(kind) else {
+        return verdict;
+    };
+    let (message, advice) = split_advice(condition.explanation());
+    let evidence = Evidence::condition(kind, message);
+    verdict.but(state).because(evidence).advising(advice)
+}
+
+/// A move that copies does no harm. One that has stopped the pods, waits or has failed does.
+pub(super) fn with_move(verdict: Verdict, claim: &Claim) -> Verdict {
+    let (state, it) = match (claim.condition("Moving"), claim.condition("MoveError")) {
+        (None, Some(error)) => (State::MoveFailed, error),
+        (Some(_), Some(error)) => (State::MoveStuck, error),
+        (Some(moving), None) if moving.reason.text() == "Stopped" => (State::MoveFinishing, moving),
+        _ => return verdict,
+    };
+    let verdict = verdict.because(Evidence::condition(&it.r#type, it.explanation()));
+    verdict.but(state).because(Evidence::EndOrRetryMove)
+}
+
+/// A restored cluster does not know that the claim got another volume after the backup.
+pub(super) fn with_found_volume(look: &Lookup<'_>, verdict: Verdict, claim: &Claim) -> Verdict {
+    let found = look.labelled::<PersistentVolume>("", local::FOUND, "true");
+    let Some(volume) = found.items().find(|volume| {
+        volume.spec.claim_ref.as_ref().is_some_and(|it| {
+            it.namespace.text() == claim.namespace
+                && it.name.text() == claim.name
+                && it.uid.text() != claim.uid
+        })
+    }) else {
+        return verdict;
+    };
+    let node = volume.label(local::NODE).unwrap_or_default();
+    let forget = Command::new(["label", "pv", &volume.name, &format!("{}-", local::FOUND)]);
+    verdict
+        .but(State::newer_volume_found(&volume.name))
+        .because(Evidence::forgotten_volume(node))
+        .because(Evidence::use_found_volume(&volume.name))
+        .because(Evidence::keep_present_volume(forget))
+}
+
+/// The recent repair of a claim's volume.
+pub(super) fn repair(look: &Lookup<'_>, claim: &Claim) -> Option<Evidence> {
+    look.events(claim)
+        .find(|it| it.has_reason("VolumeRepaired"))
+        .filter(|it| look.is_recent(it.times().last(), REPAIR_TOLD_SECONDS))
+        .map(|it| it.evidence(look.now))
+}
+
+/// A volume that only one node reaches is as healthy as that node.
+pub(super) fn with_node(look: &Lookup<'_>, verdict: Verdict, claim: &Claim) -> Verdict {
+    match only_node(look, claim) {
+        None => verdict,
+        Some((name, Some(None))) => verdict
+            .but(State::data_node_gone(name))
+            .because(Evidence::rejoin_node(name)),
+        Some((name, Some(Some(node))))
+            if let Some(fault) = node.health().faults().first()
+                && fault.harm == Harm::Down =>
+        {
+            let verdict = verdict.but(State::data_node_down(name)).caused_by(node);
+            verdict
+                .because(Evidence::node_fault(fault.on(node)))
+                .see(node)
+        }
+        Some((name, _)) => verdict.because(Evidence::data_node(name)),
+    }
+}
+
+/// The name of the one node that reaches a claim's volume, and the lookup of that node.
+fn only_node<'a>(look: &Lookup<'a>, claim: &Claim) -> Option<(&'a str, Option<Option<&'a Node>>)> {
+    let volume: &PersistentVolume = look.get("", claim.spec.volume_name.text())??;
+    let required = volume.spec.node_affinity.as_ref()?.required.as_ref()?;
+    let [term] = &required.node_selector_terms[..] else {
+        return None;
+    };
+    let only = |rules: &'a Option<Vec<NodeSelectorRequirement>>, key: &str| {
+        let rule = rules.items().find(|it| it.key == key)?;
+        match rule.values.as_deref()? {
+            [name] if rule.operator == "In" => Some(name.as_str()),
+            _ => None,
+        }
+    };
+    if let Some(name) = only(&term.match_fields, "metadata.name") {
+        return Some((name, look.get("", name)));
+    }
+    let name = only(&term.match_expressions, HOST)?;
+    let key = Key::Label(String::new(), HOST.into(), name.into());
+    let nodes = look.list(Node::NAME, "", "");
+    Some((name, nodes.map(|all| all.by(&key).next())))
+}

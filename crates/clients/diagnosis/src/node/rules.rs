@@ -1,0 +1,121 @@
+//! The verdict on a node, and what its faults mean for its pods.
+
+use super::{Fault, Harm};
+use crate::{
+    limits::{NAMED_COUNT, NODE_WARNING_SECONDS},
+    lookup::Lookup,
+    object::{Items as _, Node, Pod},
+    verdict::Verdict,
+    wording::{Evidence, Scope, State, Unavailable},
+};
+use pontoon_api::node_features::Features;
+
+/// The faults of a node that no other node explains.
+pub(crate) fn own_faults<'a>(look: &Lookup<'_>, node: &'a Node) -> Vec<Fault<'a>> {
+    node.health().own_faults(|name| {
+        let peer = look.get::<Node>("", name).flatten();
+        peer.is_some_and(|it| it.health().is_down())
+    })
+}
+
+/// Whether the node of a pod is down or gone.
+pub(crate) fn is_down_under(look: &Lookup<'_>, pod: &Pod) -> bool {
+    let node = look.get::<Node>("", pod.node());
+    node.is_some_and(|node| node.is_none_or(|it| it.health().is_down()))
+}
+
+pub(crate) fn verdict(look: &Lookup<'_>, node: &Node) -> Verdict {
+    let mut verdict = match node.condition("Ready") {
+        None => Verdict::unhealthy(State::NodeNotReported),
+        Some(ready) if ready.status == "Unknown" => Verdict::unhealthy(State::NodeUnreachable),
+        _ if node.holds("Suspected").is_some() => Verdict::unhealthy(State::NodeSuspected),
+        _ if node.holds("AgentSilent").is_some() => Verdict::unhealthy(State::NodeAgentSilent),
+        Some(ready) if !ready.is_true() => Verdict::unhealthy(State::NodeNotReady),
+        Some(ready) => Verdict::healthy(State::node_ready(look.age(ready.since))),
+    };
+    let (health, faults) = (node.health(), own_faults(look, node));
+    let paths = health.untested();
+    if !verdict.is_unhealthy() && !paths.is_empty() {
+        look.not_checked(
+            Scope::node_network(&node.name),
+            Unavailable::untested(paths),
+        );
+    }
+    for excused in health.faults().iter().filter(|it| !faults.contains(it)) {
+        for peer in health.unreached(excused) {
+            verdict = verdict.because(Evidence::peer_down(peer));
+        }
+    }
+    for fault in &faults {
+        if fault.harm != Harm::Restriction {
+            verdict = verdict.but(State::node_degraded(fault.condition));
+        }
+        // Ready repeats the message of the condition that makes the node unready.
+        let repeats = |other: &Fault<'_>| other != fault && other.message == fault.message;
+        verdict = match fault.condition {
+            "Ready" if faults.iter().any(repeats) => verdict,
+            "Ready" => verdict.quoting(fault.message),
+            kind => verdict.because(Evidence::condition(kind, fault.message)),
+        }
+        .advising(fault.next);
+    }
+    for event in look.events(node).take(NAMED_COUNT) {
+        if look.is_recent(event.times().last(), NODE_WARNING_SECONDS) {
+            verdict = verdict.because(event.evidence(look.now));
+        }
+    }
+    if health.is_cordoned() {
+        verdict = verdict.because(Evidence::Cordoned);
+    }
+    for taint in node.spec.taints.items() {
+        verdict = verdict.because(Evidence::taint(&taint.key, &taint.effect));
+    }
+    verdict
+}
+
+/// Adds to the verdict on a placed pod what is wrong with its node.
+pub(crate) fn under(look: &Lookup<'_>, mut verdict: Verdict, pod: &Pod) -> Verdict {
+    let name = pod.node();
+    let node: &Node = match look.get("", name) {
+        Some(Some(node)) => node,
+        Some(None) => {
+            return verdict
+                .but(State::PodNodeGone)
+                .because(Evidence::node_missing(name));
+        }
+        None => return verdict,
+    };
+    for fault in own_faults(look, node) {
+        let explains = fault.harm == Harm::Down || !verdict.is_unhealthy();
+        verdict = match fault.harm {
+            _ if fault.condition == "AgentSilent" => verdict.but(State::pod_node_silent(name)),
+            Harm::Down => verdict.but(State::pod_node_down(name)),
+            Harm::Network => verdict.but(State::pod_network_fault(name)),
+            Harm::Strain if verdict.is_unhealthy() => verdict,
+            Harm::Strain | Harm::Restriction => continue,
+        };
+        if explains || fault.condition == "NetworkUnavailable" {
+            verdict = verdict.caused_by(node);
+        }
+        let evidence = Evidence::own_node_fault(fault.on(node));
+        verdict = verdict.because(evidence).see(node);
+    }
+    match ignored_features(node, pod) {
+        Some(features) => verdict
+            .but(State::features_ignored(name, features.to_string()))
+            .because(Evidence::agent_too_old(name, features.to_string())),
+        None => verdict,
+    }
+}
+
+/// The fields of a pod that the agent of its node does not know.
+fn ignored_features(node: &Node, pod: &Pod) -> Option<Features> {
+    let info = node.status.node_info.as_ref()?;
+    let declares = |name: &str| node.status.declared_features.items().any(|it| it == name);
+    let lacking = Features::lacking(
+        &info.kubelet_version,
+        &info.container_runtime_version,
+        declares,
+    );
+    Some(Features::used_by(&pod.spec).intersection(lacking)).filter(|it| !it.is_empty())
+}

@@ -1,0 +1,67 @@
+//! Kubernetes' own phrases, for which its API has no field. The kubelet and kube-scheduler write
+//! them, and Pontoon writes the same for the tools that expect them. No other module reads them.
+
+use crate::wording::{Evidence, Probe};
+
+/// What `PodScheduled` says of any scheduling gate.
+pub(crate) const GATED: &str = "Scheduling is blocked due to non-empty scheduling gates";
+
+/// The hints that apply to a refusal of the scheduler.
+pub(crate) fn scheduling_hints(refusal: &str) -> impl Iterator<Item = Evidence> {
+    let hints = [
+        ("node.kubernetes.io/disk-pressure:", Evidence::DiskPressure),
+        (
+            "node.kubernetes.io/memory-pressure:",
+            Evidence::MemoryPressure,
+        ),
+        ("node.kubernetes.io/pid-pressure:", Evidence::PidPressure),
+        ("node.kubernetes.io/not-ready:", Evidence::NodesNotReady),
+        (
+            "node.kubernetes.io/unreachable:",
+            Evidence::NodesUnreachable,
+        ),
+        ("were unschedulable", Evidence::NodesCordoned),
+    ];
+    hints
+        .into_iter()
+        .filter_map(|(phrase, hint)| refusal.contains(phrase).then_some(hint))
+}
+
+pub(crate) fn lacks_storage(refusal: &str) -> bool {
+    refusal.contains("did not have enough free storage")
+}
+
+/// Of an Event `Unhealthy`.
+pub(crate) fn probe_failed(message: &str, probe: Probe) -> bool {
+    message.contains(&format!("{} probe failed", probe.code()))
+}
+
+/// Of an Event `Unhealthy`.
+pub(crate) fn probe_errored(message: &str, probe: Probe) -> bool {
+    message.contains(&format!("{} probe errored", probe.code()))
+}
+
+/// Of an Event `FailedMount`.
+pub(crate) fn names_volume(message: &str, volume: &str) -> bool {
+    message.contains(&format!("for volume \"{volume}\""))
+}
+
+/// Of a `CreateContainerConfigError`.
+pub(crate) fn forbids_root(message: &str) -> bool {
+    message.contains("runAsNonRoot") || message.contains("non-root policy")
+}
+
+/// Of a `CreateContainerConfigError`.
+pub(crate) fn lacks_object(message: &str) -> bool {
+    message.contains("not found") || message.contains("couldn't find")
+}
+
+pub(crate) fn names_image(message: &str) -> bool {
+    message.contains("image \"")
+}
+
+/// The image of `Pulling image "NAME"`, and the progress that an agent adds behind it.
+pub(crate) fn pull(message: &str) -> Option<(&str, &str)> {
+    let (image, rest) = message.strip_prefix("Pulling image \"")?.split_once('"')?;
+    Some((image, rest.trim_start_matches([':', ' '])))
+}

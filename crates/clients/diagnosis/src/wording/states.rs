@@ -1,0 +1,200 @@
+//! The state of an object. Its sentence follows the object's name.
+
+use super::{
+    Age, JobCounts, Probe, Rollout,
+    phrases::{count, count_is, list},
+};
+use jiff::Timestamp;
+use pontoon_api::start_order::START_AFTER;
+use std::net::IpAddr;
+
+codes! {
+    /// What a finding says of its object.
+    enum State;
+
+    // Any kind.
+    Exists = "exists.";
+    Unreadable(error) = "cannot be read: {error}.";
+    Deleting = "is being deleted.";
+    InGracePeriod(left: Age) = "is being deleted, and has {left} left.";
+    DeletionOverdue(age: Age) = "is being deleted. It should have been gone {age} ago.";
+    ChangeNotObserved = "waits: its controller has not seen its last change.";
+    ReportedHealthy(condition) = "its controller reports it as {condition}.";
+    InPhase(phase) = "is in the phase {phase}.";
+    NoConditions = "exists, and reports no conditions.";
+    NoAdverseConditions = "reports no fault in its conditions.";
+    AdverseConditions = "has conditions that may tell of a fault.";
+
+    // Nodes and servers.
+    NodeReady(age: Age) = "has been ready for {age}.";
+    NodeNotReported = "has not reported its state yet.";
+    NodeUnreachable = "does not answer.";
+    NodeSuspected = "seems to be down.";
+    NodeAgentSilent = "has a silent agent.";
+    NodeNotReady = "is not ready.";
+    NodeDegraded(condition) = "is ready, but has {condition}.";
+    ServerFault(area, message) = "has a fault: {message}.";
+    ManifestsNotApplied = "cannot keep its manifests-dir applied.";
+    AlertsNotDelivered(error) = "asks for alerts, which are not delivered: {error}.";
+    BackupFailing(message) = "{message}";
+
+    // Pods without a node.
+    StartOrderPending = "waits for its turn to start ({START_AFTER}).";
+    StartOrderWaiting(message) = "waits for its turn to start: {message}.";
+    SchedulingGated = "waits: it has scheduling gates.";
+    Unschedulable = "waits for a node: no node fits.";
+    OtherSchedulerPending(scheduler) = "waits for a node: the scheduler {scheduler} has not placed it.";
+    SchedulerPending = "waits for a node: the scheduler has not looked at it yet.";
+
+    // Pods that start.
+    PodClaimMissing(claim) = "waits: its claim {claim} does not exist.";
+    PodClaimPending(claim) = "waits for its claim {claim}.";
+    MountFailed(volume: Option<String>) = "waits: {} cannot be mounted.",
+        volume.as_ref().map_or("a volume".to_owned(), |it| format!("its volume {it}"));
+    PodNotReported(node) = "waits: node {node} has not reported its state yet.";
+    PullingImage(node) = "waits: node {node} is pulling an image for it.";
+    ImagePullFailed(container) = "waits: the image of container {container} cannot be pulled.";
+    RootForbidden(container) = "waits: container {container} must not run as root, and might.";
+    ConfigMissing(container) = "waits: container {container} uses an object that does not exist.";
+    StartFailed(container) = "fails: container {container} cannot be started.";
+    Initializing(container) = "is starting: init container {container} has not ended yet.";
+    CreatingContainers(node) = "is starting: node {node} is making its containers.";
+
+    // Pods that have run.
+    PodReady(age: Age) = "it runs, and has been ready for {age}.";
+    PodSucceeded = "is done: every container ended without an error.";
+    ContainersFailed = "failed: its containers stopped and are not restarted.";
+    PodEvicted = "failed: its node evicted it.";
+    PodFailed(reason) = "failed: {reason}.";
+    CrashLoop(container) = "fails: container {container} stops again and again, and waits for its next start.";
+    ContainerLost(container) = "fails: container {container} has stopped, and waits for its next start.";
+    BetweenCrashes(container) = "runs for now, but container {container} stops again and again.";
+    PodNotReady = "runs and is not ready.";
+    ContainerNotReady(container) = "runs and is not ready: container {container} is not.";
+    ProbeFailing(container, probe: Probe) =
+        "runs and is not ready: container {container} does not pass its {probe} probe.";
+    ProbeCannotRun(container, probe: Probe) =
+        "counts as ready, but the {probe} probe of container {container} cannot run.";
+    PortOnLoopback(port: i32, address: IpAddr) = "runs and is ready, but listens on port {port} only at {address}.";
+    PortClosed(port: i32, protocol) = "runs and is ready, but nothing listens on its port {port}/{protocol}.";
+    OnlyLoopback = "runs and is ready, and only its own containers can reach it.";
+    PodClaimDamaged(claim) = "cannot write to its claim {claim}.";
+    PodNodeGone = "was last reported as ready, but its node is gone.";
+    PodNodeSilent(node) = "was last reported as ready, but the agent of its node {node} is silent.";
+    PodNodeDown(node) = "was last reported as ready, but its node {node} may be down.";
+    PodNetworkFault(node) = "runs and is ready, but the network of its node {node} has a fault.";
+    FeaturesIgnored(node, features) = "runs and is ready, but its node {node} ignores {features}.";
+
+    // Workloads.
+    RolledOut(pods: i32) = "it is rolled out, and {} available.", count_is(pods, "pod");
+    RolledBack(pods: i32) = "runs its last good revision, and {} available.", count_is(pods, "pod");
+    RollingOut(rollout: Rollout) = "is rolling out: {rollout}.";
+    RolloutPaused = "waits: its rollout is paused.";
+    RolloutNotBegun = "has not begun its first rollout.";
+    RolloutStuck = "is stuck: its rollout made no progress within its deadline.";
+    PodsUnavailable(available: i32, desired: i32) = "lacks pods: {available} of {desired} are available.";
+    PodsMissing(created: i32, desired: i32) = "lacks pods: {created} of {desired} are made.";
+    PodsNotReady(ready: i32, desired: i32) = "waits for its pods: {ready} of {desired} are ready.";
+    ReplicasReady(ready: i32, desired: i32) = "{ready} of {desired} pods are ready.";
+    AllPodsReady = "all its pods are ready.";
+    PodsUnhealthy = "has all its pods, but at least one has a fault.";
+    ScaledToZero = "is asked for no pods: it is an old revision, or scaled down.";
+    NoSuitableNode = "has no pods: no node suits its node selector, affinity and tolerations.";
+    Asleep = "it sleeps, and the next request wakes it.";
+    AsleepAfterRollback = "sleeps at its last good revision.";
+    CannotSleep = "runs, but cannot sleep.";
+    SleepUnconfirmed = "runs, but cannot sleep: a node does not confirm that it is idle.";
+
+    // Jobs and CronJobs.
+    Suspended = "is suspended: it starts nothing.";
+    JobComplete(pods: JobCounts) = "is complete: {pods}.";
+    JobFailed(pods: JobCounts) = "has failed: {pods}.";
+    JobFinishing = "has succeeded, and waits for its other pods to stop.";
+    JobManagedElsewhere(controller) = "is left to the controller {controller} (spec.managedBy).";
+    JobWithoutParallelism = "starts no pods: spec.parallelism is 0.";
+    JobBackingOff(pods: JobCounts) = "waits before it tries again: {pods}.";
+    JobUnfinished(pods: JobCounts) = "has not finished: {pods}, {} active.", pods.active;
+    RunUnhealthy = "has a run with a fault.";
+    NeverScheduled = "never runs: the day of its schedule does not come.";
+    RunScheduled(time: Timestamp, left: Age) = "runs next in {left}, at {time}.";
+    RunDue(time: Timestamp) = "is about to start the run of {time}.";
+    RunMissed(time: Timestamp) = "has not started the run of {time}.";
+    LastRunInFuture(time: Timestamp) = "runs nothing before {time}.";
+    LastRunFailed(state: Box<State>) = "{state} Its last run did not succeed.";
+
+    // PersistentVolumeClaims.
+    Bound(volume, size) = "is bound to volume {volume} of {size}.";
+    VolumeLost(volume) = "has lost its volume {volume}.";
+    NoVolumeFits = "waits: it has no storage class, and no free volume fits.";
+    VolumePending(volume) = "waits for the volume {volume}.";
+    StorageClassMissing(class) = "waits: its storage class {class} does not exist.";
+    ProvisioningFailed(class) = "waits: class {class} has not made its volume.";
+    Provisioning(provisioner) = "waits for {provisioner} to make its volume.";
+    NoDiskSpace = "waits: no node has the disk space for it.";
+    AwaitsFirstPod = "has no volume yet: it gets one when a pod that uses it is placed.";
+    Unbound = "has no volume yet.";
+    FileSystemError = "has errors in its file system.";
+    SpaceNotReserved = "has no space reserved on its node's disk.";
+    NewerVolumeFound(volume) = "may have newer data in volume {volume}.";
+    ResizePending(size, requested) = "has not grown yet: it has {size}, and asks for {requested}.";
+    ClaimDegraded(condition) = "is bound, but has {condition}.";
+    DataNodeGone(node) = "has its data on node {node}, which does not exist.";
+    DataNodeDown(node) = "has its data on node {node}, which is not available.";
+    MoveFailed = "did not move, and keeps its volume.";
+    MoveStuck = "is stuck in a move.";
+    MoveFinishing = "is in the last part of a move, without its pods.";
+
+    // Services.
+    EndpointsReady(ready: usize) = "{} ready behind it.", count_is(ready, "endpoint");
+    ManualEndpoints(ready: usize) = "has {}, and no selector.", count(ready, "ready endpoint");
+    EndpointUnhealthy(ready: usize) = "has {}, but a pod behind it has a fault.", count(ready, "ready endpoint");
+    UnreachableFromNode(ready: usize, node) = "has {}, but pods on node {node} may not reach it.",
+        count(ready, "ready endpoint");
+    NoEndpoints = "has no ready endpoint: connections to it are refused.";
+    BackendAsleep(deployment) = "Deployment {deployment} sleeps, and the next request through the gateway wakes it.";
+    JobPodsEnded = "names the pods of a Job, which have ended.";
+    Alias(target) = "is an alias: DNS answers with {target}.";
+    AliasNotFollowed = "is an alias that a gateway did not follow.";
+    GatewayAddress = "holds an address for the gateway, and needs no endpoints.";
+    NoExternalAddress = "has no external address.";
+    TargetPortUnknown(port: i32) = "leads nowhere on port {port}.";
+    TargetOnLoopback(port: i32, pod, address: IpAddr) =
+        "leads to port {port}, on which pod {pod} listens only at {address}.";
+    TargetPortClosed(port: i32, pod) = "leads to port {port}, on which pod {pod} does not listen.";
+
+    // Ingresses and the Gateway API.
+    Served(addresses: Vec<String>) = "is served at {}.", list(addresses);
+    RequestsMayFail(state: Box<State>) = "{state} Requests may fail.";
+    OtherController = "is not served by Pontoon: its class belongs to another controller.";
+    IngressClassUnknown = "is not served by Pontoon.";
+    NoGatewayNode = "is not served: no node runs a gateway.";
+    GatewayClassUnclaimed(class) = "is not served: no controller has taken its class {class}.";
+    GatewayMissing(namespace, name) = "is not served: Gateway {namespace}/{name} does not exist.";
+    NotProgrammed = "is not served.";
+    RouteNotAccepted = "is not served: no Gateway accepts it.";
+    RouteAccepted(parents: usize) = "is accepted by {}.", count(parents, "parent");
+    PolicyUnused = "has no effect: no route of a Gateway leads to its services.";
+    PolicyApplied(gateways: usize) = "applies to {}.", count(gateways, "Gateway");
+    PortTaken(port: i32, holder: crate::Subject) = "gets no requests on port {port}: {holder} has taken it.";
+    PortNotOpened(port: i32, addresses: Vec<String>) =
+        "may not be served at {}: a node could not open port {port}.", list(addresses);
+    CertificateExpired(age: Age) = "has a certificate that expired {age} ago.";
+    CertificateExpiring(left: Age) = "has a certificate that expires in {left}.";
+}
+
+impl State {
+    /// Whether its sentence is a reason to call the object healthy, and so needs a lead.
+    pub(super) const fn needs_lead(&self) -> bool {
+        matches!(
+            self,
+            Self::ReportedHealthy { .. }
+                | Self::PodReady { .. }
+                | Self::RolledOut { .. }
+                | Self::ReplicasReady { .. }
+                | Self::AllPodsReady
+                | Self::Asleep
+                | Self::EndpointsReady { .. }
+                | Self::BackendAsleep { .. }
+        )
+    }
+}
