@@ -1,201 +1,254 @@
-//! The finding for one object: the story of its kind, and what holds for all kinds.
+//! Objects as rules read them. Each is decoded once, built-in kinds by the shared decoders.
+//!
+//! To add a kind, give it a line in `kinds!` and an arm in `decode`.
 
-use crate::{
-    Finding, Health, Subject, batch, claim, events, fields,
-    limits::{DELETION_SECONDS, NAMED_COUNT},
-    look::{Look, Pass},
-    node, notes, pod, routing, service,
-    story::{Story, WELL, counted, holds, is_deleted, said},
-    workload,
+mod decode;
+pub(crate) mod gateway;
+
+use crate::{Subject, backups::BackupStatus};
+use jiff::Timestamp;
+use k8s_openapi::{
+    api::{
+        apps::v1 as apps, batch::v1 as batch, core::v1 as core, discovery::v1 as discovery,
+        networking::v1 as networking, storage::v1 as storage,
+    },
+    apimachinery::pkg::apis::meta::v1::{OwnerReference, Time},
 };
-use pontoon_api::kinds::duration::since;
-use serde_json::Value;
+use pontoon_api::selector::LabelSelector;
+use std::{collections::BTreeMap, ops::Deref};
 
-/// How the types of conditions end that are true while something is wrong.
-const ADVERSE: [&str; 9] = [
-    "Degraded",
-    "Error",
-    "Failed",
-    "Failure",
-    "Limited",
-    "Pressure",
-    "Stalled",
-    "Unavailable",
-    "Unreachable",
-];
+/// An `apiVersion` and a `kind`.
+pub(crate) type TypeName<'a> = (&'a str, &'a str);
+pub(crate) type Labels = BTreeMap<String, String>;
 
-const WORKLOADS: [&str; 7] = [
-    "CronJob",
-    "Deployment",
-    "StatefulSet",
-    "DaemonSet",
-    "Job",
-    "ReplicaSet",
-    "ReplicationController",
-];
+/// An object of any kind.
+#[derive(Debug)]
+pub struct Object(pub(crate) Body);
 
-pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
-    let look = &Look::new(pass);
-    let kind = fields::built_in_kind(object);
-    let story = match kind {
-        _ if is_deleted(object) => ending(look, object),
-        _ if routing::tells_of(object) => routing::story(look, object),
-        "Pod" => pod::story(look, object),
-        "Deployment" => workload::deployment(look, object),
-        "StatefulSet" | "DaemonSet" => workload::set(look, object),
-        "Job" => batch::job(look, object),
-        "CronJob" => batch::cron_job(look, object),
-        "ReplicaSet" | "ReplicationController" => workload::replica_set(look, object),
-        "Service" => service::story(look, object),
-        "PersistentVolumeClaim" => {
-            crate::backups::of_claim(look, claim::story(look, object), object)
-        }
-        "Node" => node::story(look, object),
-        _ => conditions(object),
-    };
-    let is_on_trial = story.because.is_empty() && crate::rollout::holds_canary(object);
-    let above = look.owners(object);
-    let is_workload = |it: &&&Value| WORKLOADS.contains(&fields::built_in_kind(it));
-    let workload = above.iter().rfind(is_workload).map(|it| Subject::of(it));
-    let story = owners(story, &above);
-    let mut story = certificates(pass, object)
-        .lines()
-        .fold(story, Story::because);
-    // A route's status has all present problems, and a node's story has its recent events.
-    if story.is_ill() && kind != "Node" && !routing::tells_of(object) {
-        story = warnings(look, story, object);
-    }
-    let unchecked = look.unchecked();
-    if story.health == Health::Well && !unchecked.is_empty() {
-        story.health = Health::Unknown;
-    }
-    let summary = match story.headline.strip_prefix(WELL) {
-        Some(seen) if story.health != Health::Well => format!("shows no fault: {seen}"),
-        _ => story.headline,
-    };
-    Finding {
-        is_on_trial: is_on_trial && unchecked.is_empty(),
-        subject: Subject::of(object),
-        health: story.health,
-        summary,
-        evidence: story.because,
-        next: story.next,
-        unchecked,
-        cause: story.cause,
-        workload,
-    }
+/// What objects of all kinds have. An absent text is empty.
+#[derive(Debug, Default)]
+pub(crate) struct Head {
+    pub(crate) api_version: String,
+    pub(crate) kind: String,
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) uid: String,
+    pub(crate) generation: Option<i64>,
+    pub(crate) created: Option<Timestamp>,
+    pub(crate) deleted: Option<Timestamp>,
+    pub(crate) labels: Labels,
+    pub(crate) annotations: Labels,
+    pub(crate) finalizers: Vec<String>,
+    pub(crate) owners: Vec<OwnerReference>,
+    pub(crate) conditions: Vec<Condition>,
+    /// The pods of a workload or a Service.
+    pub(crate) selector: LabelSelector,
 }
 
-/// What the ACME client tells of an object's certificates. It is evidence, and decides nothing.
-fn certificates<'a>(pass: &'a Pass<'a>, object: &Value) -> String {
-    let may_order =
-        routing::tells_of(object) && matches!(fields::text(object, "/kind"), "Ingress" | "Gateway");
-    let note = may_order.then(|| notes::read(&Look::new(pass), object, notes::CERTIFICATES));
-    note.flatten().flatten().unwrap_or_default()
+/// A condition of any kind.
+#[derive(Debug, Clone, Default, serde::Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Condition {
+    pub(crate) r#type: String,
+    pub(crate) status: String,
+    pub(crate) reason: Option<String>,
+    pub(crate) message: Option<String>,
+    /// Custom kinds write times in any form, and no rule needs theirs.
+    #[serde(skip)]
+    pub(crate) since: Option<Timestamp>,
 }
 
-/// What is deleted and still there.
-fn ending(look: &Look<'_>, object: &Value) -> Story {
-    let now = look.now;
-    let asked = fields::time(object, "/metadata/deletionTimestamp");
-    let finalizers: Vec<String> = fields::list(object, "/metadata/finalizers")
-        .iter()
-        .map(fields::plain)
-        .collect();
-    let mut story = match asked {
-        Some(until) if until > now => Story::unknown(format!(
-            "is being deleted, and has {} left.",
-            since(Some(now), until)
-        )),
-        _ if look.is_recent(asked, DELETION_SECONDS) => Story::unknown("is being deleted."),
-        _ => Story::ill(format!(
-            "is being deleted. It should have been gone {} ago.",
-            since(asked, now)
-        )),
-    };
-    if !finalizers.is_empty() {
-        story = story.because(format!(
-            "It stays until its finalizers are removed by the controllers that set them: {}.",
-            finalizers.join(", ")
-        ));
-    }
-    if fields::text(object, "/kind") == "Pod" {
-        let running = fields::list(object, "/status/containerStatuses")
-            .iter()
-            .filter(|status| status.pointer("/state/running").is_some())
-            .count();
-        if running > 0 {
-            story = story.because(format!(
-                "{} still running.",
-                counted(running, "container is", "containers are")
-            ));
+/// An object of a known kind. A kind without a spec has its content there.
+#[derive(Debug)]
+pub(crate) struct Typed<Spec, Status = ()> {
+    pub(crate) head: Head,
+    pub(crate) spec: Spec,
+    pub(crate) status: Status,
+}
+
+/// What the statuses of most kinds have, by convention.
+#[derive(Debug, Default)]
+pub(crate) struct CommonStatus {
+    pub(crate) observed_generation: Option<i64>,
+    pub(crate) phase: Option<String>,
+}
+
+/// Why an object does not fit its kind.
+#[derive(Debug)]
+pub(crate) struct DecodeError(pub(crate) String);
+
+/// A kind that rules look up by its type.
+pub(crate) trait Kind: Deref<Target = Head> + 'static {
+    const NAME: TypeName<'static>;
+
+    fn of(object: &Object) -> Option<&Self>;
+}
+
+macro_rules! kinds {
+    ($($name:ident<$($part:ty),+> $(in $version:expr)?;)*) => {
+        #[derive(Debug)]
+        pub(crate) enum Body {
+            $($name(Box<$name>),)*
         }
-        let on = fields::text(object, "/spec/nodeName");
-        if !on.is_empty() {
-            story = story.because(format!(
-                "It goes when its node {on} reports that its containers have stopped."
-            ));
-            if story.is_ill() {
-                story = node::under(look, story, object);
+
+        impl Object {
+            pub(crate) fn head(&self) -> &Head {
+                match &self.0 {
+                    $(Body::$name(it) => &it.head,)*
+                }
             }
         }
-    }
-    story
-}
 
-/// Any other kind: what its conditions say.
-fn conditions(object: &Value) -> Story {
-    let conditions = fields::list(object, "/status/conditions");
-    let is_behind = fields::integer(object, "/status/observedGeneration")
-        .is_some_and(|seen| Some(seen) < fields::integer(object, "/metadata/generation"));
-    let mut proofs = ["Ready", "Available", "Established"].into_iter();
-    let mut story = match (
-        proofs.find(|it| holds(object, it).is_some()),
-        object["status"]["phase"].as_str(),
-    ) {
-        _ if is_behind => Story::ill("waits: its controller has not seen its last change."),
-        (Some(proof), _) => Story::well(format!("{WELL}its controller reports it as {proof}.")),
-        (None, Some(phase)) => Story::unknown(format!("is in the phase {phase}.")),
-        (None, None) if conditions.is_empty() => {
-            Story::unknown("exists, and reports no conditions.")
-        }
-        (None, None) => Story::unknown("reports no fault in its conditions."),
+        $(
+            pub(crate) type $name = Typed<$($part),+>;
+
+            $(impl Kind for $name {
+                const NAME: TypeName<'static> = ($version, stringify!($name));
+
+                fn of(object: &Object) -> Option<&Self> {
+                    match &object.0 {
+                        Body::$name(it) => Some(it),
+                        _ => None,
+                    }
+                }
+            })?
+        )*
     };
-    for condition in conditions {
-        let [kind, status] = ["/type", "/status"].map(|it| fields::text(condition, it));
-        let is_adverse = ADVERSE.iter().any(|end| kind.ends_with(end));
-        if status != if is_adverse { "False" } else { "True" } {
-            story = story
-                .but("has conditions that may tell of a fault.")
-                .because(format!("{kind} is {status}: {}", said(condition)));
-        }
-    }
-    story
 }
 
-fn owners(story: Story, owners: &[&Value]) -> Story {
-    let names: Vec<String> = owners
-        .iter()
-        .map(|owner| format!("{} {}", fields::text(owner, "/kind"), fields::name(owner)))
-        .collect();
-    if names.is_empty() {
-        story
-    } else {
-        story.because(format!("It belongs to {}.", names.join(" of ")))
+kinds! {
+    Pod<core::PodSpec, core::PodStatus> in "v1";
+    Node<core::NodeSpec, core::NodeStatus> in "v1";
+    Service<core::ServiceSpec, core::ServiceStatus> in "v1";
+    PersistentVolumeClaim<core::PersistentVolumeClaimSpec, core::PersistentVolumeClaimStatus> in "v1";
+    PersistentVolume<core::PersistentVolumeSpec, core::PersistentVolumeStatus> in "v1";
+    ConfigMap<core::ConfigMap> in "v1";
+    Secret<core::Secret> in "v1";
+    Event<core::Event> in "v1";
+    Deployment<apps::DeploymentSpec, apps::DeploymentStatus> in "apps/v1";
+    StatefulSet<apps::StatefulSetSpec, apps::StatefulSetStatus> in "apps/v1";
+    DaemonSet<apps::DaemonSetSpec, apps::DaemonSetStatus> in "apps/v1";
+    // Also a ReplicationController.
+    ReplicaSet<apps::ReplicaSetSpec, apps::ReplicaSetStatus> in "apps/v1";
+    Job<batch::JobSpec, batch::JobStatus> in "batch/v1";
+    CronJob<batch::CronJobSpec, batch::CronJobStatus> in "batch/v1";
+    EndpointSlice<discovery::EndpointSlice> in "discovery.k8s.io/v1";
+    Ingress<networking::IngressSpec, networking::IngressStatus> in "networking.k8s.io/v1";
+    IngressClass<networking::IngressClass> in "networking.k8s.io/v1";
+    StorageClass<storage::StorageClass> in "storage.k8s.io/v1";
+    // Also a ListenerSet.
+    Gateway<gateway::GatewaySpec, gateway::GatewayStatus> in gateway::VERSION;
+    GatewayClass<gateway::ClassSpec> in gateway::VERSION;
+    Route<gateway::RouteSpec, gateway::RouteStatus>;
+    TlsPolicy<(), gateway::PolicyStatus>;
+    Backup<BackupStatus> in crate::backups::KIND.0;
+    Other<(), CommonStatus>;
+    Unreadable<DecodeError>;
+}
+
+impl Object {
+    /// The template of a workload whose pods keep running.
+    pub(crate) fn template(&self) -> Option<&core::PodTemplateSpec> {
+        match &self.0 {
+            Body::Deployment(it) => Some(&it.spec.template),
+            Body::StatefulSet(it) => Some(&it.spec.template),
+            Body::DaemonSet(it) => Some(&it.spec.template),
+            Body::ReplicaSet(it) => it.spec.template.as_ref(),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn template_labels(&self) -> Option<&Labels> {
+        self.template()?.metadata.as_ref()?.labels.as_ref()
     }
 }
 
-/// The last warnings, the latest first.
-fn warnings(look: &Look<'_>, story: Story, object: &Value) -> Story {
-    let all = look.events(object).into_iter();
-    let warnings = all.filter(|event| event["type"] == "Warning");
-    warnings.take(NAMED_COUNT).fold(story, |story, event| {
-        let message = fields::text(event, "/message").trim();
-        // Behind its first words an event often repeats what a status says.
-        let gist = message.split_once(": ").map_or(message, |(_, gist)| gist);
-        if story.because.iter().any(|reason| reason.contains(gist)) {
-            return story;
-        }
-        story.because(events::told(event, look.now))
-    })
+impl<Spec, Status> Deref for Typed<Spec, Status> {
+    type Target = Head;
+
+    fn deref(&self) -> &Head {
+        &self.head
+    }
+}
+
+impl Head {
+    pub(crate) fn subject(&self) -> Subject {
+        Subject::new(&self.kind, &self.namespace, &self.name)
+    }
+
+    pub(crate) fn label(&self, key: &str) -> Option<&str> {
+        self.labels.get(key).map(String::as_str)
+    }
+
+    pub(crate) fn annotation(&self, key: &str) -> Option<&str> {
+        self.annotations.get(key).map(String::as_str)
+    }
+
+    pub(crate) fn controller(&self) -> Option<&OwnerReference> {
+        self.owners.iter().find(|it| it.controller == Some(true))
+    }
+
+    pub(crate) fn condition(&self, kind: &str) -> Option<&Condition> {
+        self.conditions.iter().find(|it| it.r#type == kind)
+    }
+
+    /// The condition of this type, if it is true.
+    pub(crate) fn holds(&self, kind: &str) -> Option<&Condition> {
+        self.condition(kind).filter(|it| it.is_true())
+    }
+
+    /// The reason of the condition of this type, or nothing.
+    pub(crate) fn reason(&self, kind: &str) -> &str {
+        self.condition(kind).map_or("", |it| it.reason.text())
+    }
+
+    pub(crate) fn is_deleted(&self) -> bool {
+        self.deleted.is_some()
+    }
+
+    /// Whether its status names an older generation than its own.
+    pub(crate) fn is_ahead_of(&self, observed: Option<i64>) -> bool {
+        observed.is_some() && observed < self.generation
+    }
+}
+
+impl Condition {
+    pub(crate) fn is_true(&self) -> bool {
+        self.status == "True"
+    }
+
+    pub(crate) fn explanation(&self) -> &str {
+        crate::wording::explanation(self.message.text(), self.reason.text())
+    }
+}
+
+/// A custom kind may have the name of a built-in one.
+pub(crate) fn is_built_in((api_version, kind): TypeName<'_>) -> bool {
+    api_version.is_empty() || pontoon_api::kinds::by_kind(api_version, kind).is_some()
+}
+
+pub(crate) fn time(time: &Option<Time>) -> Option<Timestamp> {
+    time.as_ref().map(|it| it.0)
+}
+
+/// Reads an absent text as empty.
+pub(crate) trait Text {
+    fn text(&self) -> &str;
+}
+
+impl Text for Option<String> {
+    fn text(&self) -> &str {
+        self.as_deref().unwrap_or_default()
+    }
+}
+
+/// Reads an absent list as empty.
+pub(crate) trait Items<T> {
+    fn items(&self) -> std::slice::Iter<'_, T>;
+}
+
+impl<T> Items<T> for Option<Vec<T>> {
+    fn items(&self) -> std::slice::Iter<'_, T> {
+        self.as_deref().unwrap_or_default().iter()
+    }
 }
