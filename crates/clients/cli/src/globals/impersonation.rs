@@ -80,6 +80,33 @@ mod tests {
     }
 
     #[test]
+    fn each_invocation_of_a_process_acts_as_its_own_user() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let kubeconfig = "current-context: a
+contexts: [{name: a, context: {cluster: a, user: a}}]
+clusters: [{name: a, cluster: {server: 'https://127.0.0.1:1'}}]
+users: [{name: a, user: {token: t, as: carl}}]";
+        std::fs::write(&file, kubeconfig).unwrap();
+        for (flag, user) in [("--as=ann", "ann"), ("--as=bob", "bob"), ("-A", "carl")] {
+            let line = [
+                "pontoon",
+                "get",
+                "pods",
+                flag,
+                "--kubeconfig",
+                file.path().to_str().unwrap(),
+            ];
+            let matches = crate::harness::command()
+                .try_get_matches_from(line)
+                .unwrap();
+            let invocation =
+                crate::command::Invocation::read(&matches, crate::harness::SURROUNDINGS);
+            let profile = crate::kubeconfig::read(&invocation.unwrap()).unwrap();
+            assert_eq!(profile.impersonation.user.as_deref(), Some(user));
+        }
+    }
+
+    #[test]
     fn the_flags_count_at_every_place_but_not_where_a_verb_has_its_own() {
         let both = typed("pontoon --as-group a rollout status deploy/web --as ann --as-group b");
         assert_eq!(both.user.as_deref(), Some("ann"));
