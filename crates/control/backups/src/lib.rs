@@ -16,6 +16,7 @@
 
 mod catalog;
 mod claims;
+mod compat;
 mod context;
 mod error;
 mod leader;

@@ -167,6 +167,9 @@ pub(crate) struct Fill {
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct JobResult {
     pub(crate) error: String,
+    /// Whether the error is damage to the repository. An older leader ignores it, and reads the text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) is_damaged: Option<bool>,
     pub(crate) snapshot: String,
     pub(crate) not_at_one_moment: String,
     pub(crate) warning: String,

@@ -10,7 +10,7 @@ pub(crate) use {clients::ForClients, nodes::ForNodes};
 use crate::context::Context;
 use pontoon_identity::Identity;
 use pontoon_wire::MAX_MESSAGE_BYTES;
-use pontoon_wire::node::v1::backups_server::BackupsServer as NodesServer;
+use pontoon_wire::internal::node::v1::backups_server::BackupsServer as NodesServer;
 use pontoon_wire::pontoon::v1::backup_probes_server::BackupProbesServer;
 use pontoon_wire::pontoon::v1::backups_server::BackupsServer;
 use std::sync::Arc;

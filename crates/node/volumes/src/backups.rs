@@ -26,7 +26,7 @@ use crate::ports::{Servers, Topic, Workloads};
 use error::JobError;
 use hooks::{Busy, PodHooks};
 use pontoon_repository::{Progress, Repository};
-use pontoon_wire::node::v1::{BackupJob, BackupJobReport, BackupJobResult, RestoreOrder};
+use pontoon_wire::internal::node::v1::{BackupJob, BackupJobReport, BackupJobResult, RestoreOrder};
 use remote::Remote;
 use scratch::Scratch;
 use std::collections::BTreeMap;
@@ -129,6 +129,10 @@ impl Jobs {
             tracing::warn!(job = id, volume, %error, "a backup or restore has failed");
             BackupJobResult {
                 error: error.to_string(),
+                is_damaged: Some(matches!(
+                    error,
+                    JobError::Repository(pontoon_repository::Error::Damaged(_))
+                )),
                 ..BackupJobResult::default()
             }
         });

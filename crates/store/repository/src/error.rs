@@ -35,12 +35,6 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether a text is, or contains, that of an [`Error::Damaged`]. Nodes report errors as text.
-    #[must_use]
-    pub fn tells_of_damage(text: &str) -> bool {
-        text.contains(" is damaged: ")
-    }
-
     pub(crate) fn reading(path: &Path, error: impl Display) -> Self {
         Self::Files(format!("{path:?} cannot be read: {error}"))
     }

@@ -12,6 +12,7 @@
 mod backend;
 mod backup;
 mod check;
+mod compat;
 mod error;
 pub mod limits;
 mod node;

@@ -4,7 +4,7 @@ use super::placement::Placement;
 use super::{Step, Users, users};
 use crate::claims;
 use crate::limits::{GIVEN_UP_SECONDS, JOBS_PER_NODE, RESTORE_PAUSE_SECONDS};
-use crate::records::{JobResult, Purpose, Restore, Stage};
+use crate::records::{JobResult, Restore, Stage};
 use crate::schedule::has_passed;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::volume::local;
@@ -72,8 +72,10 @@ impl<'a> Pass<'a> {
             (Stage::Filling(_), Some(None)) => None,
             (Stage::Filling(_), Some(Some(result))) => Some(match result.error.clone() {
                 error if error.is_empty() => Step::Switch(result.directory.clone()),
-                error if restore.purpose == Purpose::Replace => Step::GiveUp(error),
-                error => Step::Fail(error),
+                error => Step::Fail {
+                    error,
+                    is_damaged: crate::compat::is_damaged(result),
+                },
             }),
             (Stage::Switched { pods, .. }, _) => Some(self.switched(path, pods.as_deref())),
         };

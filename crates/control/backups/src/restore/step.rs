@@ -2,7 +2,7 @@
 
 use crate::claims;
 use crate::error::conflict;
-use crate::records::{self, Fill, Job, ONLY, Restore, Series, Stage, State};
+use crate::records::{self, Fill, Job, ONLY, Purpose, Restore, Series, Stage, State};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::deletion::Options;
 use pontoon_api::volume::{self, local};
@@ -21,8 +21,11 @@ pub(crate) enum Step {
     Start,
     /// The job is gone without a result.
     Reopen,
-    /// The job has failed, and another will follow.
-    Fail(String),
+    /// The job has failed, and another will follow unless it was to replace a volume.
+    Fail {
+        error: String,
+        is_damaged: bool,
+    },
     /// The volume is filled, in this directory. The claim names it from here on.
     Switch(String),
     /// Deletes those of these pods that a controller makes again.
@@ -46,16 +49,18 @@ impl Step {
             Self::Place(node) => place(draft, path, &mut restore, node)?,
             Self::Start => start(draft, path, &mut restore)?,
             Self::Reopen => restore.stage = Stage::Open,
-            Self::Fail(error) | Self::GiveUp(error) => {
+            Self::Fail { error, .. } | Self::GiveUp(error) => {
                 tracing::warn!(claim = path, error, "a restore has failed");
-                if restore.failures == 0 && pontoon_repository::Error::tells_of_damage(error) {
+                if restore.failures == 0
+                    && matches!(self, Self::Fail { is_damaged, .. } if *is_damaged)
+                {
                     report_damage(draft, &restore.source.series, error);
                 }
                 restore.error.clone_from(error);
                 restore.failures = restore.failures.saturating_add(1);
                 restore.failed = draft.request.now.as_second();
                 restore.stage = Stage::Open;
-                if matches!(self, Self::GiveUp(_)) {
+                if matches!(self, Self::GiveUp(_)) || restore.purpose == Purpose::Replace {
                     drop_volume(draft, &restore)?;
                     restore.stage = Stage::GivenUp;
                 }

@@ -15,9 +15,9 @@ use parking_lot::Mutex;
 use pontoon_repository::{FileKind, Store, StoreError, Target};
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
-use pontoon_wire::node::v1 as wire;
-use pontoon_wire::node::v1::backups_server::Backups;
-use pontoon_wire::node::v1::repository_file::Kind;
+use pontoon_wire::internal::node::v1 as wire;
+use pontoon_wire::internal::node::v1::backups_server::Backups;
+use pontoon_wire::internal::node::v1::repository_file::Kind;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -273,6 +273,7 @@ impl Backups for ForNodes {
                 (false, error) if error.is_empty() => "the node gave no reason".into(),
                 (_, error) => error,
             },
+            is_damaged: result.is_damaged,
             snapshot: stored(result.snapshot),
             not_at_one_moment: stored(result.not_at_one_moment),
             warning: stored(result.warning),

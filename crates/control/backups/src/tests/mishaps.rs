@@ -4,7 +4,7 @@ use super::only_last;
 use super::stage::{Stage, as_admin};
 use crate::records::{self, Restore};
 use pontoon_repository::FileKind;
-use pontoon_wire::node::v1 as node;
+use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::backups_server::Backups as _;
 use serde_json::json;
@@ -80,6 +80,31 @@ async fn damage_that_a_restore_meets_is_a_problem_until_a_check_finds_none() {
         stage.until(failed).await;
         assert_eq!(checked(&stage).await.contains("is damaged"), is_true);
         assert_eq!(stage.status().await.claims[0].problem.is_some(), is_true);
+    }
+}
+
+#[tokio::test]
+async fn the_code_of_a_failed_restore_starts_a_check_and_its_words_do_not() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    let requested = || stage.until(|view| Some(records::state(view).check.requested));
+    for (error, is_damaged) in [
+        ("\"x is damaged: y\" cannot be written", false),
+        ("corrupt", true),
+    ] {
+        let before = requested().await;
+        stage.restore("a", "", false).await.unwrap();
+        let (id, job) = stage.job().await;
+        let result = node::BackupJobResult {
+            error: error.into(),
+            is_damaged: Some(is_damaged),
+            ..Default::default()
+        };
+        stage.report(&id, &job, result).await;
+        stage
+            .until(|view| records::get::<Restore>(view, "shop/a").filter(|it| it.error == error))
+            .await;
+        assert_eq!(requested().await > before, is_damaged, "{error}");
     }
 }
 

@@ -12,9 +12,9 @@ use pontoon_client::transport::Connection;
 use pontoon_repository::limits::FILE_BYTES;
 use pontoon_repository::{FileKind, Store, StoreError};
 use pontoon_wire::MAX_MESSAGE_BYTES;
-use pontoon_wire::node::v1::backups_client::BackupsClient;
-use pontoon_wire::node::v1::repository_file::Kind;
-use pontoon_wire::node::v1::{
+use pontoon_wire::internal::node::v1::backups_client::BackupsClient;
+use pontoon_wire::internal::node::v1::repository_file::Kind;
+use pontoon_wire::internal::node::v1::{
     BackupJob, BackupJobReport, BeginBackupJob, ListRepositoryFiles, ReadRepositoryFile,
     RepositoryFile, WriteRepositoryFile,
 };

@@ -5,8 +5,8 @@ use futures::TryStreamExt as _;
 use parking_lot::Mutex;
 use pontoon_repository::{FileKind, Repository, S3Access, Store, Target};
 use pontoon_volumes::internal::RunningPod;
-use pontoon_wire::node::v1::backups_server::{Backups, BackupsServer};
-use pontoon_wire::node::v1::{
+use pontoon_wire::internal::node::v1::backups_server::{Backups, BackupsServer};
+use pontoon_wire::internal::node::v1::{
     self as v1, BackupJob, BackupJobResult, RestoreOrder, repository_file::Kind,
 };
 use serde_json::json;
@@ -183,4 +183,18 @@ async fn a_failed_backup_still_runs_the_post_hook_and_a_failed_restore_leaves_no
 
     assert_ne!(server.run(&node, "b", Some("1".repeat(64))).await.error, "");
     assert!(node.run(pod("reader", "b")).await.is_err());
+}
+
+#[tokio::test]
+async fn a_failed_restore_says_whether_the_repository_is_damaged() {
+    let (server, node) = (Server::start(), Node::new());
+    node.make("a", 16).await;
+    let backup = server.run(&node, "a", None).await;
+    let unknown = server.run(&node, "b", Some("1".repeat(64))).await;
+    assert_eq!(unknown.is_damaged, Some(false), "{}", unknown.error);
+    for (pack, _) in server.store.list(FileKind::Pack).unwrap() {
+        server.store.remove(FileKind::Pack, &pack).unwrap();
+    }
+    let damaged = server.run(&node, "c", Some(backup.snapshot)).await;
+    assert_eq!(damaged.is_damaged, Some(true), "{}", damaged.error);
 }
