@@ -180,6 +180,9 @@ fn without_root_the_gateway_is_reached_from_the_machine_and_runs_only_for_routes
     shows("port 8080 cannot be opened: another program", || {
         cluster.kubectl(["describe", "nodes"]).ok()
     });
+    shows("gateway.ports{80}", || {
+        cluster.kubectl(["get", "events", "-o", "json"]).ok()
+    });
     drop(other);
     eventually("the port is opened when it is free", || {
         visit(&cluster, 8080, "web")

@@ -34,6 +34,8 @@ pub(crate) struct Cluster {
     pub(crate) topics: Arc<Topics>,
     pub(crate) reporter: Reporter,
     pub(crate) observed: observed::Observed,
+    /// The nodes that the condition `PodsUnreachable` is about.
+    pub(crate) unreachable: RwLock<Vec<String>>,
     pub(crate) settings: RwLock<Option<Settings>>,
     /// The ids of keys whose tokens are due, however young they are.
     pub(crate) old_token_keys: watch::Sender<Vec<String>>,
@@ -54,6 +56,7 @@ impl Cluster {
             topics: Arc::new(Topics::new(Arc::clone(&ledger))),
             reporter: Reporter::new(node.clone(), world.clone()),
             observed: watch::Sender::default(),
+            unreachable: RwLock::default(),
             settings: RwLock::default(),
             old_token_keys: watch::Sender::default(),
             line: watch::Sender::default(),

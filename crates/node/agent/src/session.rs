@@ -156,6 +156,7 @@ impl Session {
     async fn hello(&self, conditions: Vec<NodeCondition>) -> Hello {
         let node = status::object(&self.status, conditions).await;
         let node = serde_json::to_vec(&node).expect("Kubernetes' types can always be written");
+        let node = self.cluster.with_unreachable(node, "/status/conditions");
         Hello {
             node_name: self.cluster.node.as_str().to_owned(),
             node: node.into(),
@@ -356,7 +357,7 @@ impl Session {
             Vec::new()
         };
         up::Message::Heartbeat(Heartbeat {
-            conditions: json.into(),
+            conditions: self.cluster.with_unreachable(json, "").into(),
         })
     }
 }

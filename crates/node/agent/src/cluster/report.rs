@@ -199,13 +199,29 @@ impl Reporter {
 
     /// Hands over a warning about the node itself.
     pub(crate) fn node_warning(&self, reason: &'static str, message: String) {
+        self.node_warning_at(None, reason, message);
+    }
+
+    /// A warning about a part of the node.
+    pub(crate) fn node_warning_at(
+        &self,
+        field_path: Option<String>,
+        reason: &'static str,
+        message: String,
+    ) {
         // `kubectl describe node` looks for events that have the node's name as their uid.
         let node = PodIdentity {
             namespace: "default".to_owned(),
             name: self.node.to_string(),
             uid: self.node.to_string(),
         };
-        self.warning("Node", &node, reason, message);
+        let event = pontoon_lifecycle::Event {
+            kind: pontoon_lifecycle::EventType::Warning,
+            reason,
+            message,
+            field_path,
+        };
+        self.event_about("Node", &node, &event);
     }
 
     pub(super) fn warning(

@@ -15,6 +15,7 @@ use crate::network::Network;
 use crate::past::Past;
 use parking_lot::Mutex;
 use pontoon_gateway::{Supervisor, internal::apply};
+use pontoon_types::internal::reports::GatewayPart;
 use sleepers::Sleepers;
 use std::collections::BTreeMap;
 use std::io;
@@ -78,6 +79,17 @@ async fn call<T: Send + 'static>(
 ) -> io::Result<T> {
     let supervisor = Arc::clone(supervisor);
     tokio::task::spawn_blocking(move || work(&mut supervisor.lock())).await?
+}
+
+/// A message, and the part of the gateway that it is about.
+type Problem<'a> = (String, Option<GatewayPart<'a>>);
+
+fn check(supervisor: &mut Supervisor) -> io::Result<Vec<Problem<'static>>> {
+    let problems = supervisor.check()?.into_iter().map(|message| {
+        let port = supervisor.port_of(&message);
+        (message, port.map(GatewayPart::Port))
+    });
+    Ok(problems.collect())
 }
 
 async fn exchange_reports(
@@ -157,7 +169,7 @@ impl Feeder {
                 () = sleepers.changed() => {}
                 _ = checks.tick() => {
                     sleepers.repeat();
-                    let mut problems = call(&self.supervisor, Supervisor::check).await?;
+                    let mut problems = call(&self.supervisor, check).await?;
                     problems.extend(told.problems());
                     self.report(problems);
                     let requests = call(&self.supervisor, |it| Ok(it.take_requests())).await?;
@@ -169,16 +181,17 @@ impl Feeder {
         }
     }
 
-    fn report(&mut self, mut problems: Vec<String>) {
+    fn report(&mut self, mut problems: Vec<Problem<'_>>) {
         problems.truncate(GATEWAY_PROBLEMS_COUNT);
         self.reported.retain(|problem, at| {
-            problems.contains(problem) && at.elapsed() < GATEWAY_REMINDER_PERIOD
+            problems.iter().any(|it| it.0 == *problem) && at.elapsed() < GATEWAY_REMINDER_PERIOD
         });
-        for problem in problems {
+        for (problem, part) in problems {
             self.reported.entry(problem).or_insert_with_key(|problem| {
                 tracing::warn!(problem, "the gateway has a problem");
                 let reporter = &self.network.cluster.reporter;
-                reporter.node_warning("GatewayProblem", problem.clone());
+                let path = part.map_or("gateway".to_owned(), |it| it.to_string());
+                reporter.node_warning_at(Some(path), "GatewayProblem", problem.clone());
                 Instant::now()
             });
         }

@@ -53,6 +53,7 @@ async fn probe(network: Arc<Network>, prober: Box<dyn Prober>, report: watch::Se
         let now = network.cluster.world.clock().monotonic();
         peers.round(&*prober, now);
         if let Some(seen) = peers.observation(&*prober) {
+            *network.cluster.unreachable.write() = peers.unreachable();
             network.cluster.observe("PodsUnreachable", seen);
         }
         let present = peers.report(now);

@@ -94,21 +94,23 @@ impl Told {
         (change.all || !change.entries.is_empty() || !change.endpoints.is_empty()).then_some(change)
     }
 
-    pub(super) fn problems(&self) -> impl Iterator<Item = String> {
+    pub(super) fn problems(&self) -> impl Iterator<Item = super::Problem<'_>> {
         let names = self.external.iter().filter_map(|(target, lookup)| {
             let (namespace, problem) = (&target.namespace, lookup.problem()?);
-            Some(match target.host() {
+            let part = super::GatewayPart::ExternalName(namespace, &target.service);
+            let message = match target.host() {
                 Some(_) => format!("in namespace {namespace}, the authentication server {problem}"),
                 None => format!(
                     "Service {namespace}/{}: externalName {problem}",
                     target.service
                 ),
-            })
+            };
+            Some((message, target.host().is_none().then_some(part)))
         });
         names.chain(
             self.unreadable
                 .iter()
-                .map(|key| format!("{key} is not used: it needs a newer agent")),
+                .map(|key| (format!("{key} is not used: it needs a newer agent"), None)),
         )
     }
 

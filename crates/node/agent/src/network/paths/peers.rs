@@ -102,6 +102,14 @@ impl Peers {
         paths.collect()
     }
 
+    /// The nodes whose pods do not answer, unless this node itself forwards nothing.
+    pub(super) fn unreachable(&self) -> Vec<String> {
+        let forwards = self.not_forwarding < UNREACHABLE_ROUNDS_COUNT;
+        let peers = self.peers.iter().flatten();
+        let failing = peers.filter(|it| forwards && it.pod_misses >= UNREACHABLE_ROUNDS_COUNT);
+        failing.map(|it| it.node.name.as_str().to_owned()).collect()
+    }
+
     /// The condition `PodsUnreachable`. `None` while it is too early to say.
     pub(super) fn observation(&self, prober: &dyn Prober) -> Option<Observation> {
         let (own, peers) = (&self.own, self.peers.as_ref()?);

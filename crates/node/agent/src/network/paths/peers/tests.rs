@@ -158,6 +158,7 @@ fn a_machine_that_answers_without_its_pods_has_the_cause_of_its_route() {
     let message = witness.peers.observation(&witness.network).unwrap().message;
     assert!(message.starts_with("Node n1 does not reach the pod network of n2. "));
     assert!(message.contains("Next: allow UDP port 4789 between n1 and n2"));
+    assert_eq!(witness.peers.unreachable(), ["n2"]);
     for (route, reason) in [
         (Route::Tunnel, "TunnelBlocked"),
         (Route::Plain, "PodAddressesDropped"),
