@@ -7,6 +7,7 @@ use crate::limits::{
 use crate::{Draft, Drafted, Question, Request, Stop, VerbError, Webhooks};
 use bytes::Bytes;
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use pontoon_api::Revision;
 use pontoon_state::{Key, Refusal, Replica, Transaction, View};
 use std::collections::BTreeMap;
@@ -38,6 +39,20 @@ pub struct Done<T> {
     /// The revision of the transaction, or of the view if nothing was written.
     pub revision: Revision,
     stored: BTreeMap<Key, Bytes>,
+}
+
+/// Drafts the item with an index. The loops take it in this form and box their futures, so they are
+/// compiled once, and not for each caller.
+type Step<'a> = &'a mut (dyn FnMut(&mut Draft<'_>, usize) -> Result<(), Stop> + Send);
+
+impl Done<()> {
+    fn with<T>(self, result: T) -> Done<T> {
+        Done {
+            result,
+            revision: self.revision,
+            stored: self.stored,
+        }
+    }
 }
 
 impl<T> Done<T> {
@@ -73,15 +88,10 @@ impl Writer {
         start: Start,
         mut step: impl FnMut(&mut Draft<'_>) -> Result<T, Stop> + Send,
     ) -> Result<Done<T>, VerbError> {
-        let mut done = self
-            .write_all(request, start, &[()], |draft, ()| step(draft))
-            .await?;
-        let result = done.result.pop().expect("one step has one result");
-        Ok(Done {
-            result,
-            revision: done.revision,
-            stored: done.stored,
-        })
+        let mut result = None;
+        let mut step = |draft: &mut Draft<'_>, _| step(draft).map(|it| result = Some(it));
+        let done = self.boxed_write(request, start, 1, &mut step).await?;
+        Ok(done.with(result.expect("a write is done only after its step")))
     }
 
     /// Writes what `step` drafts for each item, in one transaction.
@@ -90,12 +100,76 @@ impl Writer {
     /// The first refusal; 409 when other writers were faster too often; 503 and 504 of the store.
     pub async fn write_all<I: Sync, T: Send>(
         &self,
-        mut request: Request,
+        request: Request,
         start: Start,
         items: &[I],
-        mut step: impl FnMut(&mut Draft<'_>, &I) -> Result<T, Stop> + Send,
+        step: impl FnMut(&mut Draft<'_>, &I) -> Result<T, Stop> + Send,
     ) -> Result<Done<Vec<T>>, VerbError> {
-        let attempts = if items.len() > APPLY_STRETCH {
+        let mut results = Vec::with_capacity(items.len());
+        let done = self
+            .boxed_write(
+                request,
+                start,
+                items.len(),
+                &mut collecting(items, step, &mut results),
+            )
+            .await?;
+        Ok(done.with(results))
+    }
+
+    /// Drafts the items on one view until webhooks have answered all questions. It writes nothing.
+    ///
+    /// # Errors
+    /// The first refusal.
+    pub async fn draft<I: Sync, T: Send>(
+        &self,
+        request: &mut Request,
+        view: &View,
+        items: &[I],
+        step: impl FnMut(&mut Draft<'_>, &I) -> Result<T, Stop> + Send,
+    ) -> Result<(Transaction, Vec<T>), VerbError> {
+        let mut results = Vec::with_capacity(items.len());
+        let transaction = self
+            .boxed_draft(
+                request,
+                view,
+                items.len(),
+                &mut collecting(items, step, &mut results),
+            )
+            .await?;
+        Ok((transaction, results))
+    }
+
+    #[inline(never)]
+    fn boxed_write<'a>(
+        &'a self,
+        request: Request,
+        start: Start,
+        count: usize,
+        step: Step<'a>,
+    ) -> BoxFuture<'a, Result<Done<()>, VerbError>> {
+        Box::pin(self.write_steps(request, start, count, step))
+    }
+
+    #[inline(never)]
+    fn boxed_draft<'a>(
+        &'a self,
+        request: &'a mut Request,
+        view: &'a View,
+        count: usize,
+        step: Step<'a>,
+    ) -> BoxFuture<'a, Result<Transaction, VerbError>> {
+        Box::pin(self.draft_steps(request, view, count, step))
+    }
+
+    async fn write_steps(
+        &self,
+        mut request: Request,
+        start: Start,
+        count: usize,
+        step: Step<'_>,
+    ) -> Result<Done<()>, VerbError> {
+        let attempts = if count > APPLY_STRETCH {
             LARGE_WRITE_ATTEMPTS
         } else {
             WRITE_ATTEMPTS
@@ -107,16 +181,15 @@ impl Writer {
             } else {
                 self.replica.read().await?
             };
-            let (transaction, result) =
-                match self.draft(&mut request, &view, items, &mut step).await {
-                    Err(error) if is_local && depends_on_view(&error) => continue,
-                    drafted => drafted?,
-                };
+            let transaction = match self.draft_steps(&mut request, &view, count, step).await {
+                Err(error) if is_local && depends_on_view(&error) => continue,
+                drafted => drafted?,
+            };
             // An earlier copy of the request may be why nothing is left to do. The store says so.
             let is_repeated = request.tag.is_some_and(|tag| view.done(&tag.id).is_some());
             if request.dry_run || (transaction.writes.is_empty() && !is_repeated) {
                 return Ok(Done {
-                    result,
+                    result: (),
                     revision: view.revision(),
                     stored: BTreeMap::new(),
                 });
@@ -130,7 +203,7 @@ impl Writer {
                         .map(|object| (object.key.clone(), object.json.clone()))
                         .collect();
                     return Ok(Done {
-                        result,
+                        result: (),
                         revision,
                         stored,
                     });
@@ -150,28 +223,23 @@ impl Writer {
         })
     }
 
-    /// Drafts the items on one view until webhooks have answered all questions. It writes nothing.
-    ///
-    /// # Errors
-    /// The first refusal.
-    pub async fn draft<I: Sync, T: Send>(
+    async fn draft_steps(
         &self,
         request: &mut Request,
         view: &View,
-        items: &[I],
-        mut step: impl FnMut(&mut Draft<'_>, &I) -> Result<T, Stop> + Send,
-    ) -> Result<(Transaction, Vec<T>), VerbError> {
+        count: usize,
+        step: Step<'_>,
+    ) -> Result<Transaction, VerbError> {
         for _ in 0..QUESTION_ROUNDS {
             let mut draft = Draft::new(view, request);
-            let mut results = Vec::with_capacity(items.len());
-            for (index, item) in items.iter().enumerate() {
+            for index in 0..count {
                 if index % APPLY_STRETCH == APPLY_STRETCH - 1 {
                     give_way().await;
                 }
-                results.extend(draft.step(|draft| step(draft, item))?);
+                draft.step(|draft| step(draft, index))?;
             }
             match draft.finish() {
-                Ok(transaction) => return Ok((transaction, results)),
+                Ok(transaction) => return Ok(transaction),
                 Err(Stop::Refused(error)) => return Err(error),
                 Err(Stop::Ask(questions)) => self.ask(request, questions).await,
             }
@@ -188,6 +256,18 @@ impl Writer {
         });
         let answers: Vec<_> = calls.buffer_unordered(QUESTIONS_AT_ONCE).collect().await;
         request.answers.extend(answers);
+    }
+}
+
+/// A [`Step`] that leaves the results of its last pass over the items in `results`.
+fn collecting<I, T>(
+    items: &[I],
+    mut step: impl FnMut(&mut Draft<'_>, &I) -> Result<T, Stop>,
+    results: &mut Vec<T>,
+) -> impl FnMut(&mut Draft<'_>, usize) -> Result<(), Stop> {
+    move |draft, index| {
+        results.truncate(index);
+        step(draft, &items[index]).map(|result| results.push(result))
     }
 }
 
