@@ -52,6 +52,7 @@ mod pod_access;
 mod pod_life;
 mod pruning;
 mod python;
+mod refused_events;
 mod repair;
 mod rollouts;
 mod rootless;

@@ -21,6 +21,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use metrics::{Meter, Missing};
 use pontoon_api::Part;
 use pontoon_api::usage::Reports;
+use pontoon_objects::internal::memory;
 use pontoon_objects::notes::SCALING;
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
 use std::sync::Arc;
@@ -93,7 +94,7 @@ impl Controller for Autoscaler {
         };
         let stored: HorizontalPodAutoscaler = base.decode()?;
         let before = serde_json::to_value(&stored)?;
-        let past = SCALING.read(view, base, &before);
+        let past = memory::recall(view, SCALING, base, &before);
         let mut look = Look {
             base,
             spec: &stored.spec,
@@ -111,8 +112,8 @@ impl Controller for Autoscaler {
         object["status"] = serde_json::to_value(&look.status)?;
         let past = serde_json::to_string(&look.history)?;
         let note = (&*past, "Recent recommendations and changes are remembered");
-        let edit = SCALING.keep(view, (base, &mut object), Some(note), context.now);
-        look.plan.edit_note(edit);
+        look.plan
+            .remember(view, SCALING, (base, &mut object), Some(note), context.now);
         if object != before {
             look.plan.writes.push(Intent::Update {
                 base: base.clone(),

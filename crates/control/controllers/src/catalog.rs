@@ -17,6 +17,7 @@ use crate::garbage_collector::GarbageCollector;
 use crate::gateways::GatewayController;
 use crate::job::JobController;
 use crate::load_balancers::LoadBalancers;
+use crate::memories::Memories;
 use crate::name_server::NameServerService;
 use crate::namespaces::NamespaceController;
 use crate::node_health::{NodeHealthController, SilenceController, SuspicionController};
@@ -50,6 +51,7 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     controllers.push(Box::new(LocalApiServices));
     controllers.push(Box::new(FlowControl));
     controllers.push(Box::new(NameServerService));
+    controllers.push(Box::new(Memories));
     controllers.push(Box::new(NodeLeases));
     controllers.push(Box::new(TrafficController));
     controllers.push(Box::new(SuspicionController));

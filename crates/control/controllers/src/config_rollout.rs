@@ -1,6 +1,6 @@
 //! Rolls the pods of a workload when a ConfigMap or Secret that they use changes, if it asks for that.
 //!
-//! A note on the workload has a digest of each source. When one differs, an annotation of
+//! The workload's record has a digest of each source. When one differs, an annotation of
 //! the template changes, and the workload's own controller rolls that out. The digests are not in
 //! the template, so a rollback does not start the same rollout again.
 
@@ -11,6 +11,7 @@ use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use pontoon_api::Resource as _;
 use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE};
+use pontoon_objects::internal::memory;
 use pontoon_objects::json::{config_sources, namespace_key};
 use pontoon_objects::notes;
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
@@ -70,7 +71,9 @@ impl Controller for ConfigRollout {
         let workloads = WORKLOADS.into_iter().flat_map(|it| view.list(it, None));
         workloads
             .filter(|it| {
-                may(view, it, RolloutAnnotations::exist) || notes::CONFIG.event(view, it).is_some()
+                may(view, it, RolloutAnnotations::exist)
+                    || notes::CONFIG.event(view, it).is_some()
+                    || memory::record(view, notes::CONFIG, it).is_some()
             })
             .map(|workload| workload.key.clone())
             .collect()
@@ -88,9 +91,7 @@ impl Controller for ConfigRollout {
         }
         let workload = object.value()?;
         let annotations = &workload["metadata"]["annotations"];
-        let before = notes::CONFIG
-            .read(view, object, &workload)
-            .unwrap_or_default();
+        let before = memory::recall(view, notes::CONFIG, object, &workload).unwrap_or_default();
         let known: BTreeMap<&str, &str> = before
             .split(',')
             .filter_map(|entry| entry.split_once('='))
@@ -121,7 +122,7 @@ impl Controller for ConfigRollout {
         let after = entries.join(",");
         let mut next = workload.clone();
         let note = (!after.is_empty()).then_some((&*after, &*message));
-        plan.edit_note(notes::CONFIG.keep(view, (object, &mut next), note, context.now));
+        plan.remember(view, notes::CONFIG, (object, &mut next), note, context.now);
         if !changed.is_empty() {
             // Each change gives a new template, also one that restores earlier content.
             let stamp = digest(&json!([after, object.meta.generation]));

@@ -5,7 +5,8 @@ use crate::node_health::{Reach, Survey, Timing};
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
-use pontoon_objects::notes::Edit;
+use pontoon_objects::internal::memory;
+use pontoon_objects::notes::Topic;
 use pontoon_state::{Change, DecodeError, Key, Object, View};
 use serde_json::Value;
 use std::sync::Arc;
@@ -167,9 +168,21 @@ impl Plan {
         Ok(())
     }
 
-    /// Writes the Event of a note.
-    pub(crate) fn edit_note(&mut self, edit: Option<Edit>) {
-        let write = edit.and_then(|edit| match (edit.before, edit.after) {
+    /// Remembers a text about an object or forgets it, and tells clients in a note. The arguments are
+    /// those of [`Topic::keep`]: the caller writes `value` if it changed.
+    pub(crate) fn remember(
+        &mut self,
+        view: &View,
+        topic: Topic,
+        (subject, value): (&Object, &mut Value),
+        note: Option<(&str, &str)>,
+        now: Timestamp,
+    ) {
+        let record = memory::remember(view, topic, subject, note.map(|(text, _)| text));
+        let edits = record
+            .into_iter()
+            .chain(topic.keep(view, (subject, value), note, now));
+        let writes = edits.filter_map(|edit| match (edit.before, edit.after) {
             (None, after) => after.map(Intent::Create),
             (Some(base), None) => Some(Intent::Remove(base)),
             (Some(base), Some(object)) => Some(Intent::Update {
@@ -178,7 +191,7 @@ impl Plan {
                 part: Part::Main,
             }),
         });
-        self.writes.extend(write);
+        self.writes.extend(writes);
     }
 
     /// Adds an event.

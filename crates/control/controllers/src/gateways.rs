@@ -11,6 +11,7 @@ use k8s_openapi::api::core::v1::{Node, Service};
 use pontoon_api::deletion::Options;
 use pontoon_api::{Part, Resource as _};
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
+use pontoon_objects::internal::memory;
 use pontoon_objects::json::{items, meta_text, timestamp};
 use pontoon_objects::notes::{self, ROUTING};
 use pontoon_objects::{Catalogue, routing};
@@ -162,7 +163,8 @@ fn statuses(view: &View, namespace: &str, now: Timestamp) -> Result<Plan, PlanEr
             }
             if plan.writes.len() > written {
                 let problems = report.iter().flat_map(|report| &report.problems);
-                bytes += base.json.len() + problems.map(String::len).sum::<usize>();
+                // Both the record and the note have them.
+                bytes += base.json.len() + 2 * problems.map(String::len).sum::<usize>();
             }
             // The writes wake the next plan.
             if plan.writes.len() >= ROUTES_PER_PLAN || bytes > PLAN_BYTES {
@@ -183,24 +185,22 @@ fn restate(
     plan: &mut Plan,
 ) -> Result<bool, PlanError> {
     let stored: Stated = base.decode()?;
-    let is_apart = kind == Kind::Ingress
-        && (!notes::are_annotations(view) || ROUTING.event(view, base).is_some());
     // `Stated` knows a note only as an annotation, and only these parts of an object are decoded.
     let mut parts = json!({"metadata": {}});
     stored.clone().put(&mut parts);
-    if is_apart {
-        let text = ROUTING.read(view, base, &parts);
+    if kind == Kind::Ingress {
+        let text = memory::recall(view, ROUTING, base, &parts);
         ROUTING.annotate(&mut parts, text.as_deref());
     }
     let stated = Stated::deserialize(&parts)?;
     let next = stated.next(kind, report, shared, &timestamp(now));
     let is_news = next != stated;
     next.put(&mut parts);
-    if is_apart {
+    if kind == Kind::Ingress {
         let (text, message) = (ROUTING.text_in(&parts), summary(report, shared));
         let note = text.as_deref().map(|text| (text, &*message));
         (parts["apiVersion"], parts["kind"]) = ("networking.k8s.io/v1".into(), "Ingress".into());
-        plan.edit_note(ROUTING.keep(view, (base, &mut parts), note, now));
+        plan.remember(view, ROUTING, (base, &mut parts), note, now);
     }
     let next = Stated::deserialize(&parts)?;
     if next != stored {

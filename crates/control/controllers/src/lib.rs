@@ -41,6 +41,7 @@ pub mod gateways;
 pub mod job;
 pub mod limits;
 pub mod load_balancers;
+mod memories;
 mod name_server;
 pub mod namespaces;
 pub mod node_health;

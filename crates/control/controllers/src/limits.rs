@@ -176,3 +176,7 @@ pub(crate) const SLEEP_GATEWAYS: usize = 64;
 /// How often it is checked whether a request could wake a Deployment. A signal would cost every change
 /// of a node, a Service or a route a pass over the Deployments.
 pub(crate) const SLEEP_CHECK_PERIOD: Duration = Duration::from_secs(5);
+
+/// Notes that one plan copies into records. A controller that writes one of them first refuses the
+/// whole plan, so it is small.
+pub(crate) const MEMORIES_PER_PLAN: usize = 200;

@@ -38,6 +38,7 @@ use crate::limits::{WARNING_BYTES, WARNINGS};
 use crate::typed::Lazy;
 use crate::{Answer, Origin, Question, Request, Stop, Target, User};
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Event;
 use pontoon_api::Body;
 use pontoon_state::{Key, View};
 use serde_json::Value;
@@ -86,6 +87,7 @@ const VALIDATIONS: &[Validation] = &[
     crate::access::nodes::validate,
     crate::access::escalation::validate,
     crate::access::certificates::validate,
+    crate::notes::validate,
     // Growth that a storage class does not allow.
     claims::validate,
     devices::validate,
@@ -250,10 +252,11 @@ impl<'a> Review<'a> {
     }
 
     fn configured<T>(&self, steps: &'static [T]) -> &'static [T] {
-        if self.request.origin == Origin::Server {
-            &[]
-        } else {
-            steps
+        match self.request.origin {
+            Origin::Server => &[],
+            // A refused note would take the rest of its controller's transaction with it.
+            Origin::Controller if self.target.is_kind::<Event>() => &[],
+            Origin::Controller | Origin::Client => steps,
         }
     }
 }

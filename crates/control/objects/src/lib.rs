@@ -29,6 +29,8 @@ pub mod disruption;
 mod error;
 pub mod fields;
 pub mod history;
+#[doc(hidden)]
+pub mod internal;
 pub mod json;
 pub mod limits;
 pub mod node_restriction;

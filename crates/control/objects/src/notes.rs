@@ -1,12 +1,14 @@
-//! What controllers remember about a user's object whose status has no place for it (ADR 35).
+//! What the cluster tells clients about an object whose status has no place for it (ADR 35).
+//! Controllers decide from their own records, and write the note as a copy.
 //!
-//! A note is an Event that does not expire while its object exists. Its text is in an annotation of
-//! that Event. An upgraded cluster keeps the text in the same annotation of the object itself, until
-//! [`LABEL`] ends that. Readers look at both places.
+//! A note is an Event that only the cluster writes, and that does not expire while its object exists.
+//! Its text is in an annotation of that Event. An upgraded cluster keeps the text in the same
+//! annotation of the object itself, until [`LABEL`] ends that. Readers look at both places.
 
 use crate::admission::cluster_defaults::{self, NAMESPACE};
 use crate::json::{namespace_key, timestamp};
 use crate::limits::NOTE_MESSAGE_BYTES;
+use crate::{Origin, Review, Stop};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
@@ -63,6 +65,8 @@ pub const SCALING: Topic = Topic {
     resources: &[HorizontalPodAutoscaler::RESOURCE],
 };
 
+const TOPICS: [Topic; 4] = [ROUTING, CERTIFICATES, CONFIG, SCALING];
+
 /// What notes are about. An object has at most one note of a topic.
 #[derive(Debug, Clone, Copy)]
 pub struct Topic {
@@ -70,7 +74,7 @@ pub struct Topic {
     reason: &'static str,
     /// What follows the object's uid in the name of the Event.
     suffix: &'static str,
-    resources: &'static [&'static str],
+    pub(crate) resources: &'static [&'static str],
 }
 
 /// The write that brings the Event of a note up to date.
@@ -103,9 +107,26 @@ pub fn may_move(change: &Change) -> bool {
 /// Whether an Event is the note of an object that exists.
 #[must_use]
 pub fn is_standing(view: &View, event: &Object) -> bool {
-    [ROUTING, CERTIFICATES, CONFIG, SCALING]
+    TOPICS
         .iter()
         .any(|topic| topic.subject(view, event).is_some())
+}
+
+/// The step of admission that keeps clients from forging a note. They may delete one, so that
+/// `kubectl delete events --all` works: its controller writes it again.
+pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    let target = review.target;
+    let is_uid = |text: &str| text.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
+    let names = |topic: &Topic| target.name.strip_suffix(topic.suffix).is_some_and(is_uid);
+    if review.request.origin == Origin::Client
+        && object.is_some()
+        && TOPICS.iter().any(names)
+        && target.key().is::<Event>()
+    {
+        let why = "only the cluster writes an event with such a name: choose another one";
+        return Err(target.forbidden(why).into());
+    }
+    Ok(())
 }
 
 impl Topic {
@@ -200,7 +221,8 @@ impl Topic {
         });
         event["metadata"]["namespace"] = (*key.namespace).into();
         event["metadata"]["name"] = self.name(subject).into();
-        self.annotate(&mut event, Some(text));
+        // An older server lets clients add annotations, which could leave no room for the text.
+        event["metadata"]["annotations"] = json!({self.annotation: text});
         let after = Some(event);
         Some(Edit { before, after })
     }
@@ -209,7 +231,12 @@ impl Topic {
         view.of().find(&subject.key.namespace, &self.name(subject))
     }
 
-    fn name(&self, subject: &Object) -> String {
+    /// Whether an object with this key can have a note of the topic.
+    pub(crate) fn is_about(&self, key: &Key) -> bool {
+        self.resources.contains(&&*key.resource)
+    }
+
+    pub(crate) fn name(&self, subject: &Object) -> String {
         format!("{}{}", subject.meta.uid, self.suffix)
     }
 }

@@ -31,7 +31,8 @@ pub struct User {
 pub enum Origin {
     /// A request at the API.
     Client,
-    /// A controller. It has all rights, and passes admission as a client does.
+    /// A controller. It has all rights, and passes admission as a client does. Only its Events skip
+    /// policies and webhooks.
     Controller,
     /// The server itself, for a node or a forecast. Policies and webhooks are not asked, so a
     /// webhook that is down cannot take nodes with it.

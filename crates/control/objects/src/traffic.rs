@@ -37,7 +37,10 @@ impl Draft<'_> {
     /// # Errors
     /// 413.
     pub fn put_traffic_record(&mut self, object: &Value) -> Result<Key, VerbError> {
-        let key = key(meta_text(object, "name"));
+        self.put_record(key(meta_text(object, "name")), object)
+    }
+
+    pub(crate) fn put_record(&mut self, key: Key, object: &Value) -> Result<Key, VerbError> {
         self.transaction
             .preconditions
             .push(match self.view.get(&key) {

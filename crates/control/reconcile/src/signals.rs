@@ -51,6 +51,7 @@ struct Cluster {
     woken: BTreeSet<Work>,
     clock: Arc<manual::ManualClock>,
     timers: BTreeMap<Work, Timestamp>,
+    origin: pontoon_objects::Origin,
 }
 
 struct Alive(Timestamp);
@@ -77,6 +78,7 @@ impl Cluster {
             woken: BTreeSet::new(),
             clock,
             timers: BTreeMap::new(),
+            origin: pontoon_objects::Origin::Server,
         };
         // A leader begins with all keys.
         for (index, controller) in cluster.controllers.iter().enumerate() {
@@ -112,7 +114,7 @@ impl Cluster {
     /// Does what somebody wants, unless it is not valid.
     fn carry_out(&mut self, intents: Vec<Intent>) -> bool {
         let mut request = transaction::request("test", Term(1), &self.world);
-        request.origin = pontoon_objects::Origin::Server;
+        request.origin = self.origin;
         // Services get addresses only in a cluster that has a range.
         request.addresses = transaction::addresses(&intents, &self.view).unwrap_or_default();
         let built = transaction::draft(&intents, &request, &self.view);

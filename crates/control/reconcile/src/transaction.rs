@@ -3,6 +3,7 @@
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use pontoon_api::Term;
 use pontoon_controllers::Intent;
+use pontoon_objects::internal::memory;
 use pontoon_objects::json::{meta_text, timestamp};
 use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::write::Current;
@@ -75,8 +76,12 @@ pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> 
         Intent::Create(object) if traffic::is_record(object) => {
             return Ok(draft.put_traffic_record(object)?);
         }
+        Intent::Create(object) | Intent::Update { object, .. } if memory::is_record(object) => {
+            return Ok(memory::put(draft, object)?);
+        }
         Intent::Create(object) => return draft.create_replica(&target(view, object)?, object),
         Intent::Update { base, object, part } => {
+            memory::migration::fence(draft, &base.key);
             let target = stored_target(view, base, object)?.part(part.subresource());
             let (current, body) = (
                 draft.read(&target, base)?,

@@ -1,6 +1,8 @@
 //! The state of controllers leaves the annotations of users' objects, and can return. After each step
 //! a full pass must find nothing.
 
+mod records;
+
 use super::*;
 use pontoon_objects::notes::{CONFIG, LABEL, ROUTING};
 use pontoon_state::level;
@@ -15,19 +17,23 @@ impl Cluster {
     /// A cluster in which each controller has something to remember.
     fn annotated() -> Self {
         let mut cluster = Self::start();
-        cluster.add("v1", "Namespace", "kube-system", json!({}));
-        cluster.add_gateway("one", "192.0.2.1");
-        cluster.add_ingress("default/web", "/");
-        cluster.add_balancer("default/served", 8_080);
-        cluster.add_balancer("default/refused", 22);
-        let mut workload = cluster.made("Deployment", 1, true);
+        cluster.add_subjects();
+        cluster
+    }
+
+    fn add_subjects(&mut self) {
+        self.add("v1", "Namespace", "kube-system", json!({}));
+        self.add_gateway("one", "192.0.2.1");
+        self.add_ingress("default/web", "/");
+        self.add_balancer("default/served", 8_080);
+        self.add_balancer("default/refused", 22);
+        let mut workload = self.made("Deployment", 1, true);
         workload["metadata"]["annotations"] = json!({"rollout.pontoon/on-config-change": "true"});
         workload["spec"]["template"]["spec"]["containers"][0]["envFrom"] =
             json!([{"configMapRef": {"name": "conf"}}]);
-        cluster.add("v1", "ConfigMap", "default/conf", json!({}));
-        assert!(cluster.carry_out(vec![Intent::Create(workload)]));
-        cluster.settle();
-        cluster
+        self.add("v1", "ConfigMap", "default/conf", json!({}));
+        assert!(self.carry_out(vec![Intent::Create(workload)]));
+        self.settle();
     }
 
     fn add_gateway(&mut self, name: &str, address: &str) {
@@ -79,8 +85,8 @@ impl Cluster {
         !self.json(WORKLOAD)["spec"]["template"]["metadata"]["annotations"].is_null()
     }
 
-    fn wait_an_hour(&mut self) {
-        self.clock.advance(Duration::from_secs(3_700));
+    fn let_pass(&mut self, seconds: u64) {
+        self.clock.advance(Duration::from_secs(seconds));
         self.woken
             .extend(std::mem::take(&mut self.timers).into_keys());
         self.settle();
@@ -147,7 +153,7 @@ fn a_note_lasts_as_long_as_its_object_needs_it() {
     let events = |cluster: &Cluster| Vec::from_iter(cluster.view.list("events", None).cloned());
     let first = events(&cluster);
     assert_eq!(first.len(), 2);
-    cluster.wait_an_hour();
+    cluster.let_pass(3_700);
     assert_eq!(events(&cluster), first);
 
     assert!(cluster.carry_out(first.into_iter().map(Intent::Remove).collect()));
@@ -158,6 +164,6 @@ fn a_note_lasts_as_long_as_its_object_needs_it() {
     cluster.drop_object(INGRESS);
     let workload = cluster.at(WORKLOAD).unwrap();
     assert!(CONFIG.event(&cluster.view, &workload).is_none());
-    cluster.wait_an_hour();
+    cluster.let_pass(3_700);
     assert_eq!(events(&cluster), []);
 }
