@@ -6,7 +6,7 @@ use crate::summaries::may_differ;
 use k8s_openapi::api::core::v1::{ResourceQuota, ResourceQuotaSpec};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use pontoon_api::Part;
-use pontoon_objects::quota;
+use pontoon_objects::internal::Quota;
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -39,16 +39,17 @@ impl Controller for QuotaController {
         let Some(base) = view.get(key) else {
             return Ok(plan);
         };
-        let mut object = base.value()?;
-        let count = quota::count(view, &object, context.now);
+        let count = view.summary::<Quota>(base)?.count(view, context.now);
         if let Some(time) = count.changes_at {
             plan.look_again(time.duration_since(context.now).unsigned_abs());
         }
-        if object["status"] != count.status {
-            object["status"] = count.status;
+        let mut quota: ResourceQuota = base.content()?;
+        let status = serde_json::from_value(count.status)?;
+        if quota.status != status {
+            quota.status = status;
             plan.writes.push(Intent::Update {
                 base: base.clone(),
-                object,
+                object: serde_json::to_value(quota)?,
                 part: Part::Status,
             });
         }
@@ -70,17 +71,17 @@ impl Summary for Bounds {
     }
 }
 
-fn needs_count(view: &View, stored: &Object, change: &Change) -> Result<bool, DecodeError> {
+fn needs_count(view: &View, stored: &Arc<Object>, change: &Change) -> Result<bool, DecodeError> {
     let object = change.object();
     if object.key == stored.key {
         return Ok(may_differ::<Bounds>(view, change));
     }
-    let (quota, resource) = (stored.value()?, &object.key.resource);
-    if !quota::concerns(&quota, resource) {
+    let quota = view.summary::<Quota>(stored)?;
+    if !quota.concerns(&object.key.resource) {
         return Ok(false);
     }
     let taken = |version: &Option<Arc<Object>>| match version {
-        Some(found) => found.value().map(|it| quota::taken(&quota, resource, &it)),
+        Some(found) => quota.taken_by(found),
         None => Ok(BTreeMap::new()),
     };
     Ok(match &change.before {

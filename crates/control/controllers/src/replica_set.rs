@@ -23,8 +23,9 @@ use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetCondition, ReplicaSetStat
 use k8s_openapi::api::core::v1::{Pod, ServiceAccount};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pontoon_api::Part;
 use pontoon_api::Resource as _;
-use pontoon_api::{Part, admission};
+use pontoon_api::internal::admission;
 use pontoon_objects::quota::QUOTAS;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
@@ -252,22 +253,18 @@ fn read(object: &Object) -> Result<(OwnerKind, ReplicaSet), PlanError> {
 /// Why the pod must wait for its service account or runtime class, if so. These often come a moment
 /// after the set, so their absence is no failure of the plan. Admission judges everything else.
 fn refusal(view: &View, pod: &Pod) -> Option<String> {
-    let class = |name: &str| {
-        let class = view.get(&Key::of::<RuntimeClass>("", name))?;
-        class.value().ok()
-    };
     let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
-    let account = |name: &str| {
-        let account = view.get(&Key::of::<ServiceAccount>(namespace, name))?;
-        account.value().ok()
-    };
-    let spec = pod.spec.as_ref();
-    let mut tried = json!({"spec": {
-        "serviceAccountName": spec.and_then(|it| it.service_account_name.as_deref()),
-        "runtimeClassName": spec.and_then(|it| it.runtime_class_name.as_deref()),
-    }});
-    let refused = admission::service_account(&mut tried, namespace, None, account)
-        .and_then(|()| admission::create(&mut tried, class))
+    let (own, mut tried) = (pod.spec.as_ref()?, Pod::default());
+    let spec = tried.spec.get_or_insert_default();
+    spec.service_account_name = own.service_account_name.clone();
+    spec.runtime_class_name = own.runtime_class_name.clone();
+    let class = admission::named(&spec.runtime_class_name)
+        .and_then(|name| view.of::<RuntimeClass>().find("", name)?.shared().ok());
+    let account = (view.of::<ServiceAccount>()).find(namespace, admission::account_name(spec));
+    let account = account.and_then(|it| it.shared().ok());
+    let of_class = admission::create(spec, class.as_deref(), None);
+    let refused = admission::service_account(&mut tried, namespace, None, account.as_deref())
+        .and(of_class)
         .err()?;
     let name = pod.metadata.generate_name.as_deref().unwrap_or_default();
     Some(format!("pods \"{name}\" is forbidden: {refused}"))

@@ -50,7 +50,7 @@ pub(crate) use devices::with_selectors;
 pub(crate) use lifecycle::living_namespace;
 
 /// Changes a body before the kind validates it. A generated name and the uid are not there yet.
-/// [`Body::to_mut`] makes the kind decode it again, so a step calls that only for a change.
+/// [`Review::edit`] encodes the body again, so a step calls that only for a change.
 type Mutation = fn(&Review<'_>, &mut Body) -> Result<(), Stop>;
 
 /// Looks at the object as it will be stored. A deletion has none.

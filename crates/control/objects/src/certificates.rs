@@ -5,7 +5,7 @@ pub mod trust_bundle;
 
 pub use issuer::Issuer;
 
-use crate::json::timestamp;
+use crate::json::time;
 use crate::rbac::inherent::node_of;
 use crate::rbac::{Access, Request};
 use crate::{Origin, Review, Stop, User};
@@ -18,7 +18,7 @@ use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
 use pontoon_api::{Body, FieldError};
 use pontoon_state::View;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// The API group of the requests.
 pub const GROUP: &str = "certificates.k8s.io";
@@ -94,34 +94,32 @@ pub(crate) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
     if !review.target.is(GROUP, PLURAL) {
         return Ok(());
     }
-    let object = body.to_mut();
-    let Some(old) = review.old else {
-        if let Some(spec) = object.get_mut("spec").filter(|spec| spec.is_object()) {
-            let user = review.user;
-            spec["username"] = json!(user.name);
-            spec["groups"] = json!(user.groups);
-            spec["uid"] = json!(user.uid);
-            spec["extra"] = json!(Some(&user.extra).filter(|extra| !extra.is_empty()));
+    let (user, old) = (review.user, review.old_as::<CertificateSigningRequest>()?);
+    Ok(review.edit(body, |new: &mut CertificateSigningRequest| {
+        let Some(old) = old else {
+            new.spec.username = Some(user.name.clone());
+            new.spec.groups = Some(user.groups.clone());
+            new.spec.uid = Some(user.uid.clone());
+            new.spec.extra = Some(user.extra.clone()).filter(|extra| !extra.is_empty());
+            return;
+        };
+        let mut stored = old.status.iter().flat_map(|it| &it.conditions).flatten();
+        for new in new
+            .status
+            .iter_mut()
+            .flat_map(|it| &mut it.conditions)
+            .flatten()
+        {
+            let [updated, changed] = match stored.next() {
+                Some(old) if old.type_ == new.type_ && old.status == new.status => {
+                    [&old.last_update_time, &old.last_transition_time].map(Clone::clone)
+                }
+                _ => [review.now; 2].map(time).map(Some),
+            };
+            new.last_update_time = new.last_update_time.take().or(updated);
+            new.last_transition_time = new.last_transition_time.take().or(changed);
         }
-        return Ok(());
-    };
-    let conditions = object
-        .pointer_mut("/status/conditions")
-        .and_then(Value::as_array_mut);
-    for (index, condition) in conditions.into_iter().flatten().enumerate() {
-        let before = &old["status"]["conditions"][index];
-        let same = before["type"] == condition["type"] && before["status"] == condition["status"];
-        for time in ["lastUpdateTime", "lastTransitionTime"] {
-            if condition.is_object() && condition[time].is_null() {
-                condition[time] = if same {
-                    before[time].clone()
-                } else {
-                    timestamp(review.now).into()
-                };
-            }
-        }
-    }
-    Ok(())
+    })?)
 }
 
 /// Only `approval` decides, only `status` takes the certificate, and each needs a right for the signer.

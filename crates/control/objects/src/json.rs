@@ -2,6 +2,7 @@
 
 use crate::Target;
 use crate::error::VerbError;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::limits::OBJECT_BYTES;
 use pontoon_api::validation::{FieldError, Path};
 use pontoon_state::encoding::Encoded;
@@ -66,6 +67,11 @@ pub fn meta_mut(object: &mut Value) -> Result<&mut Map<String, Value>, VerbError
 /// Time as Kubernetes writes it, in whole seconds.
 pub fn timestamp(now: jiff::Timestamp) -> String {
     now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+}
+
+/// As [`timestamp`], for a typed object.
+pub(crate) fn time(now: jiff::Timestamp) -> Time {
+    Time(jiff::Timestamp::from_second(now.as_second()).unwrap_or(now))
 }
 
 /// Puts a condition in the place of the one of its type.

@@ -19,7 +19,6 @@
 )]
 
 pub mod admission;
-mod amounts;
 mod catalogue;
 pub mod certificates;
 mod choices;
@@ -35,6 +34,7 @@ pub mod json;
 pub mod limits;
 pub mod node_restriction;
 pub mod notes;
+mod outline;
 pub mod pools;
 pub mod quota;
 pub mod rbac;

@@ -7,19 +7,19 @@
 pub mod addresses;
 pub mod labels;
 
-use crate::json::items;
 use crate::rbac::inherent::node_of;
 use crate::{Operation, Review, Stop};
 use addresses::Claimant;
 use k8s_openapi::Resource as _;
 use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod, PodStatus};
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceSlice};
 use k8s_openapi::api::storage::v1::CSINode;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::Resource as _;
 use pontoon_api::device_claim;
 use pontoon_state::View;
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// What of a claim's status tells how far its node has grown it.
@@ -30,35 +30,12 @@ const GROWTH: [&str; 4] = [
     "allocatedResourceStatuses",
 ];
 
-/// What a node does not change of its pods. Services and controllers go by labels and owners.
-const POD_FIXED: [&str; 6] = [
-    "/metadata/labels",
-    "/metadata/ownerReferences",
-    "/metadata/finalizers",
-    "/status/resourceClaimStatuses",
-    "/status/extendedResourceClaimStatus",
-    "/status/nominatedNodeName",
-];
-
-/// What a node never sets on its Node. All nodes route to the pod range. An owner that does not
-/// exist has the Node collected, and it would come back without taints. A finalizer keeps it.
-const NODE_FIXED: [&str; 5] = [
-    "/spec/podCIDR",
-    "/spec/podCIDRs",
-    "/spec/configSource",
-    "/metadata/ownerReferences",
-    "/metadata/finalizers",
-];
-
-/// What a node sets only when it registers.
-const NODE_AT_FIRST: [&str; 2] = ["/spec/taints", "/spec/unschedulable"];
-
 /// The step of admission.
-pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+pub(crate) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
     let Some(node) = node_of(review.user) else {
         return Ok(());
     };
-    let (target, new) = (review.target, object.unwrap_or(&Value::Null));
+    let target = review.target;
     let is_own = target.name == node;
     let kind = target.descriptor();
     let objection = match (kind.group, kind.plural) {
@@ -70,9 +47,9 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         {
             Some("may write only the Lease of its own name in kube-node-lease".to_owned())
         }
-        ("", Node::RESOURCE) => of_node(review, node, new),
-        ("", Pod::RESOURCE) => of_pod(review, node, new),
-        ("", PersistentVolumeClaim::RESOURCE) => of_claim(review, new),
+        ("", Node::RESOURCE) => of_node(review, node, review.old_as()?, review.new_as()?),
+        ("", Pod::RESOURCE) => of_pod(review, node, review.update_of()?),
+        ("", PersistentVolumeClaim::RESOURCE) => of_claim(review, review.update_of()?),
         (ResourceSlice::GROUP, ResourceSlice::URL_PATH_SEGMENT) => {
             let slice = review.old_as::<ResourceSlice>()?.or(review.new_as()?);
             let owner = slice.and_then(|it| it.spec.node_name.as_deref());
@@ -110,22 +87,33 @@ pub(crate) fn has_consumer(view: &View, node: &str, namespace: &str, name: &str)
     consumers.any(|it| device_claim::is_pod(it) && has_pod(view, node, namespace, &it.name))
 }
 
-fn of_node(review: &Review<'_>, node: &str, new: &Value) -> Option<String> {
-    let old = review.old.unwrap_or(&Value::Null);
-    let fixed = match review.operation {
-        Operation::Create => changed(old, new, &NODE_FIXED),
-        Operation::Update => changed(old, new, &[&NODE_FIXED[..], &NODE_AT_FIRST].concat()),
-        Operation::Delete => return Some("may not delete its Node, which has its taints".into()),
-        Operation::Connect => return None,
-    };
-    if let Some(field) = fixed {
+fn of_node(
+    review: &Review<'_>,
+    node: &str,
+    old: Option<&Node>,
+    new: Option<&Node>,
+) -> Option<String> {
+    if review.operation == Operation::Delete {
+        return Some("may not delete its Node, which has its taints".into());
+    }
+    let (absent, is_update) = (Node::default(), old.is_some());
+    let (old, new) = (old.unwrap_or(&absent), new?);
+    let [was, is] = [old, new].map(|it| it.spec.clone().unwrap_or_default());
+    // All nodes route to the pod range. A node sets the last two only when it registers.
+    let fixed = changed("spec.podCIDR", &was.pod_cidr, &is.pod_cidr)
+        .or(changed("spec.podCIDRs", &was.pod_cidrs, &is.pod_cidrs))
+        .or((was.config_source != is.config_source).then_some("spec.configSource"))
+        .or(changed_ownership(&old.metadata, &new.metadata));
+    let at_first = changed("spec.taints", &was.taints, &is.taints);
+    let cordon = changed("spec.unschedulable", &was.unschedulable, &is.unschedulable);
+    if let Some(field) = fixed.or(at_first.or(cordon).filter(|_| is_update)) {
         return Some(format!("may not set its own {field}"));
     }
-    let (before, after) = (&old["metadata"]["labels"], &new["metadata"]["labels"]);
-    let keys = [before, after].into_iter().filter_map(Value::as_object);
-    let keys: BTreeSet<&String> = keys.flat_map(|labels| labels.keys()).collect();
+    let both = [old, new].map(|it| it.metadata.labels.as_ref());
+    let keys: BTreeSet<&String> = both.iter().flatten().flat_map(|it| it.keys()).collect();
     let is_refused = |key: &&str| {
-        before[*key] != after[*key] && !labels::may_set(review.view, node, key, &after[*key])
+        let [before, after] = both.map(|labels| labels?.get(*key));
+        before != after && !labels::may_set(review.view, node, key, &json!(after))
     };
     let refused: Vec<&str> = keys
         .into_iter()
@@ -138,12 +126,13 @@ fn of_node(review: &Review<'_>, node: &str, new: &Value) -> Option<String> {
             "may not set or remove these labels, an administrator may: {labels}"
         ));
     }
-    let claimant = Claimant::of(review.view, review.request, node, old);
-    let (_, refusals) = claimant.sift(&new["status"]["addresses"]);
+    let stored = review.old.unwrap_or(&Value::Null);
+    let claimant = Claimant::of(review.view, review.request, node, stored);
+    let (_, refusals) = claimant.sift(&json!(new.status.as_ref()?.addresses));
     refusals.first().map(|why| format!("may not have {why}"))
 }
 
-fn of_pod(review: &Review<'_>, node: &str, new: &Value) -> Option<String> {
+fn of_pod(review: &Review<'_>, node: &str, update: Option<[&Pod; 2]>) -> Option<String> {
     let target = review.target;
     let is_done_by_nodes = matches!(
         (review.operation, target.subresource.as_str()),
@@ -155,41 +144,69 @@ fn of_pod(review: &Review<'_>, node: &str, new: &Value) -> Option<String> {
     if !has_pod(review.view, node, &target.namespace, &target.name) {
         return Some("may touch only the pods that are bound to it".into());
     }
-    let old = review.old.filter(|_| !new.is_null())?;
-    if let Some(field) = changed(old, new, &POD_FIXED) {
+    let ([old, new], absent) = (update?, PodStatus::default());
+    let [was, is] = [old, new].map(|it| it.status.as_ref().unwrap_or(&absent));
+    let extended = was.extended_resource_claim_status != is.extended_resource_claim_status;
+    // Services and controllers go by labels and owners.
+    let fixed = changed(
+        "metadata.labels",
+        &old.metadata.labels,
+        &new.metadata.labels,
+    )
+    .or(changed_ownership(&old.metadata, &new.metadata))
+    .or(changed(
+        "status.resourceClaimStatuses",
+        &was.resource_claim_statuses,
+        &is.resource_claim_statuses,
+    ))
+    .or(extended.then_some("status.extendedResourceClaimStatus"))
+    .or(changed(
+        "status.nominatedNodeName",
+        &was.nominated_node_name,
+        &is.nominated_node_name,
+    ));
+    if let Some(field) = fixed {
         return Some(format!("may not change {field} of a pod"));
     }
-    let foreign = addresses::foreign_to_pods(review.view, node, &new["status"], &old["status"]);
+    let [was, is] = [was, is].map(|it| {
+        json!({"podIP": it.pod_ip, "podIPs": it.pod_ips, "hostIP": it.host_ip, "hostIPs": it.host_ips})
+    });
+    let foreign = addresses::foreign_to_pods(review.view, node, &is, &was);
     let (field, address) = foreign.first()?;
     Some(format!(
         "may not report {address} as {field}: it is not an address of the node or of its pod range"
     ))
 }
 
-fn of_claim(review: &Review<'_>, new: &Value) -> Option<String> {
-    let rest = |claim: &Value| {
+fn of_claim(review: &Review<'_>, update: Option<[&PersistentVolumeClaim; 2]>) -> Option<String> {
+    let rest = |claim: &PersistentVolumeClaim| {
         let mut claim = claim.clone();
-        for (part, members) in [
-            ("status", &GROWTH[..]),
-            ("metadata", &["resourceVersion", "managedFields"]),
-        ] {
-            if let Some(part) = claim.get_mut(part).and_then(Value::as_object_mut) {
-                part.retain(|member, _| !members.contains(&member.as_str()));
-            }
-        }
+        let (metadata, status) = (&mut claim.metadata, claim.status.get_or_insert_default());
+        (metadata.resource_version, metadata.managed_fields) = (None, None);
+        (status.capacity, status.conditions) = (None, None);
+        status.allocated_resources = None;
+        status.allocated_resource_statuses = None;
         claim
     };
-    let is_growth =
-        review.target.subresource == "status" && review.old.map(rest) == Some(rest(new));
+    let is_growth = review.target.subresource == "status"
+        && update.is_some_and(|[old, new]| rest(old) == rest(new));
     (!is_growth).then(|| format!("may change only status.{{{}}}", GROWTH.join(",")))
 }
 
-/// The first of these fields that differs. An empty list is the same as none.
-fn changed(old: &Value, new: &Value, pointers: &[&str]) -> Option<String> {
-    fn set<'a>(object: &'a Value, pointer: &str) -> Option<&'a Value> {
-        let is_empty = |it: &Value| it.is_null() || (it.is_array() && items(it).len() == 0);
-        object.pointer(pointer).filter(|value| !is_empty(value))
-    }
-    let differs = |pointer: &&&str| set(old, pointer) != set(new, pointer);
-    Some(pointers.iter().find(differs)?[1..].replace('/', "."))
+/// An owner that does not exist has the object collected, and a Node would come back without its
+/// taints. A finalizer keeps the object.
+fn changed_ownership(old: &ObjectMeta, new: &ObjectMeta) -> Option<&'static str> {
+    let (before, after) = (&old.owner_references, &new.owner_references);
+    let finalizers = changed("metadata.finalizers", &old.finalizers, &new.finalizers);
+    changed("metadata.ownerReferences", before, after).or(finalizers)
+}
+
+/// The field, if its values differ. An empty value is the same as none.
+fn changed<'a, T: Default + PartialEq>(
+    field: &'a str,
+    old: &Option<T>,
+    new: &Option<T>,
+) -> Option<&'a str> {
+    let empty = T::default();
+    (old.as_ref().unwrap_or(&empty) != new.as_ref().unwrap_or(&empty)).then_some(field)
 }

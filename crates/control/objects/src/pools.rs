@@ -1,12 +1,12 @@
 //! The pools of addresses that a cluster has.
 
-use crate::json::meta_text;
+use crate::outline::{self, Metadata};
 use crate::{Review, Stop, VerbError};
-use k8s_openapi::api::core::v1::ConfigMap;
+use k8s_openapi::api::core::v1::{ConfigMap, ServiceSpec};
 use pontoon_api::Resource as _;
 use pontoon_api::pool::{self, Pool};
 use pontoon_state::{Key, View};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The key of the ConfigMap that declares the pools.
@@ -25,17 +25,19 @@ pub fn is_source(key: &Key) -> bool {
 /// The pools by name.
 #[must_use]
 pub fn of(view: &View) -> BTreeMap<String, Pool> {
-    let source = view.get(&source()).and_then(|found| found.value().ok());
+    let source = view
+        .get(&source())
+        .and_then(|found| found.content::<ConfigMap>().ok());
     source
-        .and_then(|source| pool::parse(&source["data"]).ok())
+        .and_then(|source| pool::parse(&json!(source.data)).ok())
         .unwrap_or_default()
 }
 
 /// The name of the pool that a service asks for, which may not exist. `None` stands for the nodes.
 #[must_use]
 pub fn chosen<'a>(pools: &'a BTreeMap<String, Pool>, service: &'a Value) -> Option<&'a str> {
-    let asked = service["spec"]["loadBalancerIP"].as_str();
-    let named = service["metadata"]["annotations"][pool::ANNOTATION].as_str();
+    let asked = outline::spec::<ServiceSpec>(service).load_balancer_ip;
+    let named = Metadata::of(service).annotations.text(pool::ANNOTATION);
     let name = named.or_else(|| match asked.and_then(|asked| asked.parse().ok()) {
         Some(address) => {
             let found = pools.iter().find(|(_, it)| it.ranges.contains(address));
@@ -49,20 +51,18 @@ pub fn chosen<'a>(pools: &'a BTreeMap<String, Pool>, service: &'a Value) -> Opti
 /// Whether a service only holds an address for the gateway, and leads to no pods.
 #[must_use]
 pub fn holds_for_gateway(service: &Value) -> bool {
-    let selector = service["spec"]["selector"].as_object();
-    service["metadata"]["labels"][pool::GATEWAY].is_string()
-        && selector.is_none_or(|all| all.is_empty())
+    let selector = || outline::spec::<ServiceSpec>(service).selector;
+    Metadata::of(service).labels.contains_key(pool::GATEWAY)
+        && selector().is_none_or(|all| all.is_empty())
 }
 
 /// Refuses a wrong declaration, which would take the addresses from all services.
-pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    let declares = |object: &&Value| {
-        review.writes_kind::<ConfigMap>()
-            && review.target.namespace == pool::NAMESPACE
-            && meta_text(object, "name") == pool::NAME
-    };
-    if let Some(object) = object.filter(declares) {
-        pool::parse(&object["data"]).map_err(|error| VerbError::Invalid {
+pub(crate) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+    if let Some(map) = review.new_as::<ConfigMap>()?
+        && review.target.namespace == pool::NAMESPACE
+        && review.target.name == pool::NAME
+    {
+        pool::parse(&json!(map.data)).map_err(|error| VerbError::Invalid {
             group: String::new(),
             kind: "ConfigMap".into(),
             name: pool::NAME.into(),

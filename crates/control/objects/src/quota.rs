@@ -2,19 +2,27 @@
 //! ([`pontoon_state::tally`]), so no number of writers passes a limit. What is given back is found by
 //! the quota controller, which counts again and writes only if nobody has added since.
 
+mod compat;
+mod pod;
+pub(crate) mod rules;
+#[cfg(test)]
+mod tests;
 mod usage;
 
-use crate::amounts::{self, Amounts};
-use crate::json::meta_text;
+pub use compat::{concerns, count, taken};
+
 use crate::{Target, VerbError};
-use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::ResourceQuota;
 use pontoon_api::Resource as _;
+use pontoon_api::pod::{Amounts, add};
 use pontoon_api::quantity::Quantity;
 use pontoon_state::tally::{self, Addition};
 use pontoon_state::{Key, Transaction, View, Write};
-use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use rules::Quota;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use usage::Consumer;
 
 /// The resource that quotas are stored under.
 pub const QUOTAS: &str = ResourceQuota::RESOURCE;
@@ -39,78 +47,6 @@ struct Charge {
     hard: Amounts,
 }
 
-/// Whether a quota counts objects of this resource.
-#[must_use]
-pub fn concerns(quota: &Value, resource: &str) -> bool {
-    let mut names = quota["spec"]["hard"].as_object().into_iter().flatten();
-    names.any(|(name, _)| usage::resource_of(name) == Some(resource))
-}
-
-/// What an object takes from a quota.
-#[must_use]
-pub fn taken(quota: &Value, resource: &str, object: &Value) -> BTreeMap<String, Quantity> {
-    if !usage::is_in_scope(quota, resource, object) {
-        return Amounts::new();
-    }
-    let mut taken = usage::of(resource, object);
-    taken.retain(|name, amount| !amount.is_zero() && quota["spec"]["hard"].get(name).is_some());
-    taken
-}
-
-/// Counts what a quota's namespace uses. It decodes the pods, services and claims that the quota
-/// concerns; other objects cost nothing.
-#[must_use]
-pub fn count(view: &View, quota: &Value, now: Timestamp) -> Count {
-    let namespace = Some(meta_text(quota, "namespace"));
-    let (mut used, mut weighed) = (Amounts::new(), BTreeSet::new());
-    let hard = amounts::read(&quota["spec"]["hard"]);
-    for name in hard.keys() {
-        let Some(resource) = usage::resource_of(name) else {
-            continue;
-        };
-        let mut count = 0;
-        if usage::WEIGHED.contains(&resource) {
-            weighed.insert(resource);
-        } else if usage::is_in_scope(quota, resource, &Value::Null) {
-            count = i64::try_from(view.count(resource, namespace)).unwrap_or(i64::MAX);
-        }
-        used.insert(name.clone(), Quantity::from_units(count));
-    }
-    let mut changes_at = None;
-    for resource in weighed {
-        for stored in view.of_resource(resource).list(namespace) {
-            let Ok(mut object) = stored.object().value() else {
-                // A quota takes no charge for what has no known usage.
-                used.retain(|name, _| usage::resource_of(name) != Some(resource));
-                break;
-            };
-            match overdue_at(&object).filter(|_| resource == Pod::RESOURCE) {
-                Some(time) if time <= now => object["status"]["phase"] = "Failed".into(),
-                time => changes_at = changes_at.into_iter().chain(time).min(),
-            }
-            amounts::add(&mut used, &taken(quota, resource, &object));
-        }
-    }
-    let stored = amounts::read(&quota["status"]["used"]);
-    let mut status = json!({});
-    for (name, limit) in &hard {
-        status["hard"][name] = limit.to_string().into();
-        if let Some(used) = used.get(name) {
-            // An equal amount keeps its notation, so that the count writes nothing.
-            let same = stored.get(name).filter(|stored| *stored == used);
-            status["used"][name] = same.unwrap_or(used).to_string().into();
-        }
-    }
-    Count { status, changes_at }
-}
-
-/// From when a deleted pod does not count: a pod on a lost node must not block its replacement.
-fn overdue_at(pod: &Value) -> Option<Timestamp> {
-    let end: Timestamp = meta_text(pod, "deletionTimestamp").parse().ok()?;
-    let grace = pod["metadata"]["deletionGracePeriodSeconds"].as_i64()?;
-    end.checked_add(SignedDuration::from_secs(grace)).ok()
-}
-
 impl Charges {
     /// Charges what `new` takes beyond `old` to every quota of its namespace.
     pub(crate) fn add(
@@ -123,24 +59,34 @@ impl Charges {
         if target.subresource == "status" {
             return Ok(());
         }
+        let mut decoded = None;
         for stored in view.list(QUOTAS, Some(&target.namespace)) {
-            let (quota, resource) = (stored.value()?, target.kind.storage());
-            if !concerns(&quota, &resource) || !usage::is_in_scope(&quota, &resource, new) {
+            let (quota, resource) = (view.summary::<Quota>(stored)?, target.kind.storage());
+            if !quota.concerns(&resource) {
+                continue;
+            }
+            let unreadable = |error| VerbError::Internal(format!("the usage is unknown: {error}"));
+            let read = |object| Consumer::written(&resource, object).map_err(unreadable);
+            let (old, new) = match &mut decoded {
+                Some(both) => &*both,
+                none => &*none.insert((old.map(read).transpose()?, read(new)?)),
+            };
+            if !quota.covers(new) {
                 continue;
             }
             let name = &stored.key.name;
-            if old.is_none()
-                && resource == Pod::RESOURCE
-                && let Some(missing) = usage::unstated(&quota, new)
+            if let (None, Consumer::Pod(pod)) = (old, new)
+                && let Some(missing) = pod.unstated(&quota.hard)
             {
                 return Err(
                     target.forbidden(format!("failed quota: {name}: must specify {missing}"))
                 );
             }
             let before = old
-                .map(|old| taken(&quota, &resource, old))
+                .as_ref()
+                .map(|old| quota.taken(&resource, old))
                 .unwrap_or_default();
-            let mut more = taken(&quota, &resource, new);
+            let mut more = quota.taken(&resource, new);
             more.retain(|name, amount| {
                 *amount = amount.minus(before.get(name).unwrap_or(&Quantity::ZERO));
                 *amount > Quantity::ZERO
@@ -151,12 +97,12 @@ impl Charges {
             let charge = self.0.entry(stored.key.clone()).or_insert_with(|| Charge {
                 target: target.clone(),
                 taken: Amounts::new(),
-                hard: amounts::read(&quota["spec"]["hard"]),
+                hard: quota.hard.clone(),
             });
-            let mut used = amounts::read(&quota["status"]["used"]);
-            amounts::add(&mut used, &charge.taken);
+            let mut used = quota.used.clone();
+            add(&mut used, &charge.taken);
             fits(name, &more, &used, &charge.hard).map_err(|why| target.forbidden(why))?;
-            amounts::add(&mut charge.taken, &more);
+            add(&mut charge.taken, &more);
         }
         Ok(())
     }

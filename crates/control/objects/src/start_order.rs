@@ -1,15 +1,13 @@
 //! Which pods have a start order. Admission gives them a scheduling gate, and a controller removes it.
 
-use crate::json::items;
 use crate::{Review, Stop};
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
-use k8s_openapi::api::core::v1::{Pod, ReplicationController};
+use k8s_openapi::api::core::v1::{Pod, PodSchedulingGate, ReplicationController};
 use pontoon_api::start_order::{GATE, START_AFTER};
 use pontoon_api::{Body, Resource as _};
 use pontoon_state::{DecodeError, Key, Object, Owner, Summary, View};
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The annotation [`START_AFTER`] of any object.
@@ -92,38 +90,48 @@ pub fn inherited(
 /// The step of admission that adds the gate. A pod has the label exactly as long as the gate, because
 /// the controller finds it by the label.
 pub(crate) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
-    if !review.writes_kind::<Pod>() || !body["spec"].is_object() {
+    if !review.writes_kind::<Pod>() {
         return Ok(());
     }
-    let gates = || items(&body["spec"]["schedulingGates"]);
-    let mut is_gated = gates().any(|gate| gate["name"] == GATE);
-    if !is_gated && review.old.is_none() && has_order(review, body) {
-        let all: Value = gates().cloned().chain([json!({"name": GATE})]).collect();
-        body.to_mut()["spec"]["schedulingGates"] = all;
-        is_gated = true;
+    let pod: &Pod = review.read(body)?;
+    let gates = pod.spec.iter().flat_map(|it| &it.scheduling_gates);
+    let has_gate = gates.flatten().any(|gate| gate.name == GATE);
+    let needs_gate = !has_gate && review.old.is_none() && has_order(review, pod);
+    let label = pod.metadata.labels.as_ref().and_then(|it| it.get(GATE));
+    if !needs_gate && has_gate == label.is_some_and(|it| it == "true") {
+        return Ok(());
     }
-    if is_gated != (body["metadata"]["labels"][GATE] == "true") && body["metadata"].is_object() {
-        match &mut body.to_mut()["metadata"]["labels"] {
-            Value::Object(labels) if !is_gated => _ = labels.remove(GATE),
-            labels @ (Value::Object(_) | Value::Null) => labels[GATE] = "true".into(),
-            _ => {}
+    Ok(review.edit(body, |pod: &mut Pod| {
+        if let Some(spec) = pod.spec.as_mut().filter(|_| needs_gate) {
+            let gates = spec.scheduling_gates.get_or_insert_default();
+            gates.push(PodSchedulingGate { name: GATE.into() });
         }
-    }
-    Ok(())
+        let labels = pod.metadata.labels.get_or_insert_default();
+        if has_gate || needs_gate {
+            labels.insert(GATE.into(), "true".into());
+        } else {
+            labels.remove(GATE);
+        }
+    })?)
 }
 
-fn has_order(review: &Review<'_>, pod: &Value) -> bool {
+fn has_order(review: &Review<'_>, pod: &Pod) -> bool {
     // No scheduler sees a pod that names its node.
-    if pod["spec"]["nodeName"]
-        .as_str()
-        .is_some_and(|it| !it.is_empty())
-    {
+    if pod.spec.as_ref().is_none_or(|it| it.node_name.is_some()) {
         return false;
     }
-    let metadata = &pod["metadata"];
-    let controller = items(&metadata["ownerReferences"])
-        .filter_map(|it| Owner::deserialize(it).ok())
-        .find(|it| it.controller);
+    let mut owners = pod.metadata.owner_references.iter().flatten();
+    let controller = owners
+        .find(|it| it.controller == Some(true))
+        .map(|it| Owner {
+            api_version: it.api_version.as_str().into(),
+            kind: it.kind.as_str().into(),
+            name: it.name.as_str().into(),
+            uid: it.uid.as_str().into(),
+            controller: true,
+            block_owner_deletion: false,
+        });
     let inherited = inherited(review.view, &review.target.namespace, controller.as_ref());
-    metadata["annotations"][START_AFTER].is_string() || !inherited.is_ok_and(|it| it.is_empty())
+    let mut annotations = pod.metadata.annotations.iter();
+    annotations.any(|it| it.contains_key(START_AFTER)) || !inherited.is_ok_and(|it| it.is_empty())
 }

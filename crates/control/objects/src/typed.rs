@@ -2,9 +2,14 @@
 
 use crate::{Review, Target, VerbError};
 use k8s_openapi::Resource;
-use pontoon_api::Decoded;
+use pontoon_api::internal::body;
+use pontoon_api::{Body, Decoded, decode};
+use pontoon_state::Key;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::cell::OnceCell;
+use std::sync::Arc;
 
 /// An object of a review. It is decoded at its first use, unless its kind has done that.
 pub(crate) struct Lazy<'a> {
@@ -81,6 +86,41 @@ impl<'a> Review<'a> {
             return Ok(None);
         };
         Ok(self.old_as::<K>()?.map(|old| [old, new]))
+    }
+
+    /// The body of a mutation, which must be of this kind.
+    pub(crate) fn read<'b, K: 'static>(&self, body: &'b mut Body) -> Result<&'b K, VerbError> {
+        body::read(&*self.target.kind, body).map_err(|refusal| self.target.refused(refusal))
+    }
+
+    /// Changes the body of a mutation, which must be of this kind.
+    pub(crate) fn edit<K: Serialize + Send + Sync + 'static, T>(
+        &self,
+        body: &mut Body,
+        change: impl FnOnce(&mut K) -> T,
+    ) -> Result<T, VerbError> {
+        body::edit(&*self.target.kind, body, change).map_err(|refusal| self.target.refused(refusal))
+    }
+
+    /// As [`Review::find`], for a kind with few objects. An object of the same apply that does not fit
+    /// its kind reads as empty, because its own write refuses the apply.
+    pub(crate) fn find_as<K>(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<Arc<K>>, VerbError>
+    where
+        K: Resource + pontoon_api::Resource + DeserializeOwned + Default + Send + Sync + 'static,
+    {
+        if let Some(stored) = self.view.of::<K>().find(namespace, name) {
+            return Ok(Some(stored.shared()?));
+        }
+        let brought = self.request.brought.get(&Key::of::<K>(namespace, name));
+        let defaulted = |sent: &Value| {
+            let kind = pontoon_api::kinds::by_kind(K::API_VERSION, K::KIND)?;
+            decode::typed(&kind.defaulted(sent.clone()).ok()?).ok()
+        };
+        Ok(brought.map(|sent| Arc::new(defaulted(sent).unwrap_or_default())))
     }
 
     /// As [`Review::creates`].

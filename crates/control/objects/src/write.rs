@@ -21,12 +21,13 @@ use crate::devices::Usage;
 use crate::fields::Recorded;
 use crate::history::Recording;
 use crate::json::{encoded_to_fit, items, meta_mut, meta_text, set_condition};
-use crate::quota::{self, Charges};
+use crate::quota::{Charges, rules::Quota};
 use crate::services::ServiceAddresses;
 use crate::{Operation, Origin, Question, Request, Review, Target, VerbError};
+use k8s_openapi::api::core::v1::ResourceQuota;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::deletion::{self, Deletion};
-use pontoon_api::{Admitted, Body, Part, Validated};
+use pontoon_api::{Admitted, Body, Part, Validated, decode};
 use pontoon_state::encoding::Encoded;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{DecodeError, Key, Object, Precondition, Transaction, View, Write};
@@ -409,8 +410,13 @@ impl<'a> Draft<'a> {
         old: Option<&Value>,
     ) -> Result<(), VerbError> {
         let object = &mut validated.admitted.object;
-        if target.is("", quota::QUOTAS) && target.subresource.is_empty() && !self.request.dry_run {
-            object["status"] = quota::count(self.view, object, self.request.now).status;
+        if target.is_kind::<ResourceQuota>()
+            && target.subresource.is_empty()
+            && !self.request.dry_run
+        {
+            let quota: ResourceQuota =
+                decode::typed(object).map_err(|error| VerbError::Internal(error.to_string()))?;
+            object["status"] = Quota::from(quota).count(self.view, self.request.now).status;
             validated.new = None;
         }
         if old.is_some() {

@@ -27,6 +27,8 @@ pub mod deletion;
 pub mod device_claim;
 pub mod flow_control;
 pub mod forecast;
+#[doc(hidden)]
+pub mod internal;
 pub mod jsonpath;
 pub mod kind;
 pub mod kinds;

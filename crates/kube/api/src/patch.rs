@@ -1,7 +1,7 @@
 //! Changing an object by a patch: JSON patch (RFC 6902), JSON merge patch (RFC 7396) and
 //! Kubernetes' strategic merge patch.
 
-mod json;
+pub(crate) mod json;
 mod merge;
 mod strategic;
 mod three_way;

@@ -31,12 +31,15 @@ fn find_default(view: &View) -> Result<Option<String>, DecodeError> {
 }
 
 pub(super) fn mutate(review: &Review<'_>, claim: &mut Body) -> Result<(), Stop> {
-    let has_none = review.creates_kind::<PersistentVolumeClaim>()
-        && claim["spec"].is_object()
-        && claim["spec"]["storageClassName"].is_null()
-        && claim["metadata"]["annotations"][volume::CLASS_ANNOTATION].is_null();
-    if has_none && let Some(class) = find_default(review.view)? {
-        claim.to_mut()["spec"]["storageClassName"] = class.into();
+    let lacks_class =
+        |it: &PersistentVolumeClaim| it.spec.is_some() && volume::class_of_claim(it).is_none();
+    if review.creates_kind::<PersistentVolumeClaim>()
+        && lacks_class(review.read(claim)?)
+        && let Some(class) = find_default(review.view)?
+    {
+        review.edit(claim, |it: &mut PersistentVolumeClaim| {
+            it.spec.get_or_insert_default().storage_class_name = Some(class);
+        })?;
     }
     Ok(())
 }
@@ -52,8 +55,8 @@ pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
         return Ok(());
     }
     let name = volume::class_of_claim(old).unwrap_or("");
-    let class = super::pods::settings::<StorageClass>(review, "", name)?;
-    if class.is_some_and(|class| class["allowVolumeExpansion"] == true) {
+    let class = review.find_as::<StorageClass>("", name)?;
+    if class.is_some_and(|class| class.allow_volume_expansion == Some(true)) {
         return Ok(());
     }
     let why = format!(

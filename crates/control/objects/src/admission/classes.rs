@@ -16,8 +16,8 @@ struct DefaultPriority(Result<Option<Arc<str>>, VerbError>);
 pub(super) fn priority(
     review: &Review<'_>,
     name: Option<&str>,
-) -> Result<Option<Arc<Value>>, VerbError> {
-    let find = |name: &str| super::pods::settings::<PriorityClass>(review, "", name);
+) -> Result<Option<Arc<PriorityClass>>, VerbError> {
+    let find = |name: &str| review.find_as("", name);
     match name {
         Some(name) => find(name),
         None => default_priority(review.view)?
@@ -44,11 +44,15 @@ fn default_priority(view: &View) -> Result<Option<Arc<str>>, VerbError> {
 
 /// An Ingress that names no class gets the newest default one.
 pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
-    if !review.creates_kind::<Ingress>()
-        || !object["spec"].is_object()
-        || object["spec"]["ingressClassName"].is_string()
-        || object["metadata"]["annotations"]["kubernetes.io/ingress.class"].is_string()
-    {
+    let lacks_class = |ingress: &Ingress| {
+        let mut annotations = ingress.metadata.annotations.iter();
+        ingress
+            .spec
+            .iter()
+            .any(|it| it.ingress_class_name.is_none())
+            && !annotations.any(|it| it.contains_key("kubernetes.io/ingress.class"))
+    };
+    if !review.creates_kind::<Ingress>() || !lacks_class(review.read(object)?) {
         return Ok(());
     }
     let mut defaults = Vec::new();
@@ -63,7 +67,9 @@ pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop>
         }
     }
     if let Some((_, name)) = defaults.into_iter().max() {
-        object.to_mut()["spec"]["ingressClassName"] = name.into();
+        review.edit(object, |it: &mut Ingress| {
+            it.spec.get_or_insert_default().ingress_class_name = Some(name.into());
+        })?;
     }
     Ok(())
 }

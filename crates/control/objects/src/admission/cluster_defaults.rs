@@ -5,7 +5,7 @@
 //! A cluster that lacks one of these labels has no such rule.
 
 use super::host_image;
-use crate::json::meta_mut;
+use crate::outline::Metadata;
 use crate::{Review, Stop, notes};
 use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::kind::Refusal;
@@ -54,25 +54,37 @@ pub(crate) fn get<'a>(view: &'a View, label: &str) -> Option<&'a str> {
 /// Keeps the labels that the cluster sets. A manifest of the namespace does not have them, and
 /// `kubectl replace` would open all nodes.
 pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
-    if !review.target.is_kind::<Namespace>() || review.target.name != NAMESPACE {
-        return Ok(());
-    }
     for key in [HOST_IMAGE, notes::LABEL] {
-        if let Some(kept) = review.old.and_then(|old| label(old, key))
-            && object["metadata"]["labels"][key].is_null()
-        {
-            let labels = meta_mut(object.to_mut())?
-                .entry("labels")
-                .or_insert(Value::Null);
-            if labels.is_null() || labels.is_object() {
-                labels[key] = kept.into();
-                review.warn(format!(
-                    "the label {key}={kept} stays: it can be changed, but not removed"
-                ));
-            }
+        if let Some(kept) = keep_label(review, object, key, |_| true)? {
+            review.warn(format!(
+                "the label {key}={kept} stays: it can be changed, but not removed"
+            ));
         }
     }
     Ok(())
+}
+
+/// Puts back a label that a write of [`NAMESPACE`] leaves out, if its value `stays`. Gives that value.
+pub(super) fn keep_label<'a>(
+    review: &Review<'a>,
+    body: &mut Body,
+    key: &str,
+    stays: fn(&&str) -> bool,
+) -> Result<Option<&'a str>, Stop> {
+    if !review.target.is_kind::<Namespace>()
+        || review.target.name != NAMESPACE
+        || Metadata::of(&**body).labels.contains_key(key)
+    {
+        return Ok(None);
+    }
+    let kept = Metadata::of(review.old).labels.text(key).filter(stays);
+    if let Some(kept) = kept {
+        review.edit(body, |it: &mut Namespace| {
+            let labels = it.metadata.labels.get_or_insert_default();
+            labels.insert(key.into(), kept.into())
+        })?;
+    }
+    Ok(kept)
 }
 
 /// Checks changes of the defaults and of [`host_image::LABEL`]. The right to write a Namespace is
@@ -81,13 +93,10 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let Some(new) = object.filter(|_| review.target.is_kind::<Namespace>()) else {
         return Ok(());
     };
-    let old = review.old.unwrap_or(&Value::Null);
-    let changed: BTreeSet<&str> = [old, new]
-        .into_iter()
-        .filter_map(|namespace| namespace["metadata"]["labels"].as_object())
-        .flat_map(|labels| labels.keys().map(String::as_str))
+    let [old, new] = [review.old, Some(new)].map(|it| Metadata::of(it).labels);
+    let changed: BTreeSet<&str> = (old.keys().chain(new.keys()).copied())
         .filter(|key| key.starts_with(PREFIX) || [host_image::LABEL, notes::LABEL].contains(key))
-        .filter(|key| label(old, key) != label(new, key))
+        .filter(|key| old.text(key) != new.text(key))
         .collect();
     if let Some(key) = changed.first()
         && !host_image::is_administrator(review)
@@ -97,16 +106,12 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     }
     let errors: Vec<_> = changed
         .into_iter()
-        .filter_map(|key| mistake(&review.target.name, key, label(new, key)?))
+        .filter_map(|key| mistake(&review.target.name, key, new.text(key)?))
         .collect();
     if errors.is_empty() {
         return Ok(());
     }
     Err(review.target.refused(Refusal::Invalid(errors)).into())
-}
-
-fn label<'a>(namespace: &'a Value, key: &str) -> Option<&'a str> {
-    namespace["metadata"]["labels"][key].as_str()
 }
 
 fn mistake(namespace: &str, key: &str, value: &str) -> Option<FieldError> {

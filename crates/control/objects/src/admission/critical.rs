@@ -6,6 +6,7 @@
 use super::cluster_defaults::NAMESPACE;
 use super::host_image::pod_of;
 use super::traffic::has_right_everywhere;
+use crate::outline::{self, PodSpec};
 use crate::{Origin, Review, Stop};
 use k8s_openapi::api::core::v1::ResourceQuota;
 use pontoon_api::admission::PRIORITIES;
@@ -17,7 +18,10 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         return Ok(());
     }
     let key = review.target.key();
-    let class_of = |object| pod_of(&key.resource, object)?["spec"]["priorityClassName"].as_str();
+    let class_of = |object| {
+        let spec: PodSpec<'_> = outline::spec(pod_of(&key.resource, object)?);
+        Some(*spec.priority_class_name)
+    };
     let Some(class) = object.and_then(class_of) else {
         return Ok(());
     };

@@ -2,7 +2,7 @@
 //! the writer's roles. Kubernetes has them in its strategies, so a refusal is a 422.
 
 use crate::devices::{ADMIN_ACCESS, Selector};
-use crate::json::timestamp;
+use crate::json::time;
 use crate::rbac::{Access, Request};
 use crate::{Origin, Review, Stop, VerbError};
 use k8s_openapi::Resource as _;
@@ -29,12 +29,12 @@ const TEMPLATE_REQUESTS: &str = "spec.spec.devices.requests";
 /// A taint without a time begins at this moment.
 pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
     if review.writes_kind::<ResourceSlice>() {
-        let devices = objects_at(body.to_mut(), "/spec/devices");
-        for taint in devices.flat_map(|it| objects_at(it, "/taints")) {
-            if taint.get("timeAdded").is_none() {
-                taint["timeAdded"] = timestamp(review.now).into();
+        review.edit(body, |slice: &mut ResourceSlice| {
+            let devices = slice.spec.devices.iter_mut().flatten();
+            for taint in devices.flat_map(|it| &mut it.taints).flatten() {
+                taint.time_added.get_or_insert(time(review.now));
             }
-        }
+        })?;
     }
     Ok(())
 }
@@ -100,11 +100,6 @@ pub(crate) fn with_selectors(
         }
         review.target.refused(refusal)
     })
-}
-
-fn objects_at<'a>(parent: &'a mut Value, pointer: &str) -> impl Iterator<Item = &'a mut Value> {
-    let list = parent.pointer_mut(pointer).and_then(Value::as_array_mut);
-    list.into_iter().flatten().filter(|it| it.is_object())
 }
 
 fn spec(review: &Review<'_>, spec: &ResourceClaimSpec, field: &str, errors: &mut Errors) {

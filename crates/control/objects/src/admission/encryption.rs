@@ -2,7 +2,7 @@
 
 use super::cluster_defaults::{self, NAMESPACE};
 use super::host_image;
-use crate::json::meta_mut;
+use crate::outline::Metadata;
 use crate::{Review, Stop};
 use k8s_openapi::api::core::v1::{Namespace, Node};
 use pontoon_api::kind::Refusal;
@@ -20,20 +20,10 @@ pub fn is_on(view: &View) -> bool {
 
 /// Keeps encryption on when the namespace is replaced by a manifest without the label.
 pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
-    if review.target.is_kind::<Namespace>()
-        && review.target.name == NAMESPACE
-        && review.old.is_some_and(|old| *setting(old) == ON)
-        && setting(object).is_null()
-    {
-        let labels = meta_mut(object.to_mut())?
-            .entry("labels")
-            .or_insert(Value::Null);
-        if labels.is_null() || labels.is_object() {
-            labels[LABEL] = ON.into();
-            review.warn(format!(
-                "the label {LABEL}={ON} stays: set it to {OFF} to end the encryption"
-            ));
-        }
+    if cluster_defaults::keep_label(review, object, LABEL, |it| *it == ON)?.is_some() {
+        review.warn(format!(
+            "the label {LABEL}={ON} stays: set it to {OFF} to end the encryption"
+        ));
     }
     Ok(())
 }
@@ -50,7 +40,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
             let why = format!("only a cluster administrator may change the label {LABEL}");
             return Err(review.target.forbidden(why).into());
         }
-        setting(new).as_str().and_then(|it| wrong_value(review, it))
+        setting(new).and_then(|it| wrong_value(review, it))
     } else {
         None
     };
@@ -59,8 +49,8 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     })
 }
 
-fn setting(namespace: &Value) -> &Value {
-    &namespace["metadata"]["labels"][LABEL]
+fn setting(namespace: &Value) -> Option<&str> {
+    Metadata::of(namespace).labels.text(LABEL)
 }
 
 fn wrong_value(review: &Review<'_>, value: &str) -> Option<FieldError> {
@@ -78,7 +68,7 @@ fn wrong_value(review: &Review<'_>, value: &str) -> Option<FieldError> {
 }
 
 fn wrong_endpoint(old: &Value, new: &Value) -> Option<FieldError> {
-    let [old, new] = [old, new].map(|node| node["metadata"]["annotations"][ENDPOINT].as_str());
+    let [old, new] = [old, new].map(|node| Metadata::of(node).annotations.text(ENDPOINT));
     let value = new.filter(|it| new != old && encryption::endpoint(it).is_none())?;
     let path = format!("metadata.annotations[{ENDPOINT}]");
     let detail = "must be an IP address, with or without a port".to_owned();

@@ -5,13 +5,15 @@
 //! controllers may make pods from it. A stored object that cannot be read counts against the writer.
 
 use super::cluster_defaults;
-use crate::json::{config_sources, items};
+use crate::json::config_sources;
+use crate::outline::{self, Metadata, PodOutline};
 use crate::rbac::{self, Access};
 use crate::summaries::PodSummary;
 use crate::{Catalogue, Operation, Origin, Review, Stop, Target};
 use k8s_openapi::api::apps::v1::{
     ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet,
 };
+use k8s_openapi::api::autoscaling::v1::{CrossVersionObjectReference, ScaleSpec};
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{
@@ -19,6 +21,7 @@ use k8s_openapi::api::core::v1::{
 };
 use pontoon_api::{Resource as _, rollout};
 use pontoon_state::{DecodeError, Key, Object, Stored, Summary};
+use serde::Deserialize;
 use serde_json::Value;
 
 /// The label of a namespace that says who may run the image there.
@@ -53,7 +56,7 @@ impl Summary for HostSources {
         let (key, value) = (&object.key, object.value()?);
         let pod = pod_of(&key.resource, &value).filter(|pod| host_container(pod).is_some());
         Ok(Self(pod.map(|pod| {
-            let sources = config_sources(&pod["spec"]).into_iter();
+            let sources = config_sources(pod).into_iter();
             sources
                 .map(|(resource, name)| Key::new(resource, &key.namespace, name))
                 .collect()
@@ -138,16 +141,24 @@ fn of_client(review: &Review<'_>, object: &Value) -> Option<String> {
             Some(format!("{user} runs image: host with its data"))
         }
         HorizontalPodAutoscaler::RESOURCE => {
-            let is_same = old.is_some_and(|old| old["spec"] == object["spec"]);
-            let scaled = &object["spec"]["scaleTargetRef"];
-            let scales_host = !is_same && runs_host(referred(review, scaled)?).unwrap_or(true);
+            // Each version of an autoscaler has another type.
+            #[derive(Default, Deserialize)]
+            #[serde(rename_all = "camelCase")]
+            struct Spec {
+                scale_target_ref: CrossVersionObjectReference,
+            }
+            let is_same = old.map(outline::spec::<Value>) == Some(outline::spec(object));
+            let scaled = outline::spec::<Spec>(object).scale_target_ref;
+            let version = scaled.api_version.as_deref().unwrap_or("v1");
+            let scaled = referred(review, version, &scaled.kind, &scaled.name)?;
+            let scales_host = !is_same && runs_host(scaled).unwrap_or(true);
             scales_host.then(|| "it scales a workload that runs image: host".to_owned())
         }
         _ => {
             let mut both = [object].into_iter().chain(old);
             let container = both.find_map(|object| host_container(pod_of(resource, object)?))?;
             let is_harmless = old.is_some_and(|old| starts_nothing(old, object));
-            (!is_harmless).then(|| format!("container {} uses image: host", container["name"]))
+            (!is_harmless).then(|| format!("container {container:?} uses image: host"))
         }
     }
 }
@@ -164,7 +175,9 @@ fn of_controller(
         return None;
     }
     let container = host_container(pod_of(&review.target.key().resource, object)?)?;
-    let owner = controller(object).and_then(|owner| referred(review, owner));
+    let metadata = Metadata::of(object);
+    let owner =
+        (metadata.controller()).and_then(|it| referred(review, it.api_version, it.kind, it.name));
     let is_asked_for = owner.is_some_and(|owner| {
         // Below its partition, a StatefulSet makes pods of an earlier template.
         let earlier = review.view.of_resource(ControllerRevision::RESOURCE);
@@ -174,8 +187,7 @@ fn of_controller(
         holders.any(|holder| runs_host(holder).unwrap_or(false))
     });
     (!is_asked_for).then(|| {
-        let name = &container["name"];
-        format!("container {name} uses image: host, and the template of its owner does not")
+        format!("container {container:?} uses image: host, and the template of its owner does not")
     })
 }
 
@@ -191,23 +203,26 @@ fn adopts_or_revives(update: [&ReplicaSet; 2]) -> bool {
 
 /// Whether an update changes only status, plain metadata, or replicas to fewer.
 fn starts_nothing(old: &Value, new: &Value) -> bool {
-    let decisive = |object: &Value| {
-        let mut object = object.clone();
-        let metadata = object["metadata"].take();
-        object["status"].take();
-        if let Some(spec) = object["spec"].as_object_mut() {
+    // All else counts, whatever members the kind has.
+    let rest = |object: &Value| {
+        let mut members = object.as_object()?.clone();
+        members.retain(|member, _| member != "metadata" && member != "status");
+        if let Some(Value::Object(spec)) = members.get_mut("spec") {
             spec.remove("replicas");
         }
-        // These say to which template a Deployment goes back.
-        let mut marks = metadata["annotations"]
-            .as_object()
-            .cloned()
-            .unwrap_or_default();
-        marks.retain(|key, _| key.starts_with(rollout::PREFIX));
-        (object, marks, controller_in(&metadata).cloned())
+        Some(members)
     };
-    let replicas = |object: &Value| object["spec"]["replicas"].as_i64().unwrap_or(1);
-    replicas(new) <= replicas(old) && decisive(old) == decisive(new)
+    let [before, after] = [old, new].map(|object| {
+        let mut metadata = Metadata::of(object);
+        // These say to which template a Deployment goes back.
+        (metadata.annotations.0).retain(|key, _| key.starts_with(rollout::PREFIX));
+        metadata
+    });
+    let replicas = |object| outline::spec::<ScaleSpec>(object).replicas.unwrap_or(1);
+    replicas(new) <= replicas(old)
+        && rest(old) == rest(new)
+        && before.annotations == after.annotations
+        && before.controller() == after.controller()
 }
 
 /// A pod or a workload with the image that takes variables or files from this ConfigMap or Secret.
@@ -247,30 +262,23 @@ pub(super) fn pod_of<'a>(resource: &str, object: &'a Value) -> Option<&'a Value>
 }
 
 /// After a change of its image, a container still runs the image that its status names.
-fn host_container(pod: &Value) -> Option<&Value> {
-    let statuses = ["initContainerStatuses", "containerStatuses"];
-    let statuses = statuses.iter().flat_map(|list| items(&pod["status"][list]));
-    let lists = ["initContainers", "containers", "ephemeralContainers"];
-    let containers = lists.iter().flat_map(|list| items(&pod["spec"][list]));
-    containers
-        .chain(statuses)
-        .find(|container| container["image"] == IMAGE)
-}
-
-fn controller(object: &Value) -> Option<&Value> {
-    controller_in(&object["metadata"])
-}
-
-fn controller_in(metadata: &Value) -> Option<&Value> {
-    items(&metadata["ownerReferences"]).find(|owner| owner["controller"] == true)
+fn host_container(pod: &Value) -> Option<&str> {
+    let PodOutline { spec, status, .. } = outline::read(pod);
+    let lists = [
+        &spec.init_containers,
+        &spec.containers,
+        &spec.ephemeral_containers,
+        &status.init_container_statuses,
+        &status.container_statuses,
+    ];
+    let mut containers = lists.into_iter().flat_map(|list| list.iter());
+    containers.find(|it| *it.image == IMAGE).map(|it| *it.name)
 }
 
 /// The object of the request's namespace that a reference names.
-fn referred<'a>(review: &Review<'a>, reference: &Value) -> Option<Stored<'a>> {
-    let text = |member: &str| reference[member].as_str();
-    let kind = Catalogue::of(review.view)
-        .by_reference(text("apiVersion").unwrap_or("v1"), text("kind")?)?;
-    let target = Target::new(kind, &review.target.namespace, text("name")?);
+fn referred<'a>(review: &Review<'a>, version: &str, kind: &str, name: &str) -> Option<Stored<'a>> {
+    let kind = Catalogue::of(review.view).by_reference(version, kind)?;
+    let target = Target::new(kind, &review.target.namespace, name);
     review.view.stored(&target.key())
 }
 

@@ -1,12 +1,11 @@
 //! Kubernetes' LimitRanger: defaults and bounds for the resources of pods and claims.
 
-use crate::amounts::Amounts;
-use crate::json::meta_mut;
 use crate::{Review, Stop};
 use k8s_openapi::api::core::v1::{
-    LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod, ResourceRequirements,
+    Container, LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use pontoon_api::pod::Amounts;
 use pontoon_api::{Body, pod};
 use pontoon_state::{DecodeError, Stored};
 use serde_json::Value;
@@ -33,50 +32,53 @@ pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
     if !review.creates_kind::<Pod>() {
         return Ok(());
     }
-    let (pod, mut told) = (body.to_mut(), Vec::new());
-    for entry in entries(&ranges(review)?).filter(|entry| entry.type_ == "Container") {
-        for (list, what) in [
-            ("/spec/containers", "container"),
-            ("/spec/initContainers", "init container"),
-        ] {
-            let containers = pod.pointer_mut(list).and_then(Value::as_array_mut);
-            for container in containers.into_iter().flatten() {
-                for (side, defaults) in [
-                    ("request", &entry.default_request),
-                    ("limit", &entry.default),
-                ] {
-                    let given = fill(container, &format!("{side}s"), defaults.as_ref()).join(", ");
-                    if !given.is_empty() {
-                        let name = container["name"].as_str().unwrap_or("");
-                        told.push(format!("{given} {side} for {what} {name}"));
-                    }
-                }
-            }
-        }
-    }
-    if !told.is_empty() {
-        let annotations = meta_mut(pod)?.entry("annotations").or_insert(Value::Null);
-        annotations["kubernetes.io/limit-ranger"] =
-            format!("LimitRanger plugin set: {}", told.join("; ")).into();
+    let ranges = ranges(review)?;
+    if entries(&ranges).any(|entry| entry.type_ == "Container") {
+        review.edit(body, |pod| set_defaults(pod, &ranges))?;
     }
     Ok(())
 }
 
-/// Gives a container the defaults that it lacks, and names them. Its own limit stands for a request.
-fn fill(
-    container: &mut Value,
-    side: &str,
-    defaults: Option<&BTreeMap<String, Quantity>>,
-) -> Vec<String> {
-    let mut given = Vec::new();
-    for (name, amount) in defaults.into_iter().flatten() {
-        let resources = &container["resources"];
-        if resources[side][name].is_null() && resources["limits"][name].is_null() {
-            container["resources"][side][name] = amount.0.as_str().into();
-            given.push(name.clone());
+fn set_defaults(pod: &mut Pod, ranges: &[Arc<LimitRange>]) {
+    let Some(spec) = &mut pod.spec else { return };
+    let mut changes = Vec::new();
+    for entry in entries(ranges).filter(|entry| entry.type_ == "Container") {
+        let init = spec.init_containers.iter_mut().flatten();
+        let containers = spec.containers.iter_mut().map(|it| (it, "container"));
+        for (container, what) in containers.chain(init.map(|it| (it, "init container"))) {
+            for (side, given) in fill(container, entry) {
+                if !given.is_empty() {
+                    changes.push(format!("{given} {side} for {what} {}", container.name));
+                }
+            }
         }
     }
-    given
+    if !changes.is_empty() {
+        let text = format!("LimitRanger plugin set: {}", changes.join("; "));
+        let annotations = pod.metadata.annotations.get_or_insert_default();
+        annotations.insert("kubernetes.io/limit-ranger".into(), text);
+    }
+}
+
+/// Gives a container the defaults that it lacks, and names them. Its own limit stands for a request.
+fn fill(container: &mut Container, entry: &LimitRangeItem) -> [(&'static str, String); 2] {
+    let resources = container.resources.get_or_insert_default();
+    let limits = resources.limits.clone();
+    let sides = [
+        ("request", &mut resources.requests, &entry.default_request),
+        ("limit", &mut resources.limits, &entry.default),
+    ];
+    sides.map(|(side, own, defaults)| {
+        let mut given = Vec::new();
+        for (name, amount) in defaults.iter().flatten() {
+            if !own.iter().chain(&limits).any(|it| it.contains_key(name)) {
+                own.get_or_insert_default()
+                    .insert(name.clone(), amount.clone());
+                given.push(name.as_str());
+            }
+        }
+        (side, given.join(", "))
+    })
 }
 
 pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
@@ -90,7 +92,7 @@ pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
     if spec.is_none() && size.is_none() {
         return Ok(());
     }
-    let (sides, mut problems) = ([pod::requested, limited], Vec::new());
+    let (sides, mut problems) = ([pod::requested, pod::limited], Vec::new());
     for entry in entries(&ranges(review)?) {
         match (entry.type_.as_str(), spec, &size) {
             ("Container", Some(spec), _) => {
@@ -143,10 +145,6 @@ fn new_size(review: &Review<'_>) -> Result<Option<Amounts>, Stop> {
 
 fn requests(claim: &PersistentVolumeClaim) -> Option<&BTreeMap<String, Quantity>> {
     claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()
-}
-
-fn limited(resources: Option<&ResourceRequirements>) -> Amounts {
-    pod::amounts(resources.and_then(|it| it.limits.as_ref()))
 }
 
 /// Holds requests and limits against one entry. `upper` is the word for what a maximum bounds.

@@ -1,8 +1,8 @@
 //! Warns of a NetworkPolicy that cuts its pods off from DNS.
 
 use crate::json::namespace_key;
-use crate::{Review, Stop};
-use k8s_openapi::api::networking::v1::NetworkPolicy;
+use crate::{Review, Stop, outline};
+use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicySpec};
 use pontoon_policy::{Direction, End, Endpoint, Policy, RESOURCE, SYSTEM_NAMESPACE, dns_advice};
 use serde_json::Value;
 
@@ -44,10 +44,11 @@ fn keeps_dns(review: &Review<'_>, policy: &Policy) -> bool {
         .filter(|(key, _)| *key.resource == *RESOURCE && *key.namespace == *policy.namespace);
     // These have no defaults yet. Only their rules of egress matter here.
     let brought = brought.filter_map(|(key, sent)| {
-        let spec = &sent["spec"];
+        let mut spec: NetworkPolicySpec = outline::spec(sent);
+        (spec.policy_types, spec.ingress) = (Some(vec!["Egress".into()]), None);
         let other = serde_json::json!({
             "metadata": {"namespace": key.namespace, "name": key.name},
-            "spec": {"policyTypes": ["Egress"], "podSelector": spec["podSelector"], "egress": spec["egress"]},
+            "spec": spec,
         });
         Policy::read(other.to_string().as_bytes())
     });

@@ -7,6 +7,7 @@ use super::cluster_defaults;
 use super::pod_view::PodView;
 use crate::json::namespace_key;
 use crate::limits::PODS_CHECKED_ON_LABELLING;
+use crate::outline::Metadata;
 use crate::{Review, Stop};
 use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
 use pontoon_api::FieldError;
@@ -191,11 +192,8 @@ impl Labels {
     }
 
     fn of(namespace: &Value) -> Self {
-        let labels = namespace["metadata"]["labels"]
-            .as_object()
-            .into_iter()
-            .flatten();
-        Self::new(labels.map(|(key, value)| (key.as_str(), value.as_str().unwrap_or(""))))
+        let labels = Metadata::of(namespace).labels;
+        Self::new(labels.iter().map(|(key, value)| (*key, value.0)))
     }
 
     /// Those of the request's namespace. A stored namespace is not decoded for them.

@@ -12,10 +12,9 @@ use std::collections::BTreeSet;
 pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
     if let Some(pod) = PodView::written(review)?
         && let Some(name) = &pod.spec.runtime_class_name
-        && let Some(class) = super::pods::settings::<RuntimeClass>(review, "", name)?
-        && let Some(runtime) = class["handler"].as_str()
+        && let Some(class) = review.find_as::<RuntimeClass>("", name)?
     {
-        let devices = devices(pod.spec);
+        let (runtime, devices) = (&class.handler, devices(pod.spec));
         for container in pod.containers() {
             for (field, outcome) in unheeded(runtime, pod.spec, &devices, &container) {
                 review.warn(format!(

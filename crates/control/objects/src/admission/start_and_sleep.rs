@@ -1,33 +1,45 @@
 //! Checks the annotations for start order and sleep. A wrong value is refused. A wrong place or a
 //! near misspelling gets a warning.
 
+use super::pod_view::PodView;
 use crate::limits::MISSPELLING_EDITS;
-use crate::{Origin, Review, Stop};
+use crate::outline::Metadata;
+use crate::typed::Lazy;
+use crate::{Origin, Review, Stop, Target, VerbError};
+use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::api::core::v1::{Pod, PodTemplate};
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::sleep::{self, SLEEP_AFTER};
 use pontoon_api::start_order::{self, START_AFTER};
 use pontoon_api::validation::Path;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
-/// The ways to all that has metadata in a kind with pods. The last one leads to the pod.
-fn places(group: &str, kind: &str) -> Option<&'static [&'static str]> {
-    match (group, kind) {
-        ("", "Pod") => Some(&[""]),
-        ("", "ReplicationController")
-        | ("batch", "Job")
-        | ("apps", "Deployment" | "StatefulSet" | "DaemonSet" | "ReplicaSet") => {
-            Some(&["", "spec.template."])
-        }
-        ("batch", "CronJob") => Some(&["", "spec.jobTemplate.", "spec.jobTemplate.spec.template."]),
-        _ => None,
+/// The annotations of an object and of its templates, by the path to their metadata and their name.
+fn annotations<'a>(
+    target: &Target,
+    json: Option<&'a Value>,
+    typed: &'a Lazy<'_>,
+) -> Result<BTreeMap<(&'static str, &'a str), &'a str>, VerbError> {
+    let own = Metadata::of(json).annotations;
+    let mut all = BTreeMap::from_iter(own.iter().map(|(name, text)| (("", *name), text.0)));
+    let mut add = |place, more: Option<&'a BTreeMap<String, String>>| {
+        let more = more.into_iter().flatten();
+        all.extend(more.map(|(name, text)| ((place, &**name), &**text)));
+    };
+    let of_pod = PodView::within(typed, target)?.and_then(PodView::annotations);
+    if let Some(cron_job) = typed.get::<CronJob>(target)? {
+        let job = cron_job.spec.job_template.metadata.as_ref();
+        add(
+            "spec.jobTemplate.",
+            job.and_then(|it| it.annotations.as_ref()),
+        );
+        add("spec.jobTemplate.spec.template.", of_pod);
+    } else if !target.is_kind::<Pod>() && !target.is_kind::<PodTemplate>() {
+        add("spec.template.", of_pod);
     }
-}
-
-fn at<'a>(object: &'a Value, place: &str) -> &'a Value {
-    place
-        .split_terminator('.')
-        .fold(object, |it, member| &it[member])
+    Ok(all)
 }
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
@@ -35,24 +47,19 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let Some(object) = object.filter(|_| is_asked) else {
         return Ok(());
     };
-    let descriptor = review.target.descriptor();
-    let places = places(descriptor.group, descriptor.kind);
-    let pod = places.and_then(|all| all.last()).map(|it| at(object, it));
-    let mut errors = Vec::new();
-    for place in places.unwrap_or(&[""]) {
-        let [new, old] = [object, review.old.unwrap_or(&Value::Null)]
-            .map(|it| &at(it, place)["metadata"]["annotations"]);
+    let (target, mut errors) = (review.target, Vec::new());
+    let pod = PodView::within(&review.typed_new, target)?;
+    let pod = pod.filter(|_| !target.is_kind::<PodTemplate>());
+    let old = annotations(target, review.old, &review.typed_old)?;
+    let new = annotations(target, Some(object), &review.typed_new)?.into_iter();
+    // What is stored already must not keep anybody from changing something else.
+    for ((place, name), text) in new.filter(|(key, text)| old.get(key) != Some(text)) {
         let may_sleep = place.is_empty() && review.writes("apps", "deployments");
-        // What is stored already must not keep anybody from changing something else.
-        let all = new.as_object().into_iter().flatten();
-        for (name, value) in all.filter(|(name, value)| old.get(name.as_str()) != Some(*value)) {
-            let text = value.as_str().unwrap_or_default();
-            let field = || format!("{place}metadata.annotations[{name}]");
-            match check(name, text, pod, may_sleep) {
-                Ok(None) => {}
-                Ok(Some(why)) => review.warn(format!("{}: it has no effect; {why}", field())),
-                Err(why) => errors.push(FieldError::invalid(&Path::new(&field()), text, why)),
-            }
+        let field = || format!("{place}metadata.annotations[{name}]");
+        match check(name, text, pod, may_sleep) {
+            Ok(None) => {}
+            Ok(Some(why)) => review.warn(format!("{}: it has no effect; {why}", field())),
+            Err(why) => errors.push(FieldError::invalid(&Path::new(&field()), text, why)),
         }
     }
     if errors.is_empty() {
@@ -65,13 +72,13 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 fn check(
     name: &str,
     text: &str,
-    pod: Option<&Value>,
+    pod: Option<PodView<'_>>,
     may_sleep: bool,
 ) -> Result<Option<String>, String> {
     Ok(match (name, pod) {
         (START_AFTER, Some(pod)) => {
             start_order::parse(text)?;
-            let is_placed = pod["spec"]["nodeName"].is_string();
+            let is_placed = pod.spec.node_name.is_some();
             is_placed.then(|| "a pod with a nodeName cannot wait, so use a nodeSelector".to_owned())
         }
         (START_AFTER, None) => Some("it belongs on a pod, a pod template or a workload".to_owned()),

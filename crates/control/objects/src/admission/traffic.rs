@@ -9,6 +9,7 @@ mod tests;
 pub(super) use addresses::has_right_everywhere;
 
 use super::host_image::pod_of;
+use crate::outline::Metadata;
 use crate::traffic::{self, ports};
 use crate::{Operation, Origin, Review, Stop};
 use k8s_openapi::api::core::v1::{Namespace, Service};
@@ -39,7 +40,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 
 /// The right to write a Namespace is not enough for an administrator's words on it.
 fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
-    let old = review.old.unwrap_or(&Value::Null);
+    let both = [Metadata::of(review.old), Metadata::of(new)];
     for (map, key, expected) in [
         ("labels", ports::LABEL, "allowed"),
         ("labels", EXTERNAL_NAMES_LABEL, "anywhere or checked"),
@@ -49,8 +50,11 @@ fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
             "host names, patterns, _ or *, with commas",
         ),
     ] {
-        let value = &new["metadata"][map][key];
-        if *value == old["metadata"][map][key] {
+        let [old, value] = both.each_ref().map(|it| match key {
+            GRANT_ANNOTATION => it.annotations.text(key),
+            _ => it.labels.text(key),
+        });
+        if value == old {
             continue;
         }
         if !ports::is_administrator(review.view, review.user) {
@@ -59,9 +63,10 @@ fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
         }
         let fits = |value: &&str| match key {
             GRANT_ANNOTATION => is_grant(value),
-            _ => expected.split(" or ").any(|word| word == *value),
+            EXTERNAL_NAMES_LABEL => matches!(*value, "anywhere" | "checked"),
+            _ => *value == "allowed",
         };
-        if let Some(wrong) = value.as_str().filter(|value| !fits(value)) {
+        if let Some(wrong) = value.filter(|value| !fits(value)) {
             let path = format!("metadata.{map}[{key}]");
             let error =
                 FieldError::invalid(&Path::new(&path), wrong, format!("must be {expected}"));

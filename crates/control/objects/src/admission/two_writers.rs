@@ -2,10 +2,10 @@
 //!
 //! `ReadWriteOnce` means one node, not one pod, so nothing else keeps the two apart.
 
-use crate::json::items;
+use crate::outline;
 use crate::{Review, Stop};
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec};
-use k8s_openapi::api::core::v1::PodSpec;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaimSpec, PodSpec};
 use pontoon_api::volume::CLAIMS;
 use pontoon_state::Key;
 use serde_json::Value;
@@ -60,7 +60,8 @@ fn harm(name: &str, claim: Option<&Value>) -> Option<String> {
             "and both write to the claim {name:?}. That corrupts most data, unless it is made for several writers"
         ));
     };
-    let has = |mode: &str| items(&claim["spec"]["accessModes"]).any(|it| it == mode);
+    let modes = outline::spec::<PersistentVolumeClaimSpec>(claim).access_modes;
+    let has = |mode: &str| modes.iter().flatten().any(|it| it == mode);
     if has("ReadWriteOncePod") {
         Some(format!(
             "but the claim {name:?} is ReadWriteOncePod, so the new pod waits for the old one"

@@ -4,10 +4,11 @@
 use super::labels::is_other_node;
 use crate::Request;
 use crate::json::items;
+use crate::outline;
 use crate::summaries::NodeSummary;
 use crate::traffic::ServiceAddresses;
 use ipnet::{IpNet, Ipv4Net};
-use k8s_openapi::api::core::v1::{Node, Service};
+use k8s_openapi::api::core::v1::{Node, NodeSpec, Service};
 use pontoon_state::records::{self, Wish};
 use pontoon_state::{DecodeError, View};
 use serde_json::Value;
@@ -167,7 +168,8 @@ pub fn may_give_pods(view: &View, node: &str) -> impl Fn(&str) -> bool + use<> {
 }
 
 fn in_pod_range(node: &Value, address: IpAddr) -> bool {
-    let ranges = items(&node["spec"]["podCIDRs"]).chain([&node["spec"]["podCIDR"]]);
-    let mut ranges = ranges.filter_map(|range| range.as_str()?.parse::<IpNet>().ok());
+    let spec: NodeSpec = outline::spec(node);
+    let ranges = spec.pod_cidrs.iter().flatten().chain(&spec.pod_cidr);
+    let mut ranges = ranges.filter_map(|range| range.parse::<IpNet>().ok());
     ranges.any(|range| range.contains(&address))
 }

@@ -1,17 +1,18 @@
 //! What objects use, under the names that quotas have for it. The rules are those of Kubernetes'
 //! evaluators (`pkg/quota/v1/evaluator/core`).
 
-use crate::amounts::{self, Amounts};
-use crate::json::items;
+use super::pod::QuotaPod;
 use k8s_openapi::api::core::v1::{
-    ConfigMap, Event, PersistentVolumeClaim, Pod, ReplicationController, ResourceQuota, Secret,
-    Service,
+    ConfigMap, Event, PersistentVolumeClaim, Pod, ReplicationController, ResourceQuota,
+    ScopedResourceSelectorRequirement as Scope, Secret, Service, ServiceSpec,
 };
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::Resource as _;
-use pontoon_api::device_claim;
 use pontoon_api::limits::CLAIM_DEVICES;
+use pontoon_api::pod::{self, Amounts, amounts};
 use pontoon_api::quantity::Quantity;
+use pontoon_api::{decode, device_claim, volume};
+use pontoon_state::{DecodeError, Object};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -44,6 +45,16 @@ const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 
 const ONE: Quantity = Quantity::from_units(1);
 
+/// An object as quotas see it.
+pub(super) enum Consumer {
+    Pod(Box<QuotaPod>),
+    Service(Box<Service>),
+    Storage(Box<PersistentVolumeClaim>),
+    Devices(Box<ResourceClaim>),
+    /// Only the number of its kind's objects counts.
+    Other,
+}
+
 /// The resource whose objects a limit of this name is about. Events are never counted.
 pub(super) fn resource_of(name: &str) -> Option<&str> {
     let of_pods = ["requests.", "limits.", "hugepages-"];
@@ -61,40 +72,77 @@ pub(super) fn resource_of(name: &str) -> Option<&str> {
     }
 }
 
-pub(super) fn of(resource: &str, object: &Value) -> Amounts {
-    let mut usage = Amounts::from([(format!("count/{resource}"), ONE)]);
-    match resource {
-        Pod::RESOURCE
-            if matches!(
-                object["status"]["phase"].as_str(),
-                Some("Succeeded" | "Failed")
-            ) =>
-        {
-            return usage;
+impl Consumer {
+    pub(super) fn written(resource: &str, object: &Value) -> serde_json::Result<Self> {
+        Ok(match resource {
+            Pod::RESOURCE => Self::Pod(Box::new(QuotaPod::deserialize(object)?)),
+            Service::RESOURCE => Self::Service(Box::new(decode::typed(object)?)),
+            PersistentVolumeClaim::RESOURCE => Self::Storage(Box::new(decode::typed(object)?)),
+            ResourceClaim::RESOURCE => Self::Devices(Box::new(decode::typed(object)?)),
+            _ => Self::Other,
+        })
+    }
+
+    pub(super) fn stored(object: &Object) -> Result<Self, DecodeError> {
+        Ok(match &*object.key.resource {
+            Pod::RESOURCE => Self::Pod(Box::new(object.decode()?)),
+            Service::RESOURCE => Self::Service(Box::new(object.content()?)),
+            PersistentVolumeClaim::RESOURCE => Self::Storage(Box::new(object.content()?)),
+            ResourceClaim::RESOURCE => Self::Devices(Box::new(object.content()?)),
+            _ => Self::Other,
+        })
+    }
+
+    pub(super) fn usage(&self, resource: &str) -> Amounts {
+        let mut usage = Amounts::from([(format!("count/{resource}"), ONE)]);
+        match self {
+            Self::Pod(it) => match it.status.phase.as_deref() {
+                Some("Succeeded" | "Failed") => return usage,
+                _ => compute(it, &mut usage),
+            },
+            Self::Service(it) => it.spec.iter().for_each(|it| service(it, &mut usage)),
+            Self::Storage(it) => claim(it, &mut usage),
+            Self::Devices(it) => devices(it, &mut usage),
+            Self::Other => {}
         }
-        Pod::RESOURCE => pod(object, &mut usage),
-        Service::RESOURCE => service(&object["spec"], &mut usage),
-        PersistentVolumeClaim::RESOURCE => claim(object, &mut usage),
-        ResourceClaim::RESOURCE => devices(object, &mut usage),
-        _ => {}
+        if PLAIN.contains(&resource) {
+            usage.insert(resource.into(), ONE);
+        }
+        usage
     }
-    if PLAIN.contains(&resource) {
-        usage.insert(resource.into(), ONE);
+
+    pub(super) fn is_in(&self, scope: &Scope) -> bool {
+        let is_best_effort = |pod: &QuotaPod| pod.status.qos_class.as_deref() == Some("BestEffort");
+        match (self, scope.scope_name.as_str()) {
+            (Self::Pod(it), "Terminating") => it.spec.active_deadline_seconds.is_some(),
+            (Self::Pod(it), "NotTerminating") => it.spec.active_deadline_seconds.is_none(),
+            (Self::Pod(it), "BestEffort") => is_best_effort(it),
+            (Self::Pod(it), "NotBestEffort") => !is_best_effort(it),
+            (Self::Pod(it), "PriorityClass") => {
+                selects(scope, it.spec.priority_class_name.as_ref())
+            }
+            (Self::Pod(it), "CrossNamespacePodAffinity") => it.crosses_namespaces(),
+            (Self::Storage(it), "VolumeAttributesClass") => {
+                let spec = it.spec.as_ref();
+                let class = spec.and_then(|it| it.volume_attributes_class_name.as_ref());
+                selects(scope, class)
+            }
+            _ => false,
+        }
     }
-    usage
 }
 
-fn pod(pod: &Value, usage: &mut Amounts) {
-    let overhead = amounts::read(&pod["spec"]["overhead"]);
-    let mut requests = amounts::held_by_pod(pod, "requests");
-    amounts::add(&mut requests, &overhead);
+fn compute(pod: &QuotaPod, usage: &mut Amounts) {
+    let overhead = amounts(pod.spec.overhead.as_ref());
+    let mut requests = pod.held(pod::requested);
+    pod::add(&mut requests, &overhead);
     for (name, amount) in requests {
         usage.insert(format!("requests.{name}"), amount);
         if !name.contains('/') {
             usage.insert(name, amount);
         }
     }
-    for (name, amount) in amounts::held_by_pod(pod, "limits") {
+    for (name, amount) in pod.held(pod::limited) {
         if COMPUTE.contains(&name.as_str()) {
             let overhead = overhead.get(&name).unwrap_or(&Quantity::ZERO);
             usage.insert(format!("limits.{name}"), amount.plus(overhead));
@@ -102,28 +150,26 @@ fn pod(pod: &Value, usage: &mut Amounts) {
     }
 }
 
-fn service(spec: &Value, usage: &mut Amounts) {
-    let ports = items(&spec["ports"]).map(|port| i64::from(port["nodePort"].is_number()));
+fn service(spec: &ServiceSpec, usage: &mut Amounts) {
+    let ports = spec.ports.iter().flatten();
+    let ports = ports.map(|port| i64::from(port.node_port.is_some()));
     usage.insert(
         "services.nodeports".into(),
         Quantity::from_units(ports.sum()),
     );
-    if spec["type"] == "LoadBalancer" {
+    if spec.type_.as_deref() == Some("LoadBalancer") {
         usage.insert("services.loadbalancers".into(), ONE);
     }
 }
 
-fn claim(claim: &Value, usage: &mut Amounts) {
-    let mut sizes = amounts::read(&claim["spec"]["resources"]["requests"]);
-    amounts::raise(
-        &mut sizes,
-        amounts::read(&claim["status"]["allocatedResources"]),
-    );
+fn claim(claim: &PersistentVolumeClaim, usage: &mut Amounts) {
+    let (spec, status) = (claim.spec.as_ref(), claim.status.as_ref());
+    let mut sizes = amounts(spec.and_then(|it| it.resources.as_ref()?.requests.as_ref()));
+    let allocated = amounts(status.and_then(|it| it.allocated_resources.as_ref()));
+    pod::raise(&mut sizes, allocated);
     let size = sizes.remove("storage").unwrap_or(Quantity::ZERO);
     usage.insert("requests.storage".into(), size);
-    let annotated =
-        claim["metadata"]["annotations"]["volume.beta.kubernetes.io/storage-class"].as_str();
-    if let Some(class) = annotated.or(claim["spec"]["storageClassName"].as_str()) {
+    if let Some(class) = volume::class_of_claim(claim) {
         usage.insert(format!("{class}{OF_CLASS}requests.storage"), size);
         usage.insert(
             format!("{class}{OF_CLASS}{}", PersistentVolumeClaim::RESOURCE),
@@ -133,79 +179,23 @@ fn claim(claim: &Value, usage: &mut Amounts) {
 }
 
 /// The most that a claim can get of each class.
-fn devices(claim: &Value, usage: &mut Amounts) {
-    let claim = ResourceClaim::deserialize(claim);
-    for request in claim.iter().flat_map(|it| device_claim::requests(&it.spec)) {
+fn devices(claim: &ResourceClaim, usage: &mut Amounts) {
+    for request in device_claim::requests(&claim.spec) {
         let mut most = Amounts::new();
         for (_, it) in device_claim::alternatives(request) {
             let count = Quantity::from_units(it.count.unwrap_or(CLAIM_DEVICES as i64));
-            amounts::raise(&mut most, [(it.device_class_name + DEVICES, count)].into());
+            pod::raise(&mut most, [(it.device_class_name + DEVICES, count)].into());
         }
-        amounts::add(usage, &most);
+        pod::add(usage, &most);
     }
 }
 
-/// The cpu and memory that a quota limits and containers do not state.
-pub(super) fn unstated(quota: &Value, pod: &Value) -> Option<String> {
-    let whole = &pod["spec"]["resources"];
-    if whole["requests"].is_object() || whole["limits"].is_object() {
-        return None;
+fn selects(scope: &Scope, class: Option<&String>) -> bool {
+    let is_listed = scope.values.iter().flatten().any(|it| Some(it) == class);
+    match scope.operator.as_str() {
+        "In" => is_listed,
+        "NotIn" => !is_listed,
+        "DoesNotExist" => class.is_none(),
+        _ => class.is_some(),
     }
-    let missing = quota["spec"]["hard"]
-        .as_object()?
-        .keys()
-        .filter_map(|name| {
-            let (side, resource) = name.split_once('.').unwrap_or(("requests", name));
-            let silent = amounts::containers(pod)
-                .filter(|container| container["resources"][side][resource].is_null());
-            let silent: Vec<&str> = silent
-                .filter_map(|container| container["name"].as_str())
-                .collect();
-            (matches!(resource, "cpu" | "memory") && !silent.is_empty())
-                .then(|| format!("{name} for: {}", silent.join(",")))
-        });
-    Some(missing.collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty())
-}
-
-/// Whether an object is in all scopes of a quota.
-pub(super) fn is_in_scope(quota: &Value, resource: &str, object: &Value) -> bool {
-    let plain = items(&quota["spec"]["scopes"]).map(|scope| (scope, &Value::Null));
-    let selectors = items(&quota["spec"]["scopeSelector"]["matchExpressions"]);
-    let mut scopes = plain.chain(selectors.map(|selector| (&selector["scopeName"], selector)));
-    let spec = &object["spec"];
-    scopes.all(
-        |(scope, selector)| match (resource, scope.as_str().unwrap_or("")) {
-            (Pod::RESOURCE, "Terminating") => spec["activeDeadlineSeconds"].is_number(),
-            (Pod::RESOURCE, "NotTerminating") => spec["activeDeadlineSeconds"].is_null(),
-            (Pod::RESOURCE, "BestEffort") => object["status"]["qosClass"] == "BestEffort",
-            (Pod::RESOURCE, "NotBestEffort") => object["status"]["qosClass"] != "BestEffort",
-            (Pod::RESOURCE, "PriorityClass") => selects(selector, &spec["priorityClassName"]),
-            (Pod::RESOURCE, "CrossNamespacePodAffinity") => crosses_namespaces(&spec["affinity"]),
-            (PersistentVolumeClaim::RESOURCE, "VolumeAttributesClass") => {
-                selects(selector, &spec["volumeAttributesClassName"])
-            }
-            _ => false,
-        },
-    )
-}
-
-fn selects(selector: &Value, class: &Value) -> bool {
-    let is_listed = items(&selector["values"]).any(|value| value == class);
-    match selector["operator"].as_str() {
-        Some("In") => is_listed,
-        Some("NotIn") => !is_listed,
-        Some("DoesNotExist") => class.is_null(),
-        _ => !class.is_null(),
-    }
-}
-
-fn crosses_namespaces(affinity: &Value) -> bool {
-    ["podAffinity", "podAntiAffinity"].into_iter().any(|side| {
-        let required = items(&affinity[side]["requiredDuringSchedulingIgnoredDuringExecution"]);
-        let preferred = items(&affinity[side]["preferredDuringSchedulingIgnoredDuringExecution"]);
-        let mut terms = required.chain(preferred.map(|weighted| &weighted["podAffinityTerm"]));
-        terms.any(|term| {
-            items(&term["namespaces"]).len() > 0 || term["namespaceSelector"].is_object()
-        })
-    })
 }

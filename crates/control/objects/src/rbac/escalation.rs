@@ -7,7 +7,7 @@ use crate::limits::{ESCALATION_COMPARISONS, MISSING_RIGHTS_TOLD};
 use crate::{Origin, ResourceName, Review, Stop, VerbError};
 use k8s_openapi::Resource as _;
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding};
-use serde::Deserialize as _;
+use serde::Deserialize;
 use serde_json::Value;
 
 pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
@@ -25,7 +25,7 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     match kind.plural {
         Role::URL_PATH_SEGMENT | ClusterRole::URL_PATH_SEGMENT => Ok(role(review, object)?),
         RoleBinding::URL_PATH_SEGMENT | ClusterRoleBinding::URL_PATH_SEGMENT => {
-            Ok(binding(review, object)?)
+            Ok(binding(review)?)
         }
         _ => Ok(()),
     }
@@ -49,13 +49,19 @@ fn role(review: &Review<'_>, role: &Value) -> Result<(), VerbError> {
     if Access::of(review.view).allows(review.user, &Request::of("escalate", review.target)) {
         return Ok(());
     }
-    let aggregated = review.old.filter(|old| old["aggregationRule"].is_object());
-    demand(review, &rules_of(aggregated.unwrap_or(role))?, "escalate")
+    let old = review.old_as::<ClusterRole>()?;
+    let was_aggregated = old.is_some_and(|it| it.aggregation_rule.is_some());
+    let decisive = review.old.filter(|_| was_aggregated).unwrap_or(role);
+    demand(review, &rules_of(decisive)?, "escalate")
 }
 
-fn binding(review: &Review<'_>, binding: &Value) -> Result<(), VerbError> {
-    let [kind, name] = ["kind", "name"].map(|it| binding["roleRef"][it].as_str().unwrap_or(""));
-    let key = role_of(&review.target.namespace, kind, name);
+fn binding(review: &Review<'_>) -> Result<(), VerbError> {
+    let role = match (review.new_as()?, review.new_as()?) {
+        (Some(RoleBinding { role_ref, .. }), _)
+        | (_, Some(ClusterRoleBinding { role_ref, .. })) => role_ref,
+        (None, None) => return Err(VerbError::Internal("the binding is not decoded".into())),
+    };
+    let key = role_of(&review.target.namespace, &role.kind, &role.name);
     let resource = if key.namespace.is_empty() {
         ClusterRole::URL_PATH_SEGMENT
     } else {
@@ -85,7 +91,15 @@ fn binding(review: &Review<'_>, binding: &Value) -> Result<(), VerbError> {
 
 /// The rules of a role as it was sent. An aggregated role can come to have any.
 fn rules_of(role: &Value) -> Result<Vec<Rule>, VerbError> {
-    if role["aggregationRule"].is_object() {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct AnyRole {
+        aggregation_rule: Option<serde::de::IgnoredAny>,
+        rules: Option<Vec<PolicyRule>>,
+    }
+    let malformed = |error| VerbError::BadRequest(format!("rules: {error}"));
+    let role = AnyRole::deserialize(role).map_err(malformed)?;
+    if role.aggregation_rule.is_some() {
         let all = || vec!["*".to_owned()];
         return Ok(vec![Rule {
             verbs: all(),
@@ -96,10 +110,9 @@ fn rules_of(role: &Value) -> Result<Vec<Rule>, VerbError> {
         }]);
     }
     // Kubernetes' type takes `null` for a list.
-    Option::<Vec<PolicyRule>>::deserialize(&role["rules"])
-        .and_then(|rules| serde_json::to_value(rules.unwrap_or_default()))
+    serde_json::to_value(role.rules.unwrap_or_default())
         .and_then(serde_json::from_value)
-        .map_err(|error| VerbError::BadRequest(format!("rules: {error}")))
+        .map_err(malformed)
 }
 
 /// Demands that the writer has every right in the rules. `verb` is the one that would spare this.

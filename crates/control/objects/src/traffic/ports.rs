@@ -1,11 +1,11 @@
 //! The gateway's ports at the addresses of the nodes. A service or a pod that has one of them gets
 //! the requests of all teams, so it needs an administrator's word.
 
-use crate::amounts::containers;
 use crate::json::{items, meta_text, namespace_key};
+use crate::outline::{self, Metadata, PodSpec};
 use crate::rbac::{self, Access};
 use crate::{Draft, Origin, Target, User, VerbError, pools, routing};
-use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::core::v1::{Service, ServiceSpec, ServiceStatus};
 use pontoon_api::{Resource as _, pool};
 use pontoon_routes::Port;
 use pontoon_routes::tenancy::{Excuse, Record};
@@ -36,7 +36,7 @@ const USUAL: [Port; 2] = [Port::Tcp(80), Port::Tcp(443)];
 #[must_use]
 pub fn given(service: &Value) -> Option<&str> {
     let stated = condition(service).and_then(|it| it["message"].as_str());
-    stated.or_else(|| service["metadata"]["annotations"][GIVEN].as_str())
+    stated.or_else(|| Metadata::of(service).annotations.text(GIVEN))
 }
 
 /// A service's [`CONDITION`].
@@ -80,11 +80,10 @@ pub fn advice(namespace: &str) -> String {
 /// The ports that a service has at the addresses of the nodes.
 #[must_use]
 pub fn held(service: &Value) -> BTreeSet<Port> {
-    listed(
-        &service["status"]["loadBalancer"]["ingress"][0]["ports"],
-        "port",
-    )
-    .collect()
+    let status: ServiceStatus = outline::status(service);
+    let ports = (status.load_balancer).and_then(|it| it.ingress?.into_iter().next()?.ports);
+    let ports = ports.iter().flatten();
+    ports.filter_map(|it| port(&it.protocol, it.port)).collect()
 }
 
 /// Why a service does not get the addresses of the nodes.
@@ -98,7 +97,7 @@ pub fn refusal(view: &View, service: &Value) -> Option<String> {
     own.extend(excused(view, service, PERMITTED));
     // A listener that comes later does not take the port of a service.
     own.extend(held(service).into_iter().filter(|it| !USUAL.contains(it)));
-    let mut wanted = listed(&service["spec"]["ports"], "port");
+    let mut wanted = listed(outline::spec(service));
     let port = wanted.find(|port| !own.contains(port) && is_gateways(view, *port))?;
     Some(format!(
         "port {port} of the nodes belongs to the gateway: use an Ingress, another port or an address of a pool, or have an administrator run {}",
@@ -138,13 +137,17 @@ pub fn excused(view: &View, service: &Value, subject: &str) -> BTreeSet<Port> {
 /// The ports that a pod or its template takes on its node, for clients from outside.
 #[must_use]
 pub fn of_pod(pod: &Value) -> BTreeSet<Port> {
-    let member = match pod["spec"]["hostNetwork"].as_bool() {
-        Some(true) => "containerPort",
-        _ => "hostPort",
-    };
-    let all = containers(pod).flat_map(|container| items(&container["ports"]));
-    let open = all.filter(|port| member == "containerPort" || port["hostIP"] != "127.0.0.1");
-    open.filter_map(|port| number(port, member)).collect()
+    let spec: PodSpec<'_> = outline::spec(pod);
+    let containers = spec.containers.iter().chain(&*spec.init_containers);
+    let open = containers.flat_map(|it| &*it.ports).filter_map(|port| {
+        let number = match *spec.host_network {
+            true => *port.container_port,
+            false if *port.host_ip == "127.0.0.1" => return None,
+            false => *port.host_port,
+        };
+        Port::of(port.protocol.unwrap_or("TCP"), number).filter(|_| number > 0)
+    });
+    open.collect()
 }
 
 /// Whether a user has the right in the whole cluster. A RoleBinding does not give it.
@@ -160,13 +163,12 @@ pub(crate) fn is_administrator(view: &View, user: &User) -> bool {
 
 /// The ports that a service asks Pontoon for at the addresses of the nodes.
 pub(crate) fn wanted(view: &View, service: &Value) -> BTreeSet<Port> {
-    let spec = &service["spec"];
-    let is_on_nodes = spec["type"] == "LoadBalancer"
-        && spec["loadBalancerClass"].is_null()
+    let spec: ServiceSpec = outline::spec(service);
+    let is_on_nodes = spec.type_.as_deref() == Some("LoadBalancer")
+        && spec.load_balancer_class.is_none()
         && !pools::holds_for_gateway(service)
         && pools::chosen(&pools::of(view), service).is_none();
-    let ports = listed(&spec["ports"], "port");
-    ports.filter(|_| is_on_nodes).collect()
+    listed(spec).filter(|_| is_on_nodes).collect()
 }
 
 impl Draft<'_> {
@@ -213,14 +215,12 @@ pub(crate) fn was_elsewhere(view: &View, body: &Value) -> bool {
         .any(|it| it.parse().ok().is_none_or(in_pool))
 }
 
-fn listed<'a>(ports: &'a Value, member: &'a str) -> impl Iterator<Item = Port> {
-    items(ports).filter_map(move |port| number(port, member))
+fn listed(spec: ServiceSpec) -> impl Iterator<Item = Port> {
+    let ports = spec.ports.into_iter().flatten();
+    ports.filter_map(|it| port(it.protocol.as_deref().unwrap_or(""), it.port))
 }
 
-fn number(port: &Value, member: &str) -> Option<Port> {
-    let number = port[member].as_u64().filter(|it| *it > 0)?;
-    Port::of(
-        port["protocol"].as_str().unwrap_or("TCP"),
-        number.try_into().ok()?,
-    )
+fn port(protocol: &str, number: i32) -> Option<Port> {
+    let number = u16::try_from(number).ok().filter(|it| *it > 0)?;
+    Port::of(if protocol.is_empty() { "TCP" } else { protocol }, number)
 }

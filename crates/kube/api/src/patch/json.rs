@@ -3,10 +3,22 @@
 
 use super::PatchError;
 use crate::limits::{BODY_BYTES, DOCUMENT_DEPTH, PATCH_OPERATIONS, PATCH_SHIFTS};
-use json_patch::{AddOperation, Patch, PatchOperation};
+use json_patch::{AddOperation, Patch, PatchErrorKind, PatchOperation};
 use serde_json::Value;
 
 pub(super) fn apply(object: &Value, patch: &Value) -> Result<Value, PatchError> {
+    run(object, patch, false)
+}
+
+/// Applies a JSON patch in which a `test` is a condition: if it fails, the object stays as it is.
+///
+/// # Errors
+/// [`PatchError`].
+pub fn apply_if_tests_hold(object: &Value, patch: &Value) -> Result<Value, PatchError> {
+    run(object, patch, true)
+}
+
+fn run(object: &Value, patch: &Value, is_conditional: bool) -> Result<Value, PatchError> {
     let count = patch
         .as_array()
         .filter(|operations| operations.iter().all(Value::is_object))
@@ -44,8 +56,12 @@ pub(super) fn apply(object: &Value, patch: &Value) -> Result<Value, PatchError> 
         if is_test_for_absence(&patched, operation) {
             continue;
         }
-        json_patch::patch(&mut patched, std::slice::from_ref(operation))
-            .map_err(|error| PatchError::DoesNotApply(error.to_string()))?;
+        if let Err(error) = json_patch::patch(&mut patched, std::slice::from_ref(operation)) {
+            return match error.kind {
+                PatchErrorKind::TestFailed if is_conditional => Ok(object.clone()),
+                _ => Err(PatchError::DoesNotApply(error.to_string())),
+            };
+        }
     }
     Ok(patched)
 }

@@ -1,18 +1,19 @@
 //! The expressions of policies and webhooks: compiled for use, and checked when they are written.
 
-use super::{listed, text};
-use crate::json::items;
+use super::listed;
+use super::policy::PolicySpec;
 use crate::limits::{
     KINDS_TYPE_CHECKED, MATCH_CONDITIONS_COST, SCHEMA_LEVELS_TYPE_CHECKED,
     SCHEMA_NODES_TYPE_CHECKED,
 };
-use crate::{Catalogue, Review, Stop};
+use crate::{Catalogue, Review, Stop, outline};
 use pontoon_api::kind::Refusal;
 use pontoon_api::schema::{Scalar, Schema};
 use pontoon_api::validation::Path;
 use pontoon_api::{FieldError, KindRef};
 use pontoon_expression::{Bindings, Budget, CompileError, EvalError, Program, Type};
 use pontoon_state::View;
+use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
@@ -34,6 +35,14 @@ pub(super) struct Expression {
     pub(super) source: String,
     /// A stored expression compiles, unless a later version of Pontoon wrote it.
     pub(super) program: Result<Program, CompileError>,
+}
+
+/// A policy or a webhook configuration. A webhook has match conditions as a policy's spec has.
+#[derive(Default, PartialEq, Deserialize)]
+#[serde(default)]
+struct Source {
+    spec: PolicySpec,
+    webhooks: Vec<PolicySpec>,
 }
 
 /// An expression in an object that is written.
@@ -90,16 +99,17 @@ pub(super) fn hold(conditions: &[Expression], bindings: &Bindings<'_>) -> Result
 
 /// Refuses a policy or a webhook configuration with an expression that cannot work.
 pub(super) fn validate(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
-    if review
-        .old
-        .is_some_and(|old| old["spec"] == object["spec"] && old["webhooks"] == object["webhooks"])
-    {
+    let (new, old) = (
+        outline::read(object),
+        review.old.map(outline::read::<Source>),
+    );
+    if old.as_ref() == Some(&new) {
         return Ok(());
     }
-    let mut errors = mistakes(object);
-    if let Some(old) = review.old.filter(|_| !errors.is_empty()) {
+    let mut errors = mistakes(&new);
+    if let Some(old) = old.filter(|_| !errors.is_empty()) {
         // The message quotes the expression. One that is stored may stay.
-        let known: BTreeSet<_> = mistakes(old).into_iter().map(|it| it.message).collect();
+        let known: BTreeSet<_> = mistakes(&old).into_iter().map(|it| it.message).collect();
         errors.retain(|it| !known.contains(&it.message));
     }
     if errors.is_empty() {
@@ -110,14 +120,14 @@ pub(super) fn validate(review: &Review<'_>, object: &Value) -> Result<(), Stop> 
 }
 
 /// An expression sees the variables before it. Match conditions come before all of them.
-fn mistakes(object: &Value) -> Vec<FieldError> {
-    let mut names = items(&object["spec"]["variables"]).map(|it| text(&it["name"]));
+fn mistakes(object: &Source) -> Vec<FieldError> {
+    let mut names = listed(&object.spec.variables).iter().map(|it| &it.name);
     let (mut variables, mut errors) = (json!({"properties": {}}), Vec::new());
     let request = REQUEST.split(' ').map(|name| (name.to_owned(), json!({})));
     let request = json!({"properties": request.collect::<Map<_, _>>()});
     for found in written(object) {
         let declared = VARIABLES.into_iter().filter_map(|name| match name {
-            "params" if object["spec"]["paramKind"].is_null() => None,
+            "params" if object.spec.param_kind.is_none() => None,
             "authorizer" if found.path.ends_with("messageExpression") => None,
             "request" => Some((name, Type::Object(&request))),
             "variables" => Some((name, Type::Object(&variables))),
@@ -146,7 +156,8 @@ fn mistakes(object: &Value) -> Vec<FieldError> {
 /// the kinds that its rules name without wildcards.
 #[must_use]
 pub fn type_warnings(view: &View, policy: &Value) -> Vec<Value> {
-    let schemas = named_kinds(view, policy).into_iter().map(|kind| {
+    let policy: &Source = &outline::read(policy);
+    let schemas = named_kinds(view, &policy.spec).into_iter().map(|kind| {
         let name = format!(
             "{}, Kind={}",
             kind.descriptor().api_version(),
@@ -205,60 +216,62 @@ impl Written<'_> {
     }
 }
 
-fn written(object: &Value) -> Vec<Written<'_>> {
+fn written<'a>(object: &'a Source) -> Vec<Written<'a>> {
     let any = || Box::new(Type::Any);
-    let places: [(&str, &[(&str, Type<'static>)]); 5] = [
-        ("matchConditions", &[("expression", Type::Bool)]),
-        ("variables", &[("expression", Type::Any)]),
-        (
-            "validations",
-            &[
-                ("expression", Type::Bool),
-                ("messageExpression", Type::String),
-            ],
-        ),
-        ("auditAnnotations", &[("valueExpression", Type::String)]),
-        (
-            "mutations",
-            &[
-                ("applyConfiguration.expression", Type::Map(any(), 0)),
-                ("jsonPatch.expression", Type::List(any(), 0)),
-            ],
-        ),
-    ];
-    let webhooks = items(&object["webhooks"])
-        .enumerate()
-        .map(|(index, webhook)| (format!("webhooks[{index}]"), webhook));
+    let webhooks = object.webhooks.iter().enumerate();
+    let webhooks = webhooks.map(|(index, webhook)| (format!("webhooks[{index}]"), webhook));
     let mut found = Vec::new();
-    for (owner, spec) in webhooks.chain([("spec".to_owned(), &object["spec"])]) {
-        for (list, fields) in places {
-            for (index, item) in items(&spec[list]).enumerate() {
-                found.extend(fields.iter().filter_map(|(field, result)| {
-                    let source = field
-                        .split('.')
-                        .fold(item, |value, name| &value[name])
-                        .as_str()?;
-                    Some(Written {
-                        path: format!("{owner}.{list}[{index}].{field}"),
-                        source,
-                        result: result.clone(),
-                    })
-                }));
+    for (owner, spec) in webhooks.chain([("spec".to_owned(), &object.spec)]) {
+        let mut add = |field: String, source: Option<&'a String>, result| {
+            let path = format!("{owner}.{field}");
+            found.extend(source.map(|source| Written {
+                path,
+                source,
+                result,
+            }));
+        };
+        for (at, it) in listed(&spec.match_conditions).iter().enumerate() {
+            let field = format!("matchConditions[{at}].expression");
+            add(field, Some(&it.expression), Type::Bool);
+        }
+        for (at, it) in listed(&spec.variables).iter().enumerate() {
+            let field = format!("variables[{at}].expression");
+            add(field, Some(&it.expression), Type::Any);
+        }
+        for (at, it) in listed(&spec.validations).iter().enumerate() {
+            let field = format!("validations[{at}].expression");
+            add(field, Some(&it.expression), Type::Bool);
+            let field = format!("validations[{at}].messageExpression");
+            add(field, it.message_expression.as_ref(), Type::String);
+        }
+        for (at, it) in listed(&spec.audit_annotations).iter().enumerate() {
+            let field = format!("auditAnnotations[{at}].valueExpression");
+            add(field, Some(&it.value_expression), Type::String);
+        }
+        for (at, it) in listed(&spec.mutations).iter().enumerate() {
+            if let Some(it) = &it.apply_configuration {
+                let field = format!("mutations[{at}].applyConfiguration.expression");
+                add(field, it.expression.as_ref(), Type::Map(any(), 0));
+            }
+            if let Some(it) = &it.json_patch {
+                let field = format!("mutations[{at}].jsonPatch.expression");
+                add(field, it.expression.as_ref(), Type::List(any(), 0));
             }
         }
     }
     found
 }
 
-fn named_kinds(view: &View, policy: &Value) -> Vec<KindRef> {
+fn named_kinds(view: &View, policy: &PolicySpec) -> Vec<KindRef> {
     let (catalogue, mut kinds) = (Catalogue::of(view), Vec::new());
-    for rule in items(&policy["spec"]["matchConstraints"]["resourceRules"]).take(KINDS_TYPE_CHECKED)
-    {
-        let names = |list: &str| items(&rule[list]).take(KINDS_TYPE_CHECKED).map(text);
-        for group in names("apiGroups") {
-            for version in names("apiVersions") {
+    let constraints = policy.match_constraints.iter();
+    let rules = constraints.flat_map(|it| listed(&it.resource_rules));
+    for rule in rules.take(KINDS_TYPE_CHECKED) {
+        let names = |list| listed::<String>(list).iter().take(KINDS_TYPE_CHECKED);
+        for group in names(&rule.api_groups) {
+            for version in names(&rule.api_versions) {
                 kinds.extend(
-                    names("resources")
+                    names(&rule.resources)
                         .filter_map(|plural| catalogue.by_plural(group, version, plural)),
                 );
             }

@@ -1,14 +1,24 @@
 //! The objects that a binding gives to its policy as `params`.
 
 use super::configuration::{MUTATING_POLICIES, VALIDATING_POLICIES};
-use super::{matching, subject, text};
+use super::{matching, subject};
 use crate::limits::POLICY_PARAMS;
 use crate::rbac::{self, Access};
-use crate::{Catalogue, Origin, Review, Stop};
+use crate::{Catalogue, Origin, Review, Stop, outline};
 use k8s_openapi::api::admissionregistration::v1::{ParamKind, ParamRef};
 use pontoon_api::{KindRef, Scope};
 use pontoon_state::Key;
+use serde::Deserialize;
 use serde_json::{Value, json};
+
+/// What a policy or a binding of either sort says about parameters.
+#[derive(Default, PartialEq, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ParamSpec {
+    param_kind: Option<ParamKind>,
+    param_ref: Option<ParamRef>,
+    policy_name: Option<String>,
+}
 
 /// The values of `params`, or what is wrong with the binding. The policy runs once for each.
 pub(super) fn find(
@@ -19,8 +29,7 @@ pub(super) fn find(
     let Some((named, reference)) = named.zip(reference) else {
         return Ok(Ok(vec![Value::Null]));
     };
-    let [version, name] = [&named.api_version, &named.kind].map(|it| it.as_deref().unwrap_or(""));
-    let Some(kind) = Catalogue::of(review.view).by_kind(version, name) else {
+    let Some(kind) = kind(review, named) else {
         return Ok(Err(format!("the paramKind {} is not served", json!(named))));
     };
     let mut found = stored(review, &kind, reference);
@@ -32,37 +41,37 @@ pub(super) fn find(
 
 /// A policy can put its parameters in a message. So whoever names them must be allowed to read them.
 pub(super) fn authorize(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
-    let (spec, old) = (&object["spec"], &review.old.unwrap_or(&Value::Null)["spec"]);
-    let reference = &spec["paramRef"];
+    let spec: ParamSpec = outline::spec(object);
     if review.request.origin != Origin::Client
-        || (spec["paramKind"].is_null() && reference.is_null())
-        || ["paramKind", "paramRef", "policyName"]
-            .iter()
-            .all(|field| spec[field] == old[field])
+        || (spec.param_kind.is_none() && spec.param_ref.is_none())
+        || review.old.is_some_and(|old| spec == outline::spec(old))
     {
         return Ok(());
     }
-    let is_mutating = text(&object["kind"]).starts_with("Mutating");
+    let is_mutating = review.target.descriptor().kind.starts_with("Mutating");
     let policies = if is_mutating {
         MUTATING_POLICIES
     } else {
         VALIDATING_POLICIES
     };
-    let policy = review.find(&Key::new(policies, "", text(&spec["policyName"])));
-    let kind = kind(
-        review,
-        &policy.as_ref().unwrap_or(object)["spec"]["paramKind"],
-    );
+    let policy = review.find(&Key::new(
+        policies,
+        "",
+        &spec.policy_name.unwrap_or_default(),
+    ));
+    let policy: ParamSpec = outline::spec(policy.as_ref().unwrap_or(object));
+    let kind = policy.param_kind.and_then(|named| kind(review, &named));
+    let reference = spec.param_ref.unwrap_or_default();
     let request = rbac::Request {
-        verb: if reference["selector"].is_null() {
+        verb: if reference.selector.is_none() {
             "get"
         } else {
             "list"
         },
         group: kind.as_ref().map_or("*", |kind| kind.descriptor().group),
         resource: kind.as_ref().map_or("*", |kind| kind.descriptor().plural),
-        namespace: text(&reference["namespace"]),
-        name: text(&reference["name"]),
+        namespace: reference.namespace.as_deref().unwrap_or(""),
+        name: reference.name.as_deref().unwrap_or(""),
         ..rbac::Request::default()
     };
     if Access::of(review.view).allows(review.user, &request) {
@@ -75,8 +84,8 @@ pub(super) fn authorize(review: &Review<'_>, object: &Value) -> Result<(), Stop>
     Err(review.target.forbidden(detail).into())
 }
 
-fn kind(review: &Review<'_>, named: &Value) -> Option<KindRef> {
-    Catalogue::of(review.view).by_kind(text(&named["apiVersion"]), text(&named["kind"]))
+fn kind(review: &Review<'_>, named: &ParamKind) -> Option<KindRef> {
+    Catalogue::of(review.view).by_kind(named.api_version.as_deref()?, named.kind.as_deref()?)
 }
 
 fn stored(review: &Review<'_>, kind: &KindRef, reference: &ParamRef) -> Result<Vec<Value>, String> {

@@ -10,7 +10,7 @@ use k8s_openapi::api::admissionregistration::v1::{
     AuditAnnotation, MatchCondition, MatchResources, Mutation, ParamKind,
     ValidatingAdmissionPolicyBindingSpec, Validation, Variable,
 };
-use pontoon_api::patch::{self, PatchType};
+use pontoon_api::internal::apply_if_tests_hold;
 use pontoon_expression::{Bindings, Budget};
 use pontoon_state::{DecodeError, Object};
 use serde::Deserialize;
@@ -34,18 +34,18 @@ pub(super) struct Policy {
 }
 
 /// The spec of a validating or a mutating policy.
-#[derive(Default, Deserialize)]
+#[derive(Default, PartialEq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PolicySpec {
-    audit_annotations: Option<Vec<AuditAnnotation>>,
+    pub(super) audit_annotations: Option<Vec<AuditAnnotation>>,
     failure_policy: Option<String>,
-    match_conditions: Option<Vec<MatchCondition>>,
-    match_constraints: Option<MatchResources>,
-    mutations: Option<Vec<Mutation>>,
-    param_kind: Option<ParamKind>,
+    pub(super) match_conditions: Option<Vec<MatchCondition>>,
+    pub(super) match_constraints: Option<MatchResources>,
+    pub(super) mutations: Option<Vec<Mutation>>,
+    pub(super) param_kind: Option<ParamKind>,
     pub(super) reinvocation_policy: Option<String>,
-    validations: Option<Vec<Validation>>,
-    variables: Option<Vec<Variable>>,
+    pub(super) validations: Option<Vec<Validation>>,
+    pub(super) variables: Option<Vec<Variable>>,
 }
 
 pub(super) struct Binding {
@@ -358,8 +358,5 @@ fn expression_of(mutation: &Mutation) -> Option<&str> {
 
 /// A `test` that does not hold is a condition here and no error: the object stays as it is.
 fn json_patch(object: &Value, operations: &Value) -> Result<Value, String> {
-    match patch::apply("", object, operations, PatchType::Json).map_err(|error| error.to_string()) {
-        Err(error) if error.ends_with("value did not match") => Ok(object.clone()),
-        other => other,
-    }
+    apply_if_tests_hold(object, operations).map_err(|error| error.to_string())
 }

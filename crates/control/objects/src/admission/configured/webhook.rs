@@ -1,12 +1,12 @@
 //! The questions to an admission webhook, and what its answers mean.
 
+use super::Mutated;
 use super::expressions::{Expression, hold};
 use super::matching::Matching;
 use super::subject::{Subject, refusal};
-use super::{Mutated, text};
-use crate::json::items;
 use crate::limits::WEBHOOK_MESSAGE_BYTES;
-use crate::{Question, Review, Stop, VerbError};
+use crate::outline::{self, Lenient, List};
+use crate::{Cause, Question, Review, Stop, VerbError};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use k8s_openapi::api::admissionregistration::v1::MutatingWebhook;
@@ -14,6 +14,7 @@ use pontoon_api::patch::{self, PatchType};
 use pontoon_state::{DecodeError, Object};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const V1: &str = "admission.k8s.io/v1";
@@ -30,6 +31,42 @@ pub(super) struct Webhook {
     version: String,
     pub(super) matching: Matching,
     conditions: Vec<Expression>,
+}
+
+/// A webhook's answer. A member of the wrong type must not turn a denial into a failure, which a
+/// configuration can ignore.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct AdmissionReview {
+    api_version: Lenient<String>,
+    kind: Lenient<String>,
+    response: Option<Response>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Response {
+    uid: Lenient<String>,
+    allowed: Lenient<bool>,
+    status: Lenient<Status>,
+    patch: Value,
+    patch_type: Lenient<String>,
+    warnings: List<String>,
+    audit_annotations: Lenient<BTreeMap<String, Lenient<String>>>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Status {
+    code: Lenient<Option<u16>>,
+    message: Lenient<String>,
+    reason: Lenient<String>,
+    details: Lenient<Details>,
+}
+
+#[derive(Default, Deserialize)]
+struct Details {
+    causes: Vec<Cause>,
 }
 
 impl Webhook {
@@ -98,18 +135,14 @@ impl Webhook {
             }
             Err(error) => return Err(self.failure(&error)),
         };
-        for warning in items(&response["warnings"]) {
-            review.warn(text(warning));
+        for warning in response.warnings.0 {
+            review.warn(warning.0);
         }
-        for (key, value) in response["auditAnnotations"]
-            .as_object()
-            .into_iter()
-            .flatten()
-        {
-            review.audit(format!("{name}/{key}"), text(value).to_owned());
+        for (key, value) in response.audit_annotations.0 {
+            review.audit(format!("{name}/{key}"), value.0);
         }
-        if response["allowed"] != true {
-            return Err(denial(name, &response["status"]).into());
+        if !*response.allowed {
+            return Err(denial(name, &response.status).into());
         }
         if operations.is_empty() {
             return Ok(Mutated::Unchanged);
@@ -142,25 +175,25 @@ impl Webhook {
     }
 
     /// The `response` of an answer and the operations of its patch, or what is wrong with it.
-    fn read(&self, body: &[u8], uid: &str) -> Result<(Value, Vec<Value>), String> {
+    fn read(&self, body: &[u8], uid: &str) -> Result<(Response, Vec<Value>), String> {
         let review: Value = serde_json::from_slice(body)
             .map_err(|error| format!("its answer is not JSON: {error}"))?;
-        let response = &review["response"];
+        let review: AdmissionReview = outline::read(&review);
+        let response = review.response.ok_or("its answer has no response")?;
         let patch = STANDARD
-            .decode(text(&response["patch"]))
+            .decode(super::text(&response.patch))
             .ok()
-            .filter(|_| !response["patch"].is_array());
+            .filter(|_| !response.patch.is_array());
         let patch = patch.ok_or("response.patch must be a string in base64")?;
         // Version v1beta1 did not ask for more than a response.
         let strict = self.version == V1;
         let mistakes = [
-            (!response.is_object(), "its answer has no response"),
             (
-                strict && (review["apiVersion"] != V1 || review["kind"] != "AdmissionReview"),
+                strict && (*review.api_version != V1 || *review.kind != "AdmissionReview"),
                 "its answer must be an AdmissionReview of admission.k8s.io/v1",
             ),
             (
-                strict && response["uid"] != uid,
+                strict && *response.uid != uid,
                 "response.uid must repeat request.uid",
             ),
             (
@@ -168,7 +201,7 @@ impl Webhook {
                 "a validating webhook may not return response.patch",
             ),
             (
-                strict && !patch.is_empty() && response["patchType"] != "JSONPatch",
+                strict && !patch.is_empty() && *response.patch_type != "JSONPatch",
                 "response.patchType must be JSONPatch",
             ),
         ];
@@ -181,7 +214,7 @@ impl Webhook {
             operations = serde_json::from_slice(&patch)
                 .map_err(|error| format!("response.patch is not a JSON patch: {error}"))?;
         }
-        Ok((response.clone(), operations.unwrap_or_default()))
+        Ok((response, operations.unwrap_or_default()))
     }
 
     fn failure(&self, error: &str) -> Stop {
@@ -201,21 +234,16 @@ impl Webhook {
     }
 }
 
-fn denial(name: &str, status: &Value) -> VerbError {
-    let (message, reason) = (
-        clipped(text(&status["message"])),
-        clipped(text(&status["reason"])),
-    );
+fn denial(name: &str, status: &Status) -> VerbError {
+    let (message, reason) = (clipped(&status.message), clipped(&status.reason));
     let why = [message, reason].into_iter().find(|why| !why.is_empty());
     let why = why.map_or(" without explanation".to_owned(), |why| format!(": {why}"));
-    let code = status["code"]
-        .as_u64()
-        .and_then(|code| u16::try_from(code).ok());
+    let code = *status.code;
     VerbError::Status {
         code: code.filter(|code| (400..600).contains(code)).unwrap_or(400),
         reason: reason.to_owned(),
         message: format!("admission webhook {name:?} denied the request{why}"),
-        causes: serde_json::from_value(status["details"]["causes"].clone()).unwrap_or_default(),
+        causes: status.details.causes.clone(),
     }
 }
 

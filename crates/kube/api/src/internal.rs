@@ -1,0 +1,6 @@
+//! What Pontoon's other crates need of this one. It may change in any release.
+
+pub mod admission;
+pub mod body;
+
+pub use crate::patch::json::apply_if_tests_hold;
