@@ -26,6 +26,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Part;
 use pontoon_api::Resource as _;
 use pontoon_api::internal::admission;
+use pontoon_objects::limits::GENERATE_PREFIX_BYTES;
 use pontoon_objects::quota::QUOTAS;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
@@ -389,7 +390,7 @@ fn update_status(
         plan.requeue = Requeue::After(wait);
     }
     status.conditions.clone_from(&before.conditions);
-    tell_failure(&mut status, failure.as_deref(), now);
+    tell_failure(&mut status, &object.key.name, failure.as_deref(), now);
     if failure.is_some() {
         plan.requeue = Requeue::After(ADMISSION_RETRY);
     }
@@ -460,17 +461,17 @@ fn counts(
 }
 
 /// Keeps the condition ReplicaFailure as long as no pod can be made.
-fn tell_failure(status: &mut ReplicaSetStatus, failure: Option<&str>, now: Timestamp) {
+fn tell_failure(status: &mut ReplicaSetStatus, set: &str, failure: Option<&str>, now: Timestamp) {
     let mut conditions = status.conditions.take().unwrap_or_default();
     let told = conditions
         .iter()
         .find(|condition| condition.type_ == REPLICA_FAILURE);
-    // A refusal begins with the pod's name, which is another one at each try.
+    // A refusal may have the pod's name, which is another one at each try.
     let [told, cause] = [
         told.and_then(|condition| condition.message.as_deref()),
         failure,
     ]
-    .map(|text| text.map(|text| text.split_once("\" is ").map_or(text, |(_, cause)| cause)));
+    .map(|text| text.map(|text| without_pod_names(text, set)));
     if told != cause {
         conditions.retain(|condition| condition.type_ != REPLICA_FAILURE);
         conditions.extend(failure.map(|why| ReplicaSetCondition {
@@ -484,4 +485,12 @@ fn tell_failure(status: &mut ReplicaSetStatus, failure: Option<&str>, now: Times
         }));
     }
     status.conditions = Some(conditions).filter(|conditions| !conditions.is_empty());
+}
+
+/// The words of a text, apart from those that can be generated names of a set's pods.
+fn without_pod_names<'a>(text: &'a str, set: &str) -> Vec<&'a str> {
+    let mut stem = format!("{set}-");
+    stem.truncate(stem.floor_char_boundary(GENERATE_PREFIX_BYTES));
+    let words = text.split(|it: char| !it.is_alphanumeric() && it != '-' && it != '.');
+    words.filter(|word| !word.starts_with(&stem)).collect()
 }

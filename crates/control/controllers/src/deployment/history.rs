@@ -207,6 +207,9 @@ impl Rollout<'_> {
             object: value,
             part: Part::Main,
         });
+        if set.revision() < wanted {
+            self.restart_deadline(plan, &set.object.key.name)?;
+        }
         Ok(false)
     }
 
@@ -267,6 +270,7 @@ impl Rollout<'_> {
         self.copy_annotations(&mut set);
         self.annotate_size(&mut set);
         plan.writes.push(Intent::Create(set));
+        self.restart_deadline(plan, &name)?;
         if replicas > 0 {
             self.note(
                 plan,

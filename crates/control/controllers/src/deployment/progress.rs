@@ -108,10 +108,27 @@ impl Rollout<'_> {
 
     /// Whether the rollout to this set has passed its deadline.
     pub(super) fn has_timed_out(&self, new: &Set) -> bool {
-        let late = self
+        let reason = self
             .condition(PROGRESSING)
-            .filter(|condition| condition.reason.as_deref() == Some(TIMED_OUT));
-        mentions(late, &new.object.key.name)
+            .and_then(|it| it.reason.as_deref());
+        // A leader of 0.2.0 starts a revision first, and its deadline only with the next status.
+        let annotations = self.deployment.metadata.annotations.as_ref();
+        let reported = annotations.and_then(|it| it.get(REVISION));
+        reason == Some(TIMED_OUT) && reported.is_none_or(|it| new.annotation(REVISION) == Some(it))
+    }
+
+    /// Starts the deadline anew, in the plan that makes a set the newest revision. So the condition
+    /// Progressing is always about that revision.
+    pub(super) fn restart_deadline(&self, plan: &mut Plan, name: &str) -> Result<(), PlanError> {
+        if let Some(before) = self.condition(PROGRESSING).filter(|_| !self.is_paused()) {
+            let mut conditions = vec![before.clone()];
+            set_updated(&mut conditions, name, self.context.now);
+            plan.writes.push(Intent::Condition {
+                base: self.owner.object.clone(),
+                condition: serde_json::to_value(&conditions[0])?,
+            });
+        }
+        Ok(())
     }
 
     fn counts(&self, revisions: &Revisions<'_>, before: &DeploymentStatus) -> DeploymentStatus {
@@ -239,7 +256,7 @@ impl Rollout<'_> {
             .and_then(|condition| condition.reason.as_deref())
             .unwrap_or_default();
         if self.is_complete(revisions) {
-            if was != "NewReplicaSetAvailable" || !mentions(found.as_ref(), &name) {
+            if was != "NewReplicaSetAvailable" || self.unwritten_revision(revisions).is_some() {
                 let message = format!("ReplicaSet \"{name}\" has successfully progressed.");
                 set(
                     conditions,
@@ -256,18 +273,9 @@ impl Rollout<'_> {
         let progressed = has_progressed(status, before)
             || was.is_empty()
             || matches!(was, "DeploymentPaused" | HELD)
-            || !mentions(found.as_ref(), &name);
+            || (was == TIMED_OUT && revisions.new.is_some_and(|it| !self.has_timed_out(it)));
         if progressed || (was == "NewReplicaSetAvailable" && updated(status) < self.replicas()) {
-            let message = format!("ReplicaSet \"{name}\" is progressing.");
-            set(
-                conditions,
-                PROGRESSING,
-                "True",
-                "ReplicaSetUpdated",
-                message,
-                now,
-                true,
-            );
+            set_updated(conditions, &name, now);
             plan.look_again(SignedDuration::from_secs(i64::from(deadline)).unsigned_abs());
             return;
         }
@@ -315,10 +323,12 @@ fn updated(status: &DeploymentStatus) -> i32 {
     status.updated_replicas.unwrap_or(0)
 }
 
-fn mentions(condition: Option<&DeploymentCondition>, name: &str) -> bool {
-    condition
-        .and_then(|condition| condition.message.as_deref())
-        .is_some_and(|message| message.contains(name))
+fn set_updated(conditions: &mut Vec<DeploymentCondition>, name: &str, now: Timestamp) {
+    let (reason, message) = (
+        "ReplicaSetUpdated",
+        format!("ReplicaSet \"{name}\" is progressing."),
+    );
+    set(conditions, PROGRESSING, "True", reason, message, now, true);
 }
 
 /// Whether more replicas are updated, ready or available than before, or fewer old ones are left.

@@ -82,7 +82,7 @@ impl Rollout<'_> {
         let is_healthy = self.ready_for(plan, &pods, policy.healthy_seconds) >= size;
         if let Some(new) = revisions.new.filter(|_| !self.is_paused()) {
             if policy.rolls_back
-                && let Some(why) = self.fault(plan, &policy, new, &pods)
+                && let Some(why) = self.fault(plan, &policy, new, revision, &pods)
             {
                 let back = good.revision();
                 self.roll_back(
@@ -191,7 +191,14 @@ impl Rollout<'_> {
     }
 
     /// Why the revision has failed, if it has.
-    fn fault(&self, plan: &mut Plan, policy: &Policy, new: &Set, pods: &Pods) -> Option<String> {
+    fn fault(
+        &self,
+        plan: &mut Plan,
+        policy: &Policy,
+        new: &Set,
+        revision: i64,
+        pods: &Pods,
+    ) -> Option<String> {
         let held_since = self
             .condition(TRIAL)
             .filter(|trial| HOLDING.contains(&trial.reason.as_deref().unwrap_or_default()))
@@ -226,7 +233,8 @@ impl Rollout<'_> {
                 return Some(format!("pod {name} was not ready within {seconds}s"));
             }
         }
-        self.has_timed_out(new)
+        // An old set that returns has no deadline until it has its new revision.
+        (new.revision() == revision && self.has_timed_out(new))
             .then(|| "it made no progress within progressDeadlineSeconds".to_owned())
     }
 

@@ -1,6 +1,8 @@
-use crate::world::{World, ago, looks_again, object, owner, written};
+use crate::world::{World, ago, looks_again, now, object, owner, written};
 use pontoon_controllers::deployment::DeploymentController;
+use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::replica_set::ReplicaSetController;
+use pontoon_controllers::{Context, Controller as _};
 use serde_json::{Value, json};
 
 const SET: &str = "replicasets.apps/default/web-1";
@@ -170,4 +172,23 @@ fn a_set_that_is_gone_back_to_counts_with_the_pods_it_has_and_not_with_those_its
     };
     assert!(!shrinks(gone_back(2)), "two serve, and one of the other");
     assert!(shrinks(gone_back(3)));
+}
+
+#[test]
+fn a_refusal_that_differs_only_in_the_name_of_the_pod_is_not_written_again() {
+    let refused = |set: &Value, message| {
+        let world = World::of([set.clone()]);
+        let context = Context {
+            now: now(),
+            successes: 0,
+            liveness: &world,
+            survey: &Survey::default(),
+        };
+        let key = &ReplicaSetController.keys(&world.view)[0];
+        ReplicaSetController.refused(&world.view, key, &context, message)
+    };
+    let first = refused(&set(2, plain()), "no label on default/web-1-bcdfg");
+    let writes = |message| refused(written(&first, 0), message).writes.len();
+    assert_eq!(writes("no label on default/web-1-hjklm"), 0);
+    assert_ne!(writes("no limit on default/web-1-hjklm"), 0);
 }

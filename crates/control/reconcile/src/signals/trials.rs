@@ -215,3 +215,35 @@ fn changed_data_rolls_pods_and_a_rollback_does_not_start_that_again() {
     assert_eq!(cluster.images(), "iiii");
     assert!(cluster.rolled_back().contains("no progress"));
 }
+
+#[test]
+fn the_deadline_does_not_depend_on_the_words_of_its_condition() {
+    let mut cluster = Cluster::serving(&[CAREFUL[1], ("ready-within", "1h")], json!({}));
+    cluster.set_image("j");
+    cluster.pass(500);
+    cluster.edit(DEPLOYMENTS, Part::Status, |web| {
+        for condition in web["status"]["conditions"].as_array_mut().unwrap() {
+            condition["message"] = "Other words.".into();
+        }
+    });
+    cluster.pass(100);
+    assert!(cluster.rolled_back().contains("no progress"));
+}
+
+#[test]
+fn a_new_or_returning_revision_gets_a_whole_deadline() {
+    let mut cluster = Cluster::serving(&[], json!({"type": "Recreate"}));
+    let is_late = |it: &Cluster| it.says("deployments.apps/default/o1", "ProgressDeadlineExceeded");
+    for image in ["j", "k", "j"] {
+        // As `kubectl replace` does, which drops the annotation with the revision.
+        cluster.edit(DEPLOYMENTS, Part::Main, |web| {
+            web["metadata"]["annotations"] = json!({});
+            web["spec"]["revisionHistoryLimit"] = 9.into();
+            web["spec"]["template"]["spec"]["containers"][0]["image"] = image.into();
+        });
+        cluster.pass(599);
+        assert!(!is_late(&cluster), "{image}");
+        cluster.pass(1);
+        assert!(is_late(&cluster), "{image}");
+    }
+}
