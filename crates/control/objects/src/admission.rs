@@ -39,6 +39,7 @@ use crate::limits::{WARNING_BYTES, WARNINGS};
 use crate::typed::Lazy;
 use crate::{Answer, Origin, Question, Request, Stop, Target, User};
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Event;
 use pontoon_api::Body;
 use pontoon_state::{Key, View};
 use serde_json::Value;
@@ -50,7 +51,7 @@ pub(crate) use devices::with_selectors;
 pub(crate) use lifecycle::living_namespace;
 
 /// Changes a body before the kind validates it. A generated name and the uid are not there yet.
-/// [`Body::to_mut`] makes the kind decode it again, so a step calls that only for a change.
+/// [`Review::edit`] encodes the body again, so a step calls that only for a change.
 type Mutation = fn(&Review<'_>, &mut Body) -> Result<(), Stop>;
 
 /// Looks at the object as it will be stored. A deletion has none.
@@ -88,6 +89,7 @@ const VALIDATIONS: &[Validation] = &[
     crate::access::nodes::validate,
     crate::access::escalation::validate,
     crate::access::certificates::validate,
+    crate::notes::validate,
     // Growth that a storage class does not allow.
     claims::validate,
     devices::validate,
@@ -252,10 +254,11 @@ impl<'a> Review<'a> {
     }
 
     fn configured<T>(&self, steps: &'static [T]) -> &'static [T] {
-        if self.request.origin == Origin::Server {
-            &[]
-        } else {
-            steps
+        match self.request.origin {
+            Origin::Server => &[],
+            // A refused note would take the rest of its controller's transaction with it.
+            Origin::Controller if self.target.is_kind::<Event>() => &[],
+            Origin::Controller | Origin::Client => steps,
         }
     }
 }

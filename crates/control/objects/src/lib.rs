@@ -19,7 +19,6 @@
 )]
 
 pub mod admission;
-mod amounts;
 mod catalogue;
 pub mod certificates;
 mod choices;
@@ -29,10 +28,13 @@ pub mod disruption;
 mod error;
 pub mod fields;
 pub mod history;
+#[doc(hidden)]
+pub mod internal;
 pub mod json;
 pub mod limits;
 pub mod node_restriction;
 pub mod notes;
+mod outline;
 pub mod pools;
 pub mod quota;
 pub mod rbac;
