@@ -19,6 +19,7 @@ struct Sum {
     operations: [u64; 4],
     verbs: [u64; 4],
     pods: u64,
+    work: BTreeMap<String, u64>,
     faults: BTreeMap<String, u64>,
     failures: Vec<u64>,
 }
@@ -109,7 +110,9 @@ fn manner(arguments: &Arguments) -> Vec<String> {
     let sort = arguments.sort.and_then(|sort| sort.to_possible_value());
     let sort = sort.map(|sort| format!("--sort={}", sort.get_name()));
     let bug = arguments.bug.as_ref().map(|bug| format!("--bug={bug}"));
-    sort.into_iter().chain(bug).collect()
+    let flaw = arguments.flaw.and_then(|flaw| flaw.to_possible_value());
+    let flaw = flaw.map(|flaw| format!("--flaw={}", flaw.get_name()));
+    sort.into_iter().chain(bug).chain(flaw).collect()
 }
 
 fn tell(report: &Report, arguments: &Arguments) {
@@ -138,6 +141,9 @@ impl Sum {
             *sum += count;
         }
         self.pods += report.pods;
+        for (kind, times) in &report.work {
+            *self.work.entry(kind.clone()).or_default() += times;
+        }
         for (kind, times) in &report.faults {
             *self.faults.entry(kind.clone()).or_default() += times;
         }
@@ -168,6 +174,7 @@ impl Sum {
             "slowest healing: {} ms (seed {})",
             self.slowest_healing.0, self.slowest_healing.1
         );
+        println!("backups and moves: {:?}", self.work);
         println!("faults: {:?}", self.faults);
         if self.failures.is_empty() {
             println!("no seed failed");

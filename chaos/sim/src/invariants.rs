@@ -5,6 +5,7 @@ mod acknowledged;
 mod bindings;
 mod committed_immutable;
 mod committed_on_quorum;
+mod complete_backups;
 mod digest;
 mod election_safety;
 mod exactly_once;
@@ -14,10 +15,13 @@ mod leader_completeness;
 mod log_matching;
 mod monotone;
 mod no_lost_update;
+mod one_volume;
+mod one_writer;
 mod pages;
 mod places;
 mod ready;
 mod replicas;
+mod retention;
 mod revisions;
 mod serializable;
 mod shown;
@@ -30,6 +34,7 @@ use crate::callers::{Deed, Session};
 use crate::chronicle::Chronicle;
 use crate::history::Operation;
 use crate::member::Member;
+use crate::storage::Storage;
 use std::collections::BTreeMap;
 
 /// What an invariant sees of a run.
@@ -45,6 +50,8 @@ pub struct Sight<'a> {
     pub deeds: &'a [Deed],
     /// All sessions of watchers; only at the end.
     pub sessions: &'a [Session],
+    /// Backups and volumes; only in turns in which they may have changed.
+    pub storage: Option<&'a Storage>,
 }
 
 /// Something that must hold.
@@ -90,5 +97,9 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(streams::Streams),
         Box::new(replicas::Replicas),
         Box::new(bindings::Bindings),
+        Box::new(complete_backups::CompleteBackups),
+        Box::new(retention::Retention::default()),
+        Box::new(one_volume::OneVolume),
+        Box::new(one_writer::OneWriter),
     ]
 }

@@ -2,7 +2,8 @@
 //! same run, byte for byte.
 //!
 //! These parts are real: consensus, `apply`, the feed, the verb layer, the controllers, the
-//! scheduler, and gRPC between members. These are simulated: connections (`net`), disks (`disk`),
+//! scheduler, backups, moves, and gRPC between members.
+//! These are simulated: connections (`net`), disks (`disk`),
 //! time and random numbers (`machine`), and processes (`member`). A run happens on one thread, step
 //! by step. Every seed runs in its own process, so that no state of another run is left.
 
@@ -22,6 +23,7 @@ mod panics;
 mod places;
 mod plan;
 mod run;
+mod storage;
 mod trace;
 mod workload;
 
@@ -69,6 +71,9 @@ struct Arguments {
     /// A known mistake to build in; needs the feature `seeded-bugs`.
     #[arg(long)]
     bug: Option<String>,
+    /// A mistake of the simulated target or nodes, which an invariant must find.
+    #[arg(long)]
+    flaw: Option<storage::Flaw>,
     /// Print the known mistakes.
     #[arg(long)]
     bugs: bool,
@@ -99,10 +104,11 @@ fn one(seed: u64, arguments: &Arguments) -> anyhow::Result<ExitCode> {
             .with_writer(std::io::stderr)
             .init();
     }
-    let plan = match arguments.sort {
+    let mut plan = match arguments.sort {
         Some(sort) => plan::Plan::sorted(seed, sort),
         None => plan::Plan::of(seed),
     };
+    plan.flaw = arguments.flaw;
     let told = arguments.trace;
     panics::watch();
     // Simulated time stands still where a member goes round in circles.

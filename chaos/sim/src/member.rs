@@ -8,6 +8,7 @@ use crate::disk::{Loss, SimDisk};
 use crate::machine;
 use crate::net::{Net, address};
 use crate::places;
+use crate::storage::{self, SharedSite};
 use parking_lot::Mutex;
 use pontoon_apiserver::Registrar;
 use pontoon_apiserver::authorize::BuiltIn;
@@ -72,6 +73,7 @@ struct Begun {
     replica: Option<Arc<Consensus>>,
     verbs: Option<Arc<Verbs>>,
     registrar: Option<Arc<Registrar>>,
+    storage: Option<storage::Server>,
     /// Why it must end.
     failed: Option<String>,
 }
@@ -114,6 +116,8 @@ pub struct Setting {
     pub net: Net,
     /// Whether controllers and the scheduler run.
     pub control: bool,
+    /// The target and the nodes, if backups and moves run.
+    pub site: Option<SharedSite>,
 }
 
 impl Member {
@@ -162,6 +166,7 @@ impl Member {
             listener,
             state.clone(),
             setting.control,
+            setting.site.clone(),
         ));
         self.life = Some(Life {
             runtime,
@@ -209,6 +214,11 @@ impl Member {
         self.life.as_ref()?.state.lock().registrar.clone()
     }
 
+    /// Its backups and moves, once the replica is open.
+    pub fn storage(&self) -> Option<storage::Server> {
+        self.life.as_ref()?.state.lock().storage.clone()
+    }
+
     /// Why its life must end, if it must.
     pub fn failed(&self) -> Option<String> {
         self.life.as_ref()?.state.lock().failed.clone()
@@ -229,6 +239,7 @@ async fn live(
     listener: impl Acceptor,
     state: Arc<Mutex<Begun>>,
     control: bool,
+    site: Option<SharedSite>,
 ) {
     let dialer = net.dialer(config.node);
     let world = config.world.clone();
@@ -257,6 +268,7 @@ async fn live(
     });
     let registrar = Arc::new(places::registrar(&replica, world.clone()));
     tokio::spawn(places::register(registrar.clone(), replica.node()));
+    state.lock().storage = site.map(|site| storage::serve(replica.clone(), world.clone(), site));
     // Never told: the control loop ends with the life.
     let (_stop, stopped) = watch::channel(false);
     if control {

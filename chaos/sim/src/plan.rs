@@ -4,6 +4,7 @@
 use crate::chance::Chance;
 use crate::nemesis::Kind;
 use crate::net::Delay;
+use crate::storage::Flaw;
 use clap::ValueEnum;
 use pontoon_consensus::Tuning;
 use std::time::Duration;
@@ -17,6 +18,10 @@ pub enum Sort {
     Lean,
     /// The leader is cut off again and again, while many read and write.
     Parted,
+    /// Without backups and moves.
+    Plain,
+    /// Backups, pruning and moves, with few other clients and many changes of leader.
+    Storage,
 }
 
 /// The plan of one run.
@@ -48,11 +53,26 @@ pub struct Plan {
     pub callers: u64,
     /// Whether controllers and the scheduler run.
     pub control: bool,
+    /// Whether backups, pruning and moves run.
+    pub storage: bool,
+    /// A mistake of the simulated target or nodes.
+    pub flaw: Option<Flaw>,
 }
 
 impl Plan {
     /// The plan of a seed.
     pub fn of(seed: u64) -> Self {
+        match Chance::new(seed, "with storage").below(4) {
+            0 => Self::sorted(seed, Sort::Storage),
+            1 => Self {
+                storage: true,
+                ..Self::plain(seed)
+            },
+            _ => Self::plain(seed),
+        }
+    }
+
+    fn plain(seed: u64) -> Self {
         let chance = Chance::new(seed, "plan");
         let founders = *chance.pick(&[1, 3, 3, 3, 3, 5, 5]).unwrap_or(&3);
         let turn = *chance.pick(&[1, 2, 2, 5]).unwrap_or(&2);
@@ -89,6 +109,8 @@ impl Plan {
             rest_millis: 10 + chance.below(150),
             callers: *chance.pick(&[0, 2, 3, 4]).unwrap_or(&0),
             control: false,
+            storage: false,
+            flaw: None,
         }
         .controlled(&chance)
         .sometimes_lean(&chance)
@@ -96,11 +118,13 @@ impl Plan {
 
     /// The plan of a seed, made one of a sort.
     pub fn sorted(seed: u64, sort: Sort) -> Self {
-        let (plan, chance) = (Self::of(seed), Chance::new(seed, "sort"));
+        let (plan, chance) = (Self::plain(seed), Chance::new(seed, "sort"));
         match sort {
             Sort::Bare => plan.bare(),
             Sort::Lean => plan.lean(&chance),
             Sort::Parted => plan.bare().parted(&chance),
+            Sort::Plain => plan,
+            Sort::Storage => plan.for_storage(&chance),
         }
     }
 
@@ -139,6 +163,25 @@ impl Plan {
             }
         }
         self
+    }
+
+    /// Leaders change often, but work gets on between the changes.
+    fn for_storage(mut self, chance: &Chance) -> Self {
+        self.faults.retain(|_| chance.percent(25));
+        self.faults.extend([Kind::IsolateLeader; 3]);
+        self.faults
+            .extend([Kind::Transfer, Kind::Kill, Kind::ClockJump]);
+        Self {
+            founders: 3,
+            storage: true,
+            between_millis: (300, 3_000),
+            lasting_millis: 4_000,
+            unsafe_time: Duration::from_secs(15),
+            clients: 1,
+            callers: 0,
+            rest_millis: 500,
+            ..self
+        }
     }
 
     /// Nothing but partitions with the leader on the wrong side: what was held up arrives when somebody else leads.

@@ -12,6 +12,7 @@ use crate::net::Net;
 use crate::operators::{self, Operators};
 use crate::places;
 use crate::plan::Plan;
+use crate::storage::Storage;
 use crate::trace::Trace;
 use crate::workload::Workload;
 use serde::{Deserialize, Serialize};
@@ -44,6 +45,8 @@ pub struct Report {
     pub verbs: [u64; 4],
     /// Pods that controllers made.
     pub pods: u64,
+    /// Backups, prunes and moves that ended, and those that a new leader took over.
+    pub work: BTreeMap<String, u64>,
     /// Faults by kind.
     pub faults: BTreeMap<String, u64>,
     /// What was wrong.
@@ -63,6 +66,7 @@ struct Run {
     callers: Callers,
     story: Story,
     operators: Operators,
+    storage: Option<Storage>,
     chronicle: Chronicle,
     invariants: Vec<Box<dyn Invariant>>,
     trace: Trace,
@@ -99,6 +103,11 @@ pub fn run(seed: u64, plan: Plan, told: bool) -> std::io::Result<Report> {
         operations: [operations.len() as u64, acknowledged, read, unknown],
         verbs: run.verbs(),
         pods: run.pods(),
+        work: run
+            .storage
+            .as_ref()
+            .map(|it| it.site.lock().work.clone())
+            .unwrap_or_default(),
         faults: run.nemesis.happened.clone(),
         violations: run.violations,
     })
@@ -109,6 +118,7 @@ impl Run {
         let net = Net::new(plan.delay, Chance::new(seed, "net"), trace.clone());
         let (history, story) = (History::default(), Story::default());
         let all = plan.founders + plan.spares;
+        let storage = plan.storage.then(|| Storage::new(seed, plan.flaw, trace));
         Self {
             seed,
             now: Duration::ZERO,
@@ -119,7 +129,9 @@ impl Run {
                 founders: addresses(1..=plan.founders),
                 net,
                 control: plan.control,
+                site: storage.as_ref().map(|it| it.site.clone()),
             },
+            storage,
             nemesis: Nemesis::new(&plan, seed, trace.clone()),
             workload: Workload::new(
                 plan.clients,
@@ -194,8 +206,10 @@ impl Run {
         let healed = self.now;
         self.nemesis
             .heal(self.now, &mut self.members, &self.setting)?;
+        self.storage.iter_mut().for_each(Storage::heal);
         self.live()?;
         let healing = self.now - healed;
+        self.finish_work(healed)?;
         let settled = self.now + SETTLING;
         while self.now < settled
             && self.violations.is_empty()
@@ -257,6 +271,24 @@ impl Run {
         Ok(())
     }
 
+    /// Waits until backups, prunes and moves have ended.
+    fn finish_work(&mut self, healed: Duration) -> std::io::Result<()> {
+        while let Some(left) = self.storage.as_ref().map(Storage::unfinished)
+            && !left.is_empty()
+            && self.violations.is_empty()
+        {
+            if self.now - healed > LIVENESS {
+                let late = format!("work ends: {LIVENESS:?} after healing there is still {left:?}");
+                self.violations.push(late);
+            }
+            self.nemesis
+                .step(self.now, &mut self.members, &self.setting)?;
+            self.look_on();
+            self.turn();
+        }
+        Ok(())
+    }
+
     /// What goes on in a healed cluster: watchers watch, and nodes start and end pods.
     fn look_on(&mut self) {
         self.callers.watch(self.now, &self.members);
@@ -305,6 +337,9 @@ impl Run {
         }
         self.chronicle.turn(&self.members);
         self.tell();
+        if let Some(storage) = &mut self.storage {
+            storage.turn(self.now, &self.chronicle, &self.members);
+        }
         let mut broken = self.history.take_broken();
         for member in self.members.values() {
             let found = member.disk.take_broken().into_iter();
@@ -317,6 +352,7 @@ impl Run {
             operations: &[],
             deeds: &[],
             sessions: &[],
+            storage: self.storage.as_ref().filter(|it| it.take_changed()),
         };
         for invariant in &mut self.invariants {
             let name = invariant.name();
@@ -362,6 +398,7 @@ impl Run {
             operations: &operations,
             deeds: &deeds,
             sessions: &sessions,
+            storage: None,
         };
         // What a run broke off for is found first; the rest would say that it broke off.
         if !self.violations.is_empty() {

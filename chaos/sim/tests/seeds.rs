@@ -42,10 +42,46 @@ fn seeds_that_found_bugs_find_no_more() {
         let seed = words.next().filter(|seed| !seed.starts_with('#'));
         let Some(seed) = seed else { continue };
         match words.next() {
-            Some(sort @ ("bare" | "lean")) => {
+            Some(sort @ ("bare" | "lean" | "storage")) => {
                 passes(&simulate(&["--sort", sort, "--seed", seed]));
             }
-            _ => passes(&simulate(&["--seed", seed])),
+            _ => passes(&simulate(&["--sort", "plain", "--seed", seed])),
         }
+    }
+}
+
+#[test]
+fn new_leaders_take_over_each_kind_of_work_and_the_run_repeats() {
+    let output = simulate(&["--sort=storage", "--twice", "--from=1", "--seeds=4"]);
+    passes(&output);
+    let summary = String::from_utf8_lossy(&output.stdout);
+    for work in [
+        "new leader during a backup",
+        "new leader during retention",
+        "new leader during a prune",
+        "new leader during a first pass",
+        "new leader during a last pass",
+        "backup expired",
+        "repository pruned",
+        "move done",
+    ] {
+        assert!(summary.contains(work), "no {work:?} in {summary}");
+    }
+}
+
+#[test]
+fn each_flaw_of_target_and_nodes_breaks_its_invariant() {
+    for (flaw, invariant) in [
+        ("prunes-snapshot", "backups are complete"),
+        ("keeps-too-few", "retention"),
+        ("skips-last-pass", "one complete volume"),
+        ("ignores-seal", "one writer"),
+        ("never-reports", "work ends"),
+    ] {
+        let is_found = (1..=20).any(|seed| {
+            let output = simulate(&["--sort=storage", "--flaw", flaw, &format!("--seed={seed}")]);
+            String::from_utf8_lossy(&output.stdout).contains(&format!("\"{invariant}: "))
+        });
+        assert!(is_found, "{flaw} does not break {invariant:?}");
     }
 }

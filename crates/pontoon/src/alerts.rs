@@ -4,30 +4,31 @@
 //! leader fails in between.
 
 mod record;
+mod task;
 mod webhook;
 
-use crate::limits::{ALERT_MESSAGES, ALERT_PERIOD};
+pub(crate) use task::AlertTask;
+
+use crate::limits::ALERT_MESSAGES;
 use pontoon_cli::embed::Cluster;
 use pontoon_cli::internal::{diagnose_again, rest_after, survey};
 use pontoon_client::{Client, Transport, transport};
 use pontoon_diagnosis::alerts::{self, NAME, NAMESPACE, Timers};
 use pontoon_diagnosis::{Health, internal::Finding};
 use pontoon_identity::{Kubeconfig, tls};
-use pontoon_objects::Writer;
-use pontoon_state::{Key, Replica};
+use pontoon_leader::internal::Fenced;
+use pontoon_state::{Key, Replica as _};
 use pontoon_world::World;
 use record::Record;
 use serde_json::Value;
-use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
-use tokio::time::{Instant, sleep};
-use tokio_util::sync::CancellationToken;
+use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use tokio::time::Instant;
 use webhook::{Message, Webhook};
 
 /// What alerts need of their server.
 #[derive(Clone)]
 pub(crate) struct Alerts {
-    pub(crate) replica: Arc<dyn Replica>,
-    pub(crate) writer: Writer,
+    pub(crate) replica: Fenced,
     pub(crate) world: World,
     /// Where this process reaches its API. A survey asks it as the command does.
     pub(crate) api: SocketAddr,
@@ -36,34 +37,6 @@ pub(crate) struct Alerts {
 }
 
 impl Alerts {
-    pub(crate) async fn run(self, stop: CancellationToken) {
-        while !stop.is_cancelled() {
-            let (leadership, settings) = (self.replica.leadership(), self.stored("secrets"));
-            let outdated = stop.child_token();
-            let _ends_the_work = outdated.clone().drop_guard();
-            if leadership.ready && (settings.is_some() || self.stored("configmaps").is_some()) {
-                let (this, settings) = (self.clone(), settings.clone());
-                let runtime = tokio::runtime::Handle::current();
-                // A survey of a large cluster computes for seconds.
-                tokio::task::spawn_blocking(move || {
-                    let work = Box::pin(this.lead(Record::read(&this, leadership.term), settings));
-                    runtime.block_on(outdated.run_until_cancelled(work));
-                });
-            }
-            let changed = async {
-                // One lookup in memory costs less than reading every change.
-                while self.stored("secrets") == settings {
-                    sleep(*ALERT_PERIOD.start()).await;
-                }
-            };
-            tokio::select! {
-                () = stop.cancelled() => {}
-                _ = self.replica.leadership_changed(leadership) => {}
-                () = changed => {}
-            }
-        }
-    }
-
     fn stored(&self, resource: &str) -> Option<Value> {
         let key = Key::new(resource, NAMESPACE, NAME);
         self.replica.view().get(&key)?.value().ok()
@@ -81,32 +54,12 @@ impl Alerts {
         Ok(Cluster::new(Client::new(&transport)))
     }
 
-    async fn lead(&self, mut record: Record<'_>, settings: Option<Value>) {
-        let Some(settings) = settings else {
-            return record.remove().await;
-        };
-        let webhook = match Webhook::read(settings) {
-            Ok(webhook) => webhook,
-            Err(error) => return record.fail(&error).await,
-        };
-        let period = (webhook.after / 4).clamp(*ALERT_PERIOD.start(), *ALERT_PERIOD.end());
-        let mut timers = Timers::default();
-        loop {
-            let rest = Box::pin(self.round(&webhook, &mut timers, &mut record)).await;
-            match &rest {
-                Ok(_) => record.recover().await,
-                Err(error) => record.fail(error).await,
-            }
-            sleep(period.max(rest.unwrap_or_default())).await;
-        }
-    }
-
     /// Gives how long to rest for what it has cost.
     async fn round(
         &self,
         webhook: &Webhook,
         timers: &mut Timers,
-        record: &mut Record<'_>,
+        record: &mut Record,
     ) -> anyhow::Result<Duration> {
         if !record.has_reached(&webhook.version) {
             let text = "Alerts of this Pontoon cluster come here.".to_owned();

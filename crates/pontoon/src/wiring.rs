@@ -15,6 +15,7 @@ mod threads;
 pub(crate) use local_server::ThisServer;
 pub(crate) use shared_address::SharedAddress;
 
+use crate::alerts::{AlertTask, Alerts};
 use crate::certificates::{AdministratorsFile, Certificates};
 use crate::config::{Config, ipv4_network};
 use crate::joining::Addresses;
@@ -34,6 +35,7 @@ use pontoon_controllers::catalog;
 use pontoon_controllers::service_ranges::ServiceRanges;
 use pontoon_identity::authority::generations::Generations;
 use pontoon_identity::{ServerNames, tls};
+use pontoon_leader::internal::Runner;
 use pontoon_reconcile::Reconciler;
 use pontoon_state::level::{self, LEVEL};
 use pontoon_state::records::{Member, Record as _, Replacement, Wish};
@@ -138,6 +140,7 @@ pub(crate) struct ControlPlane {
     addresses: Option<Addresses>,
     peer_tls: Option<TlsParts>,
     consensus: Arc<Consensus>,
+    runner: Runner,
     backups: pontoon_backups::Backups,
     api: Arc<ApiServer>,
     authorities: Arc<Generations>,
@@ -268,12 +271,8 @@ impl ControlPlane {
         tasks.spawn(api.nodes().clone().tell_leader());
         tasks.spawn(api.nodes().clone().share_usage());
         let writer = pontoon_objects::Writer::new(replica.clone(), api.verbs().webhooks());
-        tasks.spawn(acme::run(
-            replica.clone(),
-            writer,
-            world.clone(),
-            stop.clone(),
-        ));
+        let runner = Runner::with_writer(replica.clone(), writer);
+        tasks.spawn(acme::run(runner.clone(), world.clone(), stop.clone()));
         let (others, cluster) = (OtherServers(consensus.clone()), place.cluster.clone());
         let backups = backups::join(&api, replica.clone(), others, world.clone(), cluster);
         let backing_up = (stop.clone()).run_until_cancelled_owned(Box::pin(backups.clone().run()));
@@ -298,6 +297,7 @@ impl ControlPlane {
             manifests_dir: config.manifests_dir.clone(),
             addresses: reached.addresses,
             peer_tls,
+            runner,
             backups,
             consensus,
             api,
@@ -451,17 +451,18 @@ impl ControlPlane {
         file.write(&others)?;
         self.tasks
             .spawn(file.keep(self.api.clone(), others, self.stop.clone()));
-        let alerts = crate::alerts::Alerts {
-            replica: self.consensus.clone(),
-            writer: pontoon_objects::Writer::new(
-                self.consensus.clone(),
-                self.api.verbs().webhooks(),
-            ),
-            world: self.world.clone(),
-            api: self.inside.unwrap_or(self.address()),
-            kubeconfig: self.kubeconfig(),
-        };
-        self.tasks.spawn(alerts.run(self.stop.clone()));
+        let (world, kubeconfig) = (self.world.clone(), self.kubeconfig());
+        let api = self.inside.unwrap_or(self.address());
+        let alerts = self.runner.run("alerts", move |replica| {
+            AlertTask::new(Alerts {
+                replica,
+                world: world.clone(),
+                api,
+                kubeconfig: kubeconfig.clone(),
+            })
+        });
+        let alerts = self.stop.clone().run_until_cancelled_owned(alerts);
+        self.tasks.spawn(async { alerts.await.unwrap_or_default() });
         Ok(())
     }
 

@@ -1,4 +1,4 @@
-//! The loop: it compares wishes with Secrets, begins attempts, and tells each object its state.
+//! Compares wishes with Secrets, begins attempts, and tells each object its state.
 
 use crate::certificate::{self, Life};
 use crate::limits::{ORDERS_COUNT, PASS_PERIOD, PAUSE};
@@ -11,7 +11,8 @@ use jiff::Timestamp;
 use pontoon_world::World;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
-use tokio::task::{Id, JoinSet};
+use std::time::Duration;
+use tokio::task::{Id, JoinError, JoinSet};
 
 const FAILING: &str = "pontoon_acme_certificates_failing";
 
@@ -23,7 +24,8 @@ pub(crate) struct Context {
     pub(crate) registering: tokio::sync::Mutex<()>,
 }
 
-struct Driver {
+/// Gets and renews certificates. Its attempts end when it is dropped.
+pub struct Driver {
     context: Arc<Context>,
     tasks: JoinSet<()>,
     /// The id of its wish, by task.
@@ -41,48 +43,51 @@ struct Pass {
     failing: u32,
 }
 
-/// Gets and renews certificates until it is dropped. That also ends its attempts.
-pub async fn run(store: Box<dyn Store>, world: World) {
-    let context = Arc::new(Context {
-        store,
-        world,
-        registering: tokio::sync::Mutex::new(()),
-    });
-    let mut driver = Driver {
-        context: context.clone(),
-        tasks: JoinSet::new(),
-        ids: HashMap::new(),
-        running: HashMap::new(),
-        failing: 0,
-    };
-    let clock = context.world.clock();
-    loop {
-        let began = clock.monotonic();
-        let next = driver.pass().await;
-        // A pass reads all certificates. The pause keeps its share of a core small.
-        tokio::time::sleep(((clock.monotonic() - began) * 4).clamp(PAUSE, PAUSE * 25)).await;
-        let wait = next
-            .duration_since(clock.now())
-            .try_into()
-            .unwrap_or_default();
-        let mut ended = tokio::select! {
-            Some(ended) = driver.tasks.join_next_with_id() => Some(ended),
-            () = context.store.changed() => None,
-            () = tokio::time::sleep(PASS_PERIOD.min(wait)) => None,
-        };
-        while let Some(task) = ended
-            .take()
-            .or_else(|| driver.tasks.try_join_next_with_id())
-        {
-            let task = task.map_or_else(|panic| panic.id(), |(task, ())| task);
-            driver
-                .running
-                .remove(&driver.ids.remove(&task).unwrap_or_default());
+impl Driver {
+    /// It does nothing before its first step.
+    pub fn new(store: Box<dyn Store>, world: World) -> Self {
+        let registering = tokio::sync::Mutex::new(());
+        Self {
+            context: Arc::new(Context {
+                store,
+                world,
+                registering,
+            }),
+            tasks: JoinSet::new(),
+            ids: HashMap::new(),
+            running: HashMap::new(),
+            failing: 0,
         }
     }
-}
 
-impl Driver {
+    /// Makes one pass. Gives the shortest and the longest time until the next.
+    pub async fn step(&mut self) -> (Duration, Duration) {
+        while let Some(ended) = self.tasks.try_join_next_with_id() {
+            self.forget(ended);
+        }
+        let began = self.context.world.clock().monotonic();
+        let next = self.pass().await;
+        let clock = self.context.world.clock();
+        // A pass reads all certificates. The pause keeps its share of a core small.
+        let pause = ((clock.monotonic() - began) * 4).clamp(PAUSE, PAUSE * 25);
+        let wait = next.duration_since(clock.now()).try_into();
+        (pause, PASS_PERIOD.min(wait.unwrap_or_default()))
+    }
+
+    /// Waits until an attempt has ended or the store has changed. Safe to cancel.
+    pub async fn changed(&mut self) {
+        tokio::select! {
+            Some(ended) = self.tasks.join_next_with_id() => self.forget(ended),
+            () = self.context.store.changed() => {}
+        }
+    }
+
+    fn forget(&mut self, ended: Result<(Id, ()), JoinError>) {
+        let task = ended.map_or_else(|panic| panic.id(), |(task, ())| task);
+        let wish = self.ids.remove(&task).unwrap_or_default();
+        self.running.remove(&wish);
+    }
+
     /// Gives the time at which something is due.
     async fn pass(&mut self) -> Timestamp {
         let context = self.context.clone();

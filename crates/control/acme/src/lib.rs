@@ -1,6 +1,6 @@
 //! Certificates from an ACME authority (RFC 8555) for the Ingresses and Gateways that ask for them.
 //!
-//! [`run`] works on the leading server and sees the cluster through the port [`Store`]. Nodes answer
+//! Its driver works on the leading server and sees the cluster through the port [`Store`]. Nodes answer
 //! the challenges on ports 80 and 443; this crate only publishes them.
 //!
 //! Invariants:
@@ -12,6 +12,7 @@ mod account;
 mod authority;
 mod certificate;
 mod cloudflare;
+mod compat;
 mod dns;
 mod driver;
 mod failure;
@@ -26,9 +27,14 @@ mod transport;
 mod wishes;
 
 pub use authority::{Authority, Settings, SettingsError};
-pub use driver::run;
+pub use compat::run;
 pub use store::{Store, StoreError};
 pub use wishes::may_ask;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::driver::Driver;
+}
 
 /// The namespace of authorities, accounts, orders and challenges.
 pub const NAMESPACE: &str = "kube-system";

@@ -167,16 +167,7 @@ impl Registrar {
 
     /// Proposes; `None` when what it was made from has changed meanwhile.
     async fn commit(&self, transaction: Transaction) -> Result<Option<()>, RegistrarError> {
-        let outcome = self
-            .replica
-            .propose(transaction)
-            .await
-            .map_err(VerbError::from)?;
-        match outcome {
-            Outcome::Committed { .. } => Ok(Some(())),
-            Outcome::Refused(Refusal::Precondition { .. }) => Ok(None),
-            Outcome::Refused(other) => Err(VerbError::Internal(other.to_string()).into()),
-        }
+        commit(&*self.replica, transaction).await
     }
 
     /// Every server's `https://HOST:PORT`, this one's first.
@@ -189,6 +180,17 @@ impl Registrar {
             .collect();
         found.sort();
         found.into_iter().map(|(_, url)| url).collect()
+    }
+}
+
+async fn commit(
+    store: &dyn Replica,
+    transaction: Transaction,
+) -> Result<Option<()>, RegistrarError> {
+    match store.propose(transaction).await.map_err(VerbError::from)? {
+        Outcome::Committed { .. } => Ok(Some(())),
+        Outcome::Refused(Refusal::Precondition { .. }) => Ok(None),
+        Outcome::Refused(other) => Err(VerbError::Internal(other.to_string()).into()),
     }
 }
 

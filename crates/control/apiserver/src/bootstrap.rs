@@ -6,10 +6,12 @@ use crate::error::VerbError;
 use crate::limits::{BOOTSTRAP_PERIOD, SILENT_MS};
 use crate::request::{Caller, FieldValidation, Target, WriteOptions};
 use crate::server::ApiServer;
+use crate::verbs::Verbs;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_api::decode::Document;
 use pontoon_api::kinds;
+use pontoon_leader::internal::{Next, StepError, Task, async_trait};
 use pontoon_objects::admission::cluster_defaults;
 use pontoon_state::records::{self, Wish};
 use pontoon_state::{Key, ObjectRef, Progress, level};
@@ -28,11 +30,11 @@ const RUNTIMES: [&str; 3] = ["process", "containerd", "docker"];
 /// # Errors
 /// What the store says when it takes no writes.
 pub async fn bootstrap(server: &ApiServer) -> Result<(), VerbError> {
-    make(server, &BTreeSet::new()).await
+    make(server, &server.verbs, &BTreeSet::new()).await
 }
 
 /// Creates what is missing. The `kubernetes` service does not lead to the servers in `silent`.
-async fn make(server: &ApiServer, silent: &BTreeSet<u64>) -> Result<(), VerbError> {
+async fn make(server: &ApiServer, verbs: &Verbs, silent: &BTreeSet<u64>) -> Result<(), VerbError> {
     let caller = Caller {
         identity: administrator("system:apiserver"),
         request: None,
@@ -41,17 +43,17 @@ async fn make(server: &ApiServer, silent: &BTreeSet<u64>) -> Result<(), VerbErro
     let labels = cluster_defaults::first_labels(&server.verbs.replica.view());
     let metadata = json!({"name": cluster_defaults::NAMESPACE, "labels": labels});
     let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
-    create(server, &caller, "v1", "Namespace", "", body).await?;
+    create(verbs, &caller, "v1", "Namespace", "", body).await?;
     for name in NAMESPACES {
         let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
-        create(server, &caller, "v1", "Namespace", "", body).await?;
+        create(verbs, &caller, "v1", "Namespace", "", body).await?;
     }
     for handler in RUNTIMES {
         let body = json!({
             "apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": handler},
             "handler": handler,
         });
-        create(server, &caller, "node.k8s.io/v1", "RuntimeClass", "", body).await?;
+        create(verbs, &caller, "node.k8s.io/v1", "RuntimeClass", "", body).await?;
     }
     let address = server.verbs.addresses.api_address().to_string();
     let port = server.advertise.map_or(6443, |advertise| advertise.port());
@@ -66,13 +68,13 @@ async fn make(server: &ApiServer, silent: &BTreeSet<u64>) -> Result<(), VerbErro
             "ports": [{"name": "https", "port": 443, "protocol": "TCP", "targetPort": port}],
         },
     });
-    create(server, &caller, "v1", "Service", "default", service).await?;
+    create(verbs, &caller, "v1", "Service", "default", service).await?;
     if level::of(&server.verbs.replica.view()) >= level::ACCOUNT_TOKENS {
         server.accounts.keys().await?;
     }
     match reachable(server, silent) {
         addresses if addresses.is_empty() => Ok(()),
-        addresses => endpoints(server, &caller, &addresses, port).await,
+        addresses => endpoints(verbs, &caller, &addresses, port).await,
     }
 }
 
@@ -121,41 +123,39 @@ async fn silent(server: &ApiServer) -> BTreeSet<u64> {
 /// Puts back what a user deletes of it, while this replica leads: Kubernetes' control plane does the same. Runs until the
 /// server stops.
 pub(crate) async fn maintain(server: std::sync::Arc<ApiServer>) {
-    let first = tokio::time::Instant::now() + BOOTSTRAP_PERIOD;
-    let mut period = tokio::time::interval_at(first, BOOTSTRAP_PERIOD);
-    period.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut led = None;
-    loop {
-        tokio::select! {
-            () = server.stopping.cancelled() => return,
-            _ = period.tick() => {}
+    let upkeep = server.verbs.runner().run("bootstrap", |store| Upkeep {
+        server: &server,
+        verbs: server.verbs.fenced(store),
+        is_settled: false,
+    });
+    server.stopping.run_until_cancelled(upkeep).await;
+}
+
+struct Upkeep<'a> {
+    server: &'a ApiServer,
+    verbs: Verbs,
+    /// A leader that has just begun has not heard anybody yet.
+    is_settled: bool,
+}
+
+#[async_trait]
+impl Task for Upkeep<'_> {
+    async fn step(&mut self) -> Result<Next, StepError> {
+        if std::mem::replace(&mut self.is_settled, true) {
+            let silent = silent(self.server).await;
+            let service = Key::of::<Service>("default", "kubernetes");
+            let is_missing = self.verbs.replica.view().get(&service).is_none();
+            if is_missing || !leads_right(self.server, &silent) {
+                make(self.server, &self.verbs, &silent).await?;
+            }
         }
-        let replica = &server.verbs.replica;
-        let leadership = replica.leadership();
-        let term = leadership.ready.then_some(leadership.term);
-        // A leader that has just begun has not heard anybody yet.
-        let is_settled = term.is_some() && std::mem::replace(&mut led, term) == term;
-        let silent = if is_settled {
-            silent(&server).await
-        } else {
-            BTreeSet::new()
-        };
-        let missing = replica
-            .view()
-            .get(&Key::of::<Service>("default", "kubernetes"))
-            .is_none();
-        if (missing || (is_settled && !leads_right(&server, &silent)))
-            && term.is_some()
-            && let Err(error) = make(&server, &silent).await
-        {
-            tracing::info!(%error, "the cluster's own objects are not all there yet");
-        }
+        Ok(Next::within(BOOTSTRAP_PERIOD))
     }
 }
 
 /// Where the service leads: the servers.
 async fn endpoints(
-    server: &ApiServer,
+    verbs: &Verbs,
     caller: &Caller,
     addresses: &BTreeSet<IpAddr>,
     port: u16,
@@ -179,8 +179,7 @@ async fn endpoints(
         value,
         duplicates: Vec::new(),
     });
-    server
-        .verbs
+    verbs
         .apply(caller, documents.into(), "default", &options())
         .await
         .map(|_| ())
@@ -194,7 +193,7 @@ const fn options() -> WriteOptions {
 }
 
 async fn create(
-    server: &ApiServer,
+    verbs: &Verbs,
     caller: &Caller,
     version: &str,
     kind: &str,
@@ -206,7 +205,7 @@ async fn create(
     // Asked first: a second `kubernetes` service would be refused for its address before its name.
     let name = value["metadata"]["name"].as_str().unwrap_or_default();
     let key = Key::new(&kind.descriptor().resource(), namespace, name);
-    if server.verbs.replica.view().get(&key).is_some() {
+    if verbs.replica.view().get(&key).is_some() {
         return Ok(());
     }
     let target = Target::new(kind, namespace, "");
@@ -214,11 +213,7 @@ async fn create(
         value,
         duplicates: Vec::new(),
     };
-    match server
-        .verbs
-        .create(caller, &target, document, &options())
-        .await
-    {
+    match verbs.create(caller, &target, document, &options()).await {
         Ok(_) | Err(VerbError::AlreadyExists { .. } | VerbError::Deleting { .. }) => Ok(()),
         Err(error) => Err(error),
     }

@@ -25,6 +25,19 @@ pub(crate) mod limits {
     };
 }
 
+impl crate::verbs::Verbs {
+    /// Drops the changes that are older than the history is long, if this server leads.
+    ///
+    /// # Errors
+    /// 500, 503 and 504 of the store.
+    pub async fn expire_history(&self) -> Result<(), crate::VerbError> {
+        match self.runner().current_term() {
+            Some(store) => crate::verbs::history::expire(&store, &self.world).await,
+            None => Ok(()),
+        }
+    }
+}
+
 /// The gRPC status of a refusal of the administration.
 #[must_use]
 pub fn registrar_status(error: &registrar::RegistrarError) -> tonic::Status {

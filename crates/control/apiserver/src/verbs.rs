@@ -37,6 +37,7 @@ use crate::services::ServiceAddresses;
 use crate::tool::Tool;
 use pontoon_api::kind::Refusal;
 use pontoon_api::{Body, Revision};
+use pontoon_leader::internal::{Fenced, Runner};
 use pontoon_objects::{NoWebhooks, Origin, Request, Webhooks, Writer};
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Replica, RequestTag, View};
@@ -130,6 +131,26 @@ impl Verbs {
     /// The one way to write.
     pub(crate) fn writer(&self) -> Writer {
         Writer::new(self.replica.clone(), self.webhooks())
+    }
+
+    pub(crate) fn runner(&self) -> Runner {
+        Runner::with_writer(self.replica.clone(), self.writer())
+    }
+
+    /// The same verbs for a task of the leader.
+    pub(crate) fn fenced(&self, store: Fenced) -> Self {
+        Self {
+            pod_network: self.pod_network,
+            webhooks: self.webhooks.clone(),
+            ..Self::new(
+                Arc::new(store),
+                self.world.clone(),
+                self.authorizer.clone(),
+                self.plugins.clone(),
+                self.addresses,
+                self.planner.clone(),
+            )
+        }
     }
 
     /// A caller's request to write. A dry run is not remembered, so it has no tag.

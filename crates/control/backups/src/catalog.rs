@@ -2,10 +2,11 @@
 //! Whatever reads the target blocks.
 
 use crate::records::{Backup, Outcome, Series, Setting};
+use crate::repositories::Snapshot;
 use crate::{Error, claims};
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use pontoon_archive::Reader;
-use pontoon_repository::{Repository, Snapshot, Target};
+use pontoon_repository::{Repository, Target};
 use pontoon_state::records::Record;
 use pontoon_state::{Key, Meta, Object};
 use pontoon_wire::pontoon::v1::{BackupSummary, VolumeBackup};
@@ -39,6 +40,10 @@ pub(crate) fn open(target: &Target, name: &str, master_key: &str) -> Result<Repo
 
 pub(crate) fn open_objects(setting: &Setting) -> Result<Repository, Error> {
     open(&setting.target, OBJECTS, &setting.master_key)
+}
+
+pub(crate) fn snapshots(of: &Repository) -> Result<Vec<Snapshot>, pontoon_repository::Error> {
+    Ok(of.snapshots()?.into_iter().map(Snapshot::from).collect())
 }
 
 pub(crate) fn master_key(repository: &Repository) -> String {
@@ -76,7 +81,7 @@ pub(crate) fn rival<'a>(snapshots: &'a [Snapshot], cluster: &str, since: u64) ->
 /// The record of a backup, without its volumes.
 pub(crate) fn backup_of(snapshot: &Snapshot) -> Backup {
     Backup {
-        time: snapshot.time.as_second(),
+        time: snapshot.time,
         snapshot: snapshot.id.clone(),
         cluster: tag(snapshot, "cluster").to_owned(),
         bytes: snapshot.bytes,

@@ -2,6 +2,7 @@
 //! record has changed.
 
 use crate::records::{self, ONLY, Setting};
+use crate::repositories::{Repositories, Restic};
 use crate::{Error, leader, limits, metrics, service};
 use pontoon_identity::Identity;
 use pontoon_objects::{Draft, Origin, Request, Start, Stop, User, VerbError, Writer};
@@ -109,13 +110,24 @@ impl Backups {
     /// Keeps the metrics, and does the leader's work in each term in which this server leads. It
     /// runs until it is dropped.
     pub async fn run(self) {
-        let context = &self.0;
-        tokio::join!(
-            context.signal_changes(),
-            Box::pin(leader::run(context)),
-            metrics::keep(context)
-        );
+        run_with(self, &Restic).await;
     }
+}
+
+/// [`Backups::run`] with these repositories.
+pub async fn run_with(backups: Backups, repositories: &dyn Repositories) {
+    let context = &backups.0;
+    tokio::join!(
+        context.signal_changes(),
+        leader::run(context, repositories),
+        metrics::keep(context)
+    );
+}
+
+pub(crate) fn own_request(world: &World) -> Request {
+    let mut request = Request::new(User::controller("backups"), Origin::Server, world);
+    request.manager = "pontoon-backups".into();
+    request
 }
 
 impl Context {
@@ -123,18 +135,15 @@ impl Context {
         self.world.now().as_second()
     }
 
-    pub(crate) fn own_request(&self) -> Request {
-        let mut request = Request::new(User::controller("backups"), Origin::Server, &self.world);
-        request.manager = "pontoon-backups".into();
-        request
-    }
-
     /// Writes as the server itself, without a fence.
     pub(crate) async fn write<T: Send>(
         &self,
         step: impl FnMut(&mut Draft<'_>) -> Result<T, Stop> + Send,
     ) -> Result<T, Error> {
-        let written = Box::pin(self.writer.write(self.own_request(), Start::Newest, step));
+        let written = Box::pin(
+            self.writer
+                .write(own_request(&self.world), Start::Newest, step),
+        );
         Ok(written.await?.result)
     }
 

@@ -5,26 +5,36 @@ mod backup;
 mod check;
 mod jobs;
 mod restores;
+mod task;
+#[cfg(test)]
+mod tests;
 mod thinning;
 mod volumes;
 
-use crate::context::{Context, blocking, news};
-use crate::limits::{IDLE_TICK, NODE_SILENCE, TICK};
-use crate::records::{self, Job, ONLY, Setting};
-use crate::schedule::{self, Next};
-use crate::{Error, catalog, target};
-use pontoon_api::Term;
-use pontoon_objects::{Draft, Start, Stop, VerbError};
-use pontoon_repository::{Repository, Snapshot};
-use pontoon_state::View;
+pub(crate) use task::run;
+
+use crate::context::own_request;
+use crate::limits::{IDLE_TICK, NODE_SILENCE};
+use crate::records::{self, Job, Setting};
+use crate::repositories::{Repositories, Repository, Snapshot};
+use crate::{Error, Server, catalog, schedule, target};
+use pontoon_leader::internal::{Fenced, Next};
+use pontoon_objects::{Draft, Start, Stop};
 use pontoon_state::records::Record as _;
+use pontoon_state::{Replica as _, View};
+use pontoon_world::World;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// One leader with one setting. It is dropped when either changes.
 struct Leader<'a> {
-    context: &'a Context,
-    term: Term,
+    store: Fenced,
+    server: &'a dyn Server,
+    repositories: &'a dyn Repositories,
+    world: &'a World,
+    cluster: &'a str,
+    changed: &'a watch::Sender<()>,
     /// When the term began, in monotonic time.
     since: Duration,
     setting: Setting,
@@ -39,82 +49,31 @@ enum Presence {
     Silent,
 }
 
-pub(crate) async fn run(context: &Context) {
-    loop {
-        let leadership = context.replica.leadership();
-        tokio::select! {
-            _ = context.replica.leadership_changed(leadership) => {}
-            () = lead(context, leadership.term), if leadership.ready => {}
-        }
-    }
-}
-
-async fn lead(context: &Context, term: Term) {
-    let since = context.world.clock().monotonic();
-    let mut changed = context.changed.subscribe();
-    let stored = || records::get::<Setting>(&context.replica.view(), ONLY);
-    loop {
-        let known = stored();
-        let work = async {
-            match known.clone().filter(|it| !it.is_importing) {
-                Some(setting) => {
-                    let leader = Leader {
-                        context,
-                        term,
-                        since,
-                        setting,
-                    };
-                    tokio::join!(Box::pin(leader.take_turns()), Box::pin(leader.restore()));
-                }
-                None => std::future::pending().await,
-            }
-        };
-        let outdated = async { while changed.changed().await.is_ok() && stored() == known {} };
-        tokio::select! {
-            () = work => {}
-            () = outdated => {}
-        }
-    }
-}
-
 impl Leader<'_> {
-    async fn take_turns(&self) {
-        let mut changed = self.context.changed.subscribe();
-        let Setting {
-            every_seconds,
-            since,
-            ..
-        } = self.setting;
-        loop {
-            let state = records::state(&self.view());
-            let done = match schedule::next(&state, every_seconds, since, self.context.now()) {
-                _ if self.setting.cluster != self.context.cluster => {
-                    match self.end_backup_jobs().await {
-                        Ok(()) => std::future::pending().await,
-                        failed => failed,
-                    }
-                }
-                Next::Backup => Box::pin(self.back_up()).await,
-                Next::Thin => Box::pin(self.thin()).await,
-                Next::Check => Box::pin(self.check()).await,
-                Next::Nothing => {
-                    news(&mut changed, IDLE_TICK).await;
-                    Ok(())
-                }
-            };
-            if let Err(error) = done {
-                tracing::warn!(%error, "the state of backups cannot be stored");
-                tokio::time::sleep(TICK).await;
-            }
+    async fn take_turn(&self) -> Result<Next, Error> {
+        let (setting, state) = (&self.setting, records::state(&self.view()));
+        if setting.cluster != self.cluster {
+            return self.end_backup_jobs().await.map(|()| Next::ON_CHANGE);
         }
+        match schedule::next(&state, setting.every_seconds, setting.since, self.now()) {
+            schedule::Next::Backup => Box::pin(self.back_up()).await?,
+            schedule::Next::Thin => Box::pin(self.thin()).await?,
+            schedule::Next::Check => Box::pin(self.check()).await?,
+            schedule::Next::Nothing => return Ok(Next::within(IDLE_TICK)),
+        }
+        Ok(Next::NOW)
+    }
+
+    fn now(&self) -> i64 {
+        self.world.now().as_second()
     }
 
     fn view(&self) -> Arc<View> {
-        self.context.replica.view()
+        self.store.view()
     }
 
     fn monotonic(&self) -> Duration {
-        self.context.world.clock().monotonic()
+        self.world.clock().monotonic()
     }
 
     /// Writes only in this term and under this setting.
@@ -122,28 +81,23 @@ impl Leader<'_> {
         &self,
         mut step: impl FnMut(&mut Draft<'_>) -> Result<T, Stop> + Send,
     ) -> Result<T, Error> {
-        let mut request = self.context.own_request();
-        request.fence = Some(self.term);
-        let written = self.context.writer.write(request, Start::Local, |draft| {
+        let request = own_request(self.world);
+        let written = self.store.write(request, Start::Local, |draft| {
             target::require(draft, Some(&self.setting))?;
             step(draft)
         });
-        Ok(Box::pin(written).await?.result)
+        Ok(written.await?.result)
     }
 
     /// The newest view, if a majority still takes this server for the leader. A target has no
-    /// fence, so this comes before each removal in it.
+    /// fence, so this comes between the choice of what to remove there and the removal.
     async fn confirmed_view(&self) -> Result<Arc<View>, Error> {
-        let view = self.context.replica.read().await?;
-        if self.context.replica.leadership().term != self.term {
-            return Err(VerbError::Unavailable("another server leads".into()).into());
-        }
-        Ok(view)
+        Ok(self.store.read().await?)
     }
 
     fn presence(&self, node: &str) -> Presence {
         let is_recent = |time| self.monotonic().saturating_sub(time) < NODE_SILENCE;
-        if self.context.server.heard(node).is_some_and(is_recent) {
+        if self.server.heard(node).is_some_and(is_recent) {
             Presence::Heard
         } else if is_recent(self.since) {
             Presence::Unknown
@@ -152,20 +106,22 @@ impl Leader<'_> {
         }
     }
 
+    async fn open(&self, name: &str, master_key: &str) -> Result<Box<dyn Repository>, Error> {
+        let target = &self.setting.target;
+        self.repositories.open(target, name, master_key).await
+    }
+
     /// The repository of the objects and its snapshots, unless another cluster has taken the target.
-    async fn own_objects(&self) -> Result<(Repository, Vec<Snapshot>), Error> {
-        let setting = self.setting.clone();
-        blocking(move |_| {
-            let repository = catalog::open_objects(&setting)?;
-            let snapshots = repository.snapshots()?;
-            match catalog::rival(&snapshots, &setting.cluster, setting.epoch) {
-                None => Ok((repository, snapshots)),
-                Some(other) => Err(Error::Refused(format!(
-                    "cluster {other} has taken the target over; name another one"
-                ))),
-            }
-        })
-        .await
+    async fn own_objects(&self) -> Result<(Box<dyn Repository>, Vec<Snapshot>), Error> {
+        let setting = &self.setting;
+        let repository = self.open(catalog::OBJECTS, &setting.master_key).await?;
+        let snapshots = repository.list().await?;
+        match catalog::rival(&snapshots, &setting.cluster, setting.epoch) {
+            None => Ok((repository, snapshots)),
+            Some(other) => Err(Error::Refused(format!(
+                "cluster {other} has taken the target over; name another one"
+            ))),
+        }
     }
 
     fn backup_jobs(&self) -> Vec<(String, Job)> {

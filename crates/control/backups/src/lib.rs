@@ -19,11 +19,14 @@ mod claims;
 mod compat;
 mod context;
 mod error;
+#[doc(hidden)]
+pub mod internal;
 mod leader;
 mod limits;
 mod metrics;
 mod records;
 mod recovery;
+mod repositories;
 mod restore;
 mod retention;
 mod schedule;

@@ -48,7 +48,7 @@ impl Recovery {
     ) -> Result<Self, Error> {
         let target = target::parse(location, s3)?;
         let repository = Repository::open(target.store(OBJECTS)?, passphrase)?;
-        let catalog = Catalog::read(&repository, &repository.snapshots()?)?;
+        let catalog = Catalog::read(&repository, &catalog::snapshots(&repository)?)?;
         let (id, backup) = catalog::choose(catalog.backups.clone().into_iter().collect(), backup)?;
         let mut archive = Vec::new();
         let file = repository.read_file(&backup.snapshot, ARCHIVE);

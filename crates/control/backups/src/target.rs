@@ -156,7 +156,7 @@ fn claim_target(
         opened => opened?,
     };
     setting.master_key = catalog::master_key(&repository);
-    let snapshots = repository.snapshots()?;
+    let snapshots = catalog::snapshots(&repository)?;
     let newest = snapshots.iter().map(catalog::epoch).max().unwrap_or(0);
     let same = same.filter(|same| same.master_key == setting.master_key);
     let owner = match &same {

@@ -1,7 +1,7 @@
 //! The leader and the services over a store in memory and a real target. The test plays the nodes.
 #![allow(clippy::unwrap_used)]
 
-mod mishaps;
+pub(crate) mod mishaps;
 mod namespace;
 mod stage;
 

@@ -14,10 +14,15 @@
 
 mod choice;
 mod driver;
+mod nodes;
 mod steps;
 #[cfg(test)]
 mod tests;
 mod transfer;
+
+pub use driver::run_moves;
+pub use nodes::{MoveError, Nodes, Transfer};
+pub use transfer::Counters;
 
 use super::NodeService;
 use crate::limits::MOVE_POLL;
@@ -25,8 +30,9 @@ use crate::unreadable::readable;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
 use pontoon_api::volume;
 use pontoon_api::{Resource, Revision};
+use pontoon_leader::internal::Runner;
 use pontoon_objects::summaries::PodSummary;
-use pontoon_objects::{Start, VerbError};
+use pontoon_objects::{Draft, Start, Stop, VerbError};
 use pontoon_state::records::Record;
 use pontoon_state::{Key, Stored, View, level};
 use pontoon_wire::pontoon::v1::{self as wire, StartMovesRequest, VolumeMove};
@@ -147,6 +153,11 @@ fn claim_names(pod: &Pod) -> BTreeSet<String> {
     lasting.map(|(_, name)| name).collect()
 }
 
+/// Drafts the moves of an order, for the simulation.
+pub fn begin_moves(draft: &mut Draft<'_>, order: &StartMovesRequest) -> Result<(), Stop> {
+    steps::begin(draft, order).map(drop)
+}
+
 impl NodeService {
     /// Begins the moves from a node, and gives all that run.
     pub async fn start_moves(
@@ -207,7 +218,9 @@ impl NodeService {
 
     /// Carries moves out while this server leads. It runs until the server stops.
     pub async fn drive_moves(self) {
-        let stopping = self.inner.stopping.clone();
-        stopping.run_until_cancelled(driver::run(self.inner)).await;
+        let inner = self.inner;
+        let runner = Runner::with_writer(inner.replica.clone(), inner.host.writer());
+        let moves = run_moves(runner, inner.world.clone(), inner.clone());
+        inner.stopping.run_until_cancelled(moves).await;
     }
 }

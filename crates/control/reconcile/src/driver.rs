@@ -24,6 +24,7 @@ use pontoon_api::{Revision, Term};
 use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::scheduling::{Placement, Scheduling};
 use pontoon_controllers::{Context, Controller, EventNote, Liveness};
+use pontoon_leader::internal::{self as leader, Runner, StepError, Task};
 use pontoon_objects::{NoWebhooks, Webhooks, Writer};
 use pontoon_state::{
     Command, Object, Outcome, ProposeError, Refusal, Replica, Transaction, View, Watch, Write,
@@ -101,36 +102,39 @@ impl Reconciler {
     /// Boxed, so that the loop is compiled in this crate, for speed (ADR 24).
     #[inline(never)]
     fn run_boxed(self, stop: Stop) -> BoxFuture<'static, ()> {
-        Box::pin(self.follow_leadership(stop))
+        Box::pin(self.run_until(stop))
     }
 
-    async fn follow_leadership(self, mut stop: Stop) {
+    async fn run_until(self, mut stop: Stop) {
         let events = Events::start(self.replica.clone(), self.world.clone());
-        let mut known = self.replica.leadership();
-        while !*stop.borrow() {
-            if known.ready {
-                tracing::info!(term = known.term.0, "this server leads: controllers start");
-                let leading = Leading::new(&self, &events, known.term);
-                tokio::select! {
-                    () = leading.run() => {}
-                    _ = self.replica.leadership_changed(known) => {}
-                    _ = stop.wait_for(|stop| *stop) => return,
-                }
-                let now = self.replica.leadership();
-                if now == known {
-                    // The feed ended under us (a snapshot was installed): start over on the same
-                    // leadership.
-                    continue;
-                }
-                tracing::info!(term = known.term.0, "controllers stop: leadership changed");
-                known = now;
-            } else {
-                tokio::select! {
-                    changed = self.replica.leadership_changed(known) => known = changed,
-                    _ = stop.wait_for(|stop| *stop) => return,
-                }
-            }
+        let runner = Runner::new(self.replica.clone());
+        let terms = runner.run("controllers", |store| Controllers {
+            owner: &self,
+            events: &events,
+            term: store.term(),
+        });
+        tokio::select! {
+            biased;
+            _ = stop.wait_for(|stop| *stop) => {}
+            () = terms => {}
         }
+    }
+}
+
+/// The loop as a task of the leader. It stamps its term itself, because it also compacts.
+struct Controllers<'a> {
+    owner: &'a Reconciler,
+    events: &'a Events,
+    term: Term,
+}
+
+#[leader::async_trait]
+impl Task for Controllers<'_> {
+    /// It lasts until the feed ends, as when a snapshot is installed.
+    async fn step(&mut self) -> Result<leader::Next, StepError> {
+        tracing::info!(term = self.term.0, "this server leads: controllers start");
+        Leading::new(self.owner, self.events, self.term).run().await;
+        Ok(leader::Next::NOW)
     }
 }
 

@@ -2,18 +2,18 @@
 
 use super::Alerts;
 use k8s_openapi::api::core::v1::ConfigMap;
-use pontoon_api::{Part, Term};
+use pontoon_api::Part;
 use pontoon_diagnosis::alerts::{FAILURE, Key, NAME, NAMESPACE};
 use pontoon_objects::{Catalogue, Origin, Request, Start, Target, User};
+use pontoon_state::Replica as _;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const OPEN: &str = "open";
 const REACHED: &str = "reached";
 
-pub(super) struct Record<'a> {
-    server: &'a Alerts,
-    term: Term,
+pub(super) struct Record {
+    server: Alerts,
     /// The faults that were told, and whose end was not.
     pub(super) open: BTreeSet<Key>,
     /// The version of the settings with which a message last arrived.
@@ -21,8 +21,8 @@ pub(super) struct Record<'a> {
     failure: String,
 }
 
-impl<'a> Record<'a> {
-    pub(super) fn read(server: &'a Alerts, term: Term) -> Self {
+impl Record {
+    pub(super) fn read(server: Alerts) -> Self {
         let stored = server.stored("configmaps");
         let data = stored.and_then(|it| serde_json::from_value::<ConfigMap>(it).ok()?.data);
         let mut data = data.unwrap_or_default();
@@ -32,7 +32,6 @@ impl<'a> Record<'a> {
         let open = serde_json::from_str(&open).unwrap_or_default();
         Self {
             server,
-            term,
             open,
             reached,
             failure,
@@ -85,17 +84,11 @@ impl<'a> Record<'a> {
 
     /// A store that takes no write, as with a full disk, must not hold up the alert about it.
     async fn write(&self, object: Option<Value>) {
-        let Alerts {
-            replica,
-            writer,
-            world,
-            ..
-        } = self.server;
+        let Alerts { replica, world, .. } = &self.server;
         let kind = Catalogue::of(&replica.view()).by_kind("v1", "ConfigMap");
         let target = Target::new(kind.expect("the kind is built in"), NAMESPACE, NAME);
-        let mut request = Request::new(User::controller("alerts"), Origin::Controller, world);
-        request.fence = Some(self.term);
-        let written = writer.write(request, Start::Local, |draft| {
+        let request = Request::new(User::controller("alerts"), Origin::Controller, world);
+        let written = replica.write(request, Start::Local, |draft| {
             let is_stored = draft.view.get(&target.key()).is_some();
             let current = is_stored.then(|| draft.current(&target)).transpose()?;
             match (current, object.clone()) {

@@ -1,18 +1,17 @@
 //! Joins the driver of ACME certificates to the store, for each term in which this server leads.
 
+use pontoon_acme::internal::Driver;
 use pontoon_acme::{NAMESPACE, Store, StoreError, may_ask};
-use pontoon_api::{Part, Term};
+use pontoon_api::Part;
+use pontoon_leader::internal::{Fenced, Next, Runner, StepError, Task, async_trait};
 use pontoon_objects::json::meta_text;
 use pontoon_objects::notes::{self, CERTIFICATES};
-use pontoon_objects::{
-    Catalogue, Draft, Origin, Request, Start, Stop, Target, User, Writer, routing,
-};
+use pontoon_objects::{Catalogue, Draft, Origin, Request, Start, Stop, Target, User, routing};
 use pontoon_state::feed::Watch;
-use pontoon_state::{Change, Key, Replica};
+use pontoon_state::{Change, Key, Replica as _};
 use pontoon_world::World;
 use serde_json::Value;
 use std::net::IpAddr;
-use std::sync::Arc;
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
@@ -24,33 +23,35 @@ const SECRETS: &str = "secrets";
 const CERT_MANAGER: &str = "certificates.cert-manager.io";
 
 struct Leading {
-    replica: Arc<dyn Replica>,
-    writer: Writer,
+    replica: Fenced,
     world: World,
-    term: Term,
     watch: Mutex<Option<Watch>>,
 }
 
-pub(super) async fn run(
-    replica: Arc<dyn Replica>,
-    writer: Writer,
-    world: World,
-    stop: CancellationToken,
-) {
-    loop {
-        let leadership = replica.leadership();
+/// The CLI uses the crate of the driver, so that crate cannot know the runner and its store.
+struct Acme(Driver);
+
+pub(super) async fn run(runner: Runner, world: World, stop: CancellationToken) {
+    let terms = runner.run("acme", |replica| {
         let store = Leading {
-            replica: replica.clone(),
-            writer: writer.clone(),
+            replica,
             world: world.clone(),
-            term: leadership.term,
             watch: Mutex::new(None),
         };
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = replica.leadership_changed(leadership) => {}
-            () = pontoon_acme::run(Box::new(store), world.clone()), if leadership.ready => {}
-        }
+        Acme(Driver::new(Box::new(store), world.clone()))
+    });
+    stop.run_until_cancelled(terms).await;
+}
+
+#[async_trait]
+impl Task for Acme {
+    async fn step(&mut self) -> Result<Next, StepError> {
+        let (pause, timeout) = self.0.step().await;
+        Ok(Next::within(timeout).not_before(pause))
+    }
+
+    async fn changed(&mut self) {
+        self.0.changed().await;
     }
 }
 
@@ -71,9 +72,8 @@ impl Leading {
         let kind = kind.ok_or_else(|| StoreError("the kind is not served".into()))?;
         let target = Target::new(kind, text("/metadata/namespace"), text("/metadata/name"));
         let mut request = Request::new(User::controller("acme"), Origin::Controller, &self.world);
-        request.fence = Some(self.term);
         request.manager = "pontoon-acme".into();
-        let written = self.writer.write(request, Start::Local, |draft| {
+        let written = self.replica.write(request, Start::Local, |draft| {
             let stored = draft
                 .view
                 .get(&target.key())

@@ -6,14 +6,16 @@ use crate::limits::{
     AUTHORITIES_ANSWER, AUTHORITIES_IDLE_PERIOD, AUTHORITIES_NAMED, AUTHORITIES_PERIOD,
     AUTHORITIES_SETTLE,
 };
-use crate::{Registrar, RegistrarError, issue_time};
-use futures::future::join_all;
+use crate::{Registrar, RegistrarError, commit, issue_time};
+use futures::future::{join, join_all};
 use pontoon_identity::authority::generations::Stage;
 use pontoon_identity::authority::{ADMINISTRATOR, Handed};
 use pontoon_identity::{Authorities, Target, TokenKeys};
+use pontoon_leader::internal::{Fenced, Next, Runner, StepError, Task, async_trait};
+use pontoon_objects::VerbError;
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::{self, Record as _, Token};
-use pontoon_state::{Transaction, View};
+use pontoon_state::{Replica as _, Transaction, View};
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::peer_authorities_client::PeerAuthoritiesClient;
 use std::time::Duration;
@@ -22,41 +24,53 @@ use tokio_util::sync::CancellationToken;
 
 struct Driver<'a> {
     registrar: &'a Registrar,
+    store: Fenced,
     /// The generation and the stage that everybody has reached, and since when.
     reached: Option<(String, Stage, Instant)>,
 }
 
 /// Follows the record, and drives it on the leader. Ends with the server.
 pub async fn keep(registrar: &Registrar, stopping: &CancellationToken) {
-    let mut driver = Driver {
+    let drive = Runner::new(registrar.replica.clone()).run("authorities", |store| Driver {
         registrar,
+        store,
         reached: None,
-    };
-    let rounds = async {
-        loop {
-            let rotation = Rotation::under_way(&registrar.replica.view());
-            let Some(rotation) = rotation else {
-                sleep(AUTHORITIES_IDLE_PERIOD).await;
-                continue;
-            };
-            if !registrar.replica.leadership().ready {
-                // The leader asks too, and names a server that fails.
-                let _ = registrar.follow(&rotation);
-            } else if let Err(error) = driver.step().await {
-                tracing::warn!(%error, "the replacement of the authorities does not go on");
-                driver.report(&error).await;
-                sleep(AUTHORITIES_IDLE_PERIOD).await;
-            }
-            sleep(AUTHORITIES_PERIOD).await;
+    });
+    stopping
+        .run_until_cancelled(join(follow(registrar), drive))
+        .await;
+}
+
+async fn follow(registrar: &Registrar) {
+    loop {
+        let Some(rotation) = Rotation::under_way(&registrar.replica.view()) else {
+            sleep(AUTHORITIES_IDLE_PERIOD).await;
+            continue;
+        };
+        // The leader asks too, and names a server that fails.
+        let _ = registrar.follow(&rotation);
+        sleep(AUTHORITIES_PERIOD).await;
+    }
+}
+
+#[async_trait]
+impl Task for Driver<'_> {
+    async fn step(&mut self) -> Result<Next, StepError> {
+        if Rotation::under_way(&self.store.view()).is_none() {
+            return Ok(Next::within(AUTHORITIES_IDLE_PERIOD));
         }
-    };
-    stopping.run_until_cancelled(Box::pin(rounds)).await;
+        if let Err(error) = self.drive().await {
+            self.report(&error).await;
+            return Err(error.into());
+        }
+        Ok(Next::within(AUTHORITIES_PERIOD))
+    }
 }
 
 impl Driver<'_> {
-    async fn step(&mut self) -> Result<(), RegistrarError> {
+    async fn drive(&mut self) -> Result<(), RegistrarError> {
         let registrar = self.registrar;
-        let view = registrar.view().await?;
+        let view = self.store.read().await.map_err(VerbError::from)?;
         let Some(mut rotation) = Rotation::under_way(&view) else {
             return Ok(());
         };
@@ -85,27 +99,16 @@ impl Driver<'_> {
             }
             .written(&view)
         };
-        registrar.commit(transaction).await.map(drop)
+        commit(&self.store, transaction).await.map(drop)
     }
 
     /// Shows whoever waits why nothing happens.
     async fn report(&self, error: &RegistrarError) {
-        let (view, waiting) = (
-            self.registrar.replica.view(),
-            vec![format!("the leader ({error})")],
-        );
-        if let Some(rotation) = Rotation::under_way(&view).filter(|it| it.waiting != waiting) {
+        let (view, waiting) = (self.store.view(), vec![format!("the leader ({error})")]);
+        if let Some(mut rotation) = Rotation::under_way(&view).filter(|it| it.waiting != waiting) {
+            rotation.waiting = waiting;
             // The log has the error.
-            let _ = self
-                .registrar
-                .commit(
-                    Rotation {
-                        waiting,
-                        ..rotation
-                    }
-                    .written(&view),
-                )
-                .await;
+            let _ = commit(&self.store, rotation.written(&view)).await;
         }
     }
 
@@ -113,7 +116,7 @@ impl Driver<'_> {
     async fn generate(&self, view: &View, mut rotation: Rotation) -> Result<(), RegistrarError> {
         let new = Authorities::generate(&self.registrar.world).map_err(failed)?;
         rotation.generation = new.id();
-        match self.registrar.commit(rotation.written(view)).await? {
+        match commit(&self.store, rotation.written(view)).await? {
             Some(()) => self.registrar.follow_newest(Some(new)).await,
             None => Ok(()),
         }

@@ -6,7 +6,7 @@ mod past;
 mod reader;
 mod undo;
 
-pub(crate) use keeper::keep;
+pub(crate) use keeper::{expire, keep};
 
 use super::Verbs;
 use super::get::{blocking, past};

@@ -1,7 +1,6 @@
 //! One backup: the volumes, then the objects.
 
 use super::{Leader, outcome};
-use crate::context::blocking;
 use crate::records::{self, Backup, ONLY, Run, Series, State};
 use crate::{Error, catalog, schedule};
 use jiff::Timestamp;
@@ -39,7 +38,7 @@ impl Leader<'_> {
     }
 
     async fn begin_backup(&self) -> Result<Run, Error> {
-        let started = self.context.now();
+        let started = self.now();
         let written = self.write(|draft| {
             let newest = draft.view.list(Backup::RESOURCE, None).last();
             let newest = newest.map_or("", |it| &*it.key.name);
@@ -68,13 +67,10 @@ impl Leader<'_> {
             Some(snapshot) => snapshot,
             None => {
                 Box::pin(self.copy_volumes(&run.id)).await?;
-                let archive = self.context.server.archive().await?;
+                let archive = self.server.archive().await?;
                 let time = Timestamp::from_second(run.started).unwrap_or_default();
                 let new = NewSnapshot::new(time, "pontoon", catalog::tags(&self.setting, &run.id));
-                blocking(move |progress| {
-                    Ok(repository.back_up_stream(catalog::ARCHIVE, archive, &new, progress)?)
-                })
-                .await?
+                repository.add(archive, new).await?
             }
         };
         let mut backup = catalog::backup_of(&snapshot);

@@ -1,13 +1,12 @@
 //! Checks the repositories, one at each call. A scheduled check also prunes those that are sound.
 
-use super::thinning::{remove_strays, snapshots};
+use super::thinning::snapshots;
 use super::{Leader, outcome};
-use crate::context::blocking;
 use crate::error::stored;
 use crate::limits::UPKEEP_PERCENT;
 use crate::records::{self, ONLY, Restore, Run, Series, State};
+use crate::repositories::Repository;
 use crate::{Error, catalog, schedule};
-use pontoon_repository::{Progress, Repository};
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
 use std::collections::BTreeSet;
@@ -36,7 +35,7 @@ impl Leader<'_> {
     }
 
     async fn begin_check(&self) -> Result<(), Error> {
-        let started = self.context.now();
+        let started = self.now();
         let written = self.write(|draft| {
             let total = draft.view.count(Series::RESOURCE, None) as u64 + 1;
             records::change(draft, ONLY, |state: &mut State| {
@@ -69,29 +68,7 @@ impl Leader<'_> {
         let Some((path, order)) = self.order(&*self.confirmed_view().await?, run) else {
             return Ok(false);
         };
-        let (target, prefix) = (self.setting.target.clone(), self.job_prefix());
-        let checked = blocking(move |progress| {
-            if order.master_key.is_empty() {
-                return Ok((String::new(), None));
-            }
-            let opened = catalog::open(&target, &order.name, &order.master_key);
-            let repository = match opened.and_then(|it| verify(it, &order, progress)) {
-                Ok(repository) => repository,
-                Err(error) if error.is_general() => return Err(error),
-                Err(error) => return Ok((stored(error), None)),
-            };
-            if order.prunes {
-                remove_strays(&repository, &order.needed, &prefix)?;
-                repository.prune(progress)?;
-            }
-            Ok((String::new(), order.prunes.then_some(repository)))
-        });
-        let (damage, pruned) = checked.await?;
-        if let Some(repository) = pruned.filter(|_| run.frees) {
-            // Another leader's backup could have begun to rely on the marked packs.
-            self.confirmed_view().await?;
-            blocking(move |progress| Ok(repository.delete_marked(progress)?)).await?;
-        }
+        let damage = self.check_and_prune(&order, run).await?;
         if !damage.is_empty() {
             tracing::error!(claim = path, damage, "a repository is damaged");
         }
@@ -110,6 +87,37 @@ impl Leader<'_> {
             Ok(true)
         });
         written.await
+    }
+
+    /// Gives the damage of the repository, or nothing.
+    async fn check_and_prune(&self, order: &Order, run: &Run) -> Result<String, Error> {
+        if order.master_key.is_empty() {
+            return Ok(String::new());
+        }
+        let repository = match self.open_checked(order).await {
+            Err(error) if !error.is_general() => return Ok(stored(error)),
+            checked => checked?,
+        };
+        if order.prunes {
+            self.remove_strays(&*repository, &order.needed).await?;
+            repository.prune().await?;
+            if run.frees {
+                // Another leader's backup could have begun to rely on the marked packs.
+                self.confirmed_view().await?;
+                repository.delete_marked().await?;
+            }
+        }
+        Ok(String::new())
+    }
+
+    async fn open_checked(&self, order: &Order) -> Result<Box<dyn Repository>, Error> {
+        let repository = self.open(&order.name, &order.master_key).await?;
+        let found = repository.list().await?.into_iter().map(|it| it.id);
+        if let Some(missing) = order.needed.difference(&found.collect()).next() {
+            return Err(Error::Refused(format!("snapshot {missing} is missing")));
+        }
+        repository.check(order.percent).await?;
+        Ok(repository)
     }
 
     /// The path of the next claim, which is empty for the objects, and what to do.
@@ -155,19 +163,6 @@ impl Leader<'_> {
         });
         written.await
     }
-}
-
-fn verify(repository: Repository, order: &Order, progress: &Progress) -> Result<Repository, Error> {
-    let found: BTreeSet<String> = repository
-        .snapshots()?
-        .into_iter()
-        .map(|it| it.id)
-        .collect();
-    if let Some(missing) = order.needed.difference(&found).next() {
-        return Err(Error::Refused(format!("snapshot {missing} is missing")));
-    }
-    repository.check(order.percent, progress)?;
-    Ok(repository)
 }
 
 /// All known damage in one sentence, or nothing.

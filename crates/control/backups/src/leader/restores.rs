@@ -3,35 +3,17 @@
 use super::jobs::Stalls;
 use super::{Leader, Presence};
 use crate::Error;
-use crate::context::news;
 use crate::error::stored;
 use crate::limits::{PAUSE_PER_RESTORE, TICK};
 use crate::records::{self, Job, Restore, Stage};
 use crate::restore::{Pass, Step};
+use pontoon_leader::internal::Next;
 use pontoon_state::records::Record as _;
 use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
 
 impl Leader<'_> {
-    pub(super) async fn restore(&self) {
-        let mut changed = self.context.changed.subscribe();
-        let mut stalls = Stalls::default();
-        loop {
-            if let Err(error) = Box::pin(self.look_at_restores(&mut stalls)).await {
-                tracing::warn!(%error, "a step of a restore cannot be stored");
-                tokio::time::sleep(TICK).await;
-            }
-            let count = self.view().count(Restore::RESOURCE, None);
-            match u32::try_from(count).unwrap_or(u32::MAX) {
-                0 => drop(changed.changed().await),
-                count => {
-                    tokio::time::sleep(PAUSE_PER_RESTORE * count).await;
-                    news(&mut changed, TICK).await;
-                }
-            }
-        }
-    }
-
-    async fn look_at_restores(&self, stalls: &mut Stalls) -> Result<(), Error> {
+    pub(super) async fn restore(&self, stalls: &mut Stalls) -> Result<Next, Error> {
         let (steps, strays) = self.plan_restores(stalls);
         let written = self.write(|draft| {
             strays
@@ -39,7 +21,8 @@ impl Leader<'_> {
                 .for_each(|id| records::remove::<Job>(draft, id));
             Ok(())
         });
-        let mut first_error = written.await;
+        written.await?;
+        let mut pause = Duration::ZERO;
         for (path, restore, step) in &steps {
             let Err(error) = self.take_step(path, restore, step).await else {
                 continue;
@@ -47,11 +30,17 @@ impl Leader<'_> {
             // So that `why` tells of a step that admission refuses again and again.
             let why = stored(&error);
             if why != restore.waiting {
+                tracing::warn!(claim = path, %error, "a step of a restore cannot be stored");
                 let _ = self.take_step(path, restore, &Step::Wait(why)).await;
             }
-            first_error = first_error.and(Err(error));
+            // The runner's back-off would hold up the other restores.
+            pause = TICK;
         }
-        first_error
+        let count = self.view().count(Restore::RESOURCE, None);
+        Ok(match u32::try_from(count).unwrap_or(u32::MAX) {
+            0 => Next::ON_CHANGE,
+            count => Next::within(TICK).not_before(pause + PAUSE_PER_RESTORE * count),
+        })
     }
 
     async fn take_step(&self, path: &str, restore: &Restore, step: &Step) -> Result<(), Error> {
@@ -84,12 +73,7 @@ impl Leader<'_> {
             .collect();
         let is_heard = |node: &str| self.presence(node) == Presence::Heard;
         let is_silent = |node: &str| self.presence(node) == Presence::Silent;
-        let mut pass = Pass::new(
-            &view,
-            &restores,
-            [&is_heard, &is_silent],
-            self.context.now(),
-        );
+        let mut pass = Pass::new(&view, &restores, [&is_heard, &is_silent], self.now());
         let (mut steps, mut awaited) = (Vec::new(), BTreeSet::new());
         for (path, restore) in &restores {
             let mut job = None;

@@ -2,10 +2,10 @@
 //! backup that can be found is whole. Each step can be repeated.
 
 use super::{Leader, outcome};
-use crate::context::blocking;
 use crate::records::{self, Backup, Entry, ONLY, Restore, Series, State};
+use crate::repositories::Repository;
 use crate::{Error, catalog, claims, retention};
-use pontoon_repository::{Error as RepositoryError, Repository};
+use pontoon_repository::Error as RepositoryError;
 use pontoon_state::records::Record as _;
 use std::collections::BTreeSet;
 
@@ -34,7 +34,7 @@ impl Leader<'_> {
             .map(|it| it.id)
             .collect();
         self.confirmed_view().await?;
-        blocking(move |_| Ok(repository.remove_snapshots(&snapshots)?)).await?;
+        repository.remove(snapshots).await?;
         let written = self.write(|draft| {
             (doomed.iter()).for_each(|id| records::remove::<Backup>(draft, id));
             Ok(())
@@ -117,18 +117,28 @@ impl Leader<'_> {
         if series.master_key.is_empty() || (doomed.is_empty() && !kept.is_empty()) {
             return Ok(false);
         }
-        let (target, name) = (self.setting.target.clone(), catalog::repository_of(path));
-        let (master_key, prefix) = (series.master_key.clone(), self.job_prefix());
-        let is_last = kept.is_empty();
-        blocking(move |_| {
-            let repository = match catalog::open(&target, &name, &master_key) {
-                Err(Error::Target(RepositoryError::NoRepository(_))) => return Ok(false),
-                opened => opened?,
-            };
-            repository.remove_snapshots(&doomed)?;
-            Ok(is_last && remove_strays(&repository, &needed, &prefix)?.is_empty())
-        })
-        .await
+        let name = catalog::repository_of(path);
+        let repository = match self.open(&name, &series.master_key).await {
+            Err(Error::Target(RepositoryError::NoRepository(_))) => return Ok(false),
+            opened => opened?,
+        };
+        repository.remove(doomed).await?;
+        Ok(kept.is_empty() && self.remove_strays(&*repository, &needed).await? == 0)
+    }
+
+    /// Removes the snapshots of this epoch's jobs whose result was lost. Gives how many others stay.
+    pub(super) async fn remove_strays(
+        &self,
+        repository: &dyn Repository,
+        needed: &BTreeSet<String>,
+    ) -> Result<usize, Error> {
+        let (mut snapshots, prefix) = (repository.list().await?, self.job_prefix());
+        let strays = snapshots.extract_if(.., |it| {
+            catalog::tag(it, "job").starts_with(&prefix) && !needed.contains(&it.id)
+        });
+        let strays = strays.map(|it| it.id).collect();
+        repository.remove(strays).await?;
+        Ok(snapshots.len())
     }
 
     async fn remove_repository(&self, path: &str) -> Result<(), Error> {
@@ -139,8 +149,8 @@ impl Leader<'_> {
             Ok(())
         });
         marked.await?;
-        let (target, name) = (self.setting.target.clone(), catalog::repository_of(path));
-        blocking(move |_| Ok(target.remove_repository(&name)?)).await?;
+        let (target, name) = (&self.setting.target, catalog::repository_of(path));
+        self.repositories.remove(target, &name).await?;
         tracing::info!(claim = path, "the last backup of a claim is removed");
         let written = self.write(|draft| {
             records::remove::<Series>(draft, path);
@@ -153,23 +163,4 @@ impl Leader<'_> {
 pub(super) fn snapshots(entries: &[Entry]) -> BTreeSet<String> {
     let copies = entries.iter().filter_map(Entry::copy);
     copies.map(|copy| copy.snapshot.clone()).collect()
-}
-
-/// Removes the snapshots of this epoch's jobs whose result was lost. Gives the others.
-pub(super) fn remove_strays(
-    repository: &Repository,
-    needed: &BTreeSet<String>,
-    job_prefix: &str,
-) -> Result<Vec<String>, Error> {
-    let (mut strays, mut others) = (Vec::new(), Vec::new());
-    for snapshot in repository.snapshots()? {
-        if catalog::tag(&snapshot, "job").starts_with(job_prefix) && !needed.contains(&snapshot.id)
-        {
-            strays.push(snapshot.id);
-        } else {
-            others.push(snapshot.id);
-        }
-    }
-    repository.remove_snapshots(&strays)?;
-    Ok(others)
 }

@@ -3,7 +3,7 @@
 use super::jobs::{self, Stalls};
 use super::{Leader, Presence};
 use crate::claims::{self, Subject};
-use crate::context::{blocking, news};
+use crate::context::news;
 use crate::error::stored;
 use crate::limits::{BACKUP_JOBS, CLAIM_ROUNDS, JOBS_PER_NODE, RECORDS_PER_WRITE, TICK};
 use crate::records::{self, Entry, Job, JobResult, ONLY, Outcome, Series, State, VolumeCopy};
@@ -11,7 +11,6 @@ use crate::{Error, catalog};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use pontoon_api::Resource as _;
 use pontoon_objects::Draft;
-use pontoon_repository::Repository;
 use pontoon_state::View;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -56,7 +55,7 @@ impl Round {
 
 impl Leader<'_> {
     pub(super) async fn copy_volumes(&self, backup: &str) -> Result<(), Error> {
-        let mut changed = self.context.changed.subscribe();
+        let mut changed = self.changed.subscribe();
         let mut stalls = Stalls::default();
         for _ in 0..CLAIM_ROUNDS {
             let mut round = Round::of(&self.view(), backup, &self.backup_jobs());
@@ -137,19 +136,18 @@ impl Leader<'_> {
         if !result.error.is_empty() {
             return Ok(Outcome::Failed(result.error));
         }
-        let (target, job) = (self.setting.target.clone(), job.clone());
-        let found = blocking(move |_| {
+        let found = async {
             let name = catalog::repository_of(&job.series);
-            let snapshot =
-                catalog::open(&target, &name, &job.master_key)?.snapshot(&result.snapshot)?;
-            Ok(Outcome::Copied(VolumeCopy {
+            let repository = self.open(&name, &job.master_key).await?;
+            let snapshot = repository.get(result.snapshot).await?;
+            Ok::<_, Error>(Outcome::Copied(VolumeCopy {
                 snapshot: snapshot.id,
                 bytes: snapshot.bytes,
                 added_bytes: snapshot.added_bytes,
                 not_at_one_moment: result.not_at_one_moment,
                 warning: result.warning,
             }))
-        });
+        };
         match found.await {
             Err(error) if !error.is_general() => Ok(Outcome::Failed(stored(error))),
             other => other,
@@ -191,27 +189,29 @@ impl Leader<'_> {
         Ok(())
     }
 
+    /// Makes the repository of a claim if it has none, and gives its master key.
+    pub(super) async fn ensure_repository(&self, path: &str) -> Result<String, Error> {
+        let series: Series = records::get(&self.view(), path).unwrap_or_default();
+        let (target, name) = (&self.setting.target, catalog::repository_of(path));
+        if !series.is_removed && !series.master_key.is_empty() {
+            // The passphrase costs a third of a second, and the master key nothing.
+            match self.open(&name, &series.master_key).await {
+                Err(error) if error.is_general() => return Err(error),
+                Err(error) => tracing::warn!(%error, "a repository is not as it was"),
+                Ok(_) => return Ok(series.master_key),
+            }
+        }
+        if series.is_removed {
+            self.repositories.remove(target, &name).await?;
+        }
+        let passphrase = &self.setting.passphrase;
+        self.repositories.create(target, &name, passphrase).await
+    }
+
     /// Gives a job to the claim's node. A claim that has changed meanwhile is left to the next round.
     async fn start_job(&self, backup: &str, claim: &Subject) -> Result<(), Error> {
-        let series: Series = records::get(&self.view(), &claim.path).unwrap_or_default();
-        let (setting, name) = (self.setting.clone(), catalog::repository_of(&claim.path));
-        let master_key = blocking(move |_| {
-            if series.is_removed {
-                setting.target.remove_repository(&name)?;
-            } else if !series.master_key.is_empty() {
-                // The passphrase costs a third of a second, and the master key nothing.
-                match catalog::open(&setting.target, &name, &series.master_key) {
-                    Err(error) if error.is_general() => return Err(error),
-                    Err(error) => tracing::warn!(%error, "a repository is not as it was"),
-                    Ok(_) => return Ok(series.master_key),
-                }
-            }
-            let made =
-                Repository::open_or_create(setting.target.store(&name)?, &setting.passphrase)?;
-            Ok(catalog::master_key(&made))
-        });
-        let master_key = master_key.await?;
-        let suffix = self.context.world.entropy().u64();
+        let master_key = self.ensure_repository(&claim.path).await?;
+        let suffix = self.world.entropy().u64();
         let id = format!("{}{backup}-{suffix:016x}", self.job_prefix());
         let written = self.write(|draft| {
             records::change(draft, &claim.path, |it: &mut Series| {

@@ -11,7 +11,7 @@ use serde_json::json;
 use std::path::Path;
 
 /// A cluster with one backup of the claim `a`.
-async fn backed_up(directory: &Path) -> Stage {
+pub(crate) async fn backed_up(directory: &Path) -> Stage {
     let stage = Stage::new("one", directory);
     stage.add_claim("a", "n1");
     let asked = only_last(&stage.location());

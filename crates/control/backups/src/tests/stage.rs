@@ -26,9 +26,9 @@ use std::time::Duration;
 use tonic::transport::Channel;
 use tonic::{Request, Status};
 
-pub(super) struct Stage {
-    pub(super) store: Arc<Solo>,
-    pub(super) backups: Backups,
+pub(crate) struct Stage {
+    pub(crate) store: Arc<Solo>,
+    pub(crate) backups: Backups,
     outside: Arc<Outside>,
     directory: PathBuf,
     task: tokio::task::JoinHandle<()>,
@@ -184,7 +184,7 @@ impl Stage {
         target::parse(&self.location(), None).unwrap()
     }
 
-    pub(super) fn snapshots(&self, claim: &str) -> usize {
+    pub(crate) fn snapshots(&self, claim: &str) -> usize {
         let store = self
             .target()
             .store(&format!("volumes/shop/{claim}"))

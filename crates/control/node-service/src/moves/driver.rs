@@ -2,21 +2,22 @@
 //! attempt.
 
 use super::steps::{self, Verified};
-use super::transfer::{Counters, Transfer};
-use super::{Move, Stage, find};
-use crate::Inner;
+use super::{Counters, Move, MoveError, Nodes, Stage, Transfer, find};
 use crate::limits::{
     MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL,
     MOVE_UNREACHABLE, MOVES_AT_ONCE,
 };
 use futures::future::try_join_all;
+use pontoon_api::Revision;
 use pontoon_api::volume::local;
-use pontoon_api::{Revision, Term};
+use pontoon_leader::internal::{Fenced, Next, Runner, StepError, Task, Written, async_trait};
 use pontoon_objects::volumes::has_parameter;
-use pontoon_objects::{Draft, Origin, Request, Start, Stop, User};
+use pontoon_objects::{Draft, Origin, Request, Start, Stop, User, VerbError};
+use pontoon_state::Replica as _;
 use pontoon_state::records::Record as _;
 use pontoon_wire::node::v1::move_order::Order;
 use pontoon_wire::node::v1::{MoveReport, ReceiveVolume};
+use pontoon_world::World;
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,56 +25,75 @@ use std::sync::atomic::Ordering::Relaxed;
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
-/// Gives each move a task while this server leads.
-pub(super) async fn run(inner: Arc<Inner>) {
-    let replica = &inner.replica;
-    let mut tasks: BTreeMap<String, (Term, AbortOnDropHandle<()>)> = BTreeMap::new();
-    loop {
-        sleep(MOVE_POLL).await;
-        let leadership = replica.leadership();
-        let term = leadership.term;
-        tasks.retain(|_, (of, task)| leadership.ready && *of == term && !task.is_finished());
-        if !leadership.ready {
-            continue;
-        }
-        let view = replica.view();
+/// Carries moves out in each term in which this server leads, until it is dropped.
+pub async fn run_moves(runner: Runner, world: World, nodes: Arc<dyn Nodes>) {
+    let make = |store| Moves {
+        store,
+        world: world.clone(),
+        nodes: nodes.clone(),
+        drivers: BTreeMap::new(),
+    };
+    runner.run("moves", make).await;
+}
+
+/// Gives each move a driver.
+struct Moves {
+    store: Fenced,
+    world: World,
+    nodes: Arc<dyn Nodes>,
+    drivers: BTreeMap<String, AbortOnDropHandle<()>>,
+}
+
+#[async_trait]
+impl Task for Moves {
+    async fn step(&mut self) -> Result<Next, StepError> {
+        let ended: Vec<_> = self
+            .drivers
+            .extract_if(.., |_, it| it.is_finished())
+            .collect();
+        let view = self.store.view();
         for (name, moving) in Move::all(&view) {
             let is_due = match moving.stage {
-                Stage::Copying if tasks.len() < MOVES_AT_ONCE => true,
+                Stage::Copying if self.drivers.len() < MOVES_AT_ONCE => true,
                 Stage::Stopped => true,
                 Stage::Copying => steps::obstacle(&view, &moving).is_some(),
                 Stage::Done | Stage::Failed => !steps::is_cordoned(&view, &moving.from),
             };
-            if is_due && !tasks.contains_key(&name) {
+            if is_due && !self.drivers.contains_key(&name) {
                 let driver = Driver {
-                    inner: inner.clone(),
+                    store: self.store.clone(),
+                    world: self.world.clone(),
+                    nodes: self.nodes.clone(),
                     name: name.clone(),
-                    term,
                 };
-                let task = AbortOnDropHandle::new(tokio::spawn(Box::pin(driver.run())));
-                tasks.insert(name, (term, task));
+                let task = tokio::spawn(Box::pin(driver.run()));
+                self.drivers.insert(name, AbortOnDropHandle::new(task));
             }
         }
+        // The panic of one driver fails this step, and leaves the other drivers running.
+        for (_, driver) in ended {
+            driver.await?;
+        }
+        Ok(Next::within(MOVE_POLL))
     }
 }
 
 /// One move in one term.
 struct Driver {
-    inner: Arc<Inner>,
+    store: Fenced,
+    world: World,
+    nodes: Arc<dyn Nodes>,
     name: String,
-    term: Term,
 }
 
-/// The step of one transaction. Its type is erased, so that the writer is compiled once for each
-/// result.
+/// The step of one transaction. It gets the name of the move.
 type Step<'a, T> = &'a (dyn Fn(&mut Draft<'_>, &str) -> Result<T, Stop> + Send + Sync);
 
 impl Driver {
     fn request(&self, origin: Origin) -> Request {
         let user = User::controller("volume-mover");
-        let mut request = Request::new(user, origin, &self.inner.world);
+        let mut request = Request::new(user, origin, &self.world);
         request.manager = "kube-controller-manager".into();
-        request.fence = Some(self.term);
         request
     }
 
@@ -81,15 +101,14 @@ impl Driver {
         &self,
         request: Request,
         step: Step<'_, T>,
-    ) -> Result<(T, Revision), String> {
-        let writer = self.inner.host.writer();
-        let done = writer.write(request, Start::Newest, |draft| step(draft, &self.name));
-        let done = Box::pin(done).await.map_err(|error| error.to_string())?;
-        Ok((done.result, done.revision))
+    ) -> Result<Written<T>, VerbError> {
+        let step = |draft: &mut Draft<'_>| step(draft, &self.name);
+        self.store.write(request, Start::Newest, step).await
     }
 
-    async fn write<T: Send>(&self, step: Step<'_, T>) -> Result<T, String> {
-        Ok(self.write_as(self.request(Origin::Server), step).await?.0)
+    async fn write<T: Send>(&self, step: Step<'_, T>) -> Result<T, VerbError> {
+        let request = self.request(Origin::Server);
+        Ok(self.write_as(request, step).await?.result)
     }
 
     /// Nothing depends on what this writes, and each caller comes again.
@@ -98,7 +117,7 @@ impl Driver {
         if let Err(error) = self.write(&step).await {
             tracing::debug!(
                 name = self.name,
-                error,
+                %error,
                 "the state of a move was not written"
             );
         }
@@ -106,13 +125,13 @@ impl Driver {
 
     /// The move, and why it cannot go on.
     fn look(&self) -> Option<(Move, Option<String>)> {
-        let view = self.inner.replica.view();
+        let view = self.store.view();
         let (moving, _) = Move::find(&view, &self.name)?;
         let obstacle = steps::obstacle(&view, &moving);
         Some((moving, obstacle))
     }
 
-    /// A write that fails here is made again by the next task.
+    /// A write that fails here is made again by the next driver.
     async fn run(self) {
         if self.look().is_some_and(|(moving, _)| moving.is_over()) {
             let _ = self.write(&steps::forget).await;
@@ -125,18 +144,19 @@ impl Driver {
                 Some((moving, Some(why))) if !moving.is_over() => break why,
                 _ => return,
             };
-            let open = |_| Transfer::open(&self.inner, &moving.from, &moving.to);
+            let open = |_| self.nodes.connect(&moving.from, &moving.to);
             let why = match try_join_all((0..moving.parts.len()).map(open)).await {
                 Ok(transfers) => match Box::pin(self.attempt(transfers)).await {
                     Ok(()) => return,
                     Err(why) => {
                         (failures, reached) = (failures + 1, Instant::now());
-                        tracing::warn!(name = self.name, why, "an attempt of a move has failed");
+                        tracing::warn!(name = self.name, %why, "an attempt of a move has failed");
                         why
                     }
                 },
                 Err(why) => why,
             };
+            let why = why.to_string();
             if failures >= MOVE_ATTEMPTS || reached.elapsed() > MOVE_UNREACHABLE {
                 break why;
             }
@@ -151,12 +171,12 @@ impl Driver {
         }
     }
 
-    async fn attempt(&self, mut transfers: Vec<Transfer>) -> Result<(), String> {
+    async fn attempt(&self, mut transfers: Vec<Box<dyn Transfer>>) -> Result<(), MoveError> {
         let moving = self.write(&steps::attempt).await?;
         let counters = Counters::default();
         let reports = tokio::select! {
             reports = self.copy(&moving, &mut transfers, &counters) => reports?,
-            why = self.supervise(&counters) => return Err(why),
+            why = self.supervise(&counters) => return Err(MoveError::Obstacle(why)),
         };
         let copies = moving.parts.iter().zip(&reports);
         let copies: Vec<Verified> = copies
@@ -180,9 +200,9 @@ impl Driver {
     async fn copy(
         &self,
         moving: &Move,
-        transfers: &mut [Transfer],
+        transfers: &mut [Box<dyn Transfer>],
         counters: &Counters,
-    ) -> Result<Vec<MoveReport>, String> {
+    ) -> Result<Vec<MoveReport>, MoveError> {
         for (transfer, part) in transfers.iter_mut().zip(&moving.parts) {
             let copy = ReceiveVolume {
                 name: part.copy.clone(),
@@ -207,7 +227,7 @@ impl Driver {
     }
 
     fn enforces_size(&self, volume: &str) -> bool {
-        let view = self.inner.replica.view();
+        let view = self.store.view();
         find(&view, "", volume).is_none_or(|it| has_parameter(&it, local::ENFORCE_SIZE))
     }
 
@@ -220,8 +240,8 @@ impl Driver {
             let mut request = self.request(Origin::Controller);
             request.dry_run = is_trial;
             match self.write_as(request, &steps::stop).await {
-                Ok(((), revision)) => return (!is_trial).then_some(revision),
-                Err(why) => self.tell(|moving| moving.problem.clone_from(&why)).await,
+                Ok(Written { revision, .. }) => return (!is_trial).then_some(revision),
+                Err(why) => self.tell(|moving| moving.problem = why.to_string()).await,
             }
             is_trial = true;
             sleep(MOVE_RETRY).await;
@@ -280,15 +300,15 @@ impl Driver {
             event.to_string().into()
         });
         let events: Vec<_> = events.collect();
-        self.inner.write_events(&moving.to, &events).await;
+        self.nodes.record(&moving.to, &events).await;
     }
 }
 
 async fn pass(
-    transfers: &mut [Transfer],
+    transfers: &mut [Box<dyn Transfer>],
     order: &Order,
     counters: &Counters,
-) -> Result<Vec<MoveReport>, String> {
+) -> Result<Vec<MoveReport>, MoveError> {
     let mut passes = Vec::new();
     for transfer in transfers {
         passes.push(transfer.pass(order.clone(), counters));

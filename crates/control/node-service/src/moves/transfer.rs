@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 
 /// Sums over the volumes of an attempt.
 #[derive(Debug, Default)]
-pub(super) struct Counters {
+pub struct Counters {
     /// What the files take.
     pub(super) total_bytes: AtomicU64,
     /// What both nodes have read. The first pass reads each byte on each.

@@ -12,19 +12,21 @@ use crate::request::Target;
 use crate::rest::discovery::Remote;
 use crate::server::ApiServer;
 use axum::body::Body;
-use futures::future::join_all;
+use futures::future::{join_all, join3};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::rbac::v1::RoleBinding;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIResourceList;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use pontoon_api::{Part, Resource as _, kinds};
 use pontoon_identity::authority::front_proxy;
+use pontoon_leader::internal::{Fenced, Next, StepError, Task, async_trait};
 use pontoon_objects::json::{items, meta_text, set_condition, timestamp};
 use pontoon_objects::{Origin, Request, Start, User};
 use pontoon_state::Key;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::sync::Arc;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The ConfigMap in `kube-system` that the library of extension API servers reads.
@@ -36,23 +38,76 @@ const READER: &str = "extension-apiserver-authentication-reader";
 /// The resources of an extension, or a reason and a message.
 type Checked = Result<Vec<Value>, (&'static str, String)>;
 
+/// The results of one round of checks.
+type Round = Vec<(Arc<Extension>, Checked)>;
+
+/// The leader's task that keeps the ConfigMap [`AUTHENTICATION`].
+struct Authentication<'a> {
+    server: &'a ApiServer,
+    store: Fenced,
+}
+
+/// The leader's task that writes the condition `Available` after each round.
+struct Conditions<'a> {
+    server: &'a ApiServer,
+    store: Fenced,
+    rounds: watch::Receiver<Round>,
+}
+
 /// Runs until the server stops.
 pub(crate) async fn keep(server: Arc<ApiServer>) {
-    let rounds = async {
+    let (server, runner) = (&*server, server.verbs.runner());
+    let rounds = watch::Sender::new(Round::new());
+    let checks = async {
         loop {
-            let (known, had_reader) = (extensions(&server), has_reader(&server));
-            round(&server, &known).await;
+            let known = extensions(server);
+            rounds.send_replace(round(server, &known).await);
             let next = Instant::now() + EXTENSION_CHECK;
             sleep(DEFINITION_POLL).await;
-            while Instant::now() < next
-                && Arc::ptr_eq(&known, &extensions(&server))
-                && had_reader == has_reader(&server)
-            {
+            while Instant::now() < next && Arc::ptr_eq(&known, &extensions(server)) {
                 sleep(DEFINITION_POLL).await;
             }
         }
     };
-    server.stopping.run_until_cancelled(Box::pin(rounds)).await;
+    let all = join3(
+        runner.run("extension-auth", |store| Authentication { server, store }),
+        Box::pin(checks),
+        runner.run("extension-status", |store| Conditions {
+            server,
+            store,
+            rounds: rounds.subscribe(),
+        }),
+    );
+    server.stopping.run_until_cancelled(all).await;
+}
+
+#[async_trait]
+impl Task for Authentication<'_> {
+    async fn step(&mut self) -> Result<Next, StepError> {
+        if extensions(self.server).0.is_empty() && !has_reader(self.server) {
+            return Ok(Next::within(DEFINITION_POLL));
+        }
+        publish(self.server, &self.store).await?;
+        Ok(Next::within(EXTENSION_CHECK))
+    }
+}
+
+#[async_trait]
+impl Task for Conditions<'_> {
+    async fn step(&mut self) -> Result<Next, StepError> {
+        let round = self.rounds.borrow_and_update().clone();
+        for (extension, result) in round {
+            // One APIService must not hold up the others, and the next round tries again.
+            if let Err(error) = report(self.server, &self.store, &extension, result).await {
+                tracing::info!(%error, group = extension.group, "cannot write the status of an APIService");
+            }
+        }
+        Ok(Next::ON_CHANGE)
+    }
+
+    async fn changed(&mut self) {
+        let _ = self.rounds.changed().await;
+    }
 }
 
 /// Waits until the extension of a path is `Available` and in this server's discovery. Clients rely
@@ -95,13 +150,8 @@ fn has_reader(server: &ApiServer) -> bool {
     found.0
 }
 
-async fn round(server: &ApiServer, known: &Extensions) {
+async fn round(server: &ApiServer, known: &Extensions) -> Round {
     let all: Vec<_> = known.0.values().cloned().collect();
-    let is_needed = !all.is_empty() || has_reader(server);
-    let leads = is_needed && server.verbs.replica.leadership().ready;
-    if leads && let Err(error) = publish(server).await {
-        tracing::warn!(%error, "cannot write the ConfigMap {AUTHENTICATION}");
-    }
     let mut results = Vec::new();
     for some in all.chunks(EXTENSION_CHECKS_AT_ONCE) {
         let checks: Vec<_> = some
@@ -133,11 +183,7 @@ async fn round(server: &ApiServer, known: &Extensions) {
     if **server.discovery.remote.lock() != remote {
         *server.discovery.remote.lock() = Arc::new(remote);
     }
-    for (extension, result) in all.iter().zip(results) {
-        if leads && let Err(error) = report(server, extension, result).await {
-            tracing::info!(%error, group = extension.group, "cannot write the status of an APIService");
-        }
-    }
+    all.into_iter().zip(results).collect()
 }
 
 async fn check(server: &ApiServer, extension: &Extension) -> Checked {
@@ -198,7 +244,12 @@ fn request(server: &ApiServer) -> Request {
     )
 }
 
-async fn report(server: &ApiServer, extension: &Extension, result: Checked) -> Result<(), Failure> {
+async fn report(
+    server: &ApiServer,
+    store: &Fenced,
+    extension: &Extension,
+    result: Checked,
+) -> Result<(), Failure> {
     let (status, reason, message) = match result {
         Ok(_) if extension.is_built_in => (
             "True",
@@ -220,8 +271,7 @@ async fn report(server: &ApiServer, extension: &Extension, result: Checked) -> R
     let kind =
         kinds::by_kind("apiregistration.k8s.io/v1", "APIService").expect("the kind is built in");
     let target = Target::new(kind, "", meta_text(&extension.object, "name")).part("status");
-    let writer = server.verbs.writer();
-    let written = writer.write(request(server), Start::Newest, |draft| {
+    let written = store.write(request(server), Start::Newest, |draft| {
         let current = draft.current(&target)?;
         let mut object = current.value.clone();
         if object["spec"] == extension.object["spec"] {
@@ -232,7 +282,7 @@ async fn report(server: &ApiServer, extension: &Extension, result: Checked) -> R
     Ok(written.await.map(drop)?)
 }
 
-async fn publish(server: &ApiServer) -> Result<(), Failure> {
+async fn publish(server: &ApiServer, store: &Fenced) -> Result<(), Failure> {
     let (held, mut front) = (server.registrar.held()?, String::new());
     for generation in held.announced() {
         front += &generation.front_proxy(server.verbs.world.now())?.0;
@@ -251,11 +301,8 @@ async fn publish(server: &ApiServer) -> Result<(), Failure> {
         },
     });
     let kind = kinds::by_kind("v1", "ConfigMap").expect("the kind is built in");
-    let (target, writer) = (
-        Target::new(kind, "kube-system", AUTHENTICATION),
-        server.verbs.writer(),
-    );
-    let written = writer.write(request(server), Start::Local, |draft| {
+    let target = Target::new(kind, "kube-system", AUTHENTICATION);
+    let written = store.write(request(server), Start::Local, |draft| {
         if draft.view.get(&target.key()).is_none() {
             return draft.create(&target, wanted.clone());
         }

@@ -6,22 +6,23 @@ use crate::limits::{
     HISTORY_EXPIRY_PERIOD, HISTORY_MARK_PAUSE, HISTORY_MARKS, HISTORY_MILLISECONDS,
 };
 use crate::server::ApiServer;
-use pontoon_state::Transaction;
+use pontoon_leader::internal::{Fenced, Next, StepError, Task, async_trait};
 use pontoon_state::journal::Note;
+use pontoon_state::{Replica as _, Transaction};
+use pontoon_world::World;
 use std::sync::Arc;
+use tokio::time::{Instant, sleep_until};
 
 /// Runs until the server stops.
 pub(crate) async fn keep(server: Arc<ApiServer>) {
     let verbs = &server.verbs;
     // The first pause comes first: a clock that is wrong at a start is soon put right.
-    let expiry = async {
-        loop {
-            tokio::time::sleep(HISTORY_EXPIRY_PERIOD).await;
-            if let Err(error) = verbs.expire_history().await {
-                tracing::info!(%error, "old changes stay in the history for another while");
-            }
-        }
-    };
+    let earliest = Instant::now() + HISTORY_EXPIRY_PERIOD;
+    let expiry = verbs.runner().run("history", |store| Expiry {
+        store,
+        world: verbs.world.clone(),
+        earliest,
+    });
     tokio::select! {
         biased;
         () = server.stopping.cancelled() => {}
@@ -47,23 +48,32 @@ async fn mark(verbs: &Verbs) {
     }
 }
 
-impl Verbs {
-    /// Drops the changes that are older than the history is long, if this server leads. A journal
-    /// has entries only where all servers understand notes.
-    ///
-    /// # Errors
-    /// 500, 503 and 504 of the store.
-    pub async fn expire_history(&self) -> Result<(), VerbError> {
-        let (leadership, journal) = (self.replica.leadership(), self.replica.history().journal());
-        let before = self.world.now().as_millisecond() - HISTORY_MILLISECONDS;
-        let has_expired = move || journal.has_expired(before).map_err(unreadable);
-        if leadership.ready && blocking(has_expired).await?? {
-            let mut note = Note::default();
-            note.expire_before = before;
-            let mut transaction = Transaction::default().fenced(leadership.term);
-            transaction.writes.push(note.write());
-            self.replica.propose(transaction).await?;
-        }
-        Ok(())
+struct Expiry {
+    store: Fenced,
+    world: World,
+    earliest: Instant,
+}
+
+#[async_trait]
+impl Task for Expiry {
+    async fn step(&mut self) -> Result<Next, StepError> {
+        sleep_until(self.earliest).await;
+        expire(&self.store, &self.world).await?;
+        Ok(Next::within(HISTORY_EXPIRY_PERIOD))
     }
+}
+
+/// Drops the changes that are older than the history is long. A journal has entries only where all
+/// servers understand notes.
+pub(crate) async fn expire(store: &Fenced, world: &World) -> Result<(), VerbError> {
+    let journal = store.history().journal();
+    let before = world.now().as_millisecond() - HISTORY_MILLISECONDS;
+    if blocking(move || journal.has_expired(before).map_err(unreadable)).await?? {
+        let mut note = Note::default();
+        note.expire_before = before;
+        let mut transaction = Transaction::default();
+        transaction.writes.push(note.write());
+        store.propose(transaction).await?;
+    }
+    Ok(())
 }

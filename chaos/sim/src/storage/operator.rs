@@ -1,0 +1,66 @@
+//! The operator asks for backups and prunes, drains nodes, deletes a PVC and replaces pods.
+
+use super::calls::Call;
+use super::facts::{is_stopped, text};
+use super::objects::{self, CLAIMS, NODES, PODS, UNUSED};
+use super::{Flaw, Keep, Site, Storage};
+use crate::chance::Chance;
+
+impl Storage {
+    pub(super) fn operate(&self, site: &Site) -> Vec<Call> {
+        let (facts, chance) = (&self.facts, &site.chance);
+        if facts.claims.is_empty() {
+            let keep = match site.flaw {
+                Some(Flaw::KeepsTooFew) => Keep { last: 1, daily: 0 },
+                _ => self.keep,
+            };
+            return vec![Call::Write("set up".into(), objects::first(keep))];
+        }
+        let pods = PODS.into_iter();
+        let mut calls: Vec<_> = pods.filter_map(|it| self.keep_pod(it, chance)).collect();
+        if let Some(before) = self.requested_before {
+            calls.extend((facts.requested("backup") == before).then_some(Call::Backup));
+            return calls;
+        }
+        calls.extend((!facts.is_requested("backup") && chance.percent(5)).then_some(Call::Backup));
+        calls.extend((!facts.is_requested("check") && chance.percent(5)).then_some(Call::Prune));
+        calls.extend(self.drain(chance));
+        if let Some(claim) = facts.claims.get(UNUSED).filter(|_| chance.percent(1)) {
+            let deletion = objects::delete("persistentvolumeclaims", claim);
+            calls.push(Call::Write("delete a PVC".into(), deletion));
+        }
+        calls
+    }
+
+    /// Now and then a pod is bound in the middle of a move, as by a scheduler that lags.
+    fn keep_pod(&self, (name, claims): (&str, &[&str]), chance: &Chance) -> Option<Call> {
+        let node = self.facts.node_of(claims[0])?;
+        let write = match self.facts.pods.get(name) {
+            Some(pod) if pod["spec"]["nodeName"] == node => return None,
+            Some(pod) => objects::delete("pods", pod),
+            None if is_stopped(&self.facts.claims[claims[0]]) && chance.percent(90) => return None,
+            None => objects::pod((name, claims), node, chance.number()),
+        };
+        Some(Call::Write(format!("replace pod {name}"), write))
+    }
+
+    /// Drains one node after the other, and sometimes gives up.
+    fn drain(&self, chance: &Chance) -> Option<Call> {
+        let facts = &self.facts;
+        let is_cordoned = |it: &&str| facts.nodes[*it]["spec"]["unschedulable"] == true;
+        let Some(node) = NODES.into_iter().find(is_cordoned) else {
+            let node = facts.node_of(chance.pick(&CLAIMS)?.0)?;
+            let cordon = objects::cordon(&facts.nodes[node], true);
+            return Some(Call::Write("cordon".into(), cordon));
+        };
+        let is_empty = CLAIMS.iter().all(|it| facts.node_of(it.0) != Some(node));
+        if is_empty || chance.below(150) == 0 {
+            let uncordon = objects::cordon(&facts.nodes[node], false);
+            return Some(Call::Write("uncordon".into(), uncordon));
+        }
+        let pods = facts.pods.values();
+        let pods = pods.map(|it| text(&it["metadata"]["uid"]).to_owned());
+        let is_idle = !facts.has_move("Copying") && !facts.has_move("Stopped");
+        is_idle.then(|| Call::Drain(node, pods.collect()))
+    }
+}

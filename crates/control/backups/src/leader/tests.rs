@@ -1,0 +1,38 @@
+#![allow(clippy::unwrap_used)]
+
+use super::*;
+use crate::records::{ONLY, Series};
+use crate::repositories::Restic;
+use crate::tests::mishaps::backed_up;
+use pontoon_leader::internal::Runner;
+use std::collections::BTreeSet;
+
+#[tokio::test]
+async fn a_deposed_leader_removes_no_snapshot_that_it_does_not_know_and_makes_no_repository() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    let (context, view) = (&stage.backups.0, stage.store.view());
+    let leader = || Leader {
+        store: Runner::new(stage.store.clone()).current_term().unwrap(),
+        server: &*context.server,
+        repositories: &Restic,
+        world: &context.world,
+        cluster: &context.cluster,
+        changed: &context.changed,
+        since: Duration::ZERO,
+        setting: records::get(&view, ONLY).unwrap(),
+    };
+    let (deposed, mut leadership) = (leader(), stage.store.leadership());
+    leadership.term.0 += 1;
+    stage.store.set_leadership(leadership);
+
+    let key = records::get::<Series>(&view, "shop/a").unwrap().master_key;
+    let repository = deposed.open("volumes/shop/a", &key).await.unwrap();
+    let known = BTreeSet::new();
+    assert!(deposed.remove_strays(&*repository, &known).await.is_err());
+    assert_eq!(stage.snapshots("a"), 1);
+    assert!(deposed.ensure_repository("shop/b").await.is_err());
+
+    leader().remove_strays(&*repository, &known).await.unwrap();
+    assert_eq!(stage.snapshots("a"), 0);
+}

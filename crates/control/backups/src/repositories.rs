@@ -1,0 +1,136 @@
+//! The port from the leader to the repositories of a target, and its adapter to restic's format.
+//! The simulation has a target of its own.
+
+use crate::context::blocking;
+use crate::{Error, catalog};
+use pontoon_leader::internal::async_trait;
+use pontoon_repository::{self as restic, NewSnapshot, Progress, Target};
+use std::io::Read;
+
+/// What backups read of a [`restic::Snapshot`], which only its own crate can make.
+#[derive(Debug, Clone, Default)]
+pub struct Snapshot {
+    /// Its name in the repository.
+    pub id: String,
+    /// In seconds since 1970.
+    pub time: i64,
+    /// Each as `NAME=VALUE`.
+    pub tags: Vec<String>,
+    /// The size of its files.
+    pub bytes: u64,
+    /// What it added to the repository.
+    pub added_bytes: u64,
+}
+
+/// The repositories of targets, by name. Nothing fences a former leader here.
+#[async_trait]
+pub trait Repositories: Send + Sync {
+    /// Opens one with its master key.
+    async fn open(&self, at: &Target, name: &str, key: &str) -> Result<Box<dyn Repository>, Error>;
+    /// Makes one unless it exists, and gives its master key.
+    async fn create(&self, at: &Target, name: &str, passphrase: &str) -> Result<String, Error>;
+    /// Removes one with all its snapshots.
+    async fn remove(&self, at: &Target, name: &str) -> Result<(), Error>;
+}
+
+/// The methods of [`restic::Repository`] that the leader calls.
+#[async_trait]
+pub trait Repository: Send + Sync {
+    /// All snapshots, the oldest first.
+    async fn list(&self) -> Result<Vec<Snapshot>, Error>;
+    /// One snapshot.
+    async fn get(&self, id: String) -> Result<Snapshot, Error>;
+    /// Stores an archive of the cluster's objects.
+    async fn add(&self, file: Box<dyn Read + Send>, new: NewSnapshot) -> Result<Snapshot, Error>;
+    /// Removes those of the snapshots that exist.
+    async fn remove(&self, ids: Vec<String>) -> Result<(), Error>;
+    /// Looks for damage, and reads this share of the data.
+    async fn check(&self, percent: u8) -> Result<(), Error>;
+    /// Marks the data that no snapshot needs, and deletes what was marked a day ago.
+    async fn prune(&self) -> Result<(), Error>;
+    /// Deletes all marked data.
+    async fn delete_marked(&self) -> Result<(), Error>;
+}
+
+pub(crate) struct Restic;
+
+struct Opened(restic::Repository);
+
+impl From<restic::Snapshot> for Snapshot {
+    fn from(it: restic::Snapshot) -> Self {
+        Self {
+            id: it.id,
+            time: it.time.as_second(),
+            tags: it.tags,
+            bytes: it.bytes,
+            added_bytes: it.added_bytes,
+        }
+    }
+}
+
+#[async_trait]
+impl Repositories for Restic {
+    async fn open(&self, at: &Target, name: &str, key: &str) -> Result<Box<dyn Repository>, Error> {
+        let (at, name, key) = (at.clone(), name.to_owned(), key.to_owned());
+        let opened = blocking(move |_| catalog::open(&at, &name, &key)).await?;
+        Ok(Box::new(Opened(opened)))
+    }
+
+    async fn create(&self, at: &Target, name: &str, passphrase: &str) -> Result<String, Error> {
+        let (at, name, passphrase) = (at.clone(), name.to_owned(), passphrase.to_owned());
+        let key = blocking(move |_| {
+            let made = restic::Repository::open_or_create(at.store(&name)?, &passphrase)?;
+            Ok(catalog::master_key(&made))
+        });
+        key.await
+    }
+
+    async fn remove(&self, at: &Target, name: &str) -> Result<(), Error> {
+        let (at, name) = (at.clone(), name.to_owned());
+        blocking(move |_| Ok(at.remove_repository(&name)?)).await
+    }
+}
+
+impl Opened {
+    async fn call<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&restic::Repository, &Progress) -> Result<T, restic::Error> + Send + 'static,
+    ) -> Result<T, Error> {
+        let repository = self.0.clone();
+        blocking(move |progress| Ok(work(&repository, progress)?)).await
+    }
+}
+
+#[async_trait]
+impl Repository for Opened {
+    async fn list(&self) -> Result<Vec<Snapshot>, Error> {
+        self.call(|it, _| catalog::snapshots(it)).await
+    }
+
+    async fn get(&self, id: String) -> Result<Snapshot, Error> {
+        Ok(self.call(move |it, _| it.snapshot(&id)).await?.into())
+    }
+
+    async fn add(&self, file: Box<dyn Read + Send>, new: NewSnapshot) -> Result<Snapshot, Error> {
+        let added = self
+            .call(move |it, progress| it.back_up_stream(catalog::ARCHIVE, file, &new, progress));
+        Ok(added.await?.into())
+    }
+
+    async fn remove(&self, ids: Vec<String>) -> Result<(), Error> {
+        self.call(move |it, _| it.remove_snapshots(&ids)).await
+    }
+
+    async fn check(&self, percent: u8) -> Result<(), Error> {
+        self.call(move |it, progress| it.check(percent, progress))
+            .await
+    }
+
+    async fn prune(&self) -> Result<(), Error> {
+        self.call(restic::Repository::prune).await
+    }
+
+    async fn delete_marked(&self) -> Result<(), Error> {
+        self.call(restic::Repository::delete_marked).await
+    }
+}
