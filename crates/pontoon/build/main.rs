@@ -2,6 +2,7 @@
 //! programs have this script, so a new commit rebuilds no library.
 
 mod commit;
+mod link;
 
 use std::{env, path::PathBuf};
 
@@ -24,4 +25,9 @@ fn main() {
     let suffix = commit.map(|id| format!("+{id}")).unwrap_or_default();
     let version = env!("CARGO_PKG_VERSION");
     println!("cargo::rustc-env=BUILD_VERSION={version}{suffix}");
+    if env::var("PROFILE").is_ok_and(|it| it == "release")
+        && link::accepts(link::FOLD_IDENTICAL_CODE)
+    {
+        println!("cargo::rustc-link-arg-bins={}", link::FOLD_IDENTICAL_CODE);
+    }
 }

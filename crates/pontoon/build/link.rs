@@ -1,0 +1,21 @@
+//! Options for the linker.
+
+use std::{env, fs, path::PathBuf, process::Command};
+
+/// Keeps one copy of identical functions, which generic code makes in each crate (ADR 24).
+pub const FOLD_IDENTICAL_CODE: &str = "-Wl,--icf=all";
+
+/// Whether an empty program links with this option. LLD and mold fold code, and GNU ld does not.
+pub fn accepts(option: &str) -> bool {
+    let variable = |name| env::var(name).expect("cargo sets it");
+    let directory = PathBuf::from(variable("OUT_DIR"));
+    let source = directory.join("empty.rs");
+    fs::write(&source, "fn main() {}").expect("OUT_DIR is writable");
+    let mut rustc = Command::new(variable("RUSTC"));
+    rustc.arg(source).arg("--out-dir").arg(directory);
+    rustc.args(["--target", &variable("TARGET")]);
+    rustc.args(env::var("RUSTC_LINKER").map(|it| format!("-Clinker={it}")));
+    rustc.args(variable("CARGO_ENCODED_RUSTFLAGS").split_terminator('\x1f'));
+    rustc.arg(format!("-Clink-arg={option}"));
+    rustc.output().is_ok_and(|it| it.status.success())
+}
