@@ -169,10 +169,12 @@ mod tests {
         let server = tls::server(own, &roots, demand, tls::GRPC_PROTOCOLS, &world).unwrap();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
+        let other_pki = tempfile::tempdir().unwrap();
+        let other = Authorities::open(other_pki.path(), &world).unwrap();
         let config = transport::Config {
             servers: vec![url.clone()],
             server_name: None,
-            tls: tls::pinned_client(authorities.peers.pin(), tls::GRPC_PROTOCOLS, &world).unwrap(),
+            tls: tls::pinned_client(other.cluster.pin(), tls::GRPC_PROTOCOLS, &world).unwrap(),
             user_agent: "test".into(),
         };
         let second_connection = async {
