@@ -129,10 +129,7 @@ impl Jobs {
             tracing::warn!(job = id, volume, %error, "a backup or restore has failed");
             BackupJobResult {
                 error: error.to_string(),
-                is_damaged: Some(matches!(
-                    error,
-                    JobError::Repository(pontoon_repository::Error::Damaged(_))
-                )),
+                is_damaged: Some(error.is_damage()),
                 ..BackupJobResult::default()
             }
         });

@@ -1,6 +1,7 @@
 //! Why a job fails, and why a backup is not crash-consistent. The texts go into the job's result.
 
 use pontoon_repository::limits::MOMENT_ENTRIES_COUNT;
+use pontoon_repository::{Error, StoreError};
 use std::io;
 use std::time::Duration;
 
@@ -9,7 +10,7 @@ pub(super) enum JobError {
     #[error(transparent)]
     Disk(#[from] io::Error),
     #[error(transparent)]
-    Repository(#[from] pontoon_repository::Error),
+    Repository(#[from] Error),
     #[error(transparent)]
     Annotation(#[from] BadAnnotation),
     #[error("the command before the backup has failed: {0}")]
@@ -33,7 +34,7 @@ pub(super) enum Inconsistency {
     #[error(transparent)]
     Disk(#[from] io::Error),
     #[error(transparent)]
-    Repository(#[from] pontoon_repository::Error),
+    Repository(#[from] Error),
     #[error("it has more than {MOMENT_ENTRIES_COUNT} files")]
     TooManyFiles,
     #[error("{mib} MiB of its files keep changing, and the node has too little room for a copy")]
@@ -46,4 +47,14 @@ pub(super) enum Inconsistency {
     FreezeForbidden,
     #[error("its files changed during the backup, and it has no file system of its own to freeze")]
     SharedFileSystem,
+}
+
+impl JobError {
+    /// A missing pack counts too. The check that the leader then starts confirms or clears it.
+    pub(super) fn is_damage(&self) -> bool {
+        matches!(
+            self,
+            Self::Repository(Error::Damaged(_) | Error::Store(StoreError::NotFound(_)))
+        )
+    }
 }
