@@ -12,7 +12,7 @@ use pontoon_leader::internal::Runner;
 use pontoon_node_service::internal::{begin_moves, run_moves};
 use pontoon_objects::{NoWebhooks, Origin, Request, Start, User, VerbError, Writer};
 use pontoon_state::Replica;
-use pontoon_wire::node::v1::{self as node, backups_server::Backups as _};
+use pontoon_wire::internal::node::v1::{self as node, backups_server::Backups as _};
 use pontoon_wire::pontoon::v1::{self as wire, backups_server::Backups as _};
 use pontoon_world::World;
 use std::io::{Cursor, Read};

@@ -1,4 +1,5 @@
 //! What other crates of Pontoon need, and no release promises.
 
 pub use crate::front::{AccessReviewer, NodesFront};
+pub use crate::moves::{Counters, MoveError, Nodes, Transfer, begin_moves, run_moves};
 pub use crate::session::open_session;

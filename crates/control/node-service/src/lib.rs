@@ -84,11 +84,6 @@ pub use testimony::PeerPath;
 pub use tunnels::Tunnel;
 pub use usage::Readings;
 
-#[doc(hidden)]
-pub mod internal {
-    pub use crate::moves::{Counters, MoveError, Nodes, Transfer, begin_moves, run_moves};
-}
-
 /// What the API server gives this service.
 pub trait Host: Send + Sync + 'static {
     /// The store.

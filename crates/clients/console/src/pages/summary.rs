@@ -110,7 +110,7 @@ fn facts<'a>(shown: &'a Shown<'_>) -> Vec<(&'a str, String)> {
             .row
             .links
             .as_ref()
-            .map(|it| ("Rollout", widgets::short(&it.rollout).into())),
+            .map(|it| ("Rollout", short(&it.rollout))),
     );
     if let Some(found) = shown
         .row

@@ -111,9 +111,10 @@ impl Feeder {
         loop {
             let began = Instant::now();
             if let Err(error) = self.feed(&mut synced).await {
-                self.report(vec![format!(
+                let message = format!(
                     "the gateway has ended or does not answer ({error}); see gateway/error.log in the data directory"
-                )]);
+                );
+                self.report(vec![(message, None)]);
                 sleep(GATEWAY_CHECK_PERIOD.saturating_sub(began.elapsed())).await;
             } else if self
                 .table
