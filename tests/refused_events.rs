@@ -17,7 +17,7 @@ metadata: {name: no-events}
 spec: {policyName: no-events, validationActions: [Deny]}
 "#;
 
-const APPLICATION: &str = r#"
+pub(crate) const APPLICATION: &str = r#"
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: web}

@@ -3,6 +3,7 @@
 
 use crate::continuity::{Counting, Stop, whole};
 use crate::nodes::machine;
+use crate::refused_events::APPLICATION;
 use pontoon_tests::{
     AgentProcess, Caller, NetworkNamespace, ProxyProcess, Servers, binary, eventually, old_binary,
     root, testdata,
@@ -109,6 +110,42 @@ fn new_formats_wait_as_long_as_a_server_says_so() {
             _ => assert!(made.ok().contains("created")),
         }
         assert_eq!(servers.stop(1), 0);
+    }
+}
+
+#[test]
+fn controllers_keep_their_memory_through_an_upgrade() {
+    let mut servers = Servers::of(1);
+    let mut agent = AgentProcess::new(&servers, "one");
+    agent.install(&old_binary());
+    let token = servers.token(1, "agent");
+    agent.run_on(
+        servers.namespace(),
+        &["--server", &Servers::url(1), "--token", &token],
+    );
+    let kubectl = |servers: &Servers, line: &str| servers.kubectl(1, line.split(' '));
+    let runs = |servers: &Servers, colour: &str, revisions: usize| {
+        eventually(colour, || {
+            let logs = kubectl(servers, "logs -l app=web").stdout;
+            logs.lines().eq([colour; 2]).then_some(()).ok_or(logs)
+        });
+        let sets = kubectl(servers, "get replicasets -o=name").ok();
+        assert_eq!(sets.lines().count(), revisions, "{sets}");
+    };
+    let _ = servers
+        .call(1, old_binary(), ["apply", "-f", "-"], APPLICATION)
+        .ok();
+    runs(&servers, "red", 1);
+
+    assert_eq!(servers.stop(1), 0);
+    servers.install(&binary());
+    servers.start(1, &[]);
+    runs(&servers, "red", 1);
+    for (colour, revisions) in [("blue", 2), ("green", 3)] {
+        let patch = format!(r#"patch configmap web -p {{"data":{{"COLOUR":"{colour}"}}}}"#);
+        let _ = kubectl(&servers, &patch).ok();
+        runs(&servers, colour, revisions);
+        let _ = kubectl(&servers, "delete events --all --wait=false").ok();
     }
 }
 
