@@ -6,6 +6,7 @@ use crate::chance::Chance;
 use crate::disk::Loss;
 use crate::member::{Member, Setting};
 use crate::trace::Trace;
+use pontoon_identity::{KeyId, Keyring, Secret};
 use pontoon_state::keys::Keys as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -500,9 +501,19 @@ fn rotate(member: &Member, members: &BTreeMap<u64, Member>) {
         other.disk.forget_keys();
     }
     if let Some(replica) = member.replica() {
+        let vault = member.disk.vault();
         member.spawn(async move {
+            // The key is made here: ring asks the kernel itself, and keys cross the network.
+            let known = vault.newest().generation();
+            let id = (u64::from(known + 1) << 32) | replica.node();
+            let secret = Secret::new(std::array::from_fn(|at| id.to_le_bytes()[at % 8]));
             // A keyring may be full for a while.
-            let _ = replica.rotate(None).await;
+            if vault
+                .merge(&Keyring::single(KeyId::new(id), secret))
+                .is_ok()
+            {
+                let _ = replica.rotate(Some(known)).await;
+            }
         });
     }
 }

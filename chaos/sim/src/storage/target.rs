@@ -146,7 +146,7 @@ impl Repository for Opened {
     }
 
     /// A real check can take hours. One that outlasts its term ends at the worst moment: when the
-    /// next leader has a new snapshot here.
+    /// next leader has recorded a new snapshot here.
     async fn check(&self, _: u8) -> Result<(), Error> {
         let shared = &self.target.0;
         let newest = || {
@@ -171,6 +171,9 @@ impl Repository for Opened {
                 break;
             }
             tokio::time::sleep(TICK).await;
+        }
+        if newest() != known {
+            tokio::time::sleep(TICK * 8).await;
         }
         self.target.call(30, |_| Ok(())).await
     }
