@@ -137,6 +137,8 @@ impl Leader<'_> {
             catalog::tag(it, "job").starts_with(&prefix) && !needed.contains(&it.id)
         });
         let strays = strays.map(|it| it.id).collect();
+        // To a deposed leader, the snapshots of its successor look like strays.
+        self.confirmed_view().await?;
         repository.remove(strays).await?;
         Ok(snapshots.len())
     }

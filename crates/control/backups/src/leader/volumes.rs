@@ -201,6 +201,8 @@ impl Leader<'_> {
                 Ok(_) => return Ok(series.master_key),
             }
         }
+        // Another leader may have made it meanwhile.
+        self.confirmed_view().await?;
         if series.is_removed {
             self.repositories.remove(target, &name).await?;
         }
