@@ -57,6 +57,8 @@ pub struct Surroundings {
 /// Says what is accepted.
 pub fn duration(text: &str) -> Result<Duration, String> {
     pontoon_types::internal::duration::parse_or_seconds(text)
+        // `--since 14:30:00` means a time of day.
+        .filter(|_| !text.contains(':'))
         .ok_or_else(|| format!("{text:?} is not a duration: use such as 30s, 5m, 1h30m or 2d"))
 }
 
@@ -113,6 +115,7 @@ mod tests {
             "1m30",
             "99999999999999999999h",
             "1e5s",
+            "14:30:00",
             "é",
         ] {
             assert!(duration(wrong).is_err(), "{wrong:?}");

@@ -48,9 +48,10 @@ pub(super) const fn is_duration(at: u64) -> bool {
     at & AGO != 0
 }
 
-/// In milliseconds.
+/// In milliseconds. `14:30:00` is refused: whoever types it means a time of day.
 fn ago(text: &str) -> Option<u64> {
-    duration::parse(text)?.as_millis().try_into().ok()
+    let duration = duration::parse(text).filter(|_| !text.contains(':'))?;
+    duration.as_millis().try_into().ok()
 }
 
 impl Source {
@@ -148,6 +149,7 @@ mod tests {
             "d",
             "1d5",
             "2026-01-02T15:04:05",
+            "14:30:00",
             "yesterday",
         ];
         for wrong in huge.into_iter().chain(vague) {
