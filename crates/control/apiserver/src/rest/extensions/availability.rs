@@ -96,6 +96,12 @@ impl Task for Authentication<'_> {
 impl Task for Conditions<'_> {
     async fn step(&mut self) -> Result<Next, StepError> {
         let round = self.rounds.borrow_and_update().clone();
+        // Whoever sees a condition may start the extension, which reads the ConfigMap at once.
+        if !round.is_empty()
+            && let Err(error) = publish(self.server, &self.store).await
+        {
+            tracing::warn!(%error, "cannot write the ConfigMap {AUTHENTICATION}");
+        }
         for (extension, result) in round {
             // One APIService must not hold up the others, and the next round tries again.
             if let Err(error) = report(self.server, &self.store, &extension, result).await {
