@@ -18,7 +18,7 @@ NEXTEST ?= $(or $(shell command -v cargo-nextest),$(TARGET)/nextest-tool/bin/car
 # PROFILE=quick builds and tests with light optimisation.
 PROFILE ?= dev
 # Most tests wait more than they compute. .config/nextest.toml says how many slots each takes.
-SLOTS ?= $(shell echo $$((4 * $$(nproc))))
+SLOTS ?= $(shell echo $$((3 * $$(nproc))))
 # Always the whole workspace: another choice of packages changes the features of libraries, and builds them again.
 RUN_TESTS = PONTOON_VENV=$(abspath $(VENV)) $(NEXTEST) nextest run --workspace --cargo-profile $(PROFILE)
 
