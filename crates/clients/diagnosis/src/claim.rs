@@ -13,6 +13,9 @@ use crate::{
 };
 use pontoon_api::volume::{SELECTED_NODE, local};
 
+/// The annotation by which the controller asks an external provisioner for a volume.
+const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
+
 pub(crate) fn verdict(look: &Lookup<'_>, claim: &Claim) -> Verdict {
     match claim.status.phase.text() {
         "Bound" => bound::verdict(look, claim),
@@ -51,6 +54,7 @@ fn pending(look: &Lookup<'_>, claim: &Claim) -> Verdict {
                 .because(Evidence::ClaimCannotShrink)
         }
         Some(_) => Verdict::unknown(State::AwaitsFirstPod),
+        None if let Some(name) = claim.annotation(PROVISIONER) => waits(State::provisioning(name)),
         None => Verdict::unknown(State::Unbound).quoting(message),
     }
 }

@@ -48,7 +48,9 @@ pub(crate) fn finding(look: &Lookup<'_>, object: &Object) -> Finding {
         object.0,
         Body::Node(_) | Body::Ingress(_) | Body::Gateway(_) | Body::Route(_) | Body::TlsPolicy(_)
     );
-    if finding.health == Health::Ill && !has_events {
+    // An external provisioner is a client, so its warnings may be the only sign of a failure.
+    let is_unbound = matches!(finding.state, State::Unbound | State::AwaitsFirstPod);
+    if (finding.health == Health::Ill || is_unbound) && !has_events {
         let events = look.untrusted_events(head).into_iter();
         let warnings = events.filter(|it| it.is_warning()).take(NAMED_COUNT);
         finding.warnings = warnings.map(|it| it.evidence(look.now)).collect();

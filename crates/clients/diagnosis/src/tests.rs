@@ -390,3 +390,27 @@ proptest! {
         cluster.resolve(|known| known.survey("", now()));
     }
 }
+
+#[test]
+fn a_provisioners_warning_is_shown_to_a_user_who_may_not_read_classes() {
+    let asked = json!({"volume.kubernetes.io/storage-provisioner": "csi.test"});
+    for (annotations, waits) in [(asked, true), (json!({}), false)] {
+        let mut case = json!({
+            "object": {
+                "kind": "PersistentVolumeClaim",
+                "metadata": {"name": "data", "namespace": "shop", "annotations": annotations},
+                "spec": {"storageClassName": "fast"}, "status": {"phase": "Pending"},
+            },
+            "forbidden": ["StorageClass"],
+            "events": [{
+                "metadata": {"annotations": {(reports::WRITTEN_BY): "client"}},
+                "type": "Warning", "reason": "ProvisioningFailed", "message": "the pool is full",
+            }],
+        });
+        let text = Cluster::new(case.clone()).tell();
+        assert!(text.contains("the pool is full"), "{text}");
+        assert_eq!(text.contains("waits for csi.test"), waits, "{text}");
+        case["applied"] = json!({});
+        assert_eq!(Cluster::new(case).tell().starts_with("waiting"), waits);
+    }
+}
