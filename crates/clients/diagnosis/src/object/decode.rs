@@ -183,7 +183,8 @@ fn custom(name: TypeName<'_>, json: &[u8]) -> Result<Body> {
     let common = status.and_then(|it| serde_json::from_slice(it.get().as_bytes()).ok());
     let common: StatusParts<'_> = common.unwrap_or_default();
     let mut head = head(name, metadata);
-    head.conditions = part(common.conditions).unwrap_or_default();
+    let conditions: Vec<Value> = part(common.conditions).unwrap_or_default();
+    head.conditions = conditions.iter().filter_map(custom_condition).collect();
     let is_gateway_api = name.0.starts_with("gateway.networking.k8s.io/");
     Ok(match (is_gateway_api, name.1) {
         (true, "Gateway" | "ListenerSet") => Body::Gateway(typed(head, part(spec)?, part(status)?)),
@@ -200,6 +201,18 @@ fn custom(name: TypeName<'_>, json: &[u8]) -> Result<Body> {
             };
             Body::Other(typed(head, (), status))
         }
+    })
+}
+
+/// A field that is no text counts as absent, so that it hides nothing else.
+fn custom_condition(condition: &Value) -> Option<Condition> {
+    let text = |field: &str| condition[field].as_str().map(str::to_owned);
+    Some(Condition {
+        r#type: text("type")?,
+        status: text("status").unwrap_or_default(),
+        reason: text("reason"),
+        message: text("message"),
+        since: None,
     })
 }
 
@@ -271,5 +284,15 @@ mod tests {
             r#"{"spec":{"managedFields":1},"metadata":{"managedFields": [{"a":"]"}],"name":"ä"}}"#;
         let rest = r#"{"spec":{"managedFields":1},"metadata":{"managedFields": null,"name":"ä"}}"#;
         assert_eq!(without_managed_fields(json.as_bytes()), rest.as_bytes());
+    }
+
+    #[test]
+    fn a_malformed_condition_hides_no_other() {
+        let json = br#"{"status":{"conditions":[
+            7, {"type":"Degraded","status":"True","reason":5}, {"type":"Ready","status":"True"}
+        ]}}"#;
+        let object = Object::decode(("shop.test/v1", "Widget"), json);
+        assert!(object.head().holds("Ready").is_some());
+        assert!(object.head().holds("Degraded").is_some());
     }
 }
