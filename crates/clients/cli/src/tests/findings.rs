@@ -98,3 +98,13 @@ async fn cluster_check_gives_the_same_results_as_json() {
     assert_eq!(nodes["level"], "Warning");
     assert_eq!(nodes["state"]["code"], "NoNodes");
 }
+
+#[tokio::test]
+async fn why_prints_what_it_found_before_a_missing_object() {
+    let at = Harness::new().await;
+    at.run_with("apply -f -", SERVICE).await.fine();
+    let done = at.run("why service web missing").await;
+    assert_eq!(done.code, 1);
+    assert!(done.output.contains("default/web"), "{}", done.output);
+    assert!(done.errors.contains("missing"), "{}", done.errors);
+}

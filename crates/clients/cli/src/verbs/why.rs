@@ -45,7 +45,14 @@ impl WhyOptions {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let report = Box::pin(self.args.report(session)).await?;
+        let (report, error) = Box::pin(self.args.report(session)).await?;
+        if let Some(error) = error {
+            // A script could take a partial document for the whole.
+            if self.output.is_none() {
+                console.print(&report.to_string())?;
+            }
+            return Err(error);
+        }
         console.print(&match self.output {
             Some(_) => json::pretty(&report.document()),
             None => report.to_string(),
@@ -59,7 +66,8 @@ impl WhyOptions {
 }
 
 impl WhyArgs {
-    async fn report(self, session: &Session) -> Result<Report, CliError> {
+    /// The report, and the error at which it ends early.
+    async fn report(self, session: &Session) -> Result<(Report, Option<CliError>), CliError> {
         // `why pod web` names one object, as everywhere; `why web` a pod.
         let named = match &self.targets[..] {
             [] if self.connection.is_asked() => {
@@ -70,7 +78,7 @@ impl WhyArgs {
             [] => {
                 let survey = survey(session).await?;
                 let servers = Box::pin(super::cluster::conditions::visible_faults(session)).await;
-                return Ok(Report::Survey(servers, survey));
+                return Ok((Report::Survey(servers, survey), None));
             }
             [one] => vec![pods::parse(session, one).await?],
             several => match session.asked(several).await? {
@@ -79,20 +87,25 @@ impl WhyArgs {
             },
         };
         let (mut objects, mut connections) = (Vec::new(), Vec::new());
-        for (resource, name) in named {
-            let found = session.get(&resource, &name).await?;
-            if let Some(more) = Box::pin(self.connection.explain(session, &found)).await? {
-                connections.extend(more);
-                continue;
+        let each = async {
+            for (resource, name) in named {
+                let found = session.get(&resource, &name).await?;
+                if let Some(more) = Box::pin(self.connection.explain(session, &found)).await? {
+                    connections.extend(more);
+                    continue;
+                }
+                let finding = diagnosis::diagnose(session, &found.value).await?;
+                let isolation = Box::pin(connection::isolation(session, &found)).await;
+                objects.push((finding, isolation.unwrap_or_default()));
             }
-            let finding = diagnosis::diagnose(session, &found.value).await?;
-            let isolation = Box::pin(connection::isolation(session, &found)).await;
-            objects.push((finding, isolation.unwrap_or_default()));
-        }
-        Ok(match self.connection.is_asked() {
+            Ok::<(), CliError>(())
+        };
+        let error = Box::pin(each).await.err();
+        let report = match self.connection.is_asked() {
             true => Report::Connections(connections),
             false => Report::Objects(objects),
-        })
+        };
+        Ok((report, error))
     }
 }
 
