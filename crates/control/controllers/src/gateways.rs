@@ -75,7 +75,7 @@ impl Controller for GatewayController {
             }
             _ => {
                 change.object().meta.labels.contains_key(GATEWAY_LABEL)
-                    || routing::touches(change, &routing::compiled(view))
+                    || routing::touches(change, &routing::compilation(view))
             }
         };
         if matters {
@@ -136,7 +136,7 @@ fn name(kind: Kind, key: &Key) -> Name {
 }
 
 fn statuses(view: &View, namespace: &str, now: Timestamp) -> Result<Plan, PlanError> {
-    let compiled = routing::compiled(view);
+    let compiled = routing::compilation(view);
     let shared = match compiled.shared_address {
         Some(address) => vec![address.to_string()],
         None => view
@@ -228,7 +228,7 @@ fn summary(report: Option<&Report>, shared: &[String]) -> String {
 }
 
 fn service(view: &View, gateway: &Object) -> Result<Plan, PlanError> {
-    let compiled = routing::compiled(view);
+    let compiled = routing::compilation(view);
     let report = compiled.report(&name(Kind::Gateway, &gateway.key));
     let mut plan = Plan::default();
     let Some(wanted) = report.and_then(|report| report.service.as_ref()) else {

@@ -53,7 +53,7 @@ impl Controller for TrafficController {
                 kind.is_some_and(|kind| Kind::REPORTED.contains(&kind))
                     || (routing::may_touch(change)
                         && has_routes(view)
-                        && routing::touches(change, &routing::compiled(view)))
+                        && routing::touches(change, &routing::compilation(view)))
             }
         };
         if matters {
@@ -72,7 +72,7 @@ impl Controller for TrafficController {
         if report::is_key(key) {
             return report::plan(view);
         }
-        let (now, compiled) = (context.now.as_second(), routing::compiled(view));
+        let (now, compiled) = (context.now.as_second(), routing::compilation(view));
         let tenancy = &compiled.tenancy;
         let mut changes = tenancy.changes(now);
         let ended = tenancy.excuses().filter(|it| excused(view, it).is_none());

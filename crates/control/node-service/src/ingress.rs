@@ -127,7 +127,7 @@ impl Topic for ExternalNames {
 impl<F: Form> Encoded<F> {
     /// It shares unchanged entries with `other`, so that sessions find the difference quickly.
     fn of(view: &View, other: Option<&Self>) -> Self {
-        let compiled = routing::compiled(view);
+        let compiled = routing::compilation(view);
         let mut entries = other.map(|other| other.entries.clone()).unwrap_or_default();
         let before = other.map(|other| table(&other.compiled));
         for (key, _) in before.into_iter().flatten() {

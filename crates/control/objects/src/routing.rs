@@ -1,5 +1,9 @@
 //! The table of routes for traffic from outside, as a view gives it.
 
+mod compat;
+
+pub use compat::compiled;
+
 use crate::json::meta_text;
 use crate::{Origin, Review, Stop, traffic};
 use bytes::Bytes;
@@ -63,13 +67,18 @@ impl Store for Objects<'_> {
 }
 
 /// The compiled Ingresses, Gateways and routes of a view. Sessions and the controller share it.
+/// Its `entries` are empty: `pontoon_routes::internal::table` gives the table.
+#[doc(hidden)]
 #[must_use]
-pub fn compiled(view: &View) -> Arc<Compiled> {
+pub fn compilation(view: &View) -> Arc<Compiled> {
     let shared = view.derived(
         &SOURCES,
         |view, other: Option<&Arc<Compiled>>| match other {
             Some(other) if other.is_current(&Objects(view)) => other.clone(),
-            _ => Arc::new(Compiled::of(&Objects(view), other.map(Arc::as_ref))),
+            _ => Arc::new(Compiled::without_entries(
+                &Objects(view),
+                other.map(Arc::as_ref),
+            )),
         },
     );
     Arc::clone(&shared)
@@ -114,7 +123,7 @@ pub fn certificate_refusal(view: &View, asker: &Value, host: &str) -> Option<Str
         meta_text(asker, "namespace"),
         meta_text(asker, "name"),
     );
-    compiled(view).tenancy.certificate_refusal(&name, host)
+    compilation(view).tenancy.certificate_refusal(&name, host)
 }
 
 /// Whether a node has the label that chooses it as a gateway.
@@ -170,7 +179,7 @@ fn warn_of_hosts(review: &Review<'_>, object: &Value) {
         .filter(is_contested)
     {
         if let Some(warning) = found
-            .get_or_insert_with(|| compiled(view))
+            .get_or_insert_with(|| compilation(view))
             .tenancy
             .warning(wish)
         {

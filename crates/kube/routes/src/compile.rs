@@ -67,6 +67,15 @@ impl Compiled {
     /// Compiles all objects. It parses and checks only what `earlier` has not seen.
     #[must_use]
     pub fn of(store: &dyn Store, earlier: Option<&Self>) -> Self {
+        let mut compiled = Self::without_entries(store, earlier);
+        compiled.entries = compat::entries(&compiled.table);
+        compiled
+    }
+
+    /// As [`Self::of`], but [`Self::entries`], a copy of the whole table, stays empty.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_entries(store: &dyn Store, earlier: Option<&Self>) -> Self {
         let mut reader = Reader::new(store, earlier.map(|earlier| &earlier.reads));
         let mut compiler = Compiler {
             tenancy: Tenancy::read(&mut reader),
@@ -99,7 +108,7 @@ impl Compiled {
             };
         }
         Self {
-            entries: compat::entries(&compiler.entries),
+            entries: BTreeMap::new(),
             table: compiler.entries,
             reports,
             shared_address,

@@ -81,7 +81,7 @@ fn check_routes(view: &View, namespace: &str, sleeper: &Sleeper) -> Result<(), S
         ));
     }
     let mut is_routed = false;
-    for entry in table(&routing::compiled(view)).values() {
+    for entry in table(&routing::compilation(view)).values() {
         if entry.targets().iter().any(|target| {
             target.namespace == namespace && fronts.iter().any(|it| *it.name == *target.service)
         }) {

@@ -26,7 +26,7 @@ pub(super) fn is_key(key: &Key) -> bool {
 }
 
 pub(super) fn plan(view: &View) -> Result<Plan, PlanError> {
-    let compiled = routing::compiled(view);
+    let compiled = routing::compilation(view);
     let tenancy = &compiled.tenancy;
     let mut lines = Vec::new();
     for excuse in tenancy.excuses() {

@@ -56,7 +56,7 @@ pub fn recall(body: &mut Value, earlier: &Value) {
 /// Whether a port is the gateway's.
 #[must_use]
 pub fn is_gateways(view: &View, port: Port) -> bool {
-    USUAL.contains(&port) || routing::compiled(view).shared_ports.contains(&port)
+    USUAL.contains(&port) || routing::compilation(view).shared_ports.contains(&port)
 }
 
 /// Whether an administrator has opened the ports to a namespace.

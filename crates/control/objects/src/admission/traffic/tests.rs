@@ -363,7 +363,7 @@ fn the_writer_of_anothers_host_is_warned() {
             .warnings,
         [""; 0]
     );
-    for (_, record) in routing::compiled(&cluster.0.view()).tenancy.changes(0) {
+    for (_, record) in routing::compilation(&cluster.0.view()).tenancy.changes(0) {
         cluster.record(&record.unwrap());
     }
     assert_eq!(
@@ -387,7 +387,7 @@ fn a_warning_spares_the_elder_under_a_wildcard_and_its_command_keeps_reserved_na
         let mut ingress = ingress(name, "web");
         ingress["spec"]["rules"][0]["host"] = host.into();
         let warnings = cluster.create(BOB, ingress).unwrap().warnings;
-        for (_, record) in routing::compiled(&cluster.0.view()).tenancy.changes(0) {
+        for (_, record) in routing::compilation(&cluster.0.view()).tenancy.changes(0) {
             cluster.record(&record.unwrap());
         }
         warnings.into_iter().find(|it| it.contains(host))
@@ -439,7 +439,12 @@ fn an_external_name_leads_only_where_the_pods_of_its_namespace_may_go() {
         ] {
             cluster.create(BOB, made).unwrap();
         }
-        let permits = || routing::compiled(&cluster.0.view()).tenancy.permits().len();
+        let permits = || {
+            routing::compilation(&cluster.0.view())
+                .tenancy
+                .permits()
+                .len()
+        };
         assert_eq!(permits(), 1);
         let spec =
             json!({"spec": {"podSelector": pods, "policyTypes": ["Ingress"], "ingress": rules}});
@@ -447,4 +452,15 @@ fn an_external_name_leads_only_where_the_pods_of_its_namespace_may_go() {
         cluster.create(BOB, policy.clone()).unwrap();
         assert_eq!(permits() == 1, is_open, "{policy}");
     }
+}
+
+#[test]
+fn only_the_released_compilation_copies_the_table() {
+    let cluster = Cluster::new();
+    cluster.create(BOB, ingress("bank/a", "web")).unwrap();
+    let view = cluster.0.view();
+    let (own, released) = (routing::compilation(&view), routing::compiled(&view));
+    let table = pontoon_routes::internal::table(&own);
+    assert!(own.entries.is_empty() && !table.is_empty());
+    assert!(released.entries.keys().eq(table.keys()));
 }
