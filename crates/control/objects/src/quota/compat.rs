@@ -1,4 +1,6 @@
-//! The released forms of a quota's rules, which take JSON. What does not fit its kind reads as empty.
+//! The released forms of a quota's rules, which take JSON.
+
+mod untyped;
 
 use super::Count;
 use super::rules::Quota;
@@ -20,8 +22,16 @@ pub fn concerns(quota: &Value, resource: &str) -> bool {
 /// What an object takes from a quota.
 #[must_use]
 pub fn taken(quota: &Value, resource: &str, object: &Value) -> BTreeMap<String, Quantity> {
-    let object = Consumer::written(resource, object).unwrap_or(Consumer::Other);
-    read(quota).taken(resource, &object)
+    let typed = decode::typed::<ResourceQuota>(quota);
+    if let (Ok(quota), Ok(object)) = (typed, Consumer::written(resource, object)) {
+        return Quota::from(quota).taken(resource, &object);
+    }
+    if !untyped::is_in_scope(quota, resource, object) {
+        return BTreeMap::new();
+    }
+    let mut taken = untyped::of(resource, object);
+    taken.retain(|name, amount| !amount.is_zero() && quota["spec"]["hard"].get(name).is_some());
+    taken
 }
 
 /// Counts what a quota's namespace uses. It decodes the pods, services and claims that the quota
@@ -33,4 +43,18 @@ pub fn count(view: &View, quota: &Value, now: Timestamp) -> Count {
 
 fn read(quota: &Value) -> Quota {
     Quota::from(decode::typed::<ResourceQuota>(quota).unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_pod_with_a_mistyped_field_takes_its_cpu() {
+        let quota = json!({"spec": {"hard": {"cpu": "4"}}});
+        let container = json!({"name": "web", "resources": {"requests": {"cpu": "2"}}});
+        let pod = json!({"spec": {"activeDeadlineSeconds": "soon", "containers": [container]}});
+        assert_eq!(taken(&quota, "pods", &pod)["cpu"], Quantity::from_units(2));
+    }
 }
