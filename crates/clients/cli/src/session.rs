@@ -46,6 +46,16 @@ pub struct Found {
     pub revision: u64,
 }
 
+impl Found {
+    /// The object as the type of its kind.
+    pub(crate) fn typed<K: serde::de::DeserializeOwned>(&self) -> Result<K, CliError> {
+        pontoon_api::decode::typed(&self.value).map_err(|error| {
+            let kind = &self.resource.kind;
+            CliError::usage(format!("the server's {kind} cannot be read: {error}"))
+        })
+    }
+}
+
 /// No answer takes longer than this when `--request-timeout=0` asks to wait forever: a day.
 const FOREVER: Duration = Duration::from_secs(86_400);
 

@@ -6,13 +6,14 @@ use crate::{
     fields, pods,
     session::{Found, Session},
 };
+use k8s_openapi::api::core::v1::{Namespace, Pod, Service, ServicePort};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_client::Selection;
 use pontoon_diagnosis::internal::Traffic;
 use pontoon_policy::{
     Connection, Direction, End, Endpoint, GATEWAY_LABEL, Labels, Policy, Protocol,
     SYSTEM_NAMESPACE, Verdict, dns_advice, judge,
 };
-use serde::Deserialize as _;
 use serde_json::Value;
 use std::net::Ipv4Addr;
 
@@ -46,7 +47,7 @@ struct Side {
     /// One for each set of labels.
     parties: Vec<Party>,
     policies: Vec<Policy>,
-    service: Option<Value>,
+    service: Option<Box<Service>>,
 }
 
 fn port(text: &str) -> Result<(Protocol, u16), &'static str> {
@@ -139,9 +140,9 @@ impl Side {
             fields::namespace(&found.value),
             fields::built_in_kind(&found.value),
         );
-        let mut members = Vec::new();
+        let mut members: Vec<(Pod, Option<Endpoint>)> = Vec::new();
         if kind == "Pod" {
-            members.push(found.value.clone());
+            members.push((found.typed()?, endpoint(&found.value)));
         } else if let Ok(selector) = pods::selector(&found.resource, &found.value) {
             let selection = Selection {
                 labels: selector.to_string(),
@@ -150,10 +151,15 @@ impl Side {
             let (listed, _) = session
                 .list(&session.builtin("pods"), namespace, &selection)
                 .await?;
-            members.extend(listed.into_iter().map(|pod| pod.value));
+            for pod in listed {
+                members.push((pod.typed()?, endpoint(&pod.value)));
+            }
         }
-        members.retain(|pod| !matches!(fields::text(pod, "/status/phase"), "Succeeded" | "Failed"));
-        members.dedup_by_key(|pod| pod["metadata"]["labels"].clone());
+        members.retain(|(pod, _)| {
+            let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
+            !matches!(phase, Some("Succeeded" | "Failed"))
+        });
+        members.dedup_by_key(|(pod, _)| pod.metadata.labels.clone());
         if members.is_empty() {
             return Err(CliError::usage(format!(
                 "{} {} has no pod that runs",
@@ -162,22 +168,28 @@ impl Side {
             )));
         }
         let labels = labels_of(session, namespace).await?;
-        let party = |pod: &Value| {
-            let node = fields::text(pod, "/status/hostIP").parse().ok();
-            let end = match endpoint(pod) {
+        let party = |(pod, endpoint): (Pod, Option<Endpoint>)| {
+            let name = pod.metadata.name.unwrap_or_default();
+            let node = pod
+                .status
+                .and_then(|it| it.host_ip?.parse::<Ipv4Addr>().ok());
+            let end = match endpoint {
                 Some(endpoint) => End::Pod(endpoint, labels.clone()),
                 None => End::Address(node.unwrap_or(Ipv4Addr::UNSPECIFIED)),
             };
             Party {
-                title: format!("pod {namespace}/{}", fields::name(pod)),
+                title: format!("pod {namespace}/{name}"),
                 end,
                 node,
             }
         };
         Ok(Self {
-            parties: members.iter().map(party).collect(),
+            parties: members.into_iter().map(party).collect(),
             policies: policies(session, namespace).await?,
-            service: (kind == "Service").then(|| found.value.clone()),
+            service: (kind == "Service")
+                .then(|| found.typed::<Service>())
+                .transpose()?
+                .map(Box::new),
         })
     }
 
@@ -190,20 +202,18 @@ impl Side {
                 |asked| vec![asked],
             );
         };
-        let target = |port: &Value| {
-            let protocol = Protocol::parse(fields::text(port, "/protocol"))?;
-            let number = match &port["targetPort"] {
-                Value::String(name) => pod?.port(protocol, name)?,
-                number => u16::deserialize(number).ok()?,
+        let target = |port: &ServicePort| {
+            let protocol = Protocol::parse(port.protocol.as_deref()?)?;
+            let number = match port.target_port.as_ref()? {
+                IntOrString::String(name) => pod?.port(protocol, name)?,
+                IntOrString::Int(number) => u16::try_from(*number).ok()?,
             };
             asked
-                .is_none_or(|asked| asked.0 == protocol && port["port"] == asked.1)
+                .is_none_or(|asked| asked.0 == protocol && port.port == i32::from(asked.1))
                 .then_some((protocol, number))
         };
-        fields::list(service, "/spec/ports")
-            .iter()
-            .filter_map(target)
-            .collect()
+        let ports = service.spec.iter().flat_map(|it| it.ports.iter().flatten());
+        ports.filter_map(target).collect()
     }
 }
 
@@ -286,9 +296,8 @@ async fn name_server(session: &Session) -> Result<End, CliError> {
             .await,
     )?;
     let api = api.and_then(|api| {
-        fields::text(&api.value, "/spec/clusterIP")
-            .parse::<Ipv4Addr>()
-            .ok()
+        let spec = api.typed::<Service>().ok()?.spec?;
+        spec.cluster_ip?.parse::<Ipv4Addr>().ok()
     });
     let address = api.map(|api| Ipv4Addr::from_bits(api.to_bits().saturating_add(DNS_AFTER_API)));
     Ok(End::Pod(
@@ -326,8 +335,15 @@ async fn labels_of(session: &Session, namespace: &str) -> Result<Labels, CliErro
             .find_in(&session.builtin("namespaces"), "", namespace)
             .await,
     )?;
-    let labels =
-        found.and_then(|found| Labels::deserialize(&found.value["metadata"]["labels"]).ok());
+    let found = found.map(|it| it.typed::<Namespace>()).transpose()?;
+    let labels = found.and_then(|it| {
+        let labels = it.metadata.labels?.into_iter();
+        Some(
+            labels
+                .map(|(key, value)| (key.into(), value.into()))
+                .collect::<Labels>(),
+        )
+    });
     Ok(labels.unwrap_or_else(|| {
         Labels::from([("kubernetes.io/metadata.name".into(), namespace.into())])
     }))
@@ -337,5 +353,30 @@ fn unless_forbidden<T: Default>(answer: Result<T, CliError>) -> Result<T, CliErr
     match answer {
         Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => Ok(T::default()),
         answer => answer,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn the_port_of_a_service_stands_for_its_target_port() {
+        let service = json!({"spec": {"ports": [
+            {"protocol": "TCP", "port": 80, "targetPort": 8080},
+            {"protocol": "TCP", "port": 443, "targetPort": 8443},
+        ]}});
+        let side = Side {
+            service: pontoon_api::decode::typed(&service).ok().map(Box::new),
+            ..Side::default()
+        };
+        let party = Party {
+            title: String::new(),
+            end: End::Address(Ipv4Addr::LOCALHOST),
+            node: None,
+        };
+        let ports = side.ports(&party, Some((Protocol::Tcp, 80)));
+        assert_eq!(ports, [(Protocol::Tcp, 8080)]);
     }
 }

@@ -1,10 +1,13 @@
 //! Who can become root on a node by creating a pod.
 
 use super::{Check, Findings};
-use crate::{fields, session::Session};
+use crate::{
+    error::CliError,
+    session::{Found, Session},
+};
+use k8s_openapi::api::core::v1::Namespace;
 use pontoon_client::Selection;
 use pontoon_diagnosis::internal::Command;
-use serde_json::Value;
 
 const SUBJECT: &str = "admission";
 
@@ -15,19 +18,23 @@ const DEFAULT_LEVEL: &str = "pontoon/default-pod-security";
 const HOST_IMAGE: &str = "pontoon/host-image";
 
 pub(super) async fn check(session: &Session, findings: &mut Findings) {
-    let (namespaces, all) = (session.builtin("namespaces"), Selection::default());
-    match session.list(&namespaces, "", &all).await {
-        Ok((found, _)) => {
-            let found: Vec<_> = found.into_iter().map(|found| found.value).collect();
-            judge(&found, findings);
-        }
+    match namespaces(session).await {
+        Ok(found) => judge(&found, findings),
         // The other checks need no right to read namespaces.
         Err(error) => findings.warning(SUBJECT, Check::not_checked(error.to_string())),
     }
 }
 
-fn judge(namespaces: &[Value], findings: &mut Findings) {
-    let defaults = namespaces.iter().find(|one| fields::name(one) == DEFAULTS);
+pub(super) async fn namespaces(session: &Session) -> Result<Vec<Namespace>, CliError> {
+    let (namespaces, all) = (session.builtin("namespaces"), Selection::default());
+    let (found, _) = session.list(&namespaces, "", &all).await?;
+    found.iter().map(Found::typed::<Namespace>).collect()
+}
+
+fn judge(namespaces: &[Namespace], findings: &mut Findings) {
+    let defaults = namespaces
+        .iter()
+        .find(|one| one.metadata.name.as_deref() == Some(DEFAULTS));
     let default = |key| label(defaults?, key);
     let set = |key, value| {
         Command::new(["label", "namespace", DEFAULTS])
@@ -38,9 +45,9 @@ fn judge(namespaces: &[Value], findings: &mut Findings) {
         let check = Check::host_image_allowed(setting.is_none(), command);
         findings.warning(SUBJECT, check);
     } else {
-        let allows = |one: &&Value| label(one, HOST_IMAGE) == Some("allowed");
+        let allows = |one: &&Namespace| label(one, HOST_IMAGE) == Some("allowed");
         let open = namespaces.iter().filter(allows);
-        let exceptions = open.map(|it| fields::name(it).to_owned()).collect();
+        let exceptions = open.filter_map(|it| it.metadata.name.clone()).collect();
         findings.ok(SUBJECT, Check::HostImageRestricted { exceptions });
     }
     let level = match default(DEFAULT_LEVEL) {
@@ -50,21 +57,23 @@ fn judge(namespaces: &[Value], findings: &mut Findings) {
     findings.ok(SUBJECT, level);
 }
 
-fn label<'a>(namespace: &'a Value, key: &str) -> Option<&'a str> {
-    namespace["metadata"]["labels"][key].as_str()
+pub(super) fn label<'a>(namespace: &'a Namespace, key: &str) -> Option<&'a str> {
+    Some(namespace.metadata.labels.as_ref()?.get(key)?.as_str())
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::Verdict;
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     fn found(defaults: &Value) -> Vec<(Verdict, String)> {
         let namespaces = [
             json!({"metadata": {"name": DEFAULTS, "labels": defaults}}),
             json!({"metadata": {"name": "tools", "labels": {HOST_IMAGE: "allowed"}}}),
         ];
+        let namespaces: [Namespace; 2] =
+            namespaces.map(|it| pontoon_api::decode::typed(&it).expect("a namespace"));
         let mut findings = Findings::default();
         judge(&namespaces, &mut findings);
         let found = findings.0.into_iter();

@@ -1,9 +1,7 @@
 //! Whether the packets of pods cross a public network in the clear.
 
-use super::{Check, Findings};
-use crate::fields;
+use super::{Check, Findings, admission};
 use crate::session::Session;
-use pontoon_client::Selection;
 use pontoon_diagnosis::internal::{Command, NodeHealth};
 use pontoon_policy::SYSTEM_NAMESPACE;
 use pontoon_policy::encryption::{LABEL, ON, PORT};
@@ -12,11 +10,11 @@ use std::net::Ipv4Addr;
 const SUBJECT: &str = "traffic";
 
 pub(super) async fn check(session: &Session, nodes: &[NodeHealth<'_>], findings: &mut Findings) {
-    let (namespaces, all) = (session.builtin("namespaces"), Selection::default());
-    match session.list(&namespaces, "", &all).await {
-        Ok((found, _)) => {
-            let is_on = found.iter().map(|it| &it.value).any(|it| {
-                fields::name(it) == SYSTEM_NAMESPACE && it["metadata"]["labels"][LABEL] == ON
+    match admission::namespaces(session).await {
+        Ok(found) => {
+            let is_on = found.iter().any(|it| {
+                it.metadata.name.as_deref() == Some(SYSTEM_NAMESPACE)
+                    && admission::label(it, LABEL) == Some(ON)
             });
             judge(is_on, nodes, findings);
         }

@@ -1,7 +1,8 @@
 //! What takes the traffic of others, and still works because it is older than the rules against that.
 
 use super::{Check, Findings};
-use crate::{fields, session::Session};
+use crate::session::Session;
+use k8s_openapi::api::core::v1::ConfigMap;
 
 const SUBJECT: &str = "traffic";
 
@@ -10,9 +11,11 @@ const LIST: (&str, &str) = ("kube-system", "pontoon-excused-traffic");
 
 pub(super) async fn check(session: &Session, findings: &mut Findings) {
     let maps = session.builtin("configmaps");
-    match session.find_in(&maps, LIST.0, LIST.1).await {
+    let found = session.find_in(&maps, LIST.0, LIST.1).await;
+    match found.and_then(|it| it.map(|it| it.typed::<ConfigMap>()).transpose()) {
         Ok(Some(list)) => {
-            for line in fields::text(&list.value, "/data/uses").lines() {
+            let uses = list.data.and_then(|mut data| data.remove("uses"));
+            for line in uses.unwrap_or_default().lines() {
                 findings.warning(SUBJECT, Check::excused_traffic(line));
             }
         }
