@@ -76,6 +76,9 @@ def document(source, target, out):
 def load(file, offset):
     """A crate with ids that no other has. The copies of blanket impls, most of a file, are left out."""
     crate = json.loads(file.read_text())
+    # `internal` promises nothing, and the tool calls some traits sealed that it exports a second time.
+    root = crate["index"][str(crate["root"])]["inner"]["module"]
+    root["items"] = [it for it in root["items"] if crate["index"].get(str(it), {}).get("name") != "internal"]
     blanket = {it["id"] for it in crate["index"].values() if it["inner"].get("impl", {}).get("blanket_impl")}
 
     def shift(value, member=None):
