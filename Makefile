@@ -92,8 +92,14 @@ quick: needs-compiler ## Gives a first test result without RocksDB or root. CRAT
 test-unit: needs-unit $(NEXTEST) ## Runs the tests of all crates that need no cluster
 	$(RUN_TESTS) --test-threads $(SLOTS) --lib $(TESTS)
 
+# Add new Python files here. Tests need no types.
+LINTED_PYTHON := tests/compat
+TYPED_PYTHON := tests/compat/signatures.py
+
 .PHONY: lint
-lint: needs-build ## Checks format and lints, and changes nothing
+lint: needs-build clients ## Checks format, lints and types, and changes nothing
+	$(VENV)/bin/ruff check --no-cache $(LINTED_PYTHON)
+	$(VENV)/bin/mypy --strict --cache-dir $(TARGET)/mypy $(TYPED_PYTHON)
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 

@@ -46,11 +46,11 @@ def unpack(commit, source):
     archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
     subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
     shutil.copy(ROOT / "Cargo.lock", source)
-    profiles = re.compile(r"^\[profile\..*\n(?:(?!\[).*\n)*", re.M)
+    profiles = re.compile(r"^\[profile\..*\n(?:(?!\[).*\n)*", re.MULTILINE)
     manifest = profiles.sub("", (source / "Cargo.toml").read_text())
     manifest += "".join(profiles.findall((ROOT / "Cargo.toml").read_text()))
     # With the same version, cargo would take a crate of one tree for that of the other.
-    manifest = re.sub(r'^version = ".*"', f'version = "0.0.0+{commit}"', manifest, count=1, flags=re.M)
+    manifest = re.sub(r'^version = ".*"', f'version = "0.0.0+{commit}"', manifest, count=1, flags=re.MULTILINE)
     (source / "Cargo.toml").write_text(manifest)
 
 
@@ -133,7 +133,7 @@ def is_compatible(tool, old, new):
         print(f"{old.stem}: the crate is gone", flush=True)
         return False
     command = [tool, "semver-checks", "--release-type", "minor", "--baseline-rustdoc", old, "--current-rustdoc", new]
-    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     print(f"{old.stem}:", "\n" + result.stdout if result.returncode else "ok", flush=True)
     return result.returncode == 0
 

@@ -107,7 +107,7 @@ class Api:
         if value.get("kind", {}).get("type", {}).get("is_synthetic"):
             return "impl"  # Its name is its source text, and the parameter has its bounds.
         if "id" in value:
-            defined = self.definitions.get(value["id"], value["path"])
+            defined: str = self.definitions.get(value["id"]) or value["path"]
             private = "private " + defined.split("::")[-1] if defined.startswith("pontoon") else defined
             return names.get(defined, private) + text(value["args"] or "")
         plain = ("resolved_path", "primitive", "generic", "angle_bracketed", "args", "type")
