@@ -77,3 +77,6 @@ pub const HEARD_RECENTLY_MS: u64 = 2_000;
 /// Tokens of service accounts whose signatures need no second check. Each takes about 700 bytes.
 pub(crate) const VERIFIED_TOKENS: std::num::NonZeroUsize =
     std::num::NonZeroUsize::new(8_192).expect("not zero");
+
+/// When a replacement of the authorities waits this long for a member or a node, it says what to do.
+pub(crate) const AUTHORITIES_STALLED: Duration = Duration::from_secs(30);

@@ -4,7 +4,7 @@
 use super::{Rotation, STAGES, failed, nodes, present, put};
 use crate::limits::{
     AUTHORITIES_ANSWER, AUTHORITIES_IDLE_PERIOD, AUTHORITIES_NAMED, AUTHORITIES_PERIOD,
-    AUTHORITIES_SETTLE,
+    AUTHORITIES_SETTLE, AUTHORITIES_STALLED,
 };
 use crate::{Registrar, RegistrarError, commit, issue_time};
 use futures::future::{join, join_all};
@@ -27,6 +27,24 @@ struct Driver<'a> {
     store: Fenced,
     /// The generation and the stage that everybody has reached, and since when.
     reached: Option<(String, Stage, Instant)>,
+    stall: Stall,
+}
+
+/// Since when a stage waits for members or nodes. A client cannot tell that from a planned pause.
+#[derive(Default)]
+struct Stall(Option<Instant>);
+
+impl Stall {
+    /// Adds what to do, once somebody has been late for long.
+    fn advise(&mut self, late: &mut [String], now: Instant) {
+        match late.last_mut() {
+            None => self.0 = None,
+            Some(last) if now - *self.0.get_or_insert(now) >= AUTHORITIES_STALLED => {
+                last.push_str(". Start or remove a member that does not answer. Upgrade an old agent, or run `pontoon cluster replace-authorities --leave-behind` in another terminal");
+            }
+            Some(_) => {}
+        }
+    }
 }
 
 /// Follows the record, and drives it on the leader. Ends with the server.
@@ -35,6 +53,7 @@ pub async fn keep(registrar: &Registrar, stopping: &CancellationToken) {
         registrar,
         store,
         reached: None,
+        stall: Stall::default(),
     });
     stopping
         .run_until_cancelled(join(follow(registrar), drive))
@@ -142,6 +161,7 @@ impl Driver<'_> {
             let late = nodes::awaited(view, rotation).take(AUTHORITIES_NAMED);
             waiting.extend(late.map(|node| format!("node {node}")));
         }
+        self.stall.advise(&mut waiting, Instant::now());
         if !waiting.is_empty() {
             return waiting;
         }
@@ -293,4 +313,29 @@ fn retire(all: Transaction, view: &View, new: &str) -> Transaction {
     bundle.succeed(new.to_owned());
     keys.retain(|key| key_id(key).is_some_and(|id| !bundle.old_token_keys.contains(&id)));
     with_trust(all, view, &bundle, keys)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hint_comes_after_30_seconds_of_waiting_for_somebody_and_a_pause_does_not_count() {
+        let (mut stall, start) = (Stall::default(), Instant::now());
+        for (second, nodes, has_hint) in [
+            (0, 2, false),
+            (29, 1, false),
+            (30, 1, true),
+            (31, 0, false),
+            (150, 1, false),
+        ] {
+            let mut late = vec!["node a".to_owned(); nodes];
+            stall.advise(&mut late, start + Duration::from_secs(second));
+            assert_eq!(
+                late.concat().contains("--leave-behind"),
+                has_hint,
+                "{second}"
+            );
+        }
+    }
 }
