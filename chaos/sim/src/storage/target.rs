@@ -97,10 +97,12 @@ impl Repositories for SimTarget {
         key.await
     }
 
-    async fn remove(&self, _: &Target, name: &str) -> Result<(), Error> {
+    async fn empty(&self, _: &Target, name: &str) -> Result<(), Error> {
         let removed = self.call(30, |site| {
-            site.repositories.remove(name);
-            site.count("repository removed");
+            if let Some(contents) = site.repositories.get_mut(name) {
+                contents.snapshots.clear();
+            }
+            site.count("repository emptied");
             Ok(())
         });
         removed.await

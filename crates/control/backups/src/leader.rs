@@ -20,6 +20,7 @@ use crate::repositories::{Repositories, Repository, Snapshot};
 use crate::{Error, Server, catalog, schedule, target};
 use pontoon_leader::internal::{Fenced, Next};
 use pontoon_objects::{Draft, Start, Stop};
+use pontoon_repository::{StoreError, Target};
 use pontoon_state::records::Record as _;
 use pontoon_state::{Replica as _, View};
 use pontoon_world::World;
@@ -89,10 +90,25 @@ impl Leader<'_> {
         Ok(written.await?.result)
     }
 
-    /// The newest view, if a majority still takes this server for the leader. A target has no
-    /// fence, so this comes between the choice of what to remove there and the removal.
+    /// The newest view, if a majority still takes this server for the leader. It comes between
+    /// the choice of what to remove in the target and the removal.
     async fn confirmed_view(&self) -> Result<Arc<View>, Error> {
         Ok(self.store.read().await?)
+    }
+
+    /// The target, with a confirmation of the term before each change of a file. Work on another
+    /// thread outlives this task, and a stalled server does not know that its term has ended.
+    fn target(&self) -> Target {
+        let (store, runtime) = (self.store.clone(), tokio::runtime::Handle::current());
+        let fence = move || {
+            let (store, (sender, answer)) = (store.clone(), std::sync::mpsc::sync_channel(1));
+            runtime.spawn(async move { sender.send(store.read().await.is_ok()) });
+            let deposed = || StoreError::Unavailable("no quorum confirms this leader".into());
+            (answer.recv() == Ok(true))
+                .then_some(())
+                .ok_or_else(deposed)
+        };
+        pontoon_repository::internal::fenced(&self.setting.target, Arc::new(fence))
     }
 
     fn presence(&self, node: &str) -> Presence {
@@ -107,8 +123,9 @@ impl Leader<'_> {
     }
 
     async fn open(&self, name: &str, master_key: &str) -> Result<Box<dyn Repository>, Error> {
-        let target = &self.setting.target;
-        self.repositories.open(target, name, master_key).await
+        self.repositories
+            .open(&self.target(), name, master_key)
+            .await
     }
 
     /// The repository of the objects and its snapshots, unless another cluster has taken the target.

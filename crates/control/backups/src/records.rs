@@ -104,7 +104,7 @@ pub(crate) struct Series {
     /// The oldest first.
     pub(crate) entries: Vec<Entry>,
     pub(crate) damage: String,
-    /// The repository is being removed, and must not get a snapshot.
+    /// The repository is being emptied, and must not get a snapshot.
     pub(crate) is_removed: bool,
 }
 

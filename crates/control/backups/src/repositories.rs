@@ -22,15 +22,15 @@ pub struct Snapshot {
     pub added_bytes: u64,
 }
 
-/// The repositories of targets, by name. Nothing fences a former leader here.
+/// The repositories of targets, by name.
 #[async_trait]
 pub trait Repositories: Send + Sync {
     /// Opens one with its master key.
     async fn open(&self, at: &Target, name: &str, key: &str) -> Result<Box<dyn Repository>, Error>;
     /// Makes one unless it exists, and gives its master key.
     async fn create(&self, at: &Target, name: &str, passphrase: &str) -> Result<String, Error>;
-    /// Removes one with all its snapshots.
-    async fn remove(&self, at: &Target, name: &str) -> Result<(), Error>;
+    /// Removes all snapshots and data of one. It keeps its key.
+    async fn empty(&self, at: &Target, name: &str) -> Result<(), Error>;
 }
 
 /// The methods of [`restic::Repository`] that the leader calls.
@@ -85,9 +85,9 @@ impl Repositories for Restic {
         key.await
     }
 
-    async fn remove(&self, at: &Target, name: &str) -> Result<(), Error> {
+    async fn empty(&self, at: &Target, name: &str) -> Result<(), Error> {
         let (at, name) = (at.clone(), name.to_owned());
-        blocking(move |_| Ok(at.remove_repository(&name)?)).await
+        blocking(move |_| Ok(restic::internal::empty_repository(&at, &name)?)).await
     }
 }
 

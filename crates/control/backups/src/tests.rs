@@ -69,11 +69,15 @@ async fn a_dead_node_holds_up_nobody_and_its_last_copy_outlives_the_backups() {
 
     stage.remove("persistentvolumeclaims", "shop", "b");
     stage.back_up().await;
-    assert_eq!(
-        stage.target().repositories().unwrap(),
-        ["cluster", "volumes/shop/a"]
-    );
+    let store = stage.target().store("volumes/shop/b").unwrap();
+    for kind in [FileKind::Snapshot, FileKind::Index, FileKind::Pack] {
+        assert_eq!(store.list(kind).unwrap(), [], "{kind:?}");
+    }
+    assert_eq!(stage.snapshots("a"), 1);
     assert!(records::get::<Series>(&stage.view(), "shop/b").is_none());
+
+    stage.add_claim("b", "n1");
+    assert_eq!(stage.back_up().await.copied, 2);
 }
 
 #[tokio::test]

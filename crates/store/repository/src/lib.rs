@@ -14,6 +14,11 @@ mod backup;
 mod check;
 mod compat;
 mod error;
+#[doc(hidden)]
+pub mod internal {
+    //! For a writer that can lose its turn.
+    pub use crate::target::{empty_repository, fenced};
+}
 pub mod limits;
 mod node;
 mod progress;

@@ -25,7 +25,12 @@ pub struct Target {
     s3: Option<S3Access>,
     #[serde(skip)]
     connected: Arc<OnceLock<Arc<dyn Objects>>>,
+    #[serde(skip)]
+    fence: Option<Fence>,
 }
+
+/// Fails unless the caller may still change the target. It may block.
+type Fence = Arc<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
 
 /// How an S3 server is reached. Nothing is taken from the environment or from a metadata service.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -52,6 +57,8 @@ trait Objects: Send + Sync {
     fn list(&self, directory: &str, depth: Depth) -> Result<Listing, StoreError>;
     fn get(&self, path: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError>;
     fn put(&self, path: &str, contents: Bytes) -> Result<(), StoreError>;
+    /// As `put`, but it fails if the file exists, where the storage can check that.
+    fn put_new(&self, path: &str, contents: Bytes) -> Result<(), StoreError>;
     fn delete(&self, path: &str) -> Result<(), StoreError>;
     /// Removes what is left of a directory whose files were deleted.
     fn tidy(&self, _directory: &str) {}
@@ -92,6 +99,7 @@ impl Target {
             location,
             s3,
             connected: Arc::default(),
+            fence: None,
         })
     }
 
@@ -176,6 +184,7 @@ impl Target {
             objects: self.objects()?,
             location: format!("{}/{repository}", self.location),
             repository: repository.to_owned(),
+            fence: self.fence.clone(),
         }))
     }
 
@@ -205,8 +214,12 @@ impl Target {
     /// See [`StoreError`].
     pub fn remove_repository(&self, repository: &str) -> Result<(), StoreError> {
         use FileKind::{Config, Index, Key, Pack, Snapshot};
+        self.remove_files(repository, &[Snapshot, Index, Pack, Config, Key])
+    }
+
+    fn remove_files(&self, repository: &str, kinds: &[FileKind]) -> Result<(), StoreError> {
         let store = self.store(repository)?;
-        for kind in [Snapshot, Index, Pack, Config, Key] {
+        for &kind in kinds {
             for (name, _) in store.list(kind)? {
                 store.remove(kind, &name)?;
             }
@@ -227,6 +240,23 @@ impl Target {
         };
         Ok(Arc::clone(self.connected.get_or_init(|| objects)))
     }
+}
+
+/// The same target, whose repositories ask `fence` before they write or remove each file.
+pub fn fenced(target: &Target, fence: Fence) -> Target {
+    let mut target = target.clone();
+    target.fence = Some(fence);
+    target
+}
+
+/// Removes all backups of a repository. Its key and `config` stay: that name alone would be used
+/// again, so a delayed removal could hit the next repository.
+///
+/// # Errors
+/// See [`StoreError`].
+pub fn empty_repository(target: &Target, repository: &str) -> Result<(), StoreError> {
+    use FileKind::{Index, Pack, Snapshot};
+    target.remove_files(repository, &[Snapshot, Index, Pack])
 }
 
 /// Whether every part is a plain name.

@@ -102,8 +102,6 @@ impl Leader<'_> {
             self.remove_strays(&*repository, &order.needed).await?;
             repository.prune().await?;
             if run.frees {
-                // Another leader's backup could have begun to rely on the marked packs.
-                self.confirmed_view().await?;
                 repository.delete_marked().await?;
             }
         }

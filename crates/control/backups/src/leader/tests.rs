@@ -30,9 +30,18 @@ async fn a_deposed_leader_removes_no_snapshot_that_it_does_not_know_and_makes_no
     let repository = deposed.open("volumes/shop/a", &key).await.unwrap();
     let known = BTreeSet::new();
     assert!(deposed.remove_strays(&*repository, &known).await.is_err());
+    let id = repository.list().await.unwrap().remove(0).id;
+    assert!(repository.remove(vec![id]).await.is_err());
+    assert!(
+        Restic
+            .empty(&deposed.target(), "volumes/shop/a")
+            .await
+            .is_err()
+    );
     assert_eq!(stage.snapshots("a"), 1);
     assert!(deposed.ensure_repository("shop/b").await.is_err());
 
+    let repository = leader().open("volumes/shop/a", &key).await.unwrap();
     leader().remove_strays(&*repository, &known).await.unwrap();
     assert_eq!(stage.snapshots("a"), 0);
 }

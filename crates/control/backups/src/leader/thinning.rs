@@ -3,9 +3,10 @@
 
 use super::{Leader, outcome};
 use crate::records::{self, Backup, Entry, ONLY, Restore, Series, State};
-use crate::repositories::Repository;
+use crate::repositories::{Repository, Snapshot};
 use crate::{Error, catalog, claims, retention};
 use pontoon_repository::Error as RepositoryError;
+use pontoon_state::View;
 use pontoon_state::records::Record as _;
 use std::collections::BTreeSet;
 
@@ -28,12 +29,13 @@ impl Leader<'_> {
     async fn thin_all(&self) -> Result<(), Error> {
         let (repository, snapshots) = self.own_objects().await?;
         let doomed = self.doom().await?;
-        let snapshots = snapshots.into_iter();
-        let snapshots: Vec<String> = snapshots
-            .filter(|it| doomed.iter().any(|id| id == catalog::tag(it, "backup")))
+        let view = self.confirmed_view().await?;
+        let is_doomed = |it: &_| doomed.iter().any(|id| id == catalog::tag(it, "backup"));
+        let snapshots: Vec<String> = (snapshots.into_iter())
+            .filter(|it| is_doomed(it) || self.is_abandoned(&view, it))
             .map(|it| it.id)
             .collect();
-        self.confirmed_view().await?;
+        drop(view);
         repository.remove(snapshots).await?;
         let written = self.write(|draft| {
             (doomed.iter()).for_each(|id| records::remove::<Backup>(draft, id));
@@ -57,6 +59,15 @@ impl Leader<'_> {
             }
         }
         first_error
+    }
+
+    /// Whether this is the archive of a failed backup: its upload reported an error, but arrived.
+    fn is_abandoned(&self, view: &View, archive: &Snapshot) -> bool {
+        let id = catalog::tag(archive, "backup");
+        catalog::tag(archive, "cluster") == self.setting.cluster
+            && catalog::epoch(archive) == self.setting.epoch
+            && view.get(&Backup::key(id)).is_none()
+            && (records::state(view).backup.running).is_none_or(|run| run.id != id)
     }
 
     /// Marks the backups that go, so that no restore begins from them.
@@ -92,7 +103,7 @@ impl Leader<'_> {
         }
         let is_empty = series.is_removed || self.remove_copies(path, &series, &kept).await?;
         if kept.is_empty() && is_empty {
-            return self.remove_repository(path).await;
+            return self.empty_repository(path).await;
         }
         let written = self.write(|draft| {
             if kept.is_empty() {
@@ -143,7 +154,7 @@ impl Leader<'_> {
         Ok(snapshots.len())
     }
 
-    async fn remove_repository(&self, path: &str) -> Result<(), Error> {
+    async fn empty_repository(&self, path: &str) -> Result<(), Error> {
         let marked = self.write(|draft| {
             records::change(draft, path, |series: &mut Series| {
                 (series.is_removed, series.entries) = (true, Vec::new());
@@ -151,8 +162,8 @@ impl Leader<'_> {
             Ok(())
         });
         marked.await?;
-        let (target, name) = (&self.setting.target, catalog::repository_of(path));
-        self.repositories.remove(target, &name).await?;
+        let (target, name) = (&self.target(), catalog::repository_of(path));
+        self.repositories.empty(target, &name).await?;
         tracing::info!(claim = path, "the last backup of a claim is removed");
         let written = self.write(|draft| {
             records::remove::<Series>(draft, path);

@@ -192,7 +192,7 @@ impl Leader<'_> {
     /// Makes the repository of a claim if it has none, and gives its master key.
     pub(super) async fn ensure_repository(&self, path: &str) -> Result<String, Error> {
         let series: Series = records::get(&self.view(), path).unwrap_or_default();
-        let (target, name) = (&self.setting.target, catalog::repository_of(path));
+        let (target, name) = (&self.target(), catalog::repository_of(path));
         if !series.is_removed && !series.master_key.is_empty() {
             // The passphrase costs a third of a second, and the master key nothing.
             match self.open(&name, &series.master_key).await {
@@ -204,7 +204,7 @@ impl Leader<'_> {
         // Another leader may have made it meanwhile.
         self.confirmed_view().await?;
         if series.is_removed {
-            self.repositories.remove(target, &name).await?;
+            self.repositories.empty(target, &name).await?;
         }
         let passphrase = &self.setting.passphrase;
         self.repositories.create(target, &name, passphrase).await

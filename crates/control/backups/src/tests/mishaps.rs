@@ -2,8 +2,9 @@
 
 use super::only_last;
 use super::stage::{Stage, as_admin};
-use crate::records::{self, Restore};
-use pontoon_repository::FileKind;
+use crate::catalog;
+use crate::records::{self, ONLY, Restore, Setting};
+use pontoon_repository::{FileKind, NewSnapshot, Progress};
 use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::backups_server::Backups as _;
@@ -146,4 +147,26 @@ async fn the_restore_of_a_namespace_tells_of_a_kept_volume_with_newer_data() {
     let plan = stage.restore("", "", true).await.unwrap();
     let claim = plan.items.iter().find(|it| it.name == "a").unwrap();
     assert!(claim.notes[0].contains("`pontoon undo`"), "{claim:?}");
+}
+
+#[tokio::test]
+async fn the_archive_of_a_failed_backup_is_removed_and_that_of_an_earlier_epoch_stays() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    let mut setting: Setting = records::get(&stage.view(), ONLY).unwrap();
+    let repository = catalog::open_objects(&setting).unwrap();
+    let upload = |setting: &Setting| {
+        let tags = catalog::tags(setting, "19700101-000000");
+        let new = NewSnapshot::new(jiff::Timestamp::UNIX_EPOCH, "pontoon", tags);
+        let (file, progress) = (Box::new(&b"objects"[..]), Progress::default());
+        repository
+            .back_up_stream(catalog::ARCHIVE, file, &new, &progress)
+            .unwrap()
+            .id
+    };
+    upload(&setting);
+    setting.epoch -= 1;
+    let kept = [upload(&setting), stage.back_up().await.snapshot];
+    let left = repository.snapshots().unwrap().into_iter().map(|it| it.id);
+    assert_eq!(left.collect::<Vec<_>>(), kept);
 }

@@ -5,6 +5,8 @@ use crate::StoreError;
 use crate::limits::{DIRECTORY_HANGING_COUNT, DIRECTORY_TIMEOUT, FILE_BYTES, TEMPORARY_FILE_AGE};
 use bytes::Bytes;
 use parking_lot::Mutex;
+use rustix::fs::{CWD, RenameFlags, link, renameat_with};
+use rustix::io::Errno;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
@@ -45,7 +47,7 @@ impl Directory {
             if !root.join(MARKER).try_exists()? {
                 let text =
                     "Pontoon writes backups to this directory only while this file is here.\n";
-                write(root, &root.join(MARKER), text.as_bytes())?;
+                write(root, &root.join(MARKER), text.as_bytes(), rename)?;
             }
             Ok(())
         })
@@ -123,7 +125,14 @@ impl Objects for Directory {
     fn put(&self, path: &str, contents: Bytes) -> Result<(), StoreError> {
         self.run("written", path, move |root, path| {
             is_there(root)?;
-            write(root, path, &contents)
+            write(root, path, &contents, rename)
+        })
+    }
+
+    fn put_new(&self, path: &str, contents: Bytes) -> Result<(), StoreError> {
+        self.run("written", path, move |root, path| {
+            is_there(root)?;
+            write(root, path, &contents, rename_new)
         })
     }
 
@@ -167,7 +176,29 @@ fn list(directory: &Path, prefix: &str, listing: &mut Listing) -> io::Result<()>
     Ok(())
 }
 
-fn write(root: &Path, path: &Path, contents: &[u8]) -> io::Result<()> {
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)
+}
+
+/// NFS has links but no `RENAME_NOREPLACE`. Some FUSE file systems have neither.
+fn rename_new(from: &Path, to: &Path) -> io::Result<()> {
+    match renameat_with(CWD, from, CWD, to, RenameFlags::NOREPLACE) {
+        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => {}
+        renamed => return Ok(renamed?),
+    }
+    match link(from, to) {
+        Err(Errno::PERM | Errno::NOSYS | Errno::NOTSUP) => rename(from, to),
+        Err(error) => Err(error.into()),
+        Ok(()) => fs::remove_file(from),
+    }
+}
+
+fn write(
+    root: &Path,
+    path: &Path,
+    contents: &[u8],
+    rename: fn(&Path, &Path) -> io::Result<()>,
+) -> io::Result<()> {
     let incoming = root.join(INCOMING);
     make_directory(&incoming)?;
     remove_abandoned(&incoming)?;
@@ -180,7 +211,7 @@ fn write(root: &Path, path: &Path, contents: &[u8]) -> io::Result<()> {
     let mut file = (options.write(true).create_new(true).mode(0o600)).open(&temporary)?;
     (file.write_all(contents))
         .and_then(|()| file.sync_all())
-        .and_then(|()| fs::rename(&temporary, path))
+        .and_then(|()| rename(&temporary, path))
         .inspect_err(|_| drop(fs::remove_file(&temporary)))?;
     sync_parent(path)
 }
@@ -223,7 +254,8 @@ fn remove_empty(directory: &Path) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
-            remove_empty(&entry.path())?;
+            // One that has files stays.
+            let _ = remove_empty(&entry.path());
         }
     }
     fs::remove_dir(directory)

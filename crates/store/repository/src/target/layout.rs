@@ -1,6 +1,6 @@
 //! Where the files of a repository are below a target: restic's default layout.
 
-use super::{Depth, Objects};
+use super::{Depth, Fence, Objects};
 use crate::backend::{hash, hex};
 use crate::{FileKind, Store, StoreError};
 use bytes::Bytes;
@@ -13,9 +13,14 @@ pub(super) struct Layout {
     pub(super) objects: Arc<dyn Objects>,
     pub(super) location: String,
     pub(super) repository: String,
+    pub(super) fence: Option<Fence>,
 }
 
 impl Layout {
+    fn pass_fence(&self) -> Result<(), StoreError> {
+        self.fence.as_ref().map_or(Ok(()), |fence| fence())
+    }
+
     fn directory(&self, kind: FileKind) -> String {
         let below = match kind {
             FileKind::Config => "",
@@ -101,10 +106,15 @@ impl Store for Layout {
             let text = format!("{name} is not the SHA-256 of the bytes that were sent");
             return Err(StoreError::Denied(text));
         }
-        self.objects.put(&path, contents)
+        self.pass_fence()?;
+        match kind {
+            FileKind::Config => self.objects.put_new(&path, contents),
+            _ => self.objects.put(&path, contents),
+        }
     }
 
     fn remove(&self, kind: FileKind, name: &str) -> Result<(), StoreError> {
+        self.pass_fence()?;
         self.objects.delete(&self.path(kind, name)?)
     }
 }

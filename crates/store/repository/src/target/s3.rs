@@ -109,6 +109,20 @@ impl S3 {
         })
     }
 
+    fn upload(&self, key: &str, body: &Bytes, condition: Option<(&str, &str)>) -> RequestBuilder {
+        // Of all checksums, only this one is checked by every server.
+        let digest = base64::engine::general_purpose::STANDARD.encode(Md5::digest(body));
+        let headers = condition.into_iter().chain([("content-md5", &*digest)]);
+        let mut action = self.bucket.put_object(Some(&self.credentials), key);
+        for (name, value) in headers.clone() {
+            action.headers_mut().insert(name, value);
+        }
+        let request = self.client.put(action.sign(S3_SIGNATURE_LIFE));
+        headers.fold(request.body(body.clone()), |it, (name, value)| {
+            it.header(name, value)
+        })
+    }
+
     /// Sends a request until `judge` accepts a successful answer, or a refusal is final.
     fn ask<T>(
         &self,
@@ -211,6 +225,7 @@ fn refusal(answer: &Answer) -> (Option<Final>, String) {
             "access is denied; check the keys, their rights and the clock",
         ),
         (408 | 429 | 500.., _) | (_, "RequestTimeout" | "BadDigest") => (None, "the server fails"),
+        (412, _) => (Some(StoreError::Denied), "it exists already"),
         (416, _) => (Some(StoreError::Unavailable), "it is too short"),
         _ => (Some(StoreError::Unavailable), "the server refuses"),
     };
@@ -283,16 +298,25 @@ impl Objects for S3 {
 
     fn put(&self, path: &str, contents: Bytes) -> Result<(), StoreError> {
         let key = join(&self.prefix, path);
-        // Of all checksums, only this one is checked by every server.
-        let digest = base64::engine::general_purpose::STANDARD.encode(Md5::digest(&contents));
-        let mut action = self.bucket.put_object(Some(&self.credentials), &key);
-        action.headers_mut().insert("content-md5", digest.as_str());
-        let request = || {
-            (self.client.put(action.sign(S3_SIGNATURE_LIFE)))
-                .header("content-md5", &digest)
-                .body(contents.clone())
-        };
+        let request = || self.upload(&key, &contents, None);
         self.ask(("written", &key), contents.len(), request, |_| Ok(()))
+    }
+
+    fn put_new(&self, path: &str, contents: Bytes) -> Result<(), StoreError> {
+        let key = join(&self.prefix, path);
+        let request = || self.upload(&key, &contents, Some(("if-none-match", "*")));
+        let first = self.exchange(request(), contents.len() as u64);
+        match first.map(|answer| answer.status.as_u16()) {
+            Ok(200..300) => return Ok(()),
+            // The server has no conditional writes.
+            Ok(400 | 501) => return self.put(path, contents),
+            _ => {}
+        }
+        match self.ask(("written", &key), contents.len(), request, |_| Ok(())) {
+            // An attempt whose answer was lost has made the file.
+            Err(_) if self.get(path, None).is_ok_and(|it| it == contents) => Ok(()),
+            outcome => outcome,
+        }
     }
 
     fn delete(&self, path: &str) -> Result<(), StoreError> {

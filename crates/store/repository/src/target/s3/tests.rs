@@ -186,3 +186,26 @@ fn settings_are_checked_without_a_request_and_shown_without_secrets() {
         target
     );
 }
+
+#[test]
+fn a_new_file_replaces_no_other_where_the_server_has_conditional_writes() {
+    let exists = || error("412 Failed", "PreconditionFailed");
+    let ok = |body| answer("200 OK", body);
+    for (answers, is_written, conditional) in [
+        (vec![ok("")], true, 1),
+        (vec![exists(), exists(), ok("theirs")], false, 2),
+        (
+            vec![error("504 Timeout", ""), exists(), ok("ours")],
+            true,
+            2,
+        ),
+        (vec![error("501 No", "NotImplemented"), ok("")], true, 1),
+    ] {
+        let (s3, heads) = serve(answers);
+        assert_eq!(s3.put_new("config", "ours".into()).is_ok(), is_written);
+        let heads = heads
+            .try_iter()
+            .filter(|it| it.contains("if-none-match: *"));
+        assert_eq!(heads.count(), conditional);
+    }
+}
