@@ -9,6 +9,7 @@ mod convert;
 mod demand;
 pub(crate) mod door;
 mod exchange;
+mod front;
 mod history;
 mod images;
 mod join;
@@ -25,6 +26,7 @@ mod sets;
 
 use crate::server::ApiServer;
 use axum::body::Body;
+use front::{Answer, Front};
 use http::{Request, Response};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::internal::node::v1::nodes_server::NodesServer;
@@ -65,17 +67,12 @@ pub(crate) fn is_open(path: &str) -> bool {
 /// What the other servers ask of this one beside Raft's messages: to be served on the peers' port, and nowhere else.
 #[must_use]
 pub fn peer_routes(server: &Arc<ApiServer>) -> Routes {
-    let replacement = join::ReplacementFront::new(server.clone());
     server
         .nodes
         .relay()
-        .add_service(ReplacementServer::new(replacement))
-        .add_service(PeerAuthoritiesServer::new(authorities::AuthoritiesFront(
-            server.clone(),
-        )))
-        .add_service(PeerRecoveryServer::new(recovery::RecoveryFront(
-            server.clone(),
-        )))
+        .add_service(ReplacementServer::new(Front::of(server)))
+        .add_service(PeerAuthoritiesServer::new(Front::of(server)))
+        .add_service(PeerRecoveryServer::new(Front::of(server)))
         .prepare()
 }
 
@@ -83,7 +80,7 @@ pub fn peer_routes(server: &Arc<ApiServer>) -> Routes {
 #[derive(Clone)]
 pub(crate) struct Services {
     /// Beside the router: nearly all calls are its, and the router costs a call several allocations.
-    objects: ObjectsServer<objects::ObjectsFront>,
+    objects: ObjectsServer<Front>,
     others: Routes,
     nodes: pontoon_node_service::NodeService,
 }
@@ -94,7 +91,7 @@ const OBJECTS: &str = "/pontoon.v1.Objects/";
 impl Services {
     pub(crate) fn new(server: &Arc<ApiServer>) -> Self {
         Self {
-            objects: ObjectsServer::new(objects::ObjectsFront::new(server.clone()))
+            objects: ObjectsServer::new(Front::of(server))
                 .max_decoding_message_size(MAX_MESSAGE_BYTES),
             others: routes(server),
             nodes: server.nodes.clone(),
@@ -136,34 +133,20 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     let beside = server.beside.get().cloned().unwrap_or_default();
     Routes::add_service(
         beside,
-        PodsServer::new(pods::PodsFront::new(server.clone()))
-            .max_decoding_message_size(MAX_MESSAGE_BYTES),
+        PodsServer::new(Front::of(server)).max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
-    .add_service(ClusterServer::new(cluster::ClusterFront::new(
-        server.clone(),
-    )))
+    .add_service(ClusterServer::new(Front::of(server)))
+    .add_service(ImagesServer::new(Front::of(server)).max_decoding_message_size(MAX_MESSAGE_BYTES))
     .add_service(
-        ImagesServer::new(images::ImagesFront::new(server.clone()))
-            .max_decoding_message_size(MAX_MESSAGE_BYTES),
+        ImageTransfersServer::new(Front::of(server)).max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
-    .add_service(
-        ImageTransfersServer::new(images::ImagesFront::new(server.clone()))
-            .max_decoding_message_size(MAX_MESSAGE_BYTES),
-    )
-    .add_service(PastServer::new(past::PastFront::new(server.clone())))
-    .add_service(VolumeMovesServer::new(moves::MovesFront(server.clone())))
-    .add_service(HistoryServer::new(history::HistoryFront::new(
-        server.clone(),
-    )))
-    .add_service(AuthoritiesServer::new(authorities::AuthoritiesFront(
-        server.clone(),
-    )))
-    .add_service(RecoveryServer::new(recovery::RecoveryFront(server.clone())))
-    .add_service(
-        SetsServer::new(objects::ObjectsFront::new(server.clone()))
-            .max_decoding_message_size(MAX_MESSAGE_BYTES),
-    )
-    .add_service(JoinServer::new(join::JoinFront::new(server.clone())))
+    .add_service(PastServer::new(Front::of(server)))
+    .add_service(VolumeMovesServer::new(Front::of(server)))
+    .add_service(HistoryServer::new(Front::of(server)))
+    .add_service(AuthoritiesServer::new(Front::of(server)))
+    .add_service(RecoveryServer::new(Front::of(server)))
+    .add_service(SetsServer::new(Front::of(server)).max_decoding_message_size(MAX_MESSAGE_BYTES))
+    .add_service(JoinServer::new(Front::of(server)))
     .add_service(
         NodesServer::new(nodes::front(server)).max_decoding_message_size(MAX_MESSAGE_BYTES),
     )

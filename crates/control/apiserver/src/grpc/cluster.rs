@@ -2,8 +2,8 @@
 
 use super::backup;
 use super::convert::caller;
+use super::{Answer, Front};
 use crate::rest::KUBERNETES;
-use crate::server::ApiServer;
 use jiff::Timestamp;
 use pontoon_administration::{Issued, MemberView, RegistrarError, Revoke, Wanted};
 use pontoon_identity::{Authorities, CertificateSummary, Role, Target};
@@ -11,29 +11,10 @@ use pontoon_state::keys::MemberKeys;
 use pontoon_state::records::{Revocation, Token};
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::cluster_server::Cluster;
-use std::sync::Arc;
 use std::time::Duration;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
-pub(super) struct ClusterFront {
-    server: Arc<ApiServer>,
-}
-
-impl ClusterFront {
-    pub(super) const fn new(server: Arc<ApiServer>) -> Self {
-        Self { server }
-    }
-
-    /// The message of a caller who may administer this resource.
-    async fn permitted<T: Send>(&self, request: Request<T>, resource: &str) -> Result<T, Status> {
-        let identity = caller(&request)?.identity;
-        self.server
-            .verbs
-            .permit_administration(&identity, resource)
-            .await?;
-        Ok(request.into_inner())
-    }
-
+impl Front {
     async fn membership(&self) -> Response<wire::MembershipResponse> {
         let members = self.server.registrar.members().await;
         let leader = self.server.verbs.replica.leadership().leader;
@@ -123,11 +104,8 @@ fn known(authorities: &Authorities, now: Timestamp) -> Vec<wire::AuthorityInfo> 
 }
 
 #[tonic::async_trait]
-impl Cluster for ClusterFront {
-    async fn status(
-        &self,
-        request: Request<wire::StatusRequest>,
-    ) -> Result<Response<wire::StatusResponse>, Status> {
+impl Cluster for Front {
+    async fn status(&self, request: Request<wire::StatusRequest>) -> Answer<wire::StatusResponse> {
         caller(&request)?;
         let registrar = &self.server.registrar;
         let members = registrar.members().await;
@@ -151,7 +129,7 @@ impl Cluster for ClusterFront {
     async fn create_token(
         &self,
         request: Request<wire::CreateTokenRequest>,
-    ) -> Result<Response<wire::CreateTokenResponse>, Status> {
+    ) -> Answer<wire::CreateTokenResponse> {
         let sent = self.permitted(request, "tokens").await?;
         let role = match sent.role() {
             wire::Role::Server => Role::Server,
@@ -179,7 +157,7 @@ impl Cluster for ClusterFront {
     async fn list_tokens(
         &self,
         request: Request<wire::ListTokensRequest>,
-    ) -> Result<Response<wire::ListTokensResponse>, Status> {
+    ) -> Answer<wire::ListTokensResponse> {
         self.permitted(request, "tokens").await?;
         let tokens = self.server.registrar.list_tokens().await?;
         Ok(Response::new(wire::ListTokensResponse {
@@ -190,7 +168,7 @@ impl Cluster for ClusterFront {
     async fn revoke_token(
         &self,
         request: Request<wire::RevokeTokenRequest>,
-    ) -> Result<Response<wire::RevokeTokenResponse>, Status> {
+    ) -> Answer<wire::RevokeTokenResponse> {
         let sent = self.permitted(request, "tokens").await?;
         self.server.registrar.revoke_token(&sent.id).await?;
         Ok(Response::new(wire::RevokeTokenResponse {}))
@@ -199,7 +177,7 @@ impl Cluster for ClusterFront {
     async fn promote(
         &self,
         request: Request<wire::PromoteRequest>,
-    ) -> Result<Response<wire::MembershipResponse>, Status> {
+    ) -> Answer<wire::MembershipResponse> {
         let sent = self.permitted(request, "members").await?;
         self.server.registrar.promote(sent.id).await?;
         Ok(self.membership().await)
@@ -208,7 +186,7 @@ impl Cluster for ClusterFront {
     async fn remove(
         &self,
         request: Request<wire::RemoveRequest>,
-    ) -> Result<Response<wire::MembershipResponse>, Status> {
+    ) -> Answer<wire::MembershipResponse> {
         let sent = self.permitted(request, "members").await?;
         self.server.registrar.remove(sent.id, sent.force).await?;
         Ok(self.membership().await)
@@ -217,7 +195,7 @@ impl Cluster for ClusterFront {
     async fn transfer(
         &self,
         request: Request<wire::TransferRequest>,
-    ) -> Result<Response<wire::MembershipResponse>, Status> {
+    ) -> Answer<wire::MembershipResponse> {
         let sent = self.permitted(request, "members").await?;
         let to = Some(sent.id).filter(|id| *id != 0);
         let registrar = &self.server.registrar;
@@ -232,7 +210,7 @@ impl Cluster for ClusterFront {
     async fn revoke_certificates(
         &self,
         request: Request<wire::RevokeCertificatesRequest>,
-    ) -> Result<Response<wire::RevokeCertificatesResponse>, Status> {
+    ) -> Answer<wire::RevokeCertificatesResponse> {
         let by = caller(&request)?.identity;
         let sent = self.permitted(request, "certificates").await?;
         let invalid = |field: &str, why: String| RegistrarError::Invalid(format!("{field}: {why}"));
@@ -261,7 +239,7 @@ impl Cluster for ClusterFront {
     async fn list_certificates(
         &self,
         request: Request<wire::ListCertificatesRequest>,
-    ) -> Result<Response<wire::ListCertificatesResponse>, Status> {
+    ) -> Answer<wire::ListCertificatesResponse> {
         self.permitted(request, "certificates").await?;
         let registrar = &self.server.registrar;
         let revoked = registrar.list_revocations().await?;
@@ -275,7 +253,7 @@ impl Cluster for ClusterFront {
     async fn rotate_key(
         &self,
         request: Request<wire::RotateKeyRequest>,
-    ) -> Result<Response<wire::RotateKeyResponse>, Status> {
+    ) -> Answer<wire::RotateKeyResponse> {
         let sent = self.permitted(request, "keys").await?;
         let keys = &self.server.registrar.keys;
         let rotated = keys.rotate(sent.known).await;
@@ -287,16 +265,13 @@ impl Cluster for ClusterFront {
     async fn rotate_token_key(
         &self,
         request: Request<wire::RotateTokenKeyRequest>,
-    ) -> Result<Response<wire::RotateTokenKeyResponse>, Status> {
+    ) -> Answer<wire::RotateTokenKeyResponse> {
         let sent = self.permitted(request, "keys").await?;
         let keys = self.server.accounts.rotate(sent.retire).await? as u64;
         Ok(Response::new(wire::RotateTokenKeyResponse { keys }))
     }
 
-    async fn keys(
-        &self,
-        request: Request<wire::KeysRequest>,
-    ) -> Result<Response<wire::KeysResponse>, Status> {
+    async fn keys(&self, request: Request<wire::KeysRequest>) -> Answer<wire::KeysResponse> {
         self.permitted(request, "keys").await?;
         let members = self.server.registrar.keys.states().await;
         Ok(Response::new(wire::KeysResponse {
@@ -306,10 +281,7 @@ impl Cluster for ClusterFront {
 
     type BackupStream = backup::Chunks;
 
-    async fn backup(
-        &self,
-        request: Request<wire::BackupRequest>,
-    ) -> Result<Response<Self::BackupStream>, Status> {
+    async fn backup(&self, request: Request<wire::BackupRequest>) -> Answer<Self::BackupStream> {
         self.permitted(request, "backups").await?;
         let server = &self.server;
         let confirmed = async { Ok(server.registrar.backup(&server.version).await?) };

@@ -7,9 +7,9 @@
 //! Invariant: when this side ends a stream with a status, it has answered every call that it
 //! accepted. So a call without an answer was not done.
 
+use super::Front;
 use super::convert;
 use super::door::Shown;
-use super::objects::ObjectsFront;
 use crate::audit;
 use crate::authenticate::Identity;
 use crate::error::VerbError;
@@ -113,43 +113,33 @@ fn start(
         trace::adopt(&span, &call.trace);
         span
     };
-    let (front, number) = (ObjectsFront::new(server.clone()), call.number);
+    let (front, number) = (Front::of(server), call.number);
     let caller = convert::identified(identity.clone(), call.request_id.as_bytes());
     // Each verb's work in a box of its own size.
     let said: BoxFuture<'static, Result<Said, Status>> = match (caller, call.verb) {
         (Err(error), _) => futures::future::ready(Err(error.into())).boxed(),
         (Ok(caller), Some(Verb::Get(request))) => async move {
-            let found = front
-                .in_turn(&caller, request, ObjectsFront::read_one)
-                .await?;
+            let found = front.in_turn(&caller, request, Front::read_one).await?;
             Ok(Said::Object(found))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Create(request))) => async move {
-            let made = front
-                .in_turn(&caller, request, ObjectsFront::write_new)
-                .await?;
+            let made = front.in_turn(&caller, request, Front::write_new).await?;
             Ok(Said::Written(made))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Update(request))) => async move {
-            let changed = front
-                .in_turn(&caller, request, ObjectsFront::write_over)
-                .await?;
+            let changed = front.in_turn(&caller, request, Front::write_over).await?;
             Ok(Said::Written(changed))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Patch(request))) => async move {
-            let changed = front
-                .in_turn(&caller, request, ObjectsFront::write_patch)
-                .await?;
+            let changed = front.in_turn(&caller, request, Front::write_patch).await?;
             Ok(Said::Written(changed))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Delete(request))) => async move {
-            let deleted = front
-                .in_turn(&caller, request, ObjectsFront::remove)
-                .await?;
+            let deleted = front.in_turn(&caller, request, Front::remove).await?;
             Ok(Said::Deleted(deleted))
         }
         .boxed(),

@@ -1,42 +1,26 @@
 //! `pontoon.v1.History`.
 
 use super::convert::{caller, object, target};
-use super::objects::{ObjectsFront, foretold, selection};
+use super::objects::{foretold, selection};
+use super::{Answer, Front};
 use crate::error::VerbError;
-use crate::server::ApiServer;
 use crate::verbs::Purpose;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::history_server::History;
-use std::sync::Arc;
-use tonic::{Request, Response, Status};
-
-pub(crate) struct HistoryFront {
-    server: Arc<ApiServer>,
-    /// Its limits and counters hold for these calls too.
-    objects: ObjectsFront,
-}
-
-type Answer<T> = Result<Response<T>, Status>;
-
-impl HistoryFront {
-    pub(super) fn new(server: Arc<ApiServer>) -> Self {
-        let objects = ObjectsFront::new(server.clone());
-        Self { server, objects }
-    }
-}
+use tonic::{Request, Response};
 
 #[tonic::async_trait]
-impl History for HistoryFront {
+impl History for Front {
     async fn list(&self, request: Request<wire::HistoryRequest>) -> Answer<wire::HistoryResponse> {
         let caller = caller(&request)?;
         let work = self.server.verbs.changes(&caller, request.into_inner());
-        self.objects.run(&caller, work).await.map(Response::new)
+        self.run(&caller, work).await.map(Response::new)
     }
 
     async fn undo(&self, request: Request<wire::UndoRequest>) -> Answer<wire::UndoResponse> {
         let (caller, verbs) = (caller(&request)?, &self.server.verbs);
         let work = Box::pin(verbs.undo(&caller, request.get_ref()));
-        let (mut answer, forecast) = self.objects.run(&caller, work).await?;
+        let (mut answer, forecast) = self.run(&caller, work).await?;
         answer.forecast = forecast.map(|mut forecast| {
             verbs.conceal(&caller.identity, &mut forecast);
             wire::PlanResponse {
@@ -55,7 +39,7 @@ impl History for HistoryFront {
     ) -> Answer<wire::LocateTimeResponse> {
         let caller = caller(&request)?;
         let work = self.server.verbs.locate(&caller, request.into_inner());
-        self.objects.run(&caller, work).await.map(Response::new)
+        self.run(&caller, work).await.map(Response::new)
     }
 
     async fn recall(&self, request: Request<wire::RecallRequest>) -> Answer<wire::ListResponse> {
@@ -84,9 +68,6 @@ impl History for HistoryFront {
                 ..Default::default()
             })
         };
-        self.objects
-            .run(&caller, Box::pin(work))
-            .await
-            .map(Response::new)
+        self.run(&caller, Box::pin(work)).await.map(Response::new)
     }
 }

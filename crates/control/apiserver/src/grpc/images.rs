@@ -2,9 +2,9 @@
 //! the node.
 
 use super::convert::caller;
+use super::{Answer, Front};
 use crate::error::VerbError;
 use crate::limits::TUNNEL_OPEN;
-use crate::server::ApiServer;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_wire::node::v1 as node;
@@ -14,22 +14,11 @@ use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::image_transfers_server::ImageTransfers;
 use pontoon_wire::pontoon::v1::images_server::Images;
 use prost::Message as _;
-use std::sync::Arc;
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 use wire::images_order::Order;
 use wire::images_request::Part;
 use wire::images_update::Update;
-
-pub(super) struct ImagesFront {
-    server: Arc<ApiServer>,
-}
-
-impl ImagesFront {
-    pub(super) const fn new(server: Arc<ApiServer>) -> Self {
-        Self { server }
-    }
-}
 
 /// The order as a node gets it.
 fn for_node(order: wire::ImagesOrder) -> Result<node::ImagesTunnel, Status> {
@@ -47,11 +36,11 @@ fn for_node(order: wire::ImagesOrder) -> Result<node::ImagesTunnel, Status> {
 }
 
 #[tonic::async_trait]
-impl Images for ImagesFront {
+impl Images for Front {
     async fn manage(
         &self,
         request: Request<Streaming<wire::ImagesRequest>>,
-    ) -> Result<Response<wire::ImagesResponse>, Status> {
+    ) -> Answer<wire::ImagesResponse> {
         let mut updates = self.follow(request).await?.into_inner();
         while let Some(update) = updates.try_next().await? {
             if let Some(Update::Result(images)) = update.update {
@@ -63,13 +52,13 @@ impl Images for ImagesFront {
 }
 
 #[tonic::async_trait]
-impl ImageTransfers for ImagesFront {
+impl ImageTransfers for Front {
     type FollowStream = BoxStream<'static, Result<wire::ImagesUpdate, Status>>;
 
     async fn follow(
         &self,
         request: Request<Streaming<wire::ImagesRequest>>,
-    ) -> Result<Response<Self::FollowStream>, Status> {
+    ) -> Answer<Self::FollowStream> {
         let identity = caller(&request)?.identity;
         self.server
             .verbs

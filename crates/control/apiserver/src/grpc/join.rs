@@ -3,7 +3,7 @@
 
 use super::cluster::member;
 use super::convert::caller;
-use crate::server::ApiServer;
+use super::{Answer, Front};
 use pontoon_administration::{
     AgentPlace, AgentRequest, MemberView, ReplaceRequest, ServerPlace, ServerRequest,
 };
@@ -15,16 +15,6 @@ use pontoon_wire::pontoon::v1::join_server::Join;
 use pontoon_wire::pontoon::v1::replacement_server::Replacement;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
-
-pub(super) struct JoinFront {
-    server: Arc<ApiServer>,
-}
-
-impl JoinFront {
-    pub(super) const fn new(server: Arc<ApiServer>) -> Self {
-        Self { server }
-    }
-}
 
 fn authority(handed: Handed) -> wire::Authority {
     wire::Authority {
@@ -59,22 +49,12 @@ fn message(place: ServerPlace, keyring: Vec<u8>) -> wire::JoinServerResponse {
 }
 
 /// For a damaged member, on the peers' port alone.
-pub(crate) struct ReplacementFront {
-    server: Arc<ApiServer>,
-}
-
-impl ReplacementFront {
-    pub(crate) const fn new(server: Arc<ApiServer>) -> Self {
-        Self { server }
-    }
-}
-
 #[tonic::async_trait]
-impl Replacement for ReplacementFront {
+impl Replacement for Front {
     async fn replace(
         &self,
         request: Request<wire::ReplaceRequest>,
-    ) -> Result<Response<wire::JoinServerResponse>, Status> {
+    ) -> Answer<wire::JoinServerResponse> {
         // Not refused to who was removed: a repeated request finds its place again.
         let caller = request.extensions().get::<Caller>().cloned();
         let Some(Caller(Some(caller))) = caller else {
@@ -99,11 +79,11 @@ impl Replacement for ReplacementFront {
 }
 
 #[tonic::async_trait]
-impl Join for JoinFront {
+impl Join for Front {
     async fn server(
         &self,
         request: Request<wire::JoinServerRequest>,
-    ) -> Result<Response<wire::JoinServerResponse>, Status> {
+    ) -> Answer<wire::JoinServerResponse> {
         let sent = request.into_inner();
         let request = ServerRequest {
             token: sent.token,
@@ -121,7 +101,7 @@ impl Join for JoinFront {
     async fn agent(
         &self,
         request: Request<wire::JoinAgentRequest>,
-    ) -> Result<Response<wire::JoinAgentResponse>, Status> {
+    ) -> Answer<wire::JoinAgentResponse> {
         let sent = request.into_inner();
         let request = AgentRequest {
             token: sent.token,
@@ -145,10 +125,7 @@ impl Join for JoinFront {
         }))
     }
 
-    async fn renew(
-        &self,
-        request: Request<wire::RenewRequest>,
-    ) -> Result<Response<wire::RenewResponse>, Status> {
+    async fn renew(&self, request: Request<wire::RenewRequest>) -> Answer<wire::RenewResponse> {
         let caller = caller(&request)?;
         let (registrar, csr) = (&self.server.registrar, &request.get_ref().csr);
         let place = match request.extensions().get::<Arc<CertificateSummary>>() {

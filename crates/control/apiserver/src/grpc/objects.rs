@@ -4,20 +4,18 @@ use super::convert::{
     caller, document, from_json, kind_info, manager, named, object, options, target,
 };
 use super::demand::{Call, Demand};
+use super::{Answer, Front};
 use super::{exchange, listeners, sets};
 use crate::error::VerbError;
 use crate::gates::Holder;
 use crate::gates::Take as _;
-use crate::metrics::Finished;
 use crate::planner::{Fate, PodForecast};
 use crate::request::{
     Caller, DeleteOptions, Freshness, ListOptions, PatchBody, Target, Verb, WatchOptions,
     WatchStart, Written,
 };
-use crate::respond;
 use crate::reviews::Question;
 use crate::selection::Selection;
-use crate::server::ApiServer;
 use crate::verbs::apply::culprit;
 use crate::verbs::managed_by;
 use crate::verbs::{Action, Applied, Event, EventKind, Planned, Purpose};
@@ -31,38 +29,13 @@ use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::objects_server::Objects;
 use std::pin::Pin;
-use std::sync::Arc;
 use tonic::{Code, Request, Response, Status, Streaming};
 use wire::watch_event::Type;
 
 /// Bytes of one list's answer: the rest is on the next page, whatever limit was asked for.
 const LIST_BYTES: usize = MAX_MESSAGE_BYTES / 2;
 
-pub(crate) struct ObjectsFront {
-    pub(super) server: Arc<ApiServer>,
-}
-
-type Answer<T> = Result<Response<T>, Status>;
-
-impl ObjectsFront {
-    pub(super) const fn new(server: Arc<ApiServer>) -> Self {
-        Self { server }
-    }
-
-    /// Runs one request within the limits, and counts it.
-    pub(super) async fn run<T, F>(&self, caller: &Caller, work: F) -> Result<T, Status>
-    where
-        F: Future<Output = Result<T, VerbError>> + Send,
-    {
-        let finished = Finished::start("grpc");
-        let result = match self.server.gates.request(&caller.identity) {
-            Ok(_place) => work.await,
-            Err(error) => Err(error),
-        };
-        finished.with(result.as_ref().map_or_else(respond::http_code, |_| 200));
-        result.map_err(Status::from)
-    }
-
+impl Front {
     /// Runs a call of this service on the seats of its flow. The door does that for other services.
     pub(super) async fn in_turn<'a, M: Call + Send, T, F>(
         &'a self,
@@ -94,7 +67,7 @@ impl ObjectsFront {
     }
 
     /// The object of a call, decoded only for a caller who has the right.
-    async fn permitted(
+    async fn decode(
         &self,
         caller: &Caller,
         verb: Verb,
@@ -114,10 +87,7 @@ impl ObjectsFront {
             return Box::pin(listeners::get(&self.server, caller, target)).await;
         }
         let target = named(&self.server.verbs, Purpose::Read, request.target).await?;
-        let freshness = match request.at_revision {
-            0 => Freshness::Newest,
-            revision => Freshness::Exact(Revision(revision)),
-        };
+        let freshness = freshness(request.at_revision);
         if target.subresource == "scale" {
             return self
                 .server
@@ -146,10 +116,7 @@ impl ObjectsFront {
         let _turn = self.server.gates.turn_to_list(&caller.identity).await;
         let target = target(&self.server.verbs, Purpose::Read, request.target).await?;
         let options = ListOptions {
-            freshness: match request.at_revision {
-                0 => Freshness::Newest,
-                revision => Freshness::Exact(Revision(revision)),
-            },
+            freshness: freshness(request.at_revision),
             selection: selection(&target, &request.label_selector, &request.field_selector)?,
             limit: (request.limit > 0)
                 .then(|| usize::try_from(request.limit).unwrap_or(usize::MAX)),
@@ -178,7 +145,7 @@ impl ObjectsFront {
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let sent = self
-            .permitted(caller, Verb::Patch, &target, &request.patch)
+            .decode(caller, Verb::Patch, &target, &request.patch)
             .await?;
         let patch = match wire::patch_request::Type::try_from(request.r#type) {
             Ok(wire::patch_request::Type::Json) => PatchBody::Json(sent.value),
@@ -228,7 +195,7 @@ impl ObjectsFront {
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let body = self
-            .permitted(caller, Verb::Update, &target, &request.json)
+            .decode(caller, Verb::Update, &target, &request.json)
             .await?;
         managed_by(
             manager,
@@ -275,7 +242,7 @@ impl ObjectsFront {
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let body = self
-            .permitted(caller, Verb::Create, &target, &request.json)
+            .decode(caller, Verb::Create, &target, &request.json)
             .await?;
         match target.subresource.as_str() {
             "binding" => {
@@ -440,6 +407,13 @@ pub(super) fn selection(
     )
 }
 
+const fn freshness(at_revision: u64) -> Freshness {
+    match at_revision {
+        0 => Freshness::Newest,
+        revision => Freshness::Exact(Revision(revision)),
+    }
+}
+
 fn written(written: Written) -> wire::WriteResponse {
     wire::WriteResponse {
         object: Some(from_json(written.json)),
@@ -506,7 +480,7 @@ fn event(target: &Target, event: Event) -> wire::WatchEvent {
 }
 
 #[tonic::async_trait]
-impl Objects for ObjectsFront {
+impl Objects for Front {
     async fn get(&self, request: Request<wire::GetRequest>) -> Answer<wire::Object> {
         let caller = caller(&request)?;
         self.in_turn(&caller, request.into_inner(), Self::read_one)

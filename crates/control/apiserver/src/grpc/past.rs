@@ -1,38 +1,23 @@
 //! `pontoon.v1.Past`.
 
 use super::convert::caller;
-use super::objects::ObjectsFront;
+use super::{Answer, Front};
 use crate::error::VerbError;
 use crate::request::{Freshness, Target, Verb};
-use crate::server::ApiServer;
 use futures::{StreamExt as _, stream::BoxStream};
 use pontoon_api::kinds;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::past_server::Past;
-use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
-pub(super) struct PastFront {
-    server: Arc<ApiServer>,
-    /// Its limits and counters hold for these calls too.
-    objects: ObjectsFront,
-}
-
-impl PastFront {
-    pub(super) fn new(server: Arc<ApiServer>) -> Self {
-        let objects = ObjectsFront::new(server.clone());
-        Self { server, objects }
-    }
-}
-
 #[tonic::async_trait]
-impl Past for PastFront {
+impl Past for Front {
     type SearchLogsStream = BoxStream<'static, Result<wire::FoundLines, Status>>;
 
     async fn search_logs(
         &self,
         request: Request<wire::SearchLogsRequest>,
-    ) -> Result<Response<Self::SearchLogsStream>, Status> {
+    ) -> Answer<Self::SearchLogsStream> {
         let (caller, verbs) = (caller(&request)?, &self.server.verbs);
         let asked = request.into_inner();
         let permit = self.server.gates.watch(&caller.identity)?;
@@ -59,7 +44,7 @@ impl Past for PastFront {
     async fn usage_history(
         &self,
         request: Request<wire::UsageHistoryRequest>,
-    ) -> Result<Response<wire::UsageHistoryResponse>, Status> {
+    ) -> Answer<wire::UsageHistoryResponse> {
         let (caller, verbs) = (caller(&request)?, &self.server.verbs);
         let asked = request.into_inner();
         let work = Box::pin(async {
@@ -71,7 +56,7 @@ impl Past for PastFront {
                 .usage_history(&asked.kind, &object, asked.since_seconds)
                 .await
         });
-        self.objects.run(&caller, work).await.map(Response::new)
+        self.run(&caller, work).await.map(Response::new)
     }
 }
 

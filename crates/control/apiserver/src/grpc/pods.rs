@@ -1,11 +1,11 @@
 //! `pontoon.v1.Pods`: logs, exec and port-forward, through the session of the pod's node.
 
 use super::convert::caller;
+use super::{Answer, Front};
 use crate::error::VerbError;
 use crate::gates::WatchPermit;
 use crate::limits::{ABORT_DELAY, TUNNEL_FRAMES, TUNNEL_OPEN};
 use crate::request::{Caller, Freshness, Target, Verb};
-use crate::server::ApiServer;
 use futures::{Stream, StreamExt as _};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::{Resource as _, kinds};
@@ -26,21 +26,13 @@ use wire::forward_data::Data;
 
 type ExecStream = ReceiverStream<Result<wire::ExecOutput, Status>>;
 
-pub(super) struct PodsFront {
-    server: Arc<ApiServer>,
-}
-
-impl PodsFront {
-    pub(super) const fn new(server: Arc<ApiServer>) -> Self {
-        Self { server }
-    }
-
+impl Front {
     /// Serves `exec` or `attach`.
     async fn enter(
         &self,
         request: Request<Streaming<wire::ExecInput>>,
         subresource: &str,
-    ) -> Result<Response<ExecStream>, Status> {
+    ) -> Answer<ExecStream> {
         let caller = caller(&request)?;
         let permit = self.server.gates.watch(&caller.identity)?;
         let mut input = request.into_inner();
@@ -128,16 +120,13 @@ fn stdin_of(input: Option<Input>) -> Option<Frame> {
 }
 
 #[tonic::async_trait]
-impl Pods for PodsFront {
+impl Pods for Front {
     type LogsStream = Pin<Box<dyn Stream<Item = Result<wire::LogChunk, Status>> + Send>>;
     type ExecStream = ExecStream;
     type AttachStream = ExecStream;
     type PortForwardStream = ReceiverStream<Result<wire::ForwardData, Status>>;
 
-    async fn logs(
-        &self,
-        request: Request<wire::LogsRequest>,
-    ) -> Result<Response<Self::LogsStream>, Status> {
+    async fn logs(&self, request: Request<wire::LogsRequest>) -> Answer<Self::LogsStream> {
         let caller = caller(&request)?;
         let sent = request.into_inner();
         let permit = self.server.gates.watch(&caller.identity)?;
@@ -183,24 +172,18 @@ impl Pods for PodsFront {
         })))
     }
 
-    async fn exec(
-        &self,
-        request: Request<Streaming<wire::ExecInput>>,
-    ) -> Result<Response<ExecStream>, Status> {
+    async fn exec(&self, request: Request<Streaming<wire::ExecInput>>) -> Answer<ExecStream> {
         self.enter(request, "exec").await
     }
 
-    async fn attach(
-        &self,
-        request: Request<Streaming<wire::ExecInput>>,
-    ) -> Result<Response<ExecStream>, Status> {
+    async fn attach(&self, request: Request<Streaming<wire::ExecInput>>) -> Answer<ExecStream> {
         self.enter(request, "attach").await
     }
 
     async fn port_forward(
         &self,
         request: Request<Streaming<wire::ForwardData>>,
-    ) -> Result<Response<Self::PortForwardStream>, Status> {
+    ) -> Answer<Self::PortForwardStream> {
         let caller = caller(&request)?;
         let permit = self.server.gates.watch(&caller.identity)?;
         let mut input = request.into_inner();

@@ -1,42 +1,28 @@
 //! `pontoon.v1.Recovery` and `pontoon.v1.PeerRecovery`.
 
 use super::backup;
-use super::convert::caller;
+use super::{Answer, Front};
 use crate::local_server::LocalServer;
-use crate::server::ApiServer;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::peer_recovery_server::PeerRecovery;
 use pontoon_wire::pontoon::v1::recovery_server::Recovery;
-use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
-pub(super) struct RecoveryFront(pub(super) Arc<ApiServer>);
-
-impl RecoveryFront {
+impl Front {
     fn local(&self) -> Result<&dyn LocalServer, Status> {
-        let local = self.0.local.get().map(|local| &**local);
+        let local = self.server.local.get().map(|local| &**local);
         local.ok_or_else(|| Status::unimplemented("this server has no disk of its own"))
-    }
-
-    /// The message of a caller who may administer this resource.
-    async fn permitted<T: Send>(&self, request: Request<T>, resource: &str) -> Result<T, Status> {
-        let identity = caller(&request)?.identity;
-        self.0
-            .verbs
-            .permit_administration(&identity, resource)
-            .await?;
-        Ok(request.into_inner())
     }
 }
 
 #[tonic::async_trait]
-impl Recovery for RecoveryFront {
+impl Recovery for Front {
     type BackupStream = backup::Chunks;
 
     async fn conditions(
         &self,
         request: Request<wire::ServerConditionsRequest>,
-    ) -> Result<Response<wire::ServerConditions>, Status> {
+    ) -> Answer<wire::ServerConditions> {
         self.permitted(request, "members").await?;
         let local = self.local()?;
         let mut servers = vec![local.condition()];
@@ -47,9 +33,9 @@ impl Recovery for RecoveryFront {
     async fn backup(
         &self,
         request: Request<wire::HeldBackupRequest>,
-    ) -> Result<Response<Self::BackupStream>, Status> {
+    ) -> Answer<Self::BackupStream> {
         self.permitted(request, "backups").await?;
-        let (server, local) = (&self.0, self.local()?);
+        let (server, local) = (&self.server, self.local()?);
         let held = async {
             Ok(server
                 .registrar
@@ -58,29 +44,23 @@ impl Recovery for RecoveryFront {
         Ok(Response::new(backup::send(server, held).await?))
     }
 
-    async fn recover(
-        &self,
-        request: Request<wire::RecoverRequest>,
-    ) -> Result<Response<wire::RecoveryPlan>, Status> {
+    async fn recover(&self, request: Request<wire::RecoverRequest>) -> Answer<wire::RecoveryPlan> {
         let sent = self.permitted(request, "members").await?;
         Ok(Response::new(self.local()?.recover(sent).await?))
     }
 
-    async fn meet(
-        &self,
-        request: Request<wire::MeetRequest>,
-    ) -> Result<Response<wire::MeetResponse>, Status> {
+    async fn meet(&self, request: Request<wire::MeetRequest>) -> Answer<wire::MeetResponse> {
         let sent = self.permitted(request, "members").await?;
         Ok(Response::new(self.local()?.meet(sent)))
     }
 }
 
 #[tonic::async_trait]
-impl PeerRecovery for RecoveryFront {
+impl PeerRecovery for Front {
     async fn condition(
         &self,
         _: Request<wire::ServerConditionsRequest>,
-    ) -> Result<Response<wire::ServerCondition>, Status> {
+    ) -> Answer<wire::ServerCondition> {
         Ok(Response::new(self.local()?.condition()))
     }
 }

@@ -1,7 +1,8 @@
 //! `pontoon.v1.Sets`.
 
 use super::convert::{caller, manager, options};
-use super::objects::{ObjectsFront, documents, outcome};
+use super::objects::{documents, outcome};
+use super::{Answer, Front};
 use crate::error::VerbError;
 use crate::request::Caller;
 use crate::verbs::apply::culprit;
@@ -13,18 +14,18 @@ use pontoon_wire::pontoon::v1::sets_server::Sets;
 use tonic::{Request, Response, Status};
 
 #[tonic::async_trait]
-impl Sets for ObjectsFront {
+impl Sets for Front {
     async fn apply(
         &self,
         request: Request<wire::ApplySetRequest>,
-    ) -> Result<Response<wire::ApplySetResponse>, Status> {
+    ) -> Answer<wire::ApplySetResponse> {
         let caller = caller(&request)?;
         let work = self.in_turn(&caller, request.into_inner(), Self::write_set);
         answer(culprit::of(work).await)
     }
 }
 
-impl ObjectsFront {
+impl Front {
     async fn write_set(
         &self,
         caller: &Caller,
@@ -62,9 +63,7 @@ impl ObjectsFront {
 }
 
 /// The answer to an apply. A refusal names its object in a trailer.
-pub(super) fn answer<T>(
-    (result, culprit): (Result<T, Status>, Option<usize>),
-) -> Result<Response<T>, Status> {
+pub(super) fn answer<T>((result, culprit): (Result<T, Status>, Option<usize>)) -> Answer<T> {
     result.map(Response::new).map_err(|mut status| {
         if let Some(index) = culprit {
             status

@@ -1,6 +1,6 @@
 //! The port from the driver to the nodes of a move. The simulation has nodes of its own.
 
-use super::transfer::{self, Counters};
+use super::transfer::{Counters, Tunnels};
 use crate::Inner;
 use bytes::Bytes;
 use pontoon_leader::internal::async_trait;
@@ -48,29 +48,10 @@ pub trait Transfer: Send {
 #[async_trait]
 impl Nodes for Inner {
     async fn connect(&self, from: &str, to: &str) -> Result<Box<dyn Transfer>, MoveError> {
-        let opened = transfer::Transfer::open(self, from, to).await;
-        Ok(Box::new(opened.map_err(MoveError::Node)?))
+        Ok(Box::new(Tunnels::open(self, from, to).await?))
     }
 
     async fn record(&self, node: &str, events: &[Bytes]) {
         self.write_events(node, events).await;
-    }
-}
-
-#[async_trait]
-impl Transfer for transfer::Transfer {
-    async fn begin(
-        &mut self,
-        source: &str,
-        copy: ReceiveVolume,
-        counters: &Counters,
-    ) -> Result<(), MoveError> {
-        let begun = Self::begin(self, source, copy, counters).await;
-        begun.map_err(MoveError::Node)
-    }
-
-    async fn pass(&mut self, order: Order, counters: &Counters) -> Result<MoveReport, MoveError> {
-        let report = Self::pass(self, order, counters).await;
-        report.map_err(MoveError::Node)
     }
 }

@@ -1,9 +1,12 @@
 //! One volume on its way: the tunnels to its two nodes, joined. See `node/v1/moves.proto`.
 
+use super::nodes::MoveError::{self, Node};
+use super::nodes::Transfer;
 use crate::limits::MOVE_SILENCE;
 use crate::{Inner, Tunnel};
 use bytes::Bytes;
 use pontoon_identity::places::Holder;
+use pontoon_leader::internal::async_trait;
 use pontoon_wire::internal::compat;
 use pontoon_wire::internal::node::v1::move_order::Order;
 use pontoon_wire::internal::node::v1::open_tunnel::Request;
@@ -25,7 +28,7 @@ pub struct Counters {
     pub(super) sent_bytes: AtomicU64,
 }
 
-pub(super) struct Transfer {
+pub(super) struct Tunnels {
     source: End,
     destination: End,
 }
@@ -49,14 +52,14 @@ async fn send(to: &mpsc::Sender<TunnelFrame>, bytes: Bytes) {
 }
 
 impl End {
-    async fn open(inner: &Inner, node: &str) -> Result<Self, String> {
+    async fn open(inner: &Inner, node: &str) -> Result<Self, MoveError> {
         let request = Request::Move(MoveTunnel {});
         let tunnel = inner
             .open_tunnel(node, request, Holder::system("moves"))
             .await;
         Ok(Self {
             node: node.to_owned(),
-            tunnel: tunnel.map_err(|error| error.to_string())?,
+            tunnel: tunnel.map_err(|error| Node(error.to_string()))?,
             read_bytes: 0,
         })
     }
@@ -66,16 +69,16 @@ impl End {
         send(&self.tunnel.send, order.encode_to_vec().into()).await;
     }
 
-    async fn next(&mut self, counters: &Counters) -> Result<Said, String> {
+    async fn next(&mut self, counters: &Counters) -> Result<Said, MoveError> {
         let node = &self.node;
         loop {
             let frame = tokio::time::timeout(MOVE_SILENCE, self.tunnel.receive.recv()).await;
-            let frame = frame.map_err(|_| format!("node {node} does not answer"))?;
+            let frame = frame.map_err(|_| Node(format!("node {node} does not answer")))?;
             match frame.and_then(|frame| frame.frame) {
                 Some(Frame::Stdout(changes)) => return Ok(Said::Changes(changes)),
                 Some(Frame::Stderr(report)) => {
                     let report = MoveReport::decode(report)
-                        .map_err(|error| format!("the report of node {node}: {error}"))?;
+                        .map_err(|error| Node(format!("the report of node {node}: {error}")))?;
                     let more = report.read_bytes.saturating_sub(self.read_bytes);
                     self.read_bytes += more;
                     counters.read_bytes.fetch_add(more, Relaxed);
@@ -85,41 +88,43 @@ impl End {
                 }
                 Some(Frame::ExitCode(0)) => return Ok(Said::End),
                 Some(Frame::Error(why)) if compat::is_unknown_tunnel(&why) => {
-                    return Err(format!(
+                    return Err(Node(format!(
                         "the agent of node {node} is too old to move volumes"
-                    ));
+                    )));
                 }
-                Some(Frame::Error(why)) => return Err(format!("node {node}: {why}")),
-                Some(Frame::Lost(why)) => return Err(why),
-                _ => return Err(format!("the stream from node {node} broke off")),
+                Some(Frame::Error(why)) => return Err(Node(format!("node {node}: {why}"))),
+                Some(Frame::Lost(why)) => return Err(Node(why)),
+                _ => return Err(Node(format!("the stream from node {node} broke off"))),
             }
         }
     }
 
-    async fn done(&mut self, counters: &Counters) -> Result<MoveReport, String> {
+    async fn done(&mut self, counters: &Counters) -> Result<MoveReport, MoveError> {
         match self.next(counters).await? {
             Said::Done(report) => Ok(report),
-            _ => Err(format!("node {} did not do its step", self.node)),
+            _ => Err(Node(format!("node {} did not do its step", self.node))),
         }
     }
 }
 
-impl Transfer {
-    pub(super) async fn open(inner: &Inner, from: &str, to: &str) -> Result<Self, String> {
+impl Tunnels {
+    pub(super) async fn open(inner: &Inner, from: &str, to: &str) -> Result<Self, MoveError> {
         let (source, destination) = tokio::try_join!(End::open(inner, from), End::open(inner, to))?;
         Ok(Self {
             source,
             destination,
         })
     }
+}
 
-    /// Tells each node its volume.
-    pub(super) async fn begin(
+#[async_trait]
+impl Transfer for Tunnels {
+    async fn begin(
         &mut self,
         source: &str,
         mut copy: ReceiveVolume,
         counters: &Counters,
-    ) -> Result<(), String> {
+    ) -> Result<(), MoveError> {
         self.source.order(Order::Send(source.to_owned())).await;
         copy.used_bytes = self.source.done(counters).await?.used_bytes;
         counters.total_bytes.fetch_add(copy.used_bytes, Relaxed);
@@ -127,12 +132,7 @@ impl Transfer {
         Ok(())
     }
 
-    /// Carries a pass until the destination has stored it, and gives its report.
-    pub(super) async fn pass(
-        &mut self,
-        order: Order,
-        counters: &Counters,
-    ) -> Result<MoveReport, String> {
+    async fn pass(&mut self, order: Order, counters: &Counters) -> Result<MoveReport, MoveError> {
         self.source.order(order).await;
         let (source, to) = (&mut self.source, self.destination.tunnel.send.clone());
         let carry = async {
