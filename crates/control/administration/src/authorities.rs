@@ -13,6 +13,7 @@ mod nodes;
 
 use super::{ATTEMPTS, Registrar, RegistrarError, administrators_only, busy};
 use crate::limits::{AUTHORITIES_GRACE_MAX, AUTHORITIES_REQUEST_BYTES, AUTHORITIES_SILENT_MS};
+use crate::put;
 use pontoon_identity::Authorities;
 use pontoon_identity::Identity;
 use pontoon_identity::authority::generations::{Generations, Held, Stage};
@@ -20,7 +21,7 @@ use pontoon_identity::authority::requested::Requested;
 use pontoon_objects::VerbError;
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::{self, Member, Record, Wish};
-use pontoon_state::{Key, Precondition, Transaction, View, level};
+use pontoon_state::{Transaction, View, level};
 use pontoon_wire::pontoon::v1 as wire;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -302,18 +303,6 @@ impl Registrar {
 fn present(view: &View) -> impl Iterator<Item = (u64, Member)> + use<> {
     let members = records::members(view).into_iter();
     members.filter(|(_, member)| member.wish != Wish::Removed)
-}
-
-/// Adds the write of a record, on the condition that it has not changed since `view`.
-fn put<R: Record>(transaction: Transaction, view: &View, name: &str, record: &R) -> Transaction {
-    let key: Key = R::key(name);
-    let unchanged = match view.get(&key) {
-        Some(object) => Precondition::Revision(key.clone(), object.revision),
-        None => Precondition::Absent(key.clone()),
-    };
-    transaction
-        .require(unchanged)
-        .put(key, record.encoded(name))
 }
 
 fn failed(error: impl std::error::Error) -> RegistrarError {

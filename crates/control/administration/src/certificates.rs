@@ -6,7 +6,7 @@ use crate::limits::{REVOCATION_TTL, REVOCATIONS};
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Revision;
 use pontoon_identity::Identity;
-use pontoon_identity::{Authorities, Target};
+use pontoon_identity::Target;
 use pontoon_objects::VerbError;
 use pontoon_state::records::{Record as _, Revocation, Token};
 use pontoon_state::{Precondition, Transaction, View};
@@ -57,10 +57,7 @@ impl Registrar {
                 by: by.user.clone(),
             };
             let key = Revocation::key(&name);
-            let unchanged = match view.get(&key) {
-                Some(object) => Precondition::Revision(key.clone(), object.revision),
-                None => Precondition::Absent(key.clone()),
-            };
+            let unchanged = crate::unchanged(&view, key.clone());
             let mut transaction = Transaction::default().require(unchanged);
             if listed(&view, now).count() >= REVOCATIONS {
                 return Err(RegistrarError::Refused(format!(
@@ -97,14 +94,6 @@ impl Registrar {
         let now = self.world.now();
         let view = self.view().await?;
         Ok(listed(&view, now).collect())
-    }
-
-    /// The authorities with which the server started, and the time to judge them by.
-    ///
-    /// # Errors
-    /// [`RegistrarError::Refused`] where there are none.
-    pub fn known_authorities(&self) -> Result<(&Authorities, Timestamp), RegistrarError> {
-        Ok((&**self.first_authorities()?, self.world.now()))
     }
 }
 

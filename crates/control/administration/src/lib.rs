@@ -10,6 +10,7 @@ mod agents;
 pub mod authorities;
 mod backup;
 mod certificates;
+mod compat;
 pub mod limits;
 mod members;
 mod replacements;
@@ -23,9 +24,10 @@ use pontoon_identity::authority::ADMINISTRATORS;
 use pontoon_objects::User;
 use pontoon_objects::VerbError;
 use pontoon_state::level::TooOld;
-use pontoon_state::records::{Member, Record as _, Wish};
+use pontoon_state::records::{Member, Record, Wish};
 use pontoon_state::{
-    Keys, KeysError, Membership, MembershipError, Outcome, Refusal, Replica, Transaction, View,
+    Key, Keys, KeysError, Membership, MembershipError, Outcome, Precondition, Refusal, Replica,
+    Transaction, View,
 };
 use pontoon_world::World;
 use std::sync::{Arc, OnceLock};
@@ -192,6 +194,20 @@ async fn commit(
         Outcome::Refused(Refusal::Precondition { .. }) => Ok(None),
         Outcome::Refused(other) => Err(VerbError::Internal(other.to_string()).into()),
     }
+}
+
+/// That a record is still what `view` has.
+fn unchanged(view: &View, key: Key) -> Precondition {
+    match view.get(&key) {
+        Some(object) => Precondition::Revision(key, object.revision),
+        None => Precondition::Absent(key),
+    }
+}
+
+/// Adds the write of a record, on the condition that it has not changed since `view`.
+fn put<R: Record>(transaction: Transaction, view: &View, name: &str, record: &R) -> Transaction {
+    let guarded = transaction.require(unchanged(view, R::key(name)));
+    guarded.put(R::key(name), record.encoded(name))
 }
 
 fn busy() -> RegistrarError {

@@ -267,10 +267,7 @@ fn unknown(id: u64) -> RegistrarError {
 /// That a member's record is still what `view` has.
 fn unchanged(view: &View, id: u64) -> Precondition {
     let key = Member::key(&id.to_string());
-    match view.get(&key) {
-        Some(object) => Precondition::Revision(key, object.revision),
-        None => Precondition::Absent(key),
-    }
+    crate::unchanged(view, key)
 }
 
 /// That nobody was told to go of those who are counted on to stay.

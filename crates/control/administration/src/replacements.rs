@@ -40,12 +40,8 @@ impl Registrar {
     /// See [`RegistrarError`]: [`RegistrarError::Refused`] when the remaining voters are not a
     /// working majority, [`RegistrarError::Denied`] when the request can never succeed.
     pub async fn replace(&self, request: &ReplaceRequest) -> Result<ServerPlace, RegistrarError> {
-        for (field, address) in [
-            ("peer_address", &request.peer_address),
-            ("api_address", &request.api_address),
-        ] {
-            check_address(field, address)?;
-        }
+        check_address("peer_address", &request.peer_address)?;
+        check_address("api_address", &request.api_address)?;
         token::check_attempt(&request.attempt).map_err(RegistrarError::Invalid)?;
         for _ in 0..ATTEMPTS {
             let view = self.view().await?;

@@ -51,12 +51,8 @@ impl Registrar {
         &self,
         request: &ServerRequest,
     ) -> Result<ServerPlace, RegistrarError> {
-        for (field, address) in [
-            ("peer_address", &request.peer_address),
-            ("api_address", &request.api_address),
-        ] {
-            check_address(field, address)?;
-        }
+        check_address("peer_address", &request.peer_address)?;
+        check_address("api_address", &request.api_address)?;
         for _ in 0..ATTEMPTS {
             let view = self.view().await?;
             not_while_replacing(&view, "no server joins")?;

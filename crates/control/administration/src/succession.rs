@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::Node;
 use pontoon_identity::{Revoked, Target};
 use pontoon_objects::VerbError;
 use pontoon_state::records::{Record as _, Revocation, Token};
-use pontoon_state::{Precondition, Transaction, View};
+use pontoon_state::{Transaction, View};
 use std::time::Duration;
 
 /// The author of a join's revocations.
@@ -43,10 +43,7 @@ pub(super) fn take_name(
     let target = Target::Node(node.to_owned());
     let name = target.to_string();
     let (key, earlier) = (Revocation::key(&name), Revocation::find(view, &name));
-    let mut transaction = Transaction::default().require(match view.get(&key) {
-        Some(object) => Precondition::Revision(key.clone(), object.revision),
-        None => Precondition::Absent(key.clone()),
-    });
+    let mut transaction = Transaction::default().require(crate::unchanged(view, key.clone()));
     let has_node = view.of::<Node>().find("", node).is_some();
     let reason = match &earlier {
         Some((record, _)) if !record.reason.is_empty() => record.reason.clone(),

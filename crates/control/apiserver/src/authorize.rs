@@ -2,30 +2,14 @@
 //! refusals. A program that embeds the server can bring an [`Authorizer`] of its own.
 
 mod checks;
+mod compat;
+
+pub use compat::{Attributes, path_refusal, refusal};
 
 use crate::error::VerbError;
-use crate::request::user_of;
-use crate::request::{ResourceName, Verb};
+use crate::request::ResourceName;
 use pontoon_identity::Identity;
-use pontoon_objects::rbac::{Access, Request};
-use pontoon_state::View;
-
-/// What is asked, as rules see it.
-#[derive(Debug, Clone)]
-pub struct Attributes<'a> {
-    /// Who asks.
-    pub identity: &'a Identity,
-    /// What is to be done.
-    pub verb: Verb,
-    /// To which resource.
-    pub resource: &'a ResourceName,
-    /// To which part of it; empty for the whole.
-    pub subresource: &'a str,
-    /// Where; empty for the cluster or all namespaces.
-    pub namespace: &'a str,
-    /// To which object; empty for a collection.
-    pub name: &'a str,
-}
+use pontoon_objects::rbac::Request;
 
 /// Decides who may do what.
 pub trait Authorizer: Send + Sync + 'static {
@@ -53,42 +37,16 @@ pub struct BuiltIn;
 
 impl Authorizer for BuiltIn {
     fn authorize(&self, attributes: &Attributes<'_>) -> Result<(), String> {
-        without_store(attributes.identity, &attributes.request())
+        compat::without_store(attributes.identity, &attributes.request())
     }
 
     fn authorize_path(&self, identity: &Identity, path: &str) -> Result<(), String> {
-        without_store(identity, &reading(path))
+        compat::without_store(identity, &reading(path))
     }
 
     fn follows_roles(&self) -> bool {
         true
     }
-}
-
-impl Attributes<'_> {
-    fn request(&self) -> Request<'_> {
-        Request {
-            verb: self.verb.as_str(),
-            group: &self.resource.group,
-            resource: &self.resource.plural,
-            subresource: self.subresource,
-            namespace: self.namespace,
-            name: self.name,
-            ..Request::default()
-        }
-    }
-}
-
-/// Kubernetes' text for the refusal of a document.
-#[must_use]
-pub fn path_refusal(identity: &Identity, path: &str, why: &str) -> VerbError {
-    denial(identity, &reading(path), why)
-}
-
-/// Kubernetes' text for a refusal.
-#[must_use]
-pub fn refusal(attributes: &Attributes<'_>, why: &str) -> VerbError {
-    denial(attributes.identity, &attributes.request(), why)
 }
 
 /// The right to read a document of the server.
@@ -98,12 +56,6 @@ pub(crate) fn reading(path: &str) -> Request<'_> {
         path,
         ..Request::default()
     }
-}
-
-fn without_store(identity: &Identity, request: &Request<'_>) -> Result<(), String> {
-    Access::of(&View::default())
-        .decide(&user_of(identity), request)
-        .map(drop)
 }
 
 fn denial(identity: &Identity, request: &Request<'_>, why: &str) -> VerbError {
@@ -136,6 +88,7 @@ fn names(request: &Request<'_>) -> ResourceName {
 mod tests {
     use super::*;
     use crate::authenticate::{administrator, agent};
+    use crate::request::Verb;
 
     fn may(identity: &Identity, verb: Verb, plural: &str, namespace: &str, name: &str) -> bool {
         let (plural, group) = plural.split_once('.').unwrap_or((plural, ""));

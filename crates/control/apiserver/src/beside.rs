@@ -14,7 +14,8 @@ impl ApiServer {
         self.beside.get_or_init(|| routes);
     }
 
-    /// Demands the right to administer a part of the cluster, such as `backups`.
+    /// Demands the right to administer a part of the cluster, such as `backups`. It has a verb of
+    /// its own, so that a role which reads everything does not get the cluster's keys.
     ///
     /// # Errors
     /// 403, and 503 without a quorum.
@@ -23,7 +24,13 @@ impl ApiServer {
         identity: &Identity,
         part: &str,
     ) -> Result<(), VerbError> {
-        self.verbs.permit_administration(identity, part).await
+        let request = rbac::Request {
+            verb: "administer",
+            group: "cluster.pontoon",
+            resource: part,
+            ..rbac::Request::default()
+        };
+        self.verbs.permit(identity, &request).await
     }
 
     /// Demands the right to list a resource of the core group, in a namespace or in all.

@@ -13,8 +13,8 @@ use bytes::Bytes;
 use k8s_openapi::api::core::v1::{Namespace, Node};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::{Resource as _, Revision};
+use pontoon_objects::VerbError;
 use pontoon_objects::admission::encryption::is_on;
-use pontoon_objects::{Start, VerbError};
 use pontoon_policy::encryption::{self, Announcement, ENDPOINT, MARKER, Member, ROTATION};
 use pontoon_state::records::{MEMBERS, Record};
 use pontoon_state::{Change, Key, Object, Precondition, Transaction, View, Write};
@@ -125,8 +125,7 @@ impl Inner {
     pub(super) async fn take_key(&self, name: &str, note: &[u8]) -> Result<Bytes, VerbError> {
         let announced = read(note)?;
         let target = core_target(Node::RESOURCE, "", name);
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             let node = draft.current(&target)?;
             let record = NodeKey {
                 uid: node.object.meta.uid.to_string(),

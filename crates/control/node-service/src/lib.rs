@@ -66,8 +66,8 @@ use pontoon_api::recorder::{Budget, Recorder};
 use pontoon_identity::places::{Holder, Places};
 use pontoon_objects::services::RangeError;
 use pontoon_objects::services::ServiceAddresses;
+use pontoon_objects::{Done, Draft, Start, Stop, Target, VerbError, Writer};
 use pontoon_objects::{Origin, Request};
-use pontoon_objects::{Target, VerbError, Writer};
 use pontoon_state::Replica;
 use pontoon_wire::internal::node::v1 as wire;
 use pontoon_world::World;
@@ -243,6 +243,15 @@ fn down(message: wire::down::Message) -> wire::Down {
 }
 
 impl Inner {
+    /// Writes what a node has reported, on the newest view.
+    async fn write<T: Send>(
+        &self,
+        step: impl FnMut(&mut Draft<'_>) -> Result<T, Stop> + Send,
+    ) -> Result<Done<T>, VerbError> {
+        let writer = self.host.writer();
+        writer.write(self.own_request(), Start::Newest, step).await
+    }
+
     /// A request of the server to write what a node has reported.
     fn own_request(&self) -> Request {
         let mut request = self.host.own_request();

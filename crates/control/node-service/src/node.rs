@@ -10,7 +10,7 @@ use pontoon_objects::Target;
 use pontoon_objects::VerbError;
 use pontoon_objects::json::timestamp;
 use pontoon_objects::summaries::NodeSummary;
-use pontoon_objects::{Draft, Drafted, Start, Stop};
+use pontoon_objects::{Draft, Drafted, Stop};
 use pontoon_state::Key;
 use pontoon_types::internal::reports::UNREACHABLE_NODES;
 use serde_json::{Value, json};
@@ -39,8 +39,7 @@ impl Inner {
         sent: &Value,
     ) -> Result<String, VerbError> {
         let target = core_target(Node::RESOURCE, "", name);
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             if draft.view.get(&target.key()).is_none() {
                 return self.new_node(draft, &target, source, sent);
             }
@@ -93,12 +92,21 @@ impl Inner {
         let sent: Vec<Value> = serde_json::from_slice(conditions).map_err(|error| {
             VerbError::BadRequest(format!("conditions cannot be read: {error}"))
         })?;
+        self.edit_status(name, |node| merge_node_conditions(node, &sent))
+            .await
+    }
+
+    /// Changes the status of a node, within the rules of its kind.
+    pub(super) async fn edit_status(
+        &self,
+        name: &str,
+        edit: impl Fn(&mut Value) + Send + Sync,
+    ) -> Result<(), VerbError> {
         let target = core_target(Node::RESOURCE, "", name).part("status");
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             let current = draft.current(&target)?;
             let mut node = current.value.clone();
-            merge_node_conditions(&mut node, &sent);
+            edit(&mut node);
             Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
         });
         written.await.map(|_| ())

@@ -6,9 +6,9 @@ use crate::limits::{
 };
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
+use pontoon_objects::Draft;
 use pontoon_objects::VerbError;
 use pontoon_objects::write::{Current, StoredStatus};
-use pontoon_objects::{Draft, Start};
 use pontoon_state::{Object, RawJson, View};
 use pontoon_wire::node::v1::PodReport;
 use serde_json::json;
@@ -42,8 +42,7 @@ impl Inner {
         newest.reverse();
         for chunk in newest.chunks(REPORTS_PER_TRANSACTION) {
             if !self.write_with_others(node, chunk, Arc::default()).await {
-                let writer = self.host.writer();
-                let written = writer.write(self.own_request(), Start::Newest, |draft| {
+                let written = self.write(|draft| {
                     chunk.iter().for_each(|report| plan(draft, node, report));
                     Ok(())
                 });

@@ -9,7 +9,7 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceSlice};
 use pontoon_api::reservations::{Note, Reservation, has_claims};
 use pontoon_api::{decode, deletion};
-use pontoon_objects::{Catalogue, Start, Target, VerbError};
+use pontoon_objects::{Catalogue, Target, VerbError};
 use pontoon_state::{RawJson, View};
 use serde::Deserialize;
 use serde_json::json;
@@ -44,8 +44,7 @@ impl Inner {
 
     /// Deletes some, and says how many.
     async fn delete_slices(&self, node: &str, driver: &str) -> Result<usize, VerbError> {
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             let Some(kind) =
                 Catalogue::of(draft.view).by_kind("resource.k8s.io/v1", "ResourceSlice")
             else {

@@ -1,10 +1,6 @@
 //! A node's extended resources: those of its device plugins, and those that an operator wrote.
 
-use super::node::checked;
-use super::{Inner, core_target};
-use k8s_openapi::api::core::v1::Node;
-use pontoon_api::Resource as _;
-use pontoon_objects::Start;
+use super::Inner;
 use pontoon_objects::VerbError;
 use pontoon_wire::internal::node::v1::DeviceReport;
 use serde_json::{Map, Value};
@@ -18,19 +14,14 @@ impl Inner {
         name: &str,
         report: &DeviceReport,
     ) -> Result<(), VerbError> {
-        let target = core_target(Node::RESOURCE, "", name).part("status");
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
-            let current = draft.current(&target)?;
-            let mut node = current.value.clone();
+        let written = self.edit_status(name, |node| {
             for (resource, counts) in &report.devices {
                 for (list, count) in LISTS.into_iter().zip([counts.capacity, counts.allocatable]) {
                     node["status"][list][resource] = count.to_string().into();
                 }
             }
-            Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
         });
-        written.await.map(drop)
+        written.await
     }
 }
 

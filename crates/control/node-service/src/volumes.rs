@@ -9,8 +9,8 @@ use crate::unreadable::readable;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use pontoon_api::Resource as _;
 use pontoon_api::volume::{self, local};
+use pontoon_objects::VerbError;
 use pontoon_objects::volumes::{has_parameter, owner};
-use pontoon_objects::{Start, VerbError};
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::internal::node::v1::volume_order::Wish;
 use pontoon_wire::internal::node::v1::{self as wire, VolumeOrder, VolumeReport};
@@ -68,8 +68,7 @@ impl Inner {
             return Ok(());
         };
         let target = core_target(PersistentVolume::RESOURCE, "", &done.name);
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             let standing = order(draft.view, node, &target.key());
             let Some((_, volume)) = standing.filter(|(order, _)| order.wish == done.wish) else {
                 return Ok(None);

@@ -4,22 +4,18 @@ use super::{Accounts, internal};
 use crate::limits::{CONFLICT_RETRIES, TOKEN_KEYS};
 use pontoon_identity::TokenKeys;
 use pontoon_objects::VerbError;
+use pontoon_state::Transaction;
 use pontoon_state::records::{Record as _, TokenKeys as Stored};
-use pontoon_state::{Precondition, Transaction};
 
 impl Accounts {
     /// Adds a key, which signs from then on. With `retire` it removes all keys but the newest
     /// instead. Gives the number of keys that verify.
     pub async fn rotate(&self, retire: bool) -> Result<usize, VerbError> {
         self.keys().await?;
-        let key = Stored::key(Stored::NAME);
         for _ in 0..CONFLICT_RETRIES {
             let view = self.replica.read().await?;
-            let found = view
-                .get(&key)
-                .and_then(|found| Some((Stored::read(found)?, found.revision)));
-            let (mut record, revision) =
-                found.ok_or_else(|| internal("the keys for tokens cannot be read"))?;
+            let (mut record, _) = Stored::find(&view, Stored::NAME)
+                .ok_or_else(|| internal("the keys for tokens cannot be read"))?;
             if retire {
                 record.keys = record.keys.pop().into_iter().collect();
             } else if record.keys.len() < TOKEN_KEYS {
@@ -29,9 +25,7 @@ impl Accounts {
                     "there are {TOKEN_KEYS} keys for tokens: remove the old ones with --retire"
                 )));
             }
-            let put = Transaction::default()
-                .require(Precondition::Revision(key.clone(), revision))
-                .put(key.clone(), record.encoded(Stored::NAME));
+            let put = crate::put(Transaction::default(), &view, Stored::NAME, &record);
             if self.replica.propose(put).await?.committed().is_ok() {
                 return Ok(record.keys.len());
             }

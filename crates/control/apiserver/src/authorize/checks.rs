@@ -1,6 +1,6 @@
 //! The checks that verbs and fronts make.
 
-use super::{Attributes, denial, names};
+use super::{compat, denial};
 use crate::audit;
 use crate::authenticate::{ACCOUNT_PREFIX, ADMINISTRATORS, Identity, NODES};
 use crate::error::VerbError;
@@ -22,38 +22,13 @@ impl Verbs {
         identity: &Identity,
         request: &Request<'_>,
     ) -> Result<Grant, String> {
-        let is_administrator = identity.in_group(ADMINISTRATORS);
-        if self.authorizer.follows_roles() {
-            if is_administrator {
-                return Ok(Grant::default());
-            }
-            return Access::of(view).decide(&user_of(identity), request);
+        if !self.authorizer.follows_roles() {
+            return compat::ask(&*self.authorizer, identity, request).map(|()| Grant::default());
         }
-        let Request {
-            subresource,
-            namespace,
-            name,
-            path,
-            ..
-        } = *request;
-        let decided = match Verb::ALL.iter().find(|verb| verb.as_str() == request.verb) {
-            _ if !path.is_empty() => self.authorizer.authorize_path(identity, path),
-            _ if (request.group, request.resource)
-                == ("authentication.k8s.io", "selfsubjectreviews") =>
-            {
-                Ok(())
-            }
-            Some(&verb) => self.authorizer.authorize(&Attributes {
-                identity,
-                verb,
-                resource: &names(request),
-                subresource,
-                namespace,
-                name,
-            }),
-            None => is_administrator.then_some(()).ok_or_else(String::new),
-        };
-        decided.map(|()| Grant::default())
+        if identity.in_group(ADMINISTRATORS) {
+            return Ok(Grant::default());
+        }
+        Access::of(view).decide(&user_of(identity), request)
     }
 
     fn demand(
@@ -127,22 +102,6 @@ impl Verbs {
             ..Request::of(verb.as_str(), target)
         };
         self.permit(&caller.identity, &request).await
-    }
-
-    /// [`Verbs::permit`] for a part of the cluster's own administration. It has a verb of its own,
-    /// so that a role which reads everything does not get a backup with the cluster's keys.
-    pub(crate) async fn permit_administration(
-        &self,
-        identity: &Identity,
-        resource: &str,
-    ) -> Result<(), VerbError> {
-        let request = Request {
-            verb: "administer",
-            group: "cluster.pontoon",
-            resource,
-            ..Request::default()
-        };
-        self.permit(identity, &request).await
     }
 
     /// Whether the user may do anything to any resource, beside asking about themselves.

@@ -18,10 +18,7 @@ impl Authorities for Front {
         request: Request<wire::ReplaceAuthoritiesRequest>,
     ) -> Answer<wire::AuthoritiesStatus> {
         let (by, registrar) = (caller(&request)?.identity, &self.server.registrar);
-        self.server
-            .verbs
-            .permit_administration(&by, RESOURCE)
-            .await?;
+        self.server.permit_administration(&by, RESOURCE).await?;
         registrar
             .replace_authorities(request.get_ref(), &by)
             .await?;

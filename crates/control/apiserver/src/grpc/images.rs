@@ -61,7 +61,6 @@ impl ImageTransfers for Front {
     ) -> Answer<Self::FollowStream> {
         let identity = caller(&request)?.identity;
         self.server
-            .verbs
             .permit_administration(&identity, "images")
             .await?;
         let permit = self.server.gates.watch(&identity)?;

@@ -11,7 +11,7 @@ use super::Asked;
 use super::answer::Answer;
 use super::query::Query;
 use super::upgrade::Handshake;
-use super::websocket::{self, End, Socket};
+use super::websocket::{self, End, Socket, channelled};
 use crate::error::VerbError;
 use crate::gates::WatchPermit;
 use crate::request::{Freshness, Target, Verb};
@@ -19,7 +19,7 @@ use crate::respond;
 use crate::server::ApiServer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures::{SinkExt as _, StreamExt as _};
 use pontoon_node_service::{ExecOptions, Tunnel};
 use pontoon_state::Object;
@@ -198,10 +198,7 @@ pub(super) async fn answer(
 impl Dialect {
     fn write(self, channel: u8, bytes: &[u8]) -> Message {
         if self.binary {
-            let mut message = BytesMut::with_capacity(bytes.len() + 1);
-            message.extend_from_slice(&[channel]);
-            message.extend_from_slice(bytes);
-            return Message::Binary(message.freeze());
+            return Message::Binary(channelled(channel, bytes));
         }
         let mut text = String::from(char::from(b'0' + channel));
         STANDARD.encode_string(bytes, &mut text);

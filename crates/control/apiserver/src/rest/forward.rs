@@ -12,12 +12,12 @@ use super::exec::{Entered, enter};
 use super::query::Query;
 use super::spdy::{self, Decoder, Encoder, Frame};
 use super::upgrade::{Connection, Handshake, Receive};
-use super::websocket::End;
+use super::websocket::{End, channelled};
 use crate::error::VerbError;
 use crate::limits::{TUNNEL_FRAMES, TUNNELS_PER_NODE};
 use crate::request::Target;
 use crate::server::ApiServer;
-use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
+use bytes::{Buf as _, Bytes};
 use pontoon_node_service::{NodeService, Tunnel};
 use pontoon_state::Object;
 use pontoon_wire::node::v1 as wire;
@@ -273,13 +273,6 @@ enum Streams {
     Channels {
         data: u8,
     },
-}
-
-fn channelled(channel: u8, bytes: &[u8]) -> Bytes {
-    let mut message = BytesMut::with_capacity(bytes.len() + 1);
-    message.put_u8(channel);
-    message.put_slice(bytes);
-    message.freeze()
 }
 
 impl Streams {

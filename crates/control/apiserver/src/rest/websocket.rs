@@ -146,6 +146,11 @@ impl Handshake {
     }
 }
 
+/// A message of Kubernetes' subprotocols with channels.
+pub(super) fn channelled(channel: u8, bytes: &[u8]) -> bytes::Bytes {
+    [&[channel], bytes].concat().into()
+}
+
 /// How a conversation ends.
 pub(super) enum End {
     /// Everything was said.

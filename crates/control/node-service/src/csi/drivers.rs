@@ -7,7 +7,7 @@ use pontoon_api::validation::format;
 use pontoon_api::{Resource as _, kinds};
 use pontoon_csi::notes::{Pairs, Registration};
 use pontoon_objects::access::nodes::labels;
-use pontoon_objects::{Draft, Start, Stop, Target, VerbError};
+use pontoon_objects::{Draft, Stop, Target, VerbError};
 use pontoon_state::View;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -24,8 +24,7 @@ impl Inner {
         in_use: &BTreeSet<String>,
     ) -> Result<Pairs, VerbError> {
         let target = core_target(Node::RESOURCE, "", name);
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             let current = draft.current(&target)?;
             let mut node = current.value.clone();
             let (mut entries, mut ids, mut refusals) = (Vec::new(), Pairs::new(), Pairs::new());

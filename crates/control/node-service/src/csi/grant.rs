@@ -12,7 +12,7 @@ use k8s_openapi::api::storage::v1::{CSIDriver, CSIDriverSpec, VolumeAttachment};
 use pontoon_administration::accounts::OfPod;
 use pontoon_api::Resource as _;
 use pontoon_csi::notes::{Grant, Pairs, PodVolume, unique_name};
-use pontoon_objects::{Draft, Start, Stop, VerbError};
+use pontoon_objects::{Draft, Stop, VerbError};
 use pontoon_state::{Key, ObjectRef, View};
 use pontoon_wire::node::v1::AccountTokenRequest;
 use serde_json::json;
@@ -31,8 +31,7 @@ impl Inner {
         node: &str,
         asked: &PodVolume,
     ) -> Result<Grant, VerbError> {
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             let used = Used::find(draft.view, node, asked)?;
             let (spec, source) = used
                 .as_persistent()

@@ -12,7 +12,7 @@ use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{self, local};
 use pontoon_csi::local::{Adoption, FOUND_PREFIX, Names};
-use pontoon_objects::{Start, VerbError};
+use pontoon_objects::VerbError;
 use pontoon_state::{DecodeError, Key, Object, Summary, View};
 use serde_json::{Value, json};
 
@@ -39,8 +39,7 @@ impl Inner {
         volume: Value,
     ) -> Result<Adoption, VerbError> {
         let target = core_target(PersistentVolume::RESOURCE, "", name);
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             Ok(match judge(draft.view, node, name)? {
                 Adoption::Adopted => Ok(draft.create(&target, volume.clone())?.object),
                 other => Err(other),

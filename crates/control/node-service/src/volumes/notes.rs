@@ -11,9 +11,9 @@ use pontoon_api::deletion::Options;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::local;
 use pontoon_csi::local::{DAMAGED, Faults, Note, UNRESERVED};
+use pontoon_objects::VerbError;
 use pontoon_objects::json::items;
 use pontoon_objects::volumes::{SPACE, kept_since, owner};
-use pontoon_objects::{Start, VerbError};
 use pontoon_state::{Key, View};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -47,8 +47,7 @@ impl Inner {
     async fn write_space(&self, node: &str, space: Option<u64>) -> Result<(), VerbError> {
         let space = space.map(|bytes| Quantity::from_bytes(bytes.try_into().unwrap_or(i64::MAX)));
         let target = core_target(Node::RESOURCE, "", node).part("status");
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             let current = draft.current(&target)?;
             let mut object = current.value.clone();
             let capacity = object.pointer_mut("/status/capacity");
@@ -80,8 +79,7 @@ impl Inner {
             if changed(&view).is_none() {
                 continue;
             }
-            let writer = self.host.writer();
-            let written = writer.write(self.own_request(), Start::Newest, |draft| {
+            let written = self.write(|draft| {
                 if let Some((claim, object)) = changed(draft.view) {
                     let target = core_target(
                         PersistentVolumeClaim::RESOURCE,
@@ -102,8 +100,7 @@ impl Inner {
     /// Deletes a volume of this node that is only kept. Tells whether its deletion is ordered.
     async fn give_up(&self, node: &str, name: &str, why: &str) -> Result<bool, VerbError> {
         let target = core_target(PersistentVolume::RESOURCE, "", name);
-        let writer = self.host.writer();
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let written = self.write(|draft| {
             let volume = own_volume(draft.view, node, &target.key());
             let volume = volume.filter(|volume| kept_since(draft.view, volume).is_some());
             if volume.is_some() {

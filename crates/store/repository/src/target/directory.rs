@@ -273,7 +273,7 @@ mod tests {
         directory.prepare().unwrap();
         // Opening a pipe waits for its other end.
         let pipe = root.path().join("pipe");
-        rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
+        rustix::fs::mkfifoat(CWD, &pipe, rustix::fs::Mode::RWXU).unwrap();
         directory.patience = Duration::from_millis(10);
         for _ in 0..3 * DIRECTORY_HANGING_COUNT {
             let error = directory.get("pipe", None).unwrap_err();
