@@ -167,7 +167,7 @@ impl<'a> Trial<'a> {
         for note in plan.events {
             if note.kind == EventType::Warning {
                 self.warnings
-                    .insert(format!("{}: {}", work.1, note.message));
+                    .insert(format!("{}: {}", note.about.key, note.message));
             }
         }
         // Later runs of a CronJob are no part of a change, and a Job's pods never end in a

@@ -65,7 +65,9 @@ fn shown(view: &View, pod: Stored<'_, Pod>) -> String {
     let generated = pod
         .content()
         .is_ok_and(|pod| pod.metadata.generate_name.is_some());
-    if !generated {
+    // The pods of a StatefulSet have `generateName` too, but their names are fixed.
+    let controller = pod.object().controller().cloned();
+    if !generated || controller.is_some_and(|it| &*it.kind == "StatefulSet") {
         return pod.key().name.to_string();
     }
     let mut outermost = pod.object();

@@ -310,3 +310,26 @@ async fn a_pod_with_a_start_order_is_placed_if_its_job_runs() {
     today.put(pod).await;
     assert!(matches!(fate(), Fate::Made(Ok(_))));
 }
+
+#[tokio::test]
+async fn the_pods_of_a_stateful_set_have_their_real_names() {
+    let mut set = deployment(1, "v1", "1");
+    set["kind"] = json!("StatefulSet");
+    set["spec"]["serviceName"] = json!("web");
+    let forecast = Today::with_nodes(&["n1"]).await.forecast(set);
+    assert_eq!(lines(&forecast), ["+web-0 n1"]);
+}
+
+#[tokio::test]
+async fn a_warning_names_its_object() {
+    let forecast = Today::with_nodes(&["n1"]).await.forecast(json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+        "metadata": {"name": "shop", "namespace": "default"},
+        "spec": {"rules": [{"host": "shop.test", "http": {"paths": [{
+            "path": "/", "pathType": "Prefix",
+            "backend": {"service": {"name": "missing", "port": {"number": 80}}},
+        }]}}]},
+    }));
+    let names_it = |it: &String| it.starts_with("ingresses.networking.k8s.io/default/shop: ");
+    assert!(forecast.warnings.iter().any(names_it), "{forecast:?}");
+}
