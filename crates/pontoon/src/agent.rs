@@ -51,7 +51,7 @@ pub(crate) fn run(config: &Config) -> anyhow::Result<()> {
     let options = &*config.node;
     options.install_credential_providers()?;
     config.node_ip.map(address::check).transpose()?;
-    let data_dir = wiring::make_data_dir(config)?;
+    let data_dir = wiring::make_data_dir(&config.data_dir)?;
     let lock = lock::take(&data_dir, "agent.lock")?;
     crate::dev::disown(&data_dir)?;
     let runtime = wiring::runtime()?;

@@ -51,7 +51,7 @@ fn serve(mut config: Config, mode: Mode) -> anyhow::Result<()> {
         // What a person is told stands below; what goes on is in `pontoon events`.
         config.log_filter.get_or_insert_with(|| "warn".to_owned());
     }
-    let data_dir = wiring::make_data_dir(&config)?;
+    let data_dir = wiring::make_data_dir(&config.data_dir)?;
     let lock = lock::take(&data_dir, directory::LOCK)?;
     directory::claim(&data_dir).context("the data directory cannot be marked")?;
     let listener = wiring::bind(config.listen, "--listen")?;

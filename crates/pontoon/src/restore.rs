@@ -31,7 +31,6 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufReader, Cursor, Read};
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use target::{Fetched, Source, TargetArgs};
@@ -306,13 +305,7 @@ fn make_vacant(path: &Path) -> anyhow::Result<PathBuf> {
     if path.exists() {
         check_vacant(path)?;
     }
-    let made = fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path);
-    made.with_context(|| format!("data directory {} cannot be made", path.display()))?;
-    path.canonicalize()
-        .with_context(|| format!("data directory {} cannot be used", path.display()))
+    crate::wiring::make_data_dir(path)
 }
 
 fn check_vacant(path: &Path) -> anyhow::Result<()> {

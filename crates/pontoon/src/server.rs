@@ -42,7 +42,7 @@ enum End {
 
 /// Runs a server until it is told to end.
 pub(crate) fn run(config: Config) -> anyhow::Result<()> {
-    let data_dir = wiring::make_data_dir(&config)?;
+    let data_dir = wiring::make_data_dir(&config.data_dir)?;
     let listeners = Listeners {
         api: wiring::bind(config.listen, "--listen")?,
         peers: wiring::bind(config.peer_listen, "--peer-listen")?,

@@ -10,7 +10,7 @@ use crate::config::Config;
 use anyhow::{Context as _, anyhow, bail};
 use pontoon_files::{Durability, PUBLIC};
 use pontoon_world::World;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt as _;
@@ -191,11 +191,7 @@ impl ServerRecord {
             founding: true,
             peers: BTreeMap::new(),
         };
-        write(
-            directory,
-            "settings.json",
-            &serde_json::to_string(settings)?,
-        )?;
+        write_json(directory, "settings.json", settings)?;
         write(directory, "cluster-id", &place.cluster)?;
         Ok(place)
     }
@@ -216,11 +212,7 @@ impl ServerRecord {
             founding: false,
             peers: BTreeMap::new(),
         };
-        write(
-            directory,
-            "settings.json",
-            &serde_json::to_string(settings)?,
-        )?;
+        write_json(directory, "settings.json", settings)?;
         let place = place.remember(peers)?;
         write(directory, "cluster-id", cluster)?;
         place.confirm()?;
@@ -232,13 +224,7 @@ impl ServerRecord {
 
     /// The repair that is under way.
     pub(crate) fn repair(&self) -> anyhow::Result<Option<Repair>> {
-        let Some(text) = read(&self.directory, REPAIRING)? else {
-            return Ok(None);
-        };
-        let path = self.directory.join(REPAIRING);
-        let repair = serde_json::from_str(&text)
-            .with_context(|| format!("{} is damaged", path.display()))?;
-        Ok(Some(repair))
+        read_json(&self.directory, REPAIRING)
     }
 
     /// Begins a repair, for good: what is stored here is not believed again.
@@ -249,7 +235,7 @@ impl ServerRecord {
             reason: reason.to_owned(),
             name: world.now().as_second().to_string(),
         };
-        write(&self.directory, REPAIRING, &serde_json::to_string(&repair)?)?;
+        write_json(&self.directory, REPAIRING, &repair)?;
         Ok(repair)
     }
 
@@ -266,11 +252,7 @@ impl ServerRecord {
     /// Keeps where the others are, for a start without a log.
     pub(crate) fn remember(mut self, peers: BTreeMap<u64, String>) -> anyhow::Result<Self> {
         if self.peers != peers {
-            write(
-                &self.directory,
-                "peers.json",
-                &serde_json::to_string(&peers)?,
-            )?;
+            write_json(&self.directory, "peers.json", &peers)?;
             self.peers = peers;
         }
         Ok(self)
@@ -278,10 +260,7 @@ impl ServerRecord {
 
     /// The settings of its cluster; `None` before the first start.
     pub(crate) fn settings(&self) -> anyhow::Result<Option<Settings>> {
-        let path = self.directory.join("settings.json");
-        let text = read(&self.directory, "settings.json")?;
-        let kept = text.map(|text| serde_json::from_str(&text)).transpose();
-        kept.with_context(|| format!("{} is damaged", path.display()))
+        read_json(&self.directory, "settings.json")
     }
 
     /// Has the server set as its cluster is: by the first start's settings.
@@ -292,15 +271,21 @@ impl ServerRecord {
                 pod_cidr: config.pod_cidr.clone(),
                 cluster_domain: config.cluster_domain.clone(),
             };
-            return write(
-                &self.directory,
-                "settings.json",
-                &serde_json::to_string(&settings)?,
-            );
+            return write_json(&self.directory, "settings.json", &settings);
         };
         config.adopt(&kept.service_cidr, &kept.pod_cidr, &kept.cluster_domain)?;
         Ok(())
     }
+}
+
+fn read_json<T: DeserializeOwned>(directory: &Path, name: &str) -> anyhow::Result<Option<T>> {
+    let parsed = read(directory, name)?.map(|text| serde_json::from_str(&text));
+    let damaged = || format!("{} is damaged", directory.join(name).display());
+    parsed.transpose().with_context(damaged)
+}
+
+fn write_json(directory: &Path, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
+    write(directory, name, &serde_json::to_string(value)?)
 }
 
 /// A small file, without the white space around its content; `None` when there is none.

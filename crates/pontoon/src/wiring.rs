@@ -46,7 +46,7 @@ use pontoon_telemetry::{Metrics, log, trace};
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 use threads::Threads;
@@ -66,9 +66,8 @@ pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
 }
 
 /// Makes the data directory and gives its absolute path.
-pub(crate) fn make_data_dir(config: &Config) -> anyhow::Result<PathBuf> {
+pub(crate) fn make_data_dir(path: &Path) -> anyhow::Result<PathBuf> {
     use std::os::unix::fs::DirBuilderExt as _;
-    let path = &config.data_dir;
     let made = std::fs::DirBuilder::new()
         .recursive(true)
         .mode(0o700)

@@ -22,7 +22,7 @@ const READY: u8 = 0;
 
 /// Returns when the cluster is ready.
 pub(super) fn start(config: &Config) -> anyhow::Result<()> {
-    let data_dir = wiring::make_data_dir(config)?;
+    let data_dir = wiring::make_data_dir(&config.data_dir)?;
     let path = data_dir.join(LOG);
     // The log of a cluster that runs must stay.
     let lock = lock::take(&data_dir, LOCK)?;
