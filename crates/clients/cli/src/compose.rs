@@ -5,7 +5,6 @@ mod docker;
 
 use crate::{console::Console, error::CliError, fields, files, session::Session};
 use k8s_openapi::api::core::v1::Node;
-use pontoon_client::Selection;
 use pontoon_compose::{Choices, Entry, Machine, Manifests, Model, PROJECT_LABEL, Remark, Target};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -88,10 +87,7 @@ fn load(
     let directory = if session.is_confined() || is_absolute {
         PathBuf::from("/")
     } else {
-        std::env::current_dir().map_err(|error| CliError::File {
-            path: ".".into(),
-            error,
-        })?
+        std::env::current_dir().map_err(CliError::file("."))?
     };
     let mut choices = Choices::default();
     choices.name.clone_from(&args.project_name);
@@ -289,13 +285,9 @@ async fn visible(
     namespace: &str,
     labels: String,
 ) -> Result<Vec<Value>, CliError> {
-    let selection = Selection {
-        labels,
-        ..Selection::default()
-    };
-    match Box::pin(session.list(&session.builtin(kind), namespace, &selection)).await {
-        Ok((found, _)) => Ok(found.into_iter().map(|it| it.value).collect()),
-        Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => Ok(Vec::new()),
+    match Box::pin(session.select(kind, namespace, &labels, "")).await {
+        Ok(found) => Ok(found.into_iter().map(|it| it.value).collect()),
+        Err(error) if error.is_forbidden() => Ok(Vec::new()),
         Err(error) => Err(error),
     }
 }

@@ -14,7 +14,7 @@ use pontoon_client::{
 };
 use pontoon_diagnosis::{
     Listener, Query, Sample, backups,
-    internal::{Answer, Finding, Object, Snapshot, Survey, Unavailable},
+    internal::{Answer, Evidence, Finding, Next, Object, Snapshot, Survey, Unavailable},
     wait::{Obstacle, obstacle},
 };
 use serde_json::Value;
@@ -101,9 +101,7 @@ async fn sampled_pods(
 
 fn unless_forbidden(answer: Result<Answer, CliError>) -> Result<Answer, CliError> {
     match answer {
-        Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => {
-            Ok(Answer::Unavailable(Unavailable::Forbidden))
-        }
+        Err(error) if error.is_forbidden() => Ok(Answer::Unavailable(Unavailable::Forbidden)),
         answer => answer,
     }
 }
@@ -111,7 +109,33 @@ fn unless_forbidden(answer: Result<Answer, CliError>) -> Result<Answer, CliError
 /// The finding for one object.
 pub(crate) async fn diagnose(session: &Session, object: &Value) -> Result<Finding, CliError> {
     let object = &Object::from(object);
-    resolve(session, |known| known.diagnose(object, session.now())).await
+    let mut finding = resolve(session, |known| known.diagnose(object, session.now())).await?;
+    add_cluster_flags(session, &mut finding);
+    Ok(finding)
+}
+
+/// The findings for a namespace, or for all if it is empty.
+pub(crate) async fn survey(session: &Session, namespace: &str) -> Result<Survey, CliError> {
+    let mut survey = resolve(session, |known| known.survey(namespace, session.now())).await?;
+    for (cause, effects) in &mut survey.causes {
+        for finding in effects.iter_mut().chain([cause]) {
+            add_cluster_flags(session, finding);
+        }
+    }
+    Ok(survey)
+}
+
+fn add_cluster_flags(session: &Session, finding: &mut Finding) {
+    for next in &mut finding.next {
+        if let Next::Command(command) = next {
+            command.add_flags(&session.cluster_flags);
+        }
+    }
+    for evidence in &mut finding.evidence {
+        if let Evidence::KeepPresentVolume { command } = evidence {
+            command.add_flags(&session.cluster_flags);
+        }
+    }
 }
 
 async fn answers(session: &Session, queries: Vec<Query>) -> Result<Vec<(Query, Answer)>, CliError> {

@@ -4,9 +4,13 @@ use crate::exit;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use pontoon_archive::ReadError;
 use pontoon_client::{ClientError, transport::ConfigError};
+use pontoon_diagnosis::internal::Command;
 use pontoon_identity::kubeconfig::KubeconfigError;
 use pontoon_proxy::ProxyError;
-use std::{io, path::PathBuf};
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
 
 /// Why a verb was not done.
 #[derive(Debug, thiserror::Error)]
@@ -42,6 +46,8 @@ pub enum CliError {
         node: String,
         /// Each pod as `NAMESPACE/NAME`.
         blocked: Vec<(String, Obstacle)>,
+        /// Undoes the cordon.
+        undo: Command,
     },
     /// There is no kubeconfig at any place looked at.
     #[error("no cluster is configured")]
@@ -109,6 +115,14 @@ impl CliError {
         }
     }
 
+    /// Names the file of an I/O error, for `map_err`.
+    pub(crate) fn file(path: &(impl AsRef<Path> + ?Sized)) -> impl Fn(io::Error) -> Self + Copy {
+        move |error| Self::File {
+            path: path.as_ref().to_owned(),
+            error,
+        }
+    }
+
     /// What to exit with.
     pub fn code(&self) -> u8 {
         match self {
@@ -122,6 +136,11 @@ impl CliError {
     /// Whether the object asked for does not exist.
     pub fn is_not_found(&self) -> bool {
         matches!(self, Self::Server(error) if error.is_not_found())
+    }
+
+    /// Whether the user lacks the right.
+    pub(crate) fn is_forbidden(&self) -> bool {
+        matches!(self, Self::Server(error) if error.reason() == Some("Forbidden"))
     }
 
     /// The text for standard error; none when there is nothing left to tell.
@@ -145,9 +164,9 @@ impl CliError {
     pub fn explanation(&self) -> String {
         match self {
             Self::Usage { message, hint } => with_hint(message.clone(), hint),
-            Self::DrainBlocked { node, blocked } => {
+            Self::DrainBlocked { blocked, undo, .. } => {
                 let pods = blocked.iter().map(|(pod, why)| format!("\n  {pod} {why}"));
-                let hint = format!("`pontoon uncordon {node}` undoes the cordon");
+                let hint = format!("`{undo}` undoes the cordon");
                 with_hint(format!("{self}:{}", pods.collect::<String>()), &hint)
             }
             Self::NoKubeconfig { tried } => {

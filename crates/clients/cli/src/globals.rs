@@ -36,6 +36,16 @@ impl Globals {
         namespace: None,
         request_timeout: None,
     };
+
+    /// The flags that chose the cluster, as arguments.
+    pub(crate) fn cluster_flags(&self) -> Vec<String> {
+        let file = self
+            .kubeconfig
+            .iter()
+            .map(|it| format!("--kubeconfig={}", it.display()));
+        let context = self.context.iter().map(|it| format!("--context={it}"));
+        file.chain(context).collect()
+    }
 }
 
 /// What the binary knows and a verb needs.

@@ -7,7 +7,6 @@ use crate::{
     session::{Found, Session},
 };
 use pontoon_api::selector::LabelSelector;
-use pontoon_client::Selection;
 use serde_json::Value;
 
 /// Splits `TYPE/NAME`; a bare name is a pod's.
@@ -35,14 +34,8 @@ pub async fn behind(
         return Ok(vec![object]);
     }
     let selector = selector(resource, &object.value)?;
-    let selection = Selection {
-        labels: selector.to_string(),
-        ..Selection::default()
-    };
-    let namespace = fields::namespace(&object.value).to_owned();
-    let (mut pods, _) = session
-        .list(&session.builtin("pods"), &namespace, &selection)
-        .await?;
+    let (namespace, labels) = (fields::namespace(&object.value), selector.to_string());
+    let mut pods = session.select("pods", namespace, &labels, "").await?;
     pods.sort_by_key(|pod| {
         let running = fields::text(&pod.value, "/status/phase") == "Running";
         let ready = fields::pod_ready(&pod.value).is_some();

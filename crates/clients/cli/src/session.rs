@@ -14,6 +14,7 @@ use pontoon_client::{
     messages::{Object, WriteOptions},
     sign_in::SignIn,
 };
+use pontoon_diagnosis::internal::Command;
 use serde_json::Value;
 use std::time::Duration;
 use tokio::sync::OnceCell;
@@ -30,6 +31,8 @@ pub struct Session {
     /// Reads the environment.
     pub variable: fn(&str) -> Option<String>,
     now: fn() -> Timestamp,
+    /// `--kubeconfig` and `--context`, as they were typed.
+    pub(crate) cluster_flags: Vec<String>,
     is_confined: bool,
     builtin: Catalog,
     served: OnceCell<Catalog>,
@@ -103,6 +106,7 @@ impl Session {
             namespace_is_given: globals.namespace.is_some(),
             variable: surroundings.variable,
             now: surroundings.now,
+            cluster_flags: globals.cluster_flags(),
             is_confined: false,
             builtin: Catalog::builtin(),
             served: OnceCell::new(),
@@ -125,6 +129,11 @@ impl Session {
     /// Whether this machine's files, variables, programs and network are out of bounds.
     pub const fn is_confined(&self) -> bool {
         self.is_confined
+    }
+
+    /// The start of a suggested command, which then reaches the same cluster.
+    pub(crate) fn program(&self) -> Command {
+        Command::new(&self.cluster_flags)
     }
 
     /// The time.
@@ -249,6 +258,28 @@ impl Session {
             .map(|object| found(resource, object))
             .collect::<Result<_, _>>()?;
         Ok((items, listing.revision))
+    }
+
+    /// The objects of a [built-in](Self::builtin) kind; of all namespaces when `namespace` is empty.
+    pub(crate) async fn all(&self, kind: &str, namespace: &str) -> Result<Vec<Found>, CliError> {
+        self.select(kind, namespace, "", "").await
+    }
+
+    /// Those of [`Self::all`] that match a label selector and a field selector.
+    pub(crate) async fn select(
+        &self,
+        kind: &str,
+        namespace: &str,
+        labels: &str,
+        fields: &str,
+    ) -> Result<Vec<Found>, CliError> {
+        let selection = Selection {
+            labels: labels.to_owned(),
+            fields: fields.to_owned(),
+            at_revision: 0,
+        };
+        let kind = self.builtin(kind);
+        Ok(self.list(&kind, namespace, &selection).await?.0)
     }
 
     /// A built-in kind, by a word that is sure to name one.

@@ -8,7 +8,7 @@ use crate::{
     resources::Resource,
     session::{Found, Session, Wanted},
 };
-use pontoon_client::Selection;
+use pontoon_client::{Selection, messages::Target};
 
 /// Which objects of a collection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
@@ -55,17 +55,11 @@ pub struct SubjectArgs {
     /// TYPE NAME..., TYPE/NAME..., or TYPE[,TYPE...] with a selector.
     #[arg(value_name = "TYPE[/NAME]")]
     pub resources: Vec<String>,
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
+    /// Selectors and `-A`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub select: SelectArgs,
     /// Use all objects of the types.
     #[arg(long)]
@@ -90,16 +84,44 @@ pub struct Subject {
 impl From<Manifest> for Subject {
     fn from(manifest: Manifest) -> Self {
         Self {
-            namespace: manifest.namespace().to_owned(),
-            name: manifest.name().to_owned(),
             source: manifest.place.file().to_owned(),
-            resource: manifest.resource,
-            found: None,
+            ..Self::new(&manifest.resource, manifest.namespace(), manifest.name())
         }
     }
 }
 
+impl From<&Found> for Subject {
+    fn from(
+        Found {
+            resource, value, ..
+        }: &Found,
+    ) -> Self {
+        Self::new(resource, fields::namespace(value), fields::name(value))
+    }
+}
+
 impl Subject {
+    pub(crate) fn new(resource: &Resource, namespace: &str, name: &str) -> Self {
+        Self {
+            resource: resource.clone(),
+            namespace: if resource.namespaced { namespace } else { "" }.to_owned(),
+            name: name.to_owned(),
+            source: String::new(),
+            found: None,
+        }
+    }
+
+    pub(crate) fn target(&self) -> Target {
+        self.resource.target(&self.namespace, &self.name)
+    }
+
+    /// Reads the object again.
+    pub(crate) async fn read(&self, session: &Session) -> Result<Found, CliError> {
+        session
+            .get_in(&self.resource, &self.namespace, &self.name)
+            .await
+    }
+
     /// `deployment.apps/web`.
     pub fn shown(&self) -> String {
         format!("{}/{}", self.resource.qualified_kind(), self.name)
@@ -109,11 +131,7 @@ impl Subject {
     pub async fn get(&self, session: &Session) -> Result<Found, CliError> {
         match &self.found {
             Some(found) => Ok(found.clone()),
-            None => {
-                session
-                    .get_in(&self.resource, &self.namespace, &self.name)
-                    .await
-            }
+            None => self.read(session).await,
         }
     }
 }
@@ -148,17 +166,7 @@ impl SubjectArgs {
                 }
                 Ok(named
                     .into_iter()
-                    .map(|(resource, name)| Subject {
-                        namespace: if resource.namespaced {
-                            session.namespace.clone()
-                        } else {
-                            String::new()
-                        },
-                        resource,
-                        name,
-                        source: String::new(),
-                        found: None,
-                    })
+                    .map(|(resource, name)| Subject::new(&resource, &session.namespace, &name))
                     .collect())
             }
             Wanted::Collections(_) if !self.all && self.select.is_empty() => Err(CliError::hinted(
@@ -176,13 +184,11 @@ impl SubjectArgs {
             let (found, _) = session
                 .list(kind, namespace, &self.select.selection())
                 .await?;
-            subjects.extend(found.into_iter().map(|found| Subject {
-                resource: kind.clone(),
-                namespace: fields::namespace(&found.value).to_owned(),
-                name: fields::name(&found.value).to_owned(),
-                source: String::new(),
-                found: Some(found),
-            }));
+            for found in found {
+                let mut subject = Subject::from(&found);
+                subject.found = Some(found);
+                subjects.push(subject);
+            }
         }
         Ok(subjects)
     }

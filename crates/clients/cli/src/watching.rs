@@ -3,8 +3,8 @@
 use crate::{
     error::CliError,
     fields,
-    resources::Resource,
     session::{Session, found},
+    subjects::Subject,
 };
 use futures::StreamExt as _;
 use pontoon_client::{
@@ -12,26 +12,15 @@ use pontoon_client::{
     watcher::{self, Event},
 };
 use serde_json::Value;
-use std::{ops::ControlFlow, pin::pin, time::Duration};
+use std::{pin::pin, time::Duration};
 
-/// Which object.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Watched {
-    /// Its kind.
-    pub resource: Resource,
-    /// Empty for kinds that have none.
-    pub namespace: String,
-    /// Its name.
-    pub name: String,
-}
-
-/// Watches until `decide`, which is given each state of the object (none while there is no such), breaks; none when
+/// Watches until `decide`, which is given each state of the object (none while there is no such), gives a result; none when
 /// that took longer than `timeout`. A lost connection is made again, but one that never was is an error.
 pub async fn until<T>(
     session: &Session,
-    watched: &Watched,
+    watched: &Subject,
     timeout: Option<Duration>,
-    mut decide: impl FnMut(Option<&Value>) -> Result<ControlFlow<T>, CliError>,
+    mut decide: impl FnMut(Option<&Value>) -> Result<Option<T>, CliError>,
 ) -> Result<Option<T>, CliError> {
     until_async(session, watched, timeout, async |object| decide(object)).await
 }
@@ -39,9 +28,9 @@ pub async fn until<T>(
 /// As [`until`], with a decision that may ask the cluster.
 pub async fn until_async<T>(
     session: &Session,
-    watched: &Watched,
+    watched: &Subject,
     timeout: Option<Duration>,
-    decide: impl AsyncFnMut(Option<&Value>) -> Result<ControlFlow<T>, CliError>,
+    decide: impl AsyncFnMut(Option<&Value>) -> Result<Option<T>, CliError>,
 ) -> Result<Option<T>, CliError> {
     until_polled(session, watched, timeout, None, decide).await
 }
@@ -49,10 +38,10 @@ pub async fn until_async<T>(
 /// As [`until_async`]. With a `period`, it also decides when the object has not changed for so long.
 pub async fn until_polled<T>(
     session: &Session,
-    watched: &Watched,
+    watched: &Subject,
     timeout: Option<Duration>,
     period: Option<Duration>,
-    mut decide: impl AsyncFnMut(Option<&Value>) -> Result<ControlFlow<T>, CliError>,
+    mut decide: impl AsyncFnMut(Option<&Value>) -> Result<Option<T>, CliError>,
 ) -> Result<Option<T>, CliError> {
     let selection = Selection {
         fields: format!("metadata.name={}", watched.name),
@@ -91,7 +80,7 @@ pub async fn until_polled<T>(
                     Err(error) => return Err(error.into()),
                 },
             }
-            if known && let ControlFlow::Break(done) = decide(present.as_ref()).await? {
+            if known && let Some(done) = decide(present.as_ref()).await? {
                 return Ok(Some(done));
             }
         }
@@ -109,18 +98,14 @@ pub async fn until_polled<T>(
 /// since is not it; an empty `uid` is any.
 pub async fn until_gone(
     session: &Session,
-    watched: &Watched,
+    watched: &Subject,
     uid: &str,
     timeout: Option<Duration>,
 ) -> Result<bool, CliError> {
     let gone = until(session, watched, timeout, |object| {
         let is_there = object
             .is_some_and(|object| uid.is_empty() || fields::text(object, "/metadata/uid") == uid);
-        Ok(if is_there {
-            ControlFlow::Continue(())
-        } else {
-            ControlFlow::Break(())
-        })
+        Ok((!is_there).then_some(()))
     })
     .await?;
     Ok(gone.is_some())

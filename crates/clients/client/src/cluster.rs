@@ -1,6 +1,6 @@
 //! The cluster's own administration: tokens and members.
 
-use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
+use crate::{api::Client, error::ClientError, failover::Call};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::pontoon::v1::{
@@ -9,32 +9,18 @@ use pontoon_wire::pontoon::v1::{
     RemoveRequest, Revocation, RevokeCertificatesRequest, RevokeTokenRequest, RotateKeyRequest,
     RotateTokenKeyRequest, TokenInfo, TransferRequest, cluster_client::ClusterClient,
 };
-use tonic::{Request, Response};
 
 impl Client {
-    async fn cluster<M, T, F, Fut>(&self, call: Call, message: M, send: F) -> Result<T, ClientError>
-    where
-        M: Clone,
-        F: Fn(ClusterClient<Signed>, Request<M>) -> Fut,
-        Fut: Future<Output = Result<Response<T>, tonic::Status>>,
-    {
-        let send = |connection, request| send(ClusterClient::new(connection), request);
-        self.call(call, message, send).await
-    }
-
     /// Makes a join token.
     ///
     /// # Errors
     /// See [`ClientError`].
     pub async fn create_token(
         &self,
-        wanted: CreateTokenRequest,
+        request: CreateTokenRequest,
     ) -> Result<CreateTokenResponse, ClientError> {
-        let request = wanted;
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.create_token(request).await
-        };
-        self.cluster(Call::Write, request, send).await
+        let send = |to, it| async move { ClusterClient::new(to).create_token(it).await };
+        self.call(Call::Write, request, send).await
     }
 
     /// Every join token that is kept.
@@ -43,10 +29,8 @@ impl Client {
     /// See [`ClientError`].
     pub async fn list_tokens(&self) -> Result<Vec<TokenInfo>, ClientError> {
         let request = ListTokensRequest {};
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.list_tokens(request).await
-        };
-        let answer = self.cluster(Call::Read, request, send).await?;
+        let send = |to, it| async move { ClusterClient::new(to).list_tokens(it).await };
+        let answer = self.call(Call::Read, request, send).await?;
         Ok(answer.tokens)
     }
 
@@ -56,10 +40,8 @@ impl Client {
     /// See [`ClientError`].
     pub async fn revoke_token(&self, id: &str) -> Result<(), ClientError> {
         let request = RevokeTokenRequest { id: id.to_owned() };
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.revoke_token(request).await
-        };
-        self.cluster(Call::Write, request, send).await?;
+        let send = |to, it| async move { ClusterClient::new(to).revoke_token(it).await };
+        self.call(Call::Write, request, send).await?;
         Ok(())
     }
 
@@ -71,10 +53,8 @@ impl Client {
         &self,
         wanted: RevokeCertificatesRequest,
     ) -> Result<Revocation, ClientError> {
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.revoke_certificates(request).await
-        };
-        let answer = self.cluster(Call::Write, wanted, send).await?;
+        let send = |to, it| async move { ClusterClient::new(to).revoke_certificates(it).await };
+        let answer = self.call(Call::Write, wanted, send).await?;
         answer
             .revocation
             .ok_or_else(|| ClientError::Malformed("it does not say what is revoked".into()))
@@ -86,10 +66,8 @@ impl Client {
     /// See [`ClientError`].
     pub async fn list_certificates(&self) -> Result<ListCertificatesResponse, ClientError> {
         let request = ListCertificatesRequest {};
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.list_certificates(request).await
-        };
-        self.cluster(Call::Read, request, send).await
+        let send = |to, it| async move { ClusterClient::new(to).list_certificates(it).await };
+        self.call(Call::Read, request, send).await
     }
 
     /// Lets a learner vote; answers when it does.
@@ -98,10 +76,8 @@ impl Client {
     /// See [`ClientError`].
     pub async fn promote(&self, id: u64) -> Result<MembershipResponse, ClientError> {
         let request = PromoteRequest { id };
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.promote(request).await
-        };
-        self.cluster(Call::Write, request, send).await
+        let send = |to, it| async move { ClusterClient::new(to).promote(it).await };
+        self.call(Call::Write, request, send).await
     }
 
     /// Takes a member out for good; answers when it is out.
@@ -110,10 +86,8 @@ impl Client {
     /// See [`ClientError`].
     pub async fn remove(&self, id: u64, force: bool) -> Result<MembershipResponse, ClientError> {
         let request = RemoveRequest { id, force };
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.remove(request).await
-        };
-        self.cluster(Call::Write, request, send).await
+        let send = |to, it| async move { ClusterClient::new(to).remove(it).await };
+        self.call(Call::Write, request, send).await
     }
 
     /// A backup of the whole cluster as of now: an archive in pieces. One that stops before its end is none.
@@ -124,12 +98,8 @@ impl Client {
         &self,
     ) -> Result<impl Stream<Item = Result<Bytes, ClientError>> + Send + Unpin + use<>, ClientError>
     {
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.backup(request).await
-        };
-        let pieces = self
-            .cluster(Call::ReadStream, BackupRequest {}, send)
-            .await?;
+        let send = |to, it| async move { ClusterClient::new(to).backup(it).await };
+        let pieces = self.call(Call::ReadStream, BackupRequest {}, send).await?;
         Ok(pieces.map(|piece| piece.map(|piece| piece.data).map_err(ClientError::from)))
     }
 
@@ -139,10 +109,8 @@ impl Client {
     /// See [`ClientError`].
     pub async fn transfer(&self, id: u64) -> Result<MembershipResponse, ClientError> {
         let request = TransferRequest { id };
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.transfer(request).await
-        };
-        self.cluster(Call::Write, request, send).await
+        let send = |to, it| async move { ClusterClient::new(to).transfer(it).await };
+        self.call(Call::Write, request, send).await
     }
 
     /// How each member is getting on with the keys that stored data is encrypted with.
@@ -150,9 +118,8 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn keys(&self) -> Result<Vec<MemberKeys>, ClientError> {
-        let send =
-            |mut client: ClusterClient<Signed>, request| async move { client.keys(request).await };
-        let answer = self.cluster(Call::Read, KeysRequest {}, send).await?;
+        let send = |to, it| async move { ClusterClient::new(to).keys(it).await };
+        let answer = self.call(Call::Read, KeysRequest {}, send).await?;
         Ok(answer.members)
     }
 
@@ -162,10 +129,8 @@ impl Client {
     /// See [`ClientError`].
     pub async fn rotate_key(&self, known: u32) -> Result<u32, ClientError> {
         let request = RotateKeyRequest { known: Some(known) };
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.rotate_key(request).await
-        };
-        let answer = self.cluster(Call::Write, request, send).await?;
+        let send = |to, it| async move { ClusterClient::new(to).rotate_key(it).await };
+        let answer = self.call(Call::Write, request, send).await?;
         Ok(answer.key_id)
     }
 
@@ -176,9 +141,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn rotate_token_key(&self, retire: bool) -> Result<u64, ClientError> {
         let request = RotateTokenKeyRequest { retire };
-        let send = |mut client: ClusterClient<Signed>, request| async move {
-            client.rotate_token_key(request).await
-        };
-        Ok(self.cluster(Call::Write, request, send).await?.keys)
+        let send = |to, it| async move { ClusterClient::new(to).rotate_token_key(it).await };
+        Ok(self.call(Call::Write, request, send).await?.keys)
     }
 }

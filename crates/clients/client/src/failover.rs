@@ -143,6 +143,7 @@ where
 {
     transport.sign_in().await?;
     let mut may_sign_in_again = true;
+    let deadline = deadline.min(crate::limits::LONGEST_DEADLINE);
     let mut began = Instant::now();
     let mut last = began + deadline;
     let mut pause = FAILOVER_PAUSE;

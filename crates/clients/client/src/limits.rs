@@ -17,6 +17,9 @@ pub const DIRECT_HEAD_START: Duration = Duration::from_millis(500);
 /// 60 s, after which nobody waits on the other side.
 pub const CALL_DEADLINE: Duration = Duration::from_secs(60);
 
+/// Longer deadlines are cut to a year. The clock and the `grpc-timeout` header panic on the longest.
+pub(crate) const LONGEST_DEADLINE: Duration = Duration::from_hours(365 * 24);
+
 /// Between two pings on a connection, streams or none. With [`KEEPALIVE_TIMEOUT`] a server that
 /// vanished is noticed within 15 s, well before a node's grace period (40 s) ends.
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);

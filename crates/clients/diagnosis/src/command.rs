@@ -24,6 +24,13 @@ impl Command {
         Self(vec![name.to_owned()])
     }
 
+    /// Puts global flags before the verb, if the program is `pontoon`.
+    pub fn add_flags(&mut self, flags: &[String]) {
+        if self.0[0] == "pontoon" {
+            self.0.splice(1..1, flags.iter().cloned());
+        }
+    }
+
     /// Adds arguments.
     #[must_use]
     pub fn args(mut self, args: impl IntoIterator<Item: Into<String>>) -> Self {

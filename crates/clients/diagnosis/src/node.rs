@@ -100,6 +100,12 @@ impl<'a> NodeHealth<'a> {
         self.0.condition("Ready").is_some()
     }
 
+    /// The version of Pontoon's agent. None for a kubelet.
+    pub fn agent_version(self) -> Option<&'a str> {
+        let info = self.0.status.node_info.as_ref()?;
+        Some(info.kubelet_version.split_once("-pontoon.")?.1)
+    }
+
     pub fn is_cordoned(self) -> bool {
         self.0.spec.unschedulable == Some(true)
     }

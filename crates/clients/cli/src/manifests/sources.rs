@@ -41,10 +41,7 @@ impl FileArgs {
             let shown = given.display().to_string();
             if shown == "-" {
                 let read = console.read_input(left).await;
-                let bytes = read.map_err(|error| CliError::File {
-                    path: PathBuf::from("STDIN"),
-                    error,
-                })?;
+                let bytes = read.map_err(CliError::file("STDIN"))?;
                 add(&mut left, "STDIN".to_owned(), bytes);
             } else if shown.starts_with("http://") || shown.starts_with("https://") {
                 let bytes = fetch(session, &shown, left).await?;
@@ -104,10 +101,7 @@ pub(super) fn collect(
     depth: usize,
     paths: &mut Vec<PathBuf>,
 ) -> Result<(), CliError> {
-    let wrong = |error| CliError::File {
-        path: directory.to_owned(),
-        error,
-    };
+    let wrong = CliError::file(directory);
     let mut found: Vec<PathBuf> = std::fs::read_dir(directory)
         .and_then(|entries| {
             entries
@@ -163,10 +157,7 @@ async fn output(
     arguments: &[&str],
     limit: usize,
 ) -> Result<Option<Vec<u8>>, CliError> {
-    let wrong = |error| CliError::File {
-        path: PathBuf::from(program),
-        error,
-    };
+    let wrong = CliError::file(program);
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null());
     command.stdout(Stdio::piped()).kill_on_drop(true);

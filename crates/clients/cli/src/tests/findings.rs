@@ -108,3 +108,58 @@ async fn why_prints_what_it_found_before_a_missing_object() {
     assert!(done.output.contains("default/web"), "{}", done.output);
     assert!(done.errors.contains("missing"), "{}", done.errors);
 }
+
+#[tokio::test]
+async fn a_missing_namespace_is_an_error() {
+    let done = Harness::new().await.run("why -n typo --exit-code").await;
+    assert_eq!((done.code, done.output.as_str()), (2, ""));
+    assert!(done.errors.contains("\"typo\" not found"), "{done:?}");
+}
+
+#[tokio::test]
+async fn suggested_commands_reach_the_same_cluster() {
+    let at = Harness::new().await;
+    at.run_with("apply -f -", SERVICE).await.fine();
+    at.cluster
+        .put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}}));
+    at.cluster.put(pod("web-1", "Running"));
+    at.run("label pod web-1 app-").await.fine();
+    for (line, next) in [
+        ("why svc/web", "get pods"),
+        ("why", "get pods"),
+        ("drain one", "uncordon one"),
+        ("cluster check", "uncordon one"),
+    ] {
+        let done = at
+            .run(&format!("{line} --context b --kubeconfig 'my file'"))
+            .await;
+        let command = format!("pontoon '--kubeconfig=my file' --context=b {next}");
+        let text = done.output + &done.errors;
+        assert!(text.contains(&command), "{line}: {text}");
+    }
+}
+
+#[tokio::test]
+async fn cluster_check_names_the_agents_of_another_version() {
+    let at = Harness::new().await;
+    let status = at.cluster.client(&[at.server.address]).status().await;
+    let same = format!("v1.36.0-pontoon.{}", status.unwrap().version);
+    for (name, version) in [
+        ("old", "v1.36.0-pontoon.0.0.9"),
+        ("same", &same),
+        ("kubelet", "v1.35.0"),
+    ] {
+        at.cluster.put(json!({
+            "apiVersion": "v1", "kind": "Node", "metadata": {"name": name},
+            "status": {"nodeInfo": {"kubeletVersion": version}},
+        }));
+    }
+    let (_, report) = document(&at, "cluster check").await;
+    let states = report["checks"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| &it["state"]);
+    let named = states.filter(|it| it["code"] == "NodeVersion");
+    assert_eq!(Vec::from_iter(named.map(|it| &it["node"])), ["old"]);
+}

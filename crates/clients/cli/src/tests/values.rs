@@ -102,3 +102,20 @@ async fn only_a_drain_that_pods_block_needs_force() {
         assert_eq!(failure.unwrap_err().needs_force, expected, "{line}");
     }
 }
+
+#[tokio::test]
+async fn the_shortest_and_longest_timeouts_work() {
+    let at = Harness::new().await;
+    at.run_with("apply -f -", WEB).await.fine();
+    at.run("scale deploy/web --replicas 9 --timeout 0")
+        .await
+        .fine();
+    for line in [
+        "get deploy --request-timeout",
+        "scale deploy/web --replicas 0 --timeout",
+        "wait deploy/web --for create --timeout",
+        "delete deploy/web --timeout",
+    ] {
+        at.run(&format!("{line} {}", u64::MAX)).await.fine();
+    }
+}

@@ -47,23 +47,14 @@ impl Validate {
 #[derive(Debug, clap::Args)]
 #[command(args(VerbFlags::for_sets()))]
 pub struct ApplyArgs {
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
+    /// The output format.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub output: OutputArgs,
     /// What to do with unknown fields.
     #[arg(long, value_enum, default_value = "strict")]

@@ -5,9 +5,8 @@ use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    session::{Found, Session, found},
+    session::{Found, Session},
 };
-use pontoon_client::{Selection, api::Patch};
 use serde_json::json;
 
 /// Arguments of both.
@@ -24,11 +23,8 @@ pub struct CordonArgs {
         conflicts_with = "nodes"
     )]
     pub labels: Option<String>,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
 }
 
@@ -49,11 +45,7 @@ impl CordonArgs {
     pub(super) async fn find(&self, session: &Session) -> Result<Vec<Found>, CliError> {
         let kind = session.builtin("nodes");
         if let Some(labels) = &self.labels {
-            let selection = Selection {
-                labels: labels.clone(),
-                ..Selection::default()
-            };
-            return Ok(session.list(&kind, "", &selection).await?.0);
+            return session.select("nodes", "", labels, "").await;
         }
         if self.nodes.is_empty() {
             return Err(CliError::hinted(
@@ -84,17 +76,7 @@ pub(super) async fn set(
         let already = format!("already {done}");
         return written::report(console, None, &[(node, already.as_str())], DryRun::None);
     }
-    let after = if dry_run == DryRun::Client {
-        node
-    } else {
-        let target = node.resource.target("", fields::name(&node.value));
-        let value = if close { json!(true) } else { json!(null) };
-        let patch = json!({"spec": {"unschedulable": value}}).to_string();
-        let options = session.write_options(dry_run == DryRun::Server);
-        let body = Patch::Merge(patch.into());
-        let response = session.client.patch(target, body, options).await?;
-        written::warn(console, &response.warnings);
-        found(&node.resource, &response.object.unwrap_or_default())?
-    };
+    let patch = written::merge(&json!({"spec": {"unschedulable": close.then_some(true)}}));
+    let after = written::patch(session, console, node, patch, dry_run).await?;
     written::report(console, None, &[(after, done)], dry_run)
 }

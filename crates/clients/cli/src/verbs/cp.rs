@@ -225,10 +225,7 @@ fn tar_ended(code: i32) -> Result<(), CliError> {
 
 fn local<T>(path: &str, done: Result<io::Result<T>, JoinError>) -> Result<T, CliError> {
     let done = done.unwrap_or_else(|error| Err(io::Error::other(error)));
-    done.map_err(|error| CliError::File {
-        path: path.into(),
-        error,
-    })
+    done.map_err(CliError::file(path))
 }
 
 /// A directory and a name in it. The name is `.` for a path that ends in no name.

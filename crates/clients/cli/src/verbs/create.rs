@@ -22,17 +22,11 @@ use serde_json::{Value, json};
 /// Arguments of `create`.
 #[derive(Debug, clap::Args)]
 pub struct CreateArgs {
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
     /// Create one object from flags.
     #[command(subcommand)]
@@ -42,17 +36,11 @@ pub struct CreateArgs {
 /// How to write what is created.
 #[derive(Debug, Clone, clap::Args)]
 pub struct WritingArgs {
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
+    /// The output format.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub output: OutputArgs,
     /// What to do with unknown fields.
     #[arg(long, value_enum, default_value = "strict")]
@@ -95,12 +83,19 @@ pub enum Generator {
 pub struct NameArgs {
     /// Its name.
     pub name: String,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
+}
+
+impl WritingArgs {
+    pub(super) fn options(&self) -> WriteOptions {
+        WriteOptions {
+            dry_run: self.dry_run.dry_run == DryRun::Server,
+            field_validation: self.validate.field_validation().to_owned(),
+            field_manager: self.field_manager.clone(),
+        }
+    }
 }
 
 impl CreateArgs {
@@ -235,16 +230,11 @@ pub(super) async fn write(
             revision: 0,
         }
     } else {
-        let options = WriteOptions {
-            dry_run: dry_run == DryRun::Server,
-            field_validation: writing.validate.field_validation().to_owned(),
-            field_manager: writing.field_manager.clone(),
-        };
         let target = manifest.resource.target(manifest.namespace(), "");
         let body = manifest.value.to_string().into();
         let response = session
             .client
-            .create(target, body, options)
+            .create(target, body, writing.options())
             .await
             .map_err(|error| manifest.refused("creating", error))?;
         written::warn(console, &response.warnings);

@@ -9,7 +9,7 @@ use crate::{
     progress::Progress,
     session::Session,
     subjects::{self, Subject, SubjectArgs},
-    watching::{self, Watched},
+    watching,
 };
 use pontoon_client::DeleteOptions;
 use std::time::Duration;
@@ -30,11 +30,8 @@ pub enum Cascade {
 /// Arguments of `delete`.
 #[derive(Debug, clap::Args)]
 pub struct DeleteArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
     /// Seconds that a pod has to stop. 0 needs --force, and kills it.
     #[arg(
@@ -62,11 +59,8 @@ pub struct DeleteArgs {
     /// Do not fail when an object does not exist.
     #[arg(long)]
     pub ignore_not_found: bool,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
     /// Output format: name.
     #[arg(short, long, value_parser = ["name"])]
@@ -131,7 +125,7 @@ impl DeleteArgs {
             let subject = Subject::from(manifest);
             if has_data {
                 let why = "deleting it could destroy data";
-                written::kept(console, &subject.shown(), &subject.namespace, why);
+                written::kept(session, console, &subject, why);
             } else {
                 subjects.push(subject);
             }
@@ -192,7 +186,7 @@ impl DeleteArgs {
             dry_run: self.dry_run.dry_run == DryRun::Server,
             ..DeleteOptions::default()
         };
-        let target = subject.resource.target(&subject.namespace, &subject.name);
+        let target = subject.target();
         let deleted = session.client.delete(target, options).await?;
         Ok(deleted
             .first()
@@ -234,12 +228,7 @@ impl DeleteArgs {
         let progress = Progress::new(console.terminal(), "waiting".to_owned());
         for (subject, uid) in deleted {
             progress.set(format!("waiting until {} is gone", subject.shown()));
-            let watched = Watched {
-                resource: subject.resource.clone(),
-                namespace: subject.namespace.clone(),
-                name: subject.name.clone(),
-            };
-            if !watching::until_gone(session, &watched, uid, limit).await? {
+            if !watching::until_gone(session, subject, uid, limit).await? {
                 return Err(CliError::hinted(
                     format!(
                         "timed out waiting for the condition on {}/{}",

@@ -20,17 +20,11 @@ pub struct DescribeArgs {
     /// TYPE, TYPE NAME... (or the beginning of names), or TYPE/NAME...
     #[arg(value_name = "TYPE[/NAME]")]
     pub resources: Vec<String>,
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
+    /// Selectors and `-A`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub select: SelectArgs,
     /// Show the events of the objects.
     #[arg(long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
@@ -131,14 +125,7 @@ async fn related(session: &Session, found: &Found) -> Result<Related, CliError> 
         ..Related::default()
     };
     let listed = async |word: &str, namespace: &str, labels: String, selected: String| {
-        let selection = Selection {
-            labels,
-            fields: selected,
-            at_revision: 0,
-        };
-        let (items, _) = session
-            .list(&session.builtin(word), namespace, &selection)
-            .await?;
+        let items = session.select(word, namespace, &labels, &selected).await?;
         Ok::<Vec<Value>, CliError>(items.into_iter().map(|item| item.value).collect())
     };
     match fields::built_in_kind(object) {
@@ -176,22 +163,14 @@ async fn related(session: &Session, found: &Found) -> Result<Related, CliError> 
 
 /// Events about an object. Those about what lives in no namespace are kept in the default one.
 pub(super) async fn events(session: &Session, found: &Found) -> Result<Vec<Value>, CliError> {
-    let selection = Selection {
-        fields: format!(
-            "involvedObject.kind={},involvedObject.name={}",
-            found.resource.kind,
-            fields::name(&found.value)
-        ),
-        ..Selection::default()
-    };
+    let (kind, name) = (&found.resource.kind, fields::name(&found.value));
+    let about = format!("involvedObject.kind={kind},involvedObject.name={name}");
     let namespace = if found.resource.namespaced {
         fields::namespace(&found.value)
     } else {
         ""
     };
-    let (events, _) = session
-        .list(&session.builtin("events"), namespace, &selection)
-        .await?;
+    let events = session.select("events", namespace, "", &about).await?;
     let uid = fields::text(&found.value, "/metadata/uid");
     // Events of an earlier object with this name are left out.
     // A node's events carry its name as uid.

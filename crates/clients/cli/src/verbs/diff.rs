@@ -15,11 +15,8 @@ use serde_json::Value;
 #[derive(Debug, clap::Args)]
 #[command(args(VerbFlags::for_sets()))]
 pub struct DiffArgs {
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
 }
 

@@ -16,9 +16,10 @@ use crate::{
     limits::EVICTION_PAUSE,
     progress::Progress,
     session::{Found, Session},
-    watching::{self, Watched},
+    subjects::Subject,
+    watching,
 };
-use pontoon_client::{ClientError, Selection, target::subresource};
+use pontoon_client::{ClientError, target::subresource};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,11 +27,8 @@ use tokio::time::Instant;
 /// Arguments of `drain`.
 #[derive(Debug, clap::Args)]
 pub struct DrainArgs {
+    /// Which nodes.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub nodes: CordonArgs,
     /// Also evict pods that no controller replaces.
     #[arg(long)]
@@ -106,14 +104,9 @@ impl DrainOptions {
 impl DrainArgs {
     /// The pods that have to go; an error when some must not without being asked for.
     async fn pods(&self, session: &Session, node: &str) -> Result<Vec<Found>, CliError> {
-        let selection = Selection {
-            labels: self.pod_selector.clone().unwrap_or_default(),
-            fields: format!("spec.nodeName={node}"),
-            ..Selection::default()
-        };
-        let (pods, _) = session
-            .list(&session.builtin("pods"), "", &selection)
-            .await?;
+        let labels = self.pod_selector.as_deref().unwrap_or_default();
+        let on_node = format!("spec.nodeName={node}");
+        let pods = session.select("pods", "", labels, &on_node).await?;
         let (mut leaving, mut blocked) = (Vec::new(), Vec::new());
         for pod in pods {
             match self.judge(&pod.value) {
@@ -129,8 +122,11 @@ impl DrainArgs {
         if blocked.is_empty() {
             return Ok(leaving);
         }
-        let node = node.to_owned();
-        Err(CliError::DrainBlocked { node, blocked })
+        Err(CliError::DrainBlocked {
+            node: node.to_owned(),
+            blocked,
+            undo: session.program().args(["uncordon", node]),
+        })
     }
 
     fn judge(&self, pod: &Value) -> Fate {
@@ -229,17 +225,16 @@ impl DrainArgs {
         for pod in pods {
             let (namespace, name) = (fields::namespace(&pod.value), fields::name(&pod.value));
             progress.set(format!("waiting until pod {namespace}/{name} is gone"));
-            let watched = Watched {
-                resource: pod.resource.clone(),
-                namespace: namespace.to_owned(),
-                name: name.to_owned(),
-            };
+            let watched = Subject::from(pod);
             let uid = fields::text(&pod.value, "/metadata/uid");
             let left = end.map(|end| end.saturating_duration_since(Instant::now()));
             if !watching::until_gone(session, &watched, uid, left).await? {
                 return Err(CliError::hinted(
                     format!("timed out waiting until pod {namespace}/{name} is gone"),
-                    format!("`pontoon why pod/{name} -n {namespace}` says what it waits for"),
+                    format!(
+                        "`{pontoon} why pod/{name} -n {namespace}` says what it waits for",
+                        pontoon = session.program()
+                    ),
                 ));
             }
             progress.pause(|| console.line(&format!("pod/{name} evicted")))?;

@@ -27,11 +27,8 @@ const HEADER: &str = "\
 /// Arguments of `edit`.
 #[derive(Debug, clap::Args)]
 pub struct EditArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
 }
 
@@ -115,10 +112,7 @@ async fn edit(session: &Session, console: &mut Console, subject: &Subject) -> Re
 
 fn write(file: &mut tempfile::NamedTempFile, text: &str) -> Result<(), CliError> {
     let path = file.path().to_owned();
-    let wrong = |error| CliError::File {
-        path: path.clone(),
-        error,
-    };
+    let wrong = CliError::file(&path);
     // Editors replace files as often as they write into them: go by the name.
     let mut opened = std::fs::File::create(&path).map_err(wrong)?;
     opened.write_all(text.as_bytes()).map_err(wrong)
@@ -175,7 +169,7 @@ async fn send(
     let Some(patch) = difference(before, &after) else {
         return Ok(Turn::Unchanged);
     };
-    let target = subject.resource.target(&subject.namespace, &subject.name);
+    let target = subject.target();
     let body = Patch::Merge(patch.to_string().into());
     match session
         .client

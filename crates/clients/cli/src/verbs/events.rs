@@ -13,7 +13,7 @@ use crate::{
     subjects,
 };
 use futures::StreamExt as _;
-use pontoon_client::{Selection, messages::watch_event};
+use pontoon_client::messages::watch_event::Type;
 use serde_json::Value;
 
 pub use pontoon_diagnosis::events::{first_seen, last_seen};
@@ -41,14 +41,6 @@ pub struct EventsArgs {
     pub output: Option<Format>,
 }
 
-/// What is told from here on.
-struct After {
-    revision: u64,
-    selection: Selection,
-    /// Whether the table still lacks them.
-    headings: bool,
-}
-
 impl EventsArgs {
     pub(crate) async fn run(
         self,
@@ -56,11 +48,12 @@ impl EventsArgs {
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let kind = session.builtin("events");
-        let namespace = self.namespace(session);
-        let selection = Selection {
-            fields: self.fields(session).await?,
-            ..Selection::default()
+        let select = subjects::SelectArgs {
+            labels: None,
+            fields: Some(self.fields(session).await?),
+            all_namespaces: self.all_namespaces,
         };
+        let (namespace, selection) = (select.namespace(session), select.selection());
         let (mut events, revision) = session.list(&kind, namespace, &selection).await?;
         events.retain(|event| self.wants(&event.value));
         events.sort_by_key(|event| (last_seen(&event.value), event.revision));
@@ -75,10 +68,6 @@ impl EventsArgs {
         );
         let mut headings = !self.no_headers;
         if events.is_empty() && !self.watch {
-            let select = subjects::SelectArgs {
-                all_namespaces: self.all_namespaces,
-                ..Default::default()
-            };
             subjects::nothing_found(console, session, &select, true);
             return Ok(exit::OK);
         }
@@ -89,64 +78,23 @@ impl EventsArgs {
         if !self.watch {
             return Ok(exit::OK);
         }
-        let after = After {
-            revision,
-            selection,
-            headings,
-        };
-        self.follow(session, console, &mut table, after).await
-    }
-
-    async fn follow(
-        &self,
-        session: &Session,
-        console: &mut Console,
-        table: &mut Table,
-        after: After,
-    ) -> Result<u8, CliError> {
-        let kind = session.builtin("events");
-        let namespace = self.namespace(session);
-        let After {
-            revision,
-            selection,
-            mut headings,
-        } = after;
         let mut changes = session
             .client
             .watch(&kind.target(namespace, ""), &selection, revision)
             .await?;
         while let Some(change) = changes.next().await {
             let change = change?;
-            let Some(object) = change.object.as_ref() else {
+            let (Type::Added | Type::Modified, Some(object)) = (change.r#type(), &change.object)
+            else {
                 continue;
             };
-            if !matches!(
-                change.r#type(),
-                watch_event::Type::Added | watch_event::Type::Modified
-            ) {
-                continue;
-            }
             let event = found(&kind, object)?;
             if self.wants(&event.value) {
-                self.print(
-                    session,
-                    console,
-                    table,
-                    std::slice::from_ref(&event),
-                    headings,
-                )?;
+                self.print(session, console, &mut table, &[event], headings)?;
                 headings = false;
             }
         }
         Ok(exit::OK)
-    }
-
-    fn namespace<'s>(&self, session: &'s Session) -> &'s str {
-        if self.all_namespaces {
-            ""
-        } else {
-            &session.namespace
-        }
     }
 
     async fn fields(&self, session: &Session) -> Result<String, CliError> {

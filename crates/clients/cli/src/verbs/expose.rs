@@ -17,11 +17,8 @@ pub struct ExposeArgs {
     /// TYPE NAME or TYPE/NAME of a pod, Deployment, ReplicaSet or Service.
     #[arg(value_name = "TYPE[/NAME]")]
     pub resources: Vec<String>,
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
     /// The name of the Service [default: the object's name].
     #[arg(long, value_name = "NAME")]
@@ -47,11 +44,8 @@ pub struct ExposeArgs {
     /// The labels of the Service [default: the object's labels].
     #[arg(short, long, value_name = "KEY=VALUE", value_delimiter = ',')]
     pub labels: Vec<String>,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
 }
 

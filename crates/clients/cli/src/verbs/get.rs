@@ -26,17 +26,11 @@ pub struct GetArgs {
     /// TYPE[,TYPE...], TYPE NAME... or TYPE/NAME...
     #[arg(value_name = "TYPE[/NAME]")]
     pub resources: Vec<String>,
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
+    /// Selectors and `-A`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub select: SelectArgs,
     /// json, yaml, name, wide, jsonpath=TEMPLATE, custom-columns=SPEC.
     #[arg(short, long, value_name = "FORMAT", value_parser = Format::parse)]

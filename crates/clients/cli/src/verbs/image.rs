@@ -11,7 +11,7 @@ use crate::{
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _, stream::BoxStream};
 use pontoon_client::{
-    ClientError, Selection,
+    ClientError,
     messages::{Image, ImagesOrder, PullProgress, images_order::Order},
 };
 use serde_json::{Value, json};
@@ -48,11 +48,8 @@ pub struct PlaceArgs {
 /// Arguments of `image list`.
 #[derive(Debug, clap::Args)]
 pub struct ListArgs {
+    /// Which nodes and runtime.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub place: PlaceArgs,
     /// Output format: json.
     #[arg(short, long, value_parser = ["json"])]
@@ -65,11 +62,8 @@ pub struct LoadArgs {
     /// The archive, also compressed; - is standard input.
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
+    /// Which nodes and runtime.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub place: PlaceArgs,
 }
 
@@ -79,11 +73,8 @@ pub struct NameArgs {
     /// The image, as a pod names it.
     #[arg(value_name = "IMAGE")]
     pub image: String,
+    /// Which nodes and runtime.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub place: PlaceArgs,
 }
 
@@ -109,8 +100,7 @@ impl PlaceArgs {
             let name = |node: &String| node.strip_prefix("node/").unwrap_or(node).to_owned();
             return Ok(self.nodes.iter().map(name).collect());
         }
-        let kind = session.builtin("nodes");
-        let (nodes, _) = session.list(&kind, "", &Selection::default()).await?;
+        let nodes = session.all("nodes", "").await?;
         if nodes.is_empty() {
             return Err(CliError::usage("the cluster has no nodes"));
         }

@@ -1,15 +1,14 @@
 //! What `label` and `annotate` share: keys that are set, replaced and removed.
 
-use super::written::{self, DryRun, DryRunArgs};
+use super::written::{self, DryRunArgs};
 use crate::{
     console::Console,
     error::CliError,
     exit, fields,
     output::OutputArgs,
-    session::{Session, found},
+    session::Session,
     subjects::{Subject, SubjectArgs},
 };
-use pontoon_client::api::Patch;
 use serde_json::{Map, Value, json};
 
 /// Which of the two maps of metadata.
@@ -40,11 +39,8 @@ impl What {
 /// Arguments of both.
 #[derive(Debug, clap::Args)]
 pub struct Labelling {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
     /// Replace values that exist.
     #[arg(long)]
@@ -55,17 +51,11 @@ pub struct Labelling {
     /// Change the object only if it has this resourceVersion.
     #[arg(long, value_name = "VERSION")]
     pub resource_version: Option<String>,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
+    /// The output format.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub output: OutputArgs,
 }
 
@@ -145,32 +135,16 @@ impl Labelling {
             }
         }
         let action = action(what, changes, &patch);
-        if patch.is_empty() || self.dry_run.dry_run == DryRun::Client {
-            return written::report(
-                console,
-                self.output.output.as_ref(),
-                &[(old, action)],
-                self.dry_run.dry_run,
-            );
+        let (format, dry_run) = (self.output.output.as_ref(), self.dry_run.dry_run);
+        if patch.is_empty() {
+            return written::report(console, format, &[(old, action)], dry_run);
         }
         let mut body = json!({"metadata": {what.field(): patch}});
         if let Some(version) = &self.resource_version {
             body["metadata"]["resourceVersion"] = version.clone().into();
         }
-        let target = subject.resource.target(&subject.namespace, &subject.name);
-        let options = session.write_options(self.dry_run.dry_run == DryRun::Server);
-        let response = session
-            .client
-            .patch(target, Patch::Merge(body.to_string().into()), options)
-            .await?;
-        written::warn(console, &response.warnings);
-        let new = found(&subject.resource, &response.object.unwrap_or_default())?;
-        written::report(
-            console,
-            self.output.output.as_ref(),
-            &[(new, action)],
-            self.dry_run.dry_run,
-        )
+        let new = written::patch(session, console, old, written::merge(&body), dry_run).await?;
+        written::report(console, format, &[(new, action)], dry_run)
     }
 }
 

@@ -115,6 +115,12 @@ impl LogsArgs {
         Ok(exit::OK)
     }
 
+    /// As in kubectl, zero means no limit.
+    fn since_seconds(&self) -> Option<i64> {
+        let since = self.since.filter(|it| !it.is_zero())?;
+        Some(since.as_secs().max(1).try_into().unwrap_or(i64::MAX))
+    }
+
     fn judge(&self, console: &mut Console, ended: Result<(), ClientError>) -> Result<(), CliError> {
         match ended {
             Err(error) if self.ignore_errors => {
@@ -183,9 +189,7 @@ impl LogsArgs {
                     previous: self.previous,
                     tail_lines: self.tail_lines(),
                     limit_bytes: self.limit_bytes,
-                    since_seconds: self
-                        .since
-                        .map(|since| i64::try_from(since.as_secs().max(1)).unwrap_or(i64::MAX)),
+                    since_seconds: self.since_seconds(),
                     since_time: self.since_time.clone().unwrap_or_default(),
                     timestamps: self.timestamps,
                 };
@@ -339,7 +343,18 @@ impl Lines {
 
 #[cfg(test)]
 mod tests {
-    use super::Lines;
+    use super::{Lines, LogsArgs};
+    use clap::{Args as _, FromArgMatches as _};
+
+    #[test]
+    fn since_zero_is_no_limit() {
+        for (since, seconds) in [("0s", None), ("1ms", Some(1)), ("5m", Some(300))] {
+            let command = LogsArgs::augment_args(clap::Command::new("logs"));
+            let matches = command.get_matches_from(["logs", "web", "--since", since]);
+            let args = LogsArgs::from_arg_matches(&matches).expect("they were parsed");
+            assert_eq!(args.since_seconds(), seconds);
+        }
+    }
 
     #[test]
     fn each_line_of_a_prefixed_log_has_its_prefix_wherever_it_was_cut() {

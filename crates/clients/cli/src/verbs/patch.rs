@@ -27,11 +27,8 @@ pub enum Language {
 /// Arguments of `patch`.
 #[derive(Debug, clap::Args)]
 pub struct PatchArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
     /// The patch, as JSON or YAML.
     #[arg(short, long, value_name = "PATCH", conflicts_with = "patch_file")]
@@ -45,17 +42,11 @@ pub struct PatchArgs {
     /// Change a subresource, such as status or scale.
     #[arg(long, value_name = "NAME")]
     pub subresource: Option<String>,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
+    /// The output format.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub output: OutputArgs,
 }
 
@@ -82,7 +73,7 @@ impl PatchArgs {
                     ..before.clone()
                 }
             } else {
-                let mut target = subject.resource.target(&subject.namespace, &subject.name);
+                let mut target = subject.target();
                 if let Some(name) = &self.subresource {
                     target = subresource(target, name);
                 }
@@ -99,11 +90,7 @@ impl PatchArgs {
                     Some(object) if self.subresource.is_none() => {
                         found(&subject.resource, &object)?
                     }
-                    _ => {
-                        session
-                            .get_in(&subject.resource, &subject.namespace, &subject.name)
-                            .await?
-                    }
+                    _ => subject.read(session).await?,
                 }
             };
             let action = if after.value == before.value {
@@ -127,10 +114,7 @@ impl PatchArgs {
             (None, Some(path)) if path.as_os_str() == "-" => console
                 .read_input(limits::MANIFEST_BYTES)
                 .await
-                .map_err(|error| CliError::File {
-                    path: path.clone(),
-                    error,
-                })?,
+                .map_err(CliError::file(path))?,
             (None, Some(path)) => files::bytes(path)?,
             (None, None) => {
                 return Err(CliError::usage(

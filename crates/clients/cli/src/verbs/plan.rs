@@ -20,11 +20,8 @@ use value::{Action, Plan, Purpose, Step};
 #[derive(Debug, clap::Args)]
 #[command(args(VerbFlags::for_sets()), arg(VerbFlags::for_printing()))]
 pub struct PlanArgs {
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
     /// Print only the counts.
     #[arg(long)]

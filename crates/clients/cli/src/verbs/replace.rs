@@ -10,9 +10,10 @@ use crate::{
     exit,
     manifests::{FileArgs, Manifest},
     session::{Found, Session, found},
-    watching::{self, Watched},
+    subjects::Subject,
+    watching,
 };
-use pontoon_client::{ClientError, DeleteOptions, messages::WriteOptions};
+use pontoon_client::DeleteOptions;
 use std::time::Duration;
 
 /// How long `--force` waits for an object to go, as kubectl does.
@@ -21,20 +22,14 @@ const GOING: Duration = Duration::from_secs(300);
 /// Arguments of `replace`.
 #[derive(Debug, clap::Args)]
 pub struct ReplaceArgs {
+    /// The files to read.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub files: FileArgs,
     /// Delete each object and create it again, which also changes immutable fields.
     #[arg(long)]
     pub force: bool,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
 }
 
@@ -79,20 +74,15 @@ impl ReplaceArgs {
                 revision: 0,
             }
         } else {
-            let options = WriteOptions {
-                dry_run: dry_run == DryRun::Server,
-                field_validation: self.writing.validate.field_validation().to_owned(),
-                field_manager: self.writing.field_manager.clone(),
-            };
             let target = manifest
                 .resource
                 .target(manifest.namespace(), manifest.name());
             let body = manifest.value.to_string().into();
             let response = session
                 .client
-                .update(target, body, options)
+                .update(target, body, self.writing.options())
                 .await
-                .map_err(|error| refused(manifest, error))?;
+                .map_err(|error| manifest.refused("replacing", error))?;
             written::warn(console, &response.warnings);
             found(&manifest.resource, &response.object.unwrap_or_default())?
         };
@@ -116,11 +106,7 @@ impl ReplaceArgs {
         {
             Ok(deleted) => {
                 let uid = deleted.first().map_or("", |object| object.uid.as_str());
-                let watched = Watched {
-                    resource: manifest.resource.clone(),
-                    namespace: namespace.to_owned(),
-                    name: name.to_owned(),
-                };
+                let watched = Subject::new(&manifest.resource, namespace, name);
                 if !watching::until_gone(session, &watched, uid, Some(GOING)).await? {
                     return Err(CliError::usage(format!(
                         "timed out waiting until {}/{name} is gone",
@@ -129,12 +115,8 @@ impl ReplaceArgs {
                 }
             }
             Err(error) if error.is_not_found() => {}
-            Err(error) => return Err(refused(manifest, error)),
+            Err(error) => return Err(manifest.refused("replacing", error)),
         }
         create::create(session, console, manifest, &self.writing, "replaced").await
     }
-}
-
-fn refused(manifest: &Manifest, error: ClientError) -> CliError {
-    manifest.refused("replacing", error)
 }

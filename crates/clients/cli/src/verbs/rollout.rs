@@ -8,12 +8,11 @@ use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    session::{Found, Session, found},
+    session::Session,
     subjects::{Subject, SubjectArgs},
     verbs::written::{self, DryRun},
 };
 use pontoon_api::rollout::{PROMOTE, TRIAL};
-use pontoon_client::api::Patch;
 use serde_json::{Value, json};
 
 /// What to do with a rollout.
@@ -38,11 +37,8 @@ pub enum Rollout {
 /// Arguments of `pause`, `resume`, `restart` and `promote`.
 #[derive(Debug, clap::Args)]
 pub struct SteerArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
 }
 
@@ -80,7 +76,9 @@ impl SteerArgs {
             let before = subject.get(session).await?;
             match change(&before.value) {
                 Ok((patch, done)) => {
-                    let after = merge(session, &subject, patch).await?;
+                    let patch = written::merge(&patch);
+                    let after =
+                        written::patch(session, console, before, patch, DryRun::None).await?;
                     written::report(console, None, &[(after, done)], DryRun::None)?;
                 }
                 Err(why) => {
@@ -160,16 +158,6 @@ async fn workloads(
             other.name
         ))),
     }
-}
-
-async fn merge(session: &Session, subject: &Subject, patch: Value) -> Result<Found, CliError> {
-    let target = subject.resource.target(&subject.namespace, &subject.name);
-    let patch = Patch::Merge(patch.to_string().into());
-    let response = session
-        .client
-        .patch(target, patch, session.write_options(false))
-        .await?;
-    found(&subject.resource, &response.object.unwrap_or_default())
 }
 
 #[cfg(test)]

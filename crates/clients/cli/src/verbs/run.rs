@@ -74,11 +74,8 @@ pub struct RunArgs {
     /// With --stdin or --attach: delete the pod at the end, also after Ctrl-C.
     #[arg(long)]
     pub rm: bool,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
     /// The arguments of the container, after --.
     #[arg(last = true, value_name = "COMMAND")]

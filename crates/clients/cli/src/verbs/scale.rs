@@ -9,20 +9,17 @@ use crate::{
     output::OutputArgs,
     session::Session,
     subjects::{Subject, SubjectArgs},
-    watching::{self, Watched},
+    watching,
 };
 use pontoon_client::{api::Patch, target::subresource};
 use serde_json::json;
-use std::{ops::ControlFlow, time::Duration};
+use std::time::Duration;
 
 /// Arguments of `scale`.
 #[derive(Debug, clap::Args)]
 pub struct ScaleArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
     /// The new number of replicas.
     #[arg(long, value_name = "COUNT")]
@@ -36,17 +33,11 @@ pub struct ScaleArgs {
     /// Wait at most this long until there are as many replicas.
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     pub timeout: Option<Duration>,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
+    /// The output format.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub output: OutputArgs,
 }
 
@@ -92,10 +83,7 @@ impl ScaleArgs {
             if metadata.get("resourceVersion").is_some() {
                 patch["metadata"] = metadata;
             }
-            let target = subresource(
-                subject.resource.target(&subject.namespace, &subject.name),
-                "scale",
-            );
+            let target = subresource(subject.target(), "scale");
             let options = session.write_options(self.dry_run.dry_run == DryRun::Server);
             let response = session
                 .client
@@ -103,16 +91,15 @@ impl ScaleArgs {
                 .await?;
             written::warn(console, &response.warnings);
         }
-        let scaled = session
-            .get_in(&subject.resource, &subject.namespace, &subject.name)
-            .await?;
+        let scaled = subject.read(session).await?;
         written::report(
             console,
             self.output.output.as_ref(),
             &[(scaled, "scaled")],
             self.dry_run.dry_run,
         )?;
-        match self.timeout {
+        // As in kubectl, zero means not to wait.
+        match self.timeout.filter(|it| !it.is_zero()) {
             Some(timeout) if self.dry_run.dry_run == DryRun::None => {
                 self.wait(session, subject, timeout).await
             }
@@ -126,21 +113,12 @@ impl ScaleArgs {
         subject: &Subject,
         timeout: Duration,
     ) -> Result<(), CliError> {
-        let watched = Watched {
-            resource: subject.resource.clone(),
-            namespace: subject.namespace.clone(),
-            name: subject.name.clone(),
-        };
         let wanted = i64::from(self.replicas);
-        let done = watching::until(session, &watched, Some(timeout), |object| {
+        let done = watching::until(session, subject, Some(timeout), |object| {
             let replicas = object
                 .and_then(|object| fields::integer(object, "/status/replicas"))
                 .unwrap_or(0);
-            Ok(if replicas == wanted {
-                ControlFlow::Break(())
-            } else {
-                ControlFlow::Continue(())
-            })
+            Ok((replicas == wanted).then_some(()))
         })
         .await?;
         done.ok_or_else(|| CliError::usage("timed out waiting for the condition"))

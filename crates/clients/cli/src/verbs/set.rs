@@ -8,7 +8,7 @@ use crate::{
     console::Console,
     error::CliError,
     output::OutputArgs,
-    session::{Found, Session, found},
+    session::{Found, Session},
     subjects::SubjectArgs,
 };
 use pontoon_api::patch::{PatchType, apply};
@@ -27,23 +27,14 @@ pub enum Set {
 /// Which objects, and how to write them.
 #[derive(Debug, clap::Args)]
 pub struct SettingArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
+    /// The output format.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub output: OutputArgs,
 }
 
@@ -88,12 +79,8 @@ impl SettingArgs {
                     .map_err(|error| CliError::usage(error.to_string()))?;
                 Found { value, ..before }
             } else {
-                let target = subject.resource.target(&subject.namespace, &subject.name);
-                let options = session.write_options(dry_run == DryRun::Server);
-                let body = Patch::Strategic(patch.to_string().into());
-                let response = session.client.patch(target, body, options).await?;
-                written::warn(console, &response.warnings);
-                found(&subject.resource, &response.object.unwrap_or_default())?
+                let patch = Patch::Strategic(patch.to_string().into());
+                written::patch(session, console, before, patch, dry_run).await?
             };
             let format = self.output.output.as_ref();
             written::report(console, format, &[(after, done)], dry_run)?;

@@ -1,14 +1,13 @@
 //! `taint`: marks on nodes that keep pods away.
 
-use super::written::{self, DryRun, DryRunArgs};
+use super::written::{self, DryRunArgs};
 use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    session::{Found, Session, found},
+    session::{Found, Session},
     subjects::SubjectArgs,
 };
-use pontoon_client::api::Patch;
 use serde_json::{Value, json};
 
 /// What a taint does to pods that do not tolerate it.
@@ -23,11 +22,8 @@ pub struct TaintArgs {
     /// Replace taints that have the same key and effect.
     #[arg(long)]
     pub overwrite: bool,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
 }
 
@@ -94,25 +90,12 @@ impl TaintArgs {
             std::cmp::Ordering::Greater => "tainted",
         };
         let dry_run = self.dry_run.dry_run;
-        let after = if dry_run == DryRun::Client {
-            node
-        } else {
-            // The version makes sure that no taint of somebody else is lost.
-            let version = fields::text(&node.value, "/metadata/resourceVersion");
-            let taints = if taints.is_empty() {
-                Value::Null
-            } else {
-                taints.into()
-            };
-            let patch =
-                json!({"metadata": {"resourceVersion": version}, "spec": {"taints": taints}});
-            let target = node.resource.target("", fields::name(&node.value));
-            let options = session.write_options(dry_run == DryRun::Server);
-            let body = Patch::Merge(patch.to_string().into());
-            let response = session.client.patch(target, body, options).await?;
-            written::warn(console, &response.warnings);
-            found(&node.resource, &response.object.unwrap_or_default())?
-        };
+        // The version makes sure that no taint of somebody else is lost.
+        let version = fields::text(&node.value, "/metadata/resourceVersion");
+        let taints = (!taints.is_empty()).then_some(taints);
+        let patch = json!({"metadata": {"resourceVersion": version}, "spec": {"taints": taints}});
+        let patch = written::merge(&patch);
+        let after = written::patch(session, console, node, patch, dry_run).await?;
         written::report(console, None, &[(after, done)], dry_run)
     }
 }

@@ -84,8 +84,9 @@ impl UndoArgs {
                 .await?
         {
             let hint = format!(
-                "to undo it without a question: pontoon undo {} --yes",
-                change.revision
+                "to undo it without a question: {pontoon} undo {} --yes",
+                change.revision,
+                pontoon = session.program()
             );
             let why = if may_go_on {
                 ""
@@ -176,8 +177,9 @@ impl UndoArgs {
                 return Err(CliError::hinted(
                     format!("timed out waiting for the deletion of {}", awaited(&answer)),
                     format!(
-                        "a finalizer or a pod holds it: `pontoon why` says which. Then: pontoon undo {}",
-                        request.revision
+                        "a finalizer or a pod holds it: `{pontoon} why` says which. Then: {pontoon} undo {}",
+                        request.revision,
+                        pontoon = session.program()
                     ),
                 ));
             }
@@ -214,8 +216,9 @@ impl UndoArgs {
             let answer = match written.await {
                 Err(error) if last != 0 => {
                     console.note(&format!(
-                        "A part is undone, in revision {last}. `pontoon undo {}` does the rest.",
-                        request.revision
+                        "A part is undone, in revision {last}. `{pontoon} undo {}` does the rest.",
+                        request.revision,
+                        pontoon = session.program()
                     ));
                     return Err(error);
                 }

@@ -10,9 +10,9 @@ use crate::{
     progress::Progress,
     session::Session,
     subjects::{self, Subject, SubjectArgs},
-    watching::{self, Watched},
+    watching,
 };
-use std::{ops::ControlFlow, time::Duration};
+use std::time::Duration;
 use tokio::time::Instant;
 use wish::Wish;
 
@@ -22,11 +22,8 @@ const WEEK: Duration = Duration::from_secs(7 * 24 * 3600);
 /// Arguments of `wait`.
 #[derive(Debug, clap::Args)]
 pub struct WaitArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
     /// condition=NAME[=VALUE], jsonpath=PATH[=VALUE], create or delete.
     #[arg(long = "for", value_name = "WISH", value_parser = Wish::parse)]
@@ -84,23 +81,14 @@ impl WaitArgs {
         subject: &Subject,
         left: Duration,
     ) -> Result<bool, CliError> {
-        let watched = Watched {
-            resource: subject.resource.clone(),
-            namespace: subject.namespace.clone(),
-            name: subject.name.clone(),
-        };
         if !matches!(self.wish, Wish::Gone | Wish::Created) && subject.found.is_none() {
             // What does not exist is a mistake, not something to wait for.
             subject.get(session).await?;
         }
         let once = self.timeout.is_zero();
-        let met = watching::until(session, &watched, Some(left), |object| {
-            Ok(match self.wish.met(object) {
-                Ok(true) => ControlFlow::Break(true),
-                Ok(false) if once => ControlFlow::Break(false),
-                Ok(false) => ControlFlow::Continue(()),
-                Err(why) => return Err(CliError::usage(why)),
-            })
+        let met = watching::until(session, subject, Some(left), |object| {
+            let is_met = self.wish.met(object).map_err(CliError::usage)?;
+            Ok((is_met || once).then_some(is_met))
         })
         .await?;
         Ok(met.unwrap_or(false))

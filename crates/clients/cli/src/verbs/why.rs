@@ -111,10 +111,16 @@ impl WhyArgs {
 
 /// Of the whole cluster, unless a namespace is given or the user may list nothing there.
 async fn survey(session: &Session) -> Result<Survey, CliError> {
-    let of = async |namespace: &str| {
-        diagnosis::resolve(session, |known| known.survey(namespace, session.now())).await
-    };
+    let of = async |namespace: &str| diagnosis::survey(session, namespace).await;
     if session.namespace_is_given {
+        // Lists of a missing namespace are empty, which would look healthy.
+        let namespaces = session.builtin("namespaces");
+        if !session.namespace.is_empty()
+            && let Err(error) = session.get(&namespaces, &session.namespace).await
+            && !error.is_forbidden()
+        {
+            return Err(error);
+        }
         return of(&session.namespace).await;
     }
     let whole = of("").await?;

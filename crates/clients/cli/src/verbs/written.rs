@@ -4,8 +4,11 @@ use crate::{
     console::Console,
     error::CliError,
     output::{self, Format},
-    session::Found,
+    session::{Found, Session, found},
+    subjects::Subject,
 };
+use pontoon_client::api::Patch;
+use serde_json::Value;
 
 /// Whether to do it, or only to say what would be done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
@@ -43,6 +46,30 @@ impl DryRun {
             Self::Server => " (server dry run)",
         }
     }
+}
+
+/// Patches an object, prints the server's warnings, and gives the result. A dry run on the client gives
+/// the object unchanged.
+pub async fn patch(
+    session: &Session,
+    console: &mut Console,
+    object: Found,
+    patch: Patch,
+    dry_run: DryRun,
+) -> Result<Found, CliError> {
+    if dry_run == DryRun::Client {
+        return Ok(object);
+    }
+    let target = Subject::from(&object).target();
+    let options = session.write_options(dry_run == DryRun::Server);
+    let response = session.client.patch(target, patch, options).await?;
+    warn(console, &response.warnings);
+    found(&object.resource, &response.object.unwrap_or_default())
+}
+
+/// A JSON merge patch.
+pub fn merge(patch: &Value) -> Patch {
+    Patch::Merge(patch.to_string().into())
 }
 
 /// Prints objects that were written: as `-o` says, or else `deployment.apps/web configured` each.
@@ -84,9 +111,10 @@ pub fn warn(console: &mut Console, warnings: &[String]) {
 }
 
 /// Says why an object was not deleted with the others, and how to delete it.
-pub fn kept(console: &mut Console, shown: &str, namespace: &str, why: &str) {
+pub fn kept(session: &Session, console: &mut Console, object: &Subject, why: &str) {
+    let (shown, namespace, pontoon) = (object.shown(), &object.namespace, session.program());
     let flag = if namespace.is_empty() { "" } else { " -n " };
     console.note(&format!(
-        "{shown} is kept: {why}. To delete it: pontoon delete {shown}{flag}{namespace}"
+        "{shown} is kept: {why}. To delete it: {pontoon} delete {shown}{flag}{namespace}"
     ));
 }

@@ -40,6 +40,7 @@ codes! {
     NodesReady(nodes: usize) = "{nodes} of {nodes} are ready.";
     NoNodes = "The cluster has no node, so no pod can run.";
     NodeNotReported(node) = "Node {node} has not reported its state yet.";
+    NodeVersion(node, version, server) = "Node {node} runs {version}, and a server {server}. Finish the upgrade.";
     NodeFault(node, condition, message, advice) = "{}{}.{}",
         match condition.as_str() {
             "Ready" => format!("Node {node} is not ready: "),

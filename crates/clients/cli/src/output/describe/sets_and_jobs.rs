@@ -1,6 +1,6 @@
 //! StatefulSets, DaemonSets, Jobs and CronJobs.
 
-use super::workload::{conditions, pods_status, template};
+use super::workload::{conditions, pod_template, pods_status};
 use super::{Related, Sheet, controlled_by, header, moment, or_none, selector};
 use crate::fields;
 use serde_json::Value;
@@ -170,11 +170,6 @@ fn job_spec(sheet: &mut Sheet, spec: &Value) {
         ("Active Deadline Seconds", "/activeDeadlineSeconds"),
     ];
     given(sheet, 0, spec, &settings);
-}
-
-fn pod_template(sheet: &mut Sheet, spec: &Value) {
-    sheet.line(0, "Pod Template:");
-    template(sheet, 1, &spec["template"]);
 }
 
 /// Those of these fields that are set.

@@ -52,12 +52,7 @@ pub(super) fn deployment(sheet: &mut Sheet, deployment: &Value, related: &Relate
             ),
         );
     }
-    sheet.line(0, "Pod Template:");
-    template(
-        sheet,
-        1,
-        deployment.pointer("/spec/template").unwrap_or(&Value::Null),
-    );
+    pod_template(sheet, &deployment["spec"]);
     conditions(sheet, deployment);
     replica_sets(sheet, deployment, &related.replica_sets);
 }
@@ -108,12 +103,7 @@ pub(super) fn replica_set(sheet: &mut Sheet, set: &Value, related: &Related) {
         ),
     );
     pods_status(sheet, related);
-    sheet.line(0, "Pod Template:");
-    template(
-        sheet,
-        1,
-        set.pointer("/spec/template").unwrap_or(&Value::Null),
-    );
+    pod_template(sheet, &set["spec"]);
     conditions(sheet, set);
 }
 
@@ -136,6 +126,11 @@ pub(super) fn pods_status(sheet: &mut Sheet, related: &Related) {
             count("Failed")
         ),
     );
+}
+
+pub(super) fn pod_template(sheet: &mut Sheet, spec: &Value) {
+    sheet.line(0, "Pod Template:");
+    template(sheet, 1, &spec["template"]);
 }
 
 /// A pod template.

@@ -7,14 +7,14 @@ use crate::{
     exit, fields, limits,
     progress::Progress,
     session::{Found, Session},
-    watching::{self, Watched},
+    subjects::Subject,
+    watching,
 };
-use pontoon_client::Selection;
 use pontoon_diagnosis::{
     internal::{Object, Progress as Change},
     wait,
 };
-use std::{cell::RefCell, collections::BTreeSet, fmt, ops::ControlFlow, time::Duration};
+use std::{cell::RefCell, collections::BTreeSet, fmt, time::Duration};
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout_at},
@@ -31,7 +31,7 @@ pub async fn wait(
     let progress = Progress::new(console.terminal(), "waiting".to_owned());
     let rolling = Box::pin(rolling(session, applied)).await;
     let rolling = match rolling {
-        Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => {
+        Err(error) if error.is_forbidden() => {
             let note = format!("Not waited for: other workloads that may roll for it: {error}");
             progress.pause(|| console.note(&note));
             Vec::new()
@@ -59,9 +59,7 @@ async fn rolling(session: &Session, applied: &[(Found, &str)]) -> Result<Vec<Fou
     let mut rolling = Vec::new();
     for namespace in namespaces {
         for word in ["deployments", "statefulsets", "daemonsets"] {
-            let (resource, all) = (session.builtin(word), Selection::default());
-            let (workloads, _) = session.list(&resource, namespace, &all).await?;
-            for workload in workloads {
+            for workload in session.all(word, namespace).await? {
                 let (value, now) = (&workload.value, session.now());
                 if uids.contains(fields::text(value, "/metadata/uid")) {
                     continue;
@@ -87,11 +85,7 @@ async fn one(
 ) -> Result<(), CliError> {
     let name = fields::name(&applied.value);
     let shown = format!("{}/{name}", applied.resource.qualified_kind());
-    let watched = Watched {
-        resource: applied.resource.clone(),
-        namespace: fields::namespace(&applied.value).to_owned(),
-        name: name.to_owned(),
-    };
+    let watched = Subject::from(applied);
     let (awaited, waits) = (RefCell::new(Awaited::default()), Notify::new());
     let draw = || progress.set(format!("{shown}: {}", awaited.borrow()));
     let tell = |state: String| {
@@ -128,7 +122,7 @@ async fn one(
 /// Whether a change does its work before `end`, and its containers keep running.
 async fn proven(
     session: &Session,
-    (watched, shown): (&Watched, &str),
+    (watched, shown): (&Subject, &str),
     applied: &Found,
     end: Instant,
     tell: &impl Fn(String),
@@ -148,14 +142,14 @@ async fn proven(
                 Change::Done => {
                     let present = &Object::from(present);
                     let trial = diagnosis::resolve(session, |it| it.trial(present, now));
-                    return Ok(ControlFlow::Break(trial.await?));
+                    return Ok(Some(trial.await?));
                 }
                 Change::Failed(why) => {
                     return Err(CliError::usage(format!("{shown}: {why}")));
                 }
                 Change::Waiting(what) => tell(what.to_string()),
             }
-            Ok(ControlFlow::Continue(()))
+            Ok(None)
         });
         let trial = match done.await? {
             None => return Ok(false),

@@ -5,13 +5,13 @@ use crate::{
     error::CliError,
     limits,
     manifests::{Manifest, Set},
-    resources::Resource,
     session::{Found, Session, found},
+    subjects::Subject,
     verbs::written,
 };
 use bytes::Bytes;
 use pontoon_client::messages::{
-    ApplySetRequest, ApplySetResponse, Leftover, PlanResponse, WriteOptions, applied::Action,
+    ApplySetRequest, ApplySetResponse, PlanResponse, WriteOptions, applied::Action,
 };
 use pontoon_client::sets::ApplyError;
 
@@ -23,22 +23,9 @@ const TOO_LARGE: &str = "RequestEntityTooLarge";
 pub(in crate::verbs) struct Outcome {
     /// In the order of the manifests.
     pub(in crate::verbs) applied: Vec<(Found, &'static str)>,
-    pub(in crate::verbs) pruned: Vec<Pruned>,
+    /// Deleted because they have left the set.
+    pub(in crate::verbs) pruned: Vec<Subject>,
     pub(in crate::verbs) forecast: PlanResponse,
-}
-
-/// An object that is deleted because it has left its set.
-pub(in crate::verbs) struct Pruned {
-    pub(in crate::verbs) resource: Resource,
-    pub(in crate::verbs) namespace: String,
-    pub(in crate::verbs) name: String,
-}
-
-impl Pruned {
-    /// `deployment.apps/web`.
-    pub(in crate::verbs) fn shown(&self) -> String {
-        format!("{}/{}", self.resource.qualified_kind(), self.name)
-    }
 }
 
 /// Applies a set in one transaction, and other manifests as [`send`] does.
@@ -217,29 +204,18 @@ async fn outcome(
     }
     for leftover in response.leftovers {
         written::warn(console, &leftover.warnings);
-        let Leftover {
-            api_version,
-            kind,
-            namespace,
-            name,
-            kept_because,
-            ..
-        } = leftover;
-        let resource = Box::pin(session.of_kind(&api_version, &kind)).await?;
+        let (kind, name) = (&leftover.kind, &leftover.name);
+        let resource = Box::pin(session.of_kind(&leftover.api_version, kind)).await?;
         let resource = resource.ok_or_else(|| {
             CliError::usage(format!(
                 "{kind} {name:?} has left the set, and its kind is no longer served"
             ))
         })?;
-        let left = Pruned {
-            resource,
-            namespace,
-            name,
-        };
-        if kept_because.is_empty() {
+        let left = Subject::new(&resource, &leftover.namespace, name);
+        if leftover.kept_because.is_empty() {
             pruned.push(left);
         } else {
-            written::kept(console, &left.shown(), &left.namespace, &kept_because);
+            written::kept(session, console, &left, &leftover.kept_because);
         }
     }
     Ok(Outcome {

@@ -7,6 +7,7 @@ use crate::limits::{
 use crate::{command::Invocation, globals::duration};
 use crate::{console::Console, error::CliError, exit, kubeconfig, session::Session};
 use pontoon_client::messages::{AuthoritiesStatus, ReplaceAuthoritiesRequest};
+use pontoon_diagnosis::internal::Command;
 use pontoon_identity::authority::generations::is_issued_by;
 use pontoon_identity::authority::{ADMINISTRATOR, key_request};
 use pontoon_identity::{CertificateSummary, Credentials, pem};
@@ -51,7 +52,10 @@ impl ReplaceAuthoritiesArgs {
         let before = client.authorities_status().await?;
         let begins = before.step == 0 || !before.finished.is_empty();
         if begins {
-            console.print(&planned(&before))?;
+            console.print(&planned(
+                &Command::new(invocation.globals.cluster_flags()),
+                &before,
+            ))?;
             if !self.yes && !console.confirm("Replace?").await? {
                 return Err(CliError::hinted(
                     "nothing was changed",
@@ -191,7 +195,7 @@ impl Caller<'_> {
     }
 }
 
-fn planned(status: &AuthoritiesStatus) -> String {
+fn planned(pontoon: &Command, status: &AuthoritiesStatus) -> String {
     let mut text = format!(
         "These servers get the new keys: {}.\n",
         status.servers.join(", ")
@@ -205,7 +209,7 @@ fn planned(status: &AuthoritiesStatus) -> String {
     for node in &status.nodes_of_removed_servers {
         text += &format!(
             "Node {node} has the address of a removed server, and would get a new certificate. If that machine is in wrong \
-             hands, first run `pontoon cluster revoke node/{node}`.\n"
+             hands, first run `{pontoon} cluster revoke node/{node}`.\n"
         );
     }
     text + "Other copies of admin.kubeconfig, certificates of users, issued tokens and join tokens will stop working.\n\

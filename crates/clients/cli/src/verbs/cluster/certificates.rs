@@ -135,8 +135,7 @@ async fn revoke(
     }
     console.line(&format!("{} revoked", revoked.target))?;
     if let Some(node) = revoked.target.strip_prefix("node/") {
-        console.note(&format!(
-            "The pods of the node keep running. To let the node join again: pontoon cluster token create --role agent --node {node}"
+        console.note(&format!("The pods of the node keep running. To let the node join again: {pontoon} cluster token create --role agent --node {node}", pontoon = session.program()
         ));
     }
     Ok(exit::OK)

@@ -40,11 +40,10 @@ impl RecoverArgs {
             )
         })??;
         let api = plan.survivor.unwrap_or_default().api;
-        console.line(&format!(
-            "\nRecovered: https://{api} is member {} of the new cluster {}, and takes writes.\n\
+        console.line(&format!("\nRecovered: https://{api} is member {} of the new cluster {}, and takes writes.\n\
              Next: give kubectl the admin.kubeconfig of this server, and join two servers with empty data directories \
-             (`pontoon cluster token create --role server`). Backups to a target are paused until `pontoon backup target --take-over`.",
-            status.answered_by, status.cluster_id
+             (`{pontoon} cluster token create --role server`). Backups to a target are paused until `{pontoon} backup target --take-over`.",
+            status.answered_by, status.cluster_id, pontoon = session.program()
         ))?;
         Ok(exit::OK)
     }

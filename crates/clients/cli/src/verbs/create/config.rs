@@ -26,17 +26,11 @@ pub struct DataArgs {
 pub struct ConfigMapArgs {
     /// Its name.
     pub name: String,
+    /// The keys and values.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub data: DataArgs,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
 }
 
@@ -59,17 +53,11 @@ pub struct GenericSecretArgs {
     /// Its type.
     #[arg(long = "type", value_name = "TYPE")]
     pub kind: Option<String>,
+    /// The keys and values.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub data: DataArgs,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
 }
 
@@ -84,11 +72,8 @@ pub struct TlsSecretArgs {
     /// A file with the key, as PEM.
     #[arg(long, value_name = "FILE")]
     pub key: PathBuf,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
 }
 
@@ -210,10 +195,7 @@ fn of_files(source: &str, data: &mut Data) -> Result<(), CliError> {
         return Ok(());
     }
     let path = Path::new(source);
-    let wrong = |error| CliError::File {
-        path: path.to_owned(),
-        error,
-    };
+    let wrong = CliError::file(path);
     let mut paths = vec![path.to_owned()];
     if path.is_dir() {
         paths = std::fs::read_dir(path)

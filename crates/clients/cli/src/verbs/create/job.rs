@@ -15,11 +15,8 @@ pub struct JobArgs {
     /// Run a CronJob now.
     #[arg(long, conflicts_with_all = ["image", "command"], value_name = "cronjob/NAME")]
     pub from: Option<String>,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
     /// The command of the container.
     #[arg(last = true, value_name = "COMMAND")]
@@ -43,11 +40,8 @@ pub struct CronJobArgs {
     /// The restart policy of its pods.
     #[arg(long, default_value = "OnFailure", value_parser = ["OnFailure", "Never"])]
     pub restart: String,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
     /// The command of the container.
     #[arg(last = true, value_name = "COMMAND")]

@@ -18,11 +18,8 @@ pub struct DeploymentArgs {
     /// The port on which the container listens.
     #[arg(long, value_name = "PORT")]
     pub port: Option<u16>,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
     /// The command of the container.
     #[arg(last = true, value_name = "COMMAND")]
@@ -111,11 +108,8 @@ pub struct ServiceArgs {
     /// The port on the nodes.
     #[arg(long, value_name = "PORT")]
     pub node_port: Option<u16>,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
 }
 
@@ -127,11 +121,8 @@ pub struct ExternalNameArgs {
     /// The host name.
     #[arg(long, value_name = "NAME")]
     pub external_name: String,
+    /// How to write the objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub writing: WritingArgs,
 }
 

@@ -14,7 +14,6 @@ use crate::{
 };
 use indicatif::HumanBytes;
 use pontoon_api::volume::{VOLUMES, local};
-use pontoon_client::Selection;
 use pontoon_client::messages::{StartMovesRequest, VolumeMove, volume_move::Stage};
 use tokio::time::Instant;
 
@@ -31,15 +30,9 @@ pub(super) async fn warn(session: &Session, console: &mut Console, node: &str, p
     if pods.iter().all(|pod| claims(pod).is_empty()) {
         return;
     }
-    let selection = Selection {
-        labels: format!("{}={node}", local::NODE),
-        ..Selection::default()
-    };
-    let volumes = match session
-        .list(&session.builtin(VOLUMES), "", &selection)
-        .await
-    {
-        Ok((volumes, _)) => volumes,
+    let labels = format!("{}={node}", local::NODE);
+    let volumes = match session.select(VOLUMES, "", &labels, "").await {
+        Ok(volumes) => volumes,
         Err(error) => {
             let text = format!("pods may have local volumes, and then cannot move: {error}");
             return written::warn(console, &[text]);
@@ -91,7 +84,10 @@ impl DrainArgs {
             };
             CliError::hinted(
                 format!("unable to drain node {node:?}: no pod was evicted:\n  {why}"),
-                format!("`pontoon uncordon {node}` undoes the cordon"),
+                format!(
+                    "`{pontoon} uncordon {node}` undoes the cordon",
+                    pontoon = session.program()
+                ),
             )
         })?;
         let mut table = "NAMESPACE\tCLAIMS\tSIZE\tPODS\tFROM\tTO\n".to_owned();
@@ -140,7 +136,10 @@ pub(super) async fn follow(
         if end.is_some_and(|end| Instant::now() >= end) {
             return Err(CliError::hinted(
                 format!("timed out: the move of {} goes on", subject(&moves[0])),
-                format!("the same command follows it, and `pontoon uncordon {node}` abandons it"),
+                format!(
+                    "the same command follows it, and `{pontoon} uncordon {node}` abandons it",
+                    pontoon = session.program()
+                ),
             ));
         }
         let news = moves.iter().map(|known| session.client.await_move(known));
@@ -173,6 +172,9 @@ pub(super) async fn follow(
     }
     Err(CliError::hinted(
         failures.join("\n  "),
-        format!("the data is still on node {node}; `pontoon uncordon {node}` lets pods use it"),
+        format!(
+            "the data is still on node {node}; `{pontoon} uncordon {node}` lets pods use it",
+            pontoon = session.program()
+        ),
     ))
 }

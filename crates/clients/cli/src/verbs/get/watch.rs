@@ -9,7 +9,7 @@ use crate::{
     session::{Found, Session, found},
 };
 use futures::StreamExt as _;
-use pontoon_client::{Selection, messages::watch_event, watcher};
+use pontoon_client::{messages::watch_event, watcher};
 use std::pin::pin;
 
 impl GetArgs {
@@ -44,10 +44,6 @@ impl GetArgs {
             headings = false;
         }
         let target = group.resource.target(namespace, "");
-        let selection = Selection {
-            at_revision: 0,
-            ..selection
-        };
         session.learn_servers();
         let client = session.client.clone();
         let events = watcher::follow(client, target, selection, group.revision, |delay| delay);
@@ -59,13 +55,7 @@ impl GetArgs {
             }
             let Some(object) = event.object else { continue };
             let item = found(&group.resource, &object)?;
-            self.print_changed(
-                session,
-                console,
-                &mut table,
-                std::slice::from_ref(&item),
-                headings,
-            )?;
+            self.print_changed(session, console, &mut table, &[item], headings)?;
             headings = false;
         }
         Ok(exit::OK)

@@ -109,7 +109,7 @@ impl LogsOptions {
             namespace: session.namespace.clone(),
             container: container.cloned().unwrap_or_default(),
             since_seconds: age
-                .or(args.since.map(|it| it.as_secs().max(1)))
+                .or(args.since_seconds().map(i64::unsigned_abs))
                 .unwrap_or(0),
             text: self.grep.clone().unwrap_or_default(),
             ignore_case: self.ignore_case,

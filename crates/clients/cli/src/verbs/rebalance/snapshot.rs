@@ -6,7 +6,6 @@ use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_api::selector::LabelSelector;
-use pontoon_client::Selection;
 use pontoon_scheduler::Cluster;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -59,9 +58,7 @@ impl Movable<'_> {
 }
 
 async fn all<T: DeserializeOwned>(session: &Session, word: &str) -> Result<Vec<T>, CliError> {
-    let (found, _) = session
-        .list(&session.builtin(word), "", &Selection::default())
-        .await?;
+    let found = session.all(word, "").await?;
     let read = found
         .into_iter()
         .map(|found| serde_json::from_value(found.value));

@@ -7,12 +7,13 @@ use crate::{
     fields,
     progress::Progress,
     session::{Session, found},
-    watching::{self, Watched},
+    subjects::Subject,
+    watching,
 };
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_client::{ClientError, DeleteOptions};
 use serde_json::{Value, json};
-use std::{ops::ControlFlow, time::Duration};
+use std::time::Duration;
 
 /// The name of the new pod, or why the old one stays.
 type Outcome = Result<String, String>;
@@ -40,14 +41,8 @@ pub(super) async fn replace(
     let name = fields::name(&found(&pods, &created)?.value).to_owned();
     let waiting = format!("waiting until pod {namespace}/{name} is ready on {node}");
     let _progress = Progress::new(console.terminal(), waiting);
-    let watched = Watched {
-        resource: pods.clone(),
-        namespace: namespace.to_owned(),
-        name: name.clone(),
-    };
-    let decide = |pod: Option<&Value>| {
-        Ok(outcome(pod).map_or(ControlFlow::Continue(()), ControlFlow::Break))
-    };
+    let watched = Subject::new(&pods, namespace, &name);
+    let decide = |pod: Option<&Value>| Ok(outcome(pod));
     if let Some(outcome) = watching::until(session, &watched, timeout, decide).await? {
         return Ok(outcome);
     }

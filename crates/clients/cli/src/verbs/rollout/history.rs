@@ -23,11 +23,8 @@ const CHANGE_CAUSE: &str = "/metadata/annotations/kubernetes.io~1change-cause";
 /// Arguments of `rollout history`.
 #[derive(Debug, clap::Args)]
 pub struct HistoryArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
     /// Show the pod template of this revision.
     #[arg(long, value_name = "NUMBER", default_value = "0")]

@@ -7,24 +7,21 @@ use crate::{
     exit, fields,
     globals::duration,
     session::{Found, Session},
-    subjects::SubjectArgs,
-    watching::{self, Watched},
+    subjects::{Subject, SubjectArgs},
+    watching,
 };
 use pontoon_api::rollout::ROLLED_BACK;
-use pontoon_diagnosis::internal::{Command, Object, Rollout};
+use pontoon_diagnosis::internal::{Object, Rollout};
 use serde_json::Value;
-use std::{cell::RefCell, ops::ControlFlow, time::Duration};
+use std::{cell::RefCell, time::Duration};
 
 pub use pontoon_diagnosis::rollout::{Progressed, gist, of, of_deployment, rolled_back};
 
 /// Arguments of `rollout status`.
 #[derive(Debug, clap::Args)]
 pub struct StatusArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
     /// Watch until the rollout is done (=false prints the state once).
     #[arg(short, long, default_value_t = true, action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true, default_missing_value = "true")]
@@ -68,54 +65,45 @@ impl StatusArgs {
         found: &Found,
         limit: Option<Duration>,
     ) -> Result<Option<()>, CliError> {
-        let watched = Watched {
-            resource: found.resource.clone(),
-            namespace: fields::namespace(&found.value).to_owned(),
-            name: fields::name(&found.value).to_owned(),
-        };
+        let watched = Subject::from(found);
         let (console, waits) = (RefCell::new(console), tokio::sync::Notify::new());
         let mut told = String::new();
-        let done =
-            watching::until_async(session, &watched, limit, async |workload| {
-                let workload =
-                    workload.ok_or_else(|| CliError::usage("object has been deleted"))?;
-                let workload = &Object::from(workload);
-                let pending =
-                    diagnosis::resolve(session, |it| it.pending_config(workload, session.now()));
-                let rollout = match pending.await? {
-                    Some(source) => Rollout::config_unobserved(source.to_string()),
-                    None => Rollout::of(workload),
-                };
-                let text = rollout.status_line(&found.resource.kind, &watched.name);
-                match workload.rolled_back() {
-                    Some(why) if rollout.is_done() => {
-                        let command =
-                            Command::new(["annotate", &format!("deployment/{}", watched.name)])
-                                .args(["-n", &watched.namespace, &format!("{ROLLED_BACK}-")]);
-                        Err(CliError::hinted(
-                            why,
-                            format!("the good revision runs; `{command}` acknowledges this"),
-                        ))
-                    }
-                    None if rollout.is_done() => {
-                        console.borrow_mut().line(&text)?;
-                        Ok(ControlFlow::Break(()))
-                    }
-                    _ if !rollout.is_waiting() => Err(CliError::usage(text)),
-                    _ => {
-                        if text != told {
-                            console.borrow_mut().line(&text)?;
-                            told = text;
-                        }
-                        waits.notify_one();
-                        Ok(if self.watch {
-                            ControlFlow::Continue(())
-                        } else {
-                            ControlFlow::Break(())
-                        })
-                    }
+        let done = watching::until_async(session, &watched, limit, async |workload| {
+            let workload = workload.ok_or_else(|| CliError::usage("object has been deleted"))?;
+            let workload = &Object::from(workload);
+            let pending =
+                diagnosis::resolve(session, |it| it.pending_config(workload, session.now()));
+            let rollout = match pending.await? {
+                Some(source) => Rollout::config_unobserved(source.to_string()),
+                None => Rollout::of(workload),
+            };
+            let text = rollout.status_line(&found.resource.kind, &watched.name);
+            match workload.rolled_back() {
+                Some(why) if rollout.is_done() => {
+                    let command = session
+                        .program()
+                        .args(["annotate", &format!("deployment/{}", watched.name)])
+                        .args(["-n", &watched.namespace, &format!("{ROLLED_BACK}-")]);
+                    Err(CliError::hinted(
+                        why,
+                        format!("the good revision runs; `{command}` acknowledges this"),
+                    ))
                 }
-            });
+                None if rollout.is_done() => {
+                    console.borrow_mut().line(&text)?;
+                    Ok(Some(()))
+                }
+                _ if !rollout.is_waiting() => Err(CliError::usage(text)),
+                _ => {
+                    if text != told {
+                        console.borrow_mut().line(&text)?;
+                        told = text;
+                    }
+                    waits.notify_one();
+                    Ok((!self.watch).then_some(()))
+                }
+            }
+        });
         let mut faults = Faults::default();
         let follow = async {
             waits.notified().await;

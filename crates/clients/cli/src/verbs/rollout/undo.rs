@@ -5,7 +5,7 @@ use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    session::{Found, Session, found},
+    session::{Found, Session},
     subjects::{Subject, SubjectArgs},
     verbs::written::{self, DryRun, DryRunArgs},
 };
@@ -28,20 +28,14 @@ const TEMPLATE_HASH: &str = "pod-template-hash";
 /// Arguments of `rollout undo`.
 #[derive(Debug, clap::Args)]
 pub struct UndoArgs {
+    /// Which objects.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub subjects: SubjectArgs,
     /// Go back to this revision (0 for the previous one).
     #[arg(long, value_name = "NUMBER", default_value = "0")]
     pub to_revision: i64,
+    /// `--dry-run`.
     #[command(flatten)]
-    #[allow(
-        missing_docs,
-        reason = "clap shows the documentation of the fields within"
-    )]
     pub dry_run: DryRunArgs,
 }
 
@@ -62,23 +56,9 @@ impl UndoArgs {
                 written::report(console, None, &[(deployment, &action)], DryRun::None)?;
                 continue;
             };
-            let after = if self.dry_run.dry_run == DryRun::Client {
-                deployment
-            } else {
-                let target = subject.resource.target(&subject.namespace, &subject.name);
-                let options = session.write_options(self.dry_run.dry_run == DryRun::Server);
-                let response = session
-                    .client
-                    .patch(target, Patch::Json(patch.to_string().into()), options)
-                    .await?;
-                found(&subject.resource, &response.object.unwrap_or_default())?
-            };
-            written::report(
-                console,
-                None,
-                &[(after, "rolled back")],
-                self.dry_run.dry_run,
-            )?;
+            let (patch, dry_run) = (Patch::Json(patch.to_string().into()), self.dry_run.dry_run);
+            let after = written::patch(session, console, deployment, patch, dry_run).await?;
+            written::report(console, None, &[(after, "rolled back")], dry_run)?;
         }
         Ok(exit::OK)
     }

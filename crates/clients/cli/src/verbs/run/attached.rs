@@ -12,8 +12,9 @@ use crate::{
     exit, fields,
     limits::{RUN_END, RUN_START},
     session::{Found, Session},
+    subjects::Subject,
     verbs::exec::{self, ExecArgs},
-    watching::{self, Watched},
+    watching,
 };
 use futures::StreamExt as _;
 use pontoon_client::{
@@ -23,7 +24,7 @@ use pontoon_client::{
 };
 use pontoon_diagnosis::wait::obstacle;
 use serde_json::Value;
-use std::{ops::ControlFlow, time::Duration};
+use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The signals that ask a command to end. They are caught from when this is made.
@@ -201,7 +202,7 @@ impl Program<'_> {
         patience: Duration,
         mut look: impl FnMut(&Value) -> Option<T>,
     ) -> Result<Option<T>, CliError> {
-        let watched = watched(self.pod);
+        let watched = Subject::from(self.pod);
         Box::pin(watching::until(
             self.session,
             &watched,
@@ -209,7 +210,7 @@ impl Program<'_> {
             |pod| {
                 let pod = pod.filter(|pod| uid(pod) == uid(&self.pod.value));
                 let pod = pod.ok_or_else(|| CliError::usage("the pod was deleted"))?;
-                Ok(look(pod).map_or(ControlFlow::Continue(()), ControlFlow::Break))
+                Ok(look(pod))
             },
         ))
         .await
@@ -267,7 +268,7 @@ pub(super) async fn remove(
 
 /// Waits a little for the pod's name to be free, for the next command of a script.
 pub(super) async fn gone(session: &Session, pod: &Found) -> Result<bool, CliError> {
-    let watched = watched(pod);
+    let watched = Subject::from(pod);
     Box::pin(watching::until_gone(
         session,
         &watched,
@@ -279,12 +280,4 @@ pub(super) async fn gone(session: &Session, pod: &Found) -> Result<bool, CliErro
 
 fn uid(object: &Value) -> &str {
     fields::text(object, "/metadata/uid")
-}
-
-fn watched(object: &Found) -> Watched {
-    Watched {
-        resource: object.resource.clone(),
-        namespace: fields::namespace(&object.value).to_owned(),
-        name: fields::name(&object.value).to_owned(),
-    }
 }

@@ -8,7 +8,6 @@ use crate::{
 };
 use k8s_openapi::api::core::v1::{Namespace, Pod, Service, ServicePort};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use pontoon_client::Selection;
 use pontoon_diagnosis::internal::Traffic;
 use pontoon_policy::{
     Connection, Direction, End, Endpoint, GATEWAY_LABEL, Labels, Policy, Protocol,
@@ -118,12 +117,8 @@ impl Side {
             ));
         }
         if let Ok(address) = text.parse() {
-            let selection = Selection {
-                fields: format!("status.podIP={text}"),
-                ..Selection::default()
-            };
-            let holders =
-                unless_forbidden(session.list(&session.builtin("pods"), "", &selection).await)?.0;
+            let fields = format!("status.podIP={text}");
+            let holders = unless_forbidden(session.select("pods", "", "", &fields).await)?;
             return match holders.iter().find(|pod| endpoint(&pod.value).is_some()) {
                 Some(pod) => Self::of(session, pod).await,
                 None => Ok(alone(text, End::Address(address))),
@@ -144,14 +139,8 @@ impl Side {
         if kind == "Pod" {
             members.push((found.typed()?, endpoint(&found.value)));
         } else if let Ok(selector) = pods::selector(&found.resource, &found.value) {
-            let selection = Selection {
-                labels: selector.to_string(),
-                ..Selection::default()
-            };
-            let (listed, _) = session
-                .list(&session.builtin("pods"), namespace, &selection)
-                .await?;
-            for pod in listed {
+            let labels = selector.to_string();
+            for pod in session.select("pods", namespace, &labels, "").await? {
                 members.push((pod.typed()?, endpoint(&pod.value)));
             }
         }
@@ -315,13 +304,7 @@ fn endpoint(pod: &Value) -> Option<Endpoint> {
 }
 
 async fn policies(session: &Session, namespace: &str) -> Result<Vec<Policy>, CliError> {
-    let (found, _) = session
-        .list(
-            &session.builtin("networkpolicies"),
-            namespace,
-            &Selection::default(),
-        )
-        .await?;
+    let found = session.all("networkpolicies", namespace).await?;
     Ok(found
         .iter()
         .filter_map(|policy| Policy::read(policy.value.to_string().as_bytes()))
@@ -351,7 +334,7 @@ async fn labels_of(session: &Session, namespace: &str) -> Result<Labels, CliErro
 
 fn unless_forbidden<T: Default>(answer: Result<T, CliError>) -> Result<T, CliError> {
     match answer {
-        Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => Ok(T::default()),
+        Err(error) if error.is_forbidden() => Ok(T::default()),
         answer => answer,
     }
 }

@@ -6,7 +6,6 @@ use crate::{
     session::{Found, Session},
 };
 use k8s_openapi::api::core::v1::Namespace;
-use pontoon_client::Selection;
 use pontoon_diagnosis::internal::Command;
 
 const SUBJECT: &str = "admission";
@@ -26,8 +25,7 @@ pub(super) async fn check(session: &Session, findings: &mut Findings) {
 }
 
 pub(super) async fn namespaces(session: &Session) -> Result<Vec<Namespace>, CliError> {
-    let (namespaces, all) = (session.builtin("namespaces"), Selection::default());
-    let (found, _) = session.list(&namespaces, "", &all).await?;
+    let found = session.all("namespaces", "").await?;
     found.iter().map(Found::typed::<Namespace>).collect()
 }
 

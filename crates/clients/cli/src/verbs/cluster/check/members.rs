@@ -4,7 +4,6 @@ use super::{Check, Findings, admission, server, server_url};
 use crate::verbs::cluster::{conditions, members::Shown};
 use crate::{error::CliError, session::Session};
 use jiff::Timestamp;
-use pontoon_client::Selection;
 use pontoon_diagnosis::{
     internal::{Command, NodeHealth, Object},
     node::Harm,
@@ -48,9 +47,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
         findings.warning("servers", Check::FewServers);
     }
     findings.otherwise("servers", Check::ServersReady { voters });
-    let (nodes, _) = session
-        .list(&session.builtin("nodes"), "", &Selection::default())
-        .await?;
+    let nodes = session.all("nodes", "").await?;
     let objects = Vec::from_iter(nodes.into_iter().map(|it| Object::from(&it.value)));
     let nodes = Vec::from_iter(objects.iter().filter_map(NodeHealth::of));
     if nodes.is_empty() {
@@ -60,6 +57,12 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
         check_node(*node, &nodes, &mut findings);
     }
     findings.otherwise("nodes", Check::nodes_ready(nodes.len()));
+    for node in &nodes {
+        if let Some(version) = node.agent_version().filter(|it| *it != status.version) {
+            let check = Check::node_version(node.name(), version, &status.version);
+            findings.warning("nodes", check);
+        }
+    }
     check_paths(&nodes, &mut findings);
     super::encryption::check(session, &nodes, &mut findings).await;
     findings.otherwise("time", Check::ClocksAgree);
@@ -67,6 +70,15 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     super::traffic::check(session, &mut findings).await;
     super::authorities::check(session, &mut findings).await;
     super::backups::check(session, &mut findings).await;
+    for (_, _, check) in &mut findings.0 {
+        if let Check::Cordoned { command, .. }
+        | Check::PublicCleartext { command, .. }
+        | Check::HostImageAllowed { command, .. }
+        | Check::PodSecurityPrivileged { command } = check
+        {
+            command.add_flags(&session.cluster_flags);
+        }
+    }
     Ok(findings)
 }
 

@@ -346,11 +346,6 @@ impl Unit {
             .args(verb)
             .args(["--quiet", self.name])
             .status();
-        Ok(status
-            .map_err(|error| CliError::File {
-                path: "systemctl".into(),
-                error,
-            })?
-            .success())
+        Ok(status.map_err(CliError::file("systemctl"))?.success())
     }
 }
