@@ -21,6 +21,8 @@ fn why_sees_sockets_and_logs_and_its_commands_work() {
     let cluster = Cluster::start();
     let run = |words: &str| cluster.pontoon(words.split(' ')).ok();
     run("create namespace shop");
+    // A user who may not read the Namespace still gets a report.
+    says(&cluster, "why -n shop --as ann", "Not checked: ");
     run("run web -n shop --port 8080 -- busybox httpd -f -p 8080");
     run("expose pod web -n shop --port 80 --target-port 80");
     run("run shy -n shop --port 8080 --expose -- busybox httpd -f -p 127.0.0.1:8080");

@@ -305,7 +305,7 @@ fn make_vacant(path: &Path) -> anyhow::Result<PathBuf> {
     if path.exists() {
         check_vacant(path)?;
     }
-    crate::wiring::make_data_dir(path)
+    wiring::make_data_dir(path)
 }
 
 fn check_vacant(path: &Path) -> anyhow::Result<()> {
