@@ -3,15 +3,18 @@
 pub(crate) mod node;
 pub(crate) mod reports;
 pub(crate) mod rollout;
+pub(crate) mod text;
 
 use crate::{
     Finding, Listener, Query, Sample, Survey, Unchecked,
     alerts::{Key, Timers},
+    events::Times,
     internal::{self, Object, Unavailable},
     survey::amend,
     wait,
 };
 use jiff::{SignedDuration, Timestamp};
+use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -135,6 +138,12 @@ impl Snapshot {
             .pending_config(&workload.into(), now)?
             .map(|it| it.to_string()))
     }
+}
+
+/// When an Event first happened, and how often since.
+pub fn first_seen(event: &Value) -> (Option<Timestamp>, i64) {
+    let times = Times::deserialize(event).unwrap_or_default();
+    (times.first(), times.count())
 }
 
 /// Callers may leave out the time of a Service's condition, which its type demands and no rule reads.

@@ -1,7 +1,7 @@
 //! The finding for one object: the verdict of its kind, and what holds for all kinds.
 
 use crate::{
-    Health, backups, batch, claim,
+    Health, autoscaler, backups, batch, claim,
     finding::Finding,
     limits::{DELETION_SECONDS, NAMED_COUNT},
     lookup::Lookup,
@@ -77,6 +77,7 @@ fn verdict(look: &Lookup<'_>, object: &Object) -> Verdict {
         Body::ReplicaSet(it) => workload::replica_set(look, it),
         Body::Job(it) => batch::job(look, it),
         Body::CronJob(it) => batch::cron_job(look, it),
+        Body::HorizontalPodAutoscaler(it) => autoscaler::verdict(look, it),
         Body::Service(it) => service::verdict(look, it),
         Body::PersistentVolumeClaim(it) => backups::of_claim(look, claim::verdict(look, it), it),
         Body::Ingress(it) => routing::ingress::verdict(look, it),

@@ -1,9 +1,11 @@
 //! When an Event happened, and whether the cluster itself reported it.
 
-use crate::reports::WRITTEN_BY;
+pub use crate::compat::first_seen;
+
 use crate::{
     object::{Event, Text as _, time},
-    wording::{Age, EventAge, Evidence},
+    reports::WRITTEN_BY,
+    wording::{Age, Evidence, event_age},
 };
 use jiff::Timestamp;
 use k8s_openapi::{
@@ -36,20 +38,15 @@ pub fn last_seen(event: &Value) -> Option<Timestamp> {
     Times::deserialize(event).ok()?.last()
 }
 
-/// When it first happened, and how often since.
-pub fn first_seen(event: &Value) -> (Option<Timestamp>, i64) {
-    let times = Times::deserialize(event).unwrap_or_default();
-    (times.first(), times.count())
-}
-
 /// How long ago it happened, such as `30s (x7 over 10m)`.
 pub fn age(event: &Value, now: Timestamp) -> String {
     let times = Times::deserialize(event).unwrap_or_default();
-    times.age(now).to_string()
+    let [last, first] = [times.last(), times.first()].map(|it| Age::of(it, now));
+    event_age(last, times.count(), first)
 }
 
 impl Times {
-    fn first(&self) -> Option<Timestamp> {
+    pub(crate) fn first(&self) -> Option<Timestamp> {
         time(&self.first_timestamp)
             .or(self.event_time.as_ref().map(|it| it.0))
             .or(time(&self.metadata.creation_timestamp))
@@ -66,14 +63,6 @@ impl Times {
     pub(crate) fn count(&self) -> i64 {
         let count = self.series.as_ref().and_then(|it| it.count).or(self.count);
         count.unwrap_or(1).max(1).into()
-    }
-
-    fn age(&self, now: Timestamp) -> EventAge {
-        EventAge {
-            first: Age::of(self.first(), now),
-            last: Age::of(self.last(), now),
-            count: self.count(),
-        }
     }
 }
 
@@ -125,10 +114,8 @@ impl Event {
     }
 
     pub(crate) fn evidence(&self, now: Timestamp) -> Evidence {
-        Evidence::event(
-            self.times().age(now),
-            self.spec.reason.text().trim(),
-            self.message(),
-        )
+        let (times, reason) = (self.times(), self.spec.reason.text().trim());
+        let [last, first] = [times.last(), times.first()].map(|it| Age::of(it, now));
+        Evidence::event(last, times.count(), first, reason, self.message())
     }
 }

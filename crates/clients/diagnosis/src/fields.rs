@@ -53,7 +53,7 @@ pub fn name(object: &Value) -> &str {
 /// The object's kind, or nothing if it is a custom one: that may have the name of a built-in kind.
 pub fn built_in_kind(object: &Value) -> &str {
     let (version, kind) = (text(object, "/apiVersion"), text(object, "/kind"));
-    let is_known = version.is_empty() || pontoon_api::kinds::by_kind(version, kind).is_some();
+    let is_known = crate::object::is_built_in((version, kind));
     if is_known { kind } else { "" }
 }
 

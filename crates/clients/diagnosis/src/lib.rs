@@ -30,6 +30,7 @@ pub mod rights;
 pub mod rollout;
 pub mod wait;
 
+mod autoscaler;
 mod batch;
 mod claim;
 mod collection;
@@ -58,12 +59,14 @@ mod workload;
 
 use pontoon_types::internal::reports;
 
-pub use compat::{Answer, Snapshot};
+pub use compat::{
+    Answer, Snapshot,
+    text::{Finding, Survey, Unchecked},
+};
 pub use finding::{Health, Subject};
 pub use listeners::Listener;
 pub use sample::Sample;
 pub use snapshot::Query;
-pub use wording::text::{Finding, Survey, Unchecked};
 
 /// Findings as codes with fields. It may change in any release.
 #[doc(hidden)]

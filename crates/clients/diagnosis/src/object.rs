@@ -9,8 +9,8 @@ use crate::{Subject, backups::BackupStatus};
 use jiff::Timestamp;
 use k8s_openapi::{
     api::{
-        apps::v1 as apps, batch::v1 as batch, core::v1 as core, discovery::v1 as discovery,
-        networking::v1 as networking, storage::v1 as storage,
+        apps::v1 as apps, autoscaling::v2 as autoscaling, batch::v1 as batch, core::v1 as core,
+        discovery::v1 as discovery, networking::v1 as networking, storage::v1 as storage,
     },
     apimachinery::pkg::apis::meta::v1::{OwnerReference, Time},
 };
@@ -132,6 +132,7 @@ kinds! {
     ReplicaSet<apps::ReplicaSetSpec, apps::ReplicaSetStatus> in "apps/v1";
     Job<batch::JobSpec, batch::JobStatus> in "batch/v1";
     CronJob<batch::CronJobSpec, batch::CronJobStatus> in "batch/v1";
+    HorizontalPodAutoscaler<autoscaling::HorizontalPodAutoscalerSpec> in "autoscaling/v2";
     EndpointSlice<discovery::EndpointSlice> in "discovery.k8s.io/v1";
     Ingress<networking::IngressSpec, networking::IngressStatus> in "networking.k8s.io/v1";
     IngressClass<networking::IngressClass> in "networking.k8s.io/v1";

@@ -45,6 +45,31 @@ impl Rollout {
 }
 
 impl Object {
+    /// Whether a Deployment sleeps until the next request.
+    pub fn is_asleep(&self) -> bool {
+        self.head().holds(sleep::CONDITION).is_some()
+    }
+
+    /// Whether the rollout of a Deployment is paused.
+    pub fn is_paused(&self) -> bool {
+        matches!(&self.0, Body::Deployment(it) if it.spec.paused == Some(true))
+    }
+
+    /// Whether a Deployment has a canary, available or not.
+    pub fn has_canary(&self) -> bool {
+        self.head().reason(TRIAL).starts_with("Canary")
+    }
+
+    /// The ready and the desired pods of a Deployment or StatefulSet.
+    pub fn replicas(&self) -> Option<(i32, i32)> {
+        let (ready, desired) = match &self.0 {
+            Body::Deployment(it) => (it.status.ready_replicas, it.spec.replicas),
+            Body::StatefulSet(it) => (it.status.ready_replicas, it.spec.replicas),
+            _ => return None,
+        };
+        Some((ready.unwrap_or(0), desired.unwrap_or(1)))
+    }
+
     /// Why the last change of a Deployment was rolled back, if it was.
     #[must_use]
     pub fn rolled_back(&self) -> Option<&str> {

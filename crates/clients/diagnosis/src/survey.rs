@@ -16,7 +16,7 @@ use crate::{
 use std::collections::{BTreeSet, HashMap};
 
 /// The kinds that are looked at. A cause is of an earlier kind than its effect.
-const KINDS: [TypeName<'_>; 20] = [
+const KINDS: [TypeName<'_>; 21] = [
     Node::NAME,
     PersistentVolumeClaim::NAME,
     Pod::NAME,
@@ -27,6 +27,7 @@ const KINDS: [TypeName<'_>; 20] = [
     ("apps/v1", "DaemonSet"),
     ("batch/v1", "Job"),
     ("batch/v1", "CronJob"),
+    ("autoscaling/v2", "HorizontalPodAutoscaler"),
     Service::NAME,
     ("networking.k8s.io/v1", "Ingress"),
     (gateway::VERSION, "Gateway"),

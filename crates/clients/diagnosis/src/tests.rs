@@ -158,12 +158,16 @@ impl Cluster {
     fn tell(&mut self) -> String {
         let (object, mut applied) = (self.object.clone(), self.case["applied"].clone());
         if object.is_null() {
-            return self.resolve(|known| known.survey("", now())).to_string();
+            let released = self.resolve(|known| known.survey("", now())).to_string();
+            let typed = self.resolve_again(|known| known.0.survey("", now()));
+            assert_eq!(typed.to_string(), released);
+            return released;
         }
         if applied.is_null() {
-            return self
-                .resolve(|known| known.diagnose(&object, now()))
-                .to_string();
+            let released = self.resolve(|known| known.diagnose(&object, now()));
+            let typed = self.resolve_again(|known| known.0.diagnose(&(&object).into(), now()));
+            assert_eq!(typed.to_string(), crate::Finding::from(&typed).to_string());
+            return released.to_string();
         }
         fill(&mut applied, &object);
         match self.resolve(|known| known.progress(&applied, &object, now())) {
@@ -413,4 +417,22 @@ fn a_provisioners_warning_is_shown_to_a_user_who_may_not_read_classes() {
         case["applied"] = json!({});
         assert_eq!(Cluster::new(case).tell().starts_with("waiting"), waits);
     }
+}
+
+#[test]
+fn the_ages_of_a_warning_are_seconds() {
+    let mut cluster = Cluster::new(json!({
+        "object": {"kind": "Pod", "metadata": {"name": "web", "namespace": "shop"}},
+        "events": [{
+            "type": "Warning", "reason": "Failed", "message": "no", "count": 7,
+            "firstTimestamp": "2026-01-02T03:00:00Z", "lastTimestamp": "2026-01-02T03:09:30Z",
+        }],
+    }));
+    let pod = internal::Object::from(&cluster.object);
+    let finding = cluster.resolve(|known| known.0.diagnose(&pod, now()));
+    let expected = json!([{
+        "code": "Event", "age": 30, "count": 7, "first": 600, "reason": "Failed", "message": "no",
+        "text": "30s (x7 over 10m) ago, Failed: no",
+    }]);
+    assert_eq!(json!(finding.warnings), expected);
 }

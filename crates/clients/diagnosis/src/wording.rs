@@ -76,8 +76,8 @@ mod waits;
 
 pub use checks::{Check, Traffic};
 pub use evidence::{Demand, Evidence, Scope, Unavailable};
-pub(crate) use phrases::explanation;
-pub use phrases::{Age, EventAge, Exit, JobCounts, NetworkPath, NodeFault, Probe};
+pub use phrases::{Age, Exit, JobCounts, NetworkPath, NodeFault, Probe};
+pub(crate) use phrases::{event_age, explanation};
 pub use states::State;
 pub use waits::{Rollout, Wait};
 

@@ -1,8 +1,8 @@
 //! From JSON to an [`Object`]. It never fails: what does not fit its kind becomes `Unreadable`.
 
 use super::{
-    Body, CommonStatus, Condition, DecodeError, Head, Items as _, Labels, Object, Text as _,
-    TypeName, Typed, is_built_in, time,
+    Body, CommonStatus, Condition, DecodeError, Head, Items as _, Kind as _, Labels, Object,
+    Text as _, TypeName, Typed, is_built_in, time,
 };
 use k8s_openapi::{
     api::{
@@ -14,7 +14,7 @@ use k8s_openapi::{
 use pontoon_api::{decode::stored, selector::LabelSelector};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Result, Value, value::RawValue};
-use std::{borrow::Cow, collections::BTreeMap};
+use std::collections::BTreeMap;
 
 /// An object whose kind has no shared decoder.
 #[derive(Default, Deserialize)]
@@ -43,7 +43,7 @@ impl Object {
     /// Decodes an object of the given `apiVersion` and `kind`, which items of a list may lack.
     #[must_use]
     pub fn decode(name: (&str, &str), json: &[u8]) -> Self {
-        let json = without_managed_fields(json);
+        let json = crate::decode::null_managed_fields(json);
         Self(body(name, &json).unwrap_or_else(|error| {
             let parts: Parts<'_> = serde_json::from_slice(&json).unwrap_or_default();
             Body::Unreadable(typed(
@@ -88,11 +88,8 @@ fn body(name: TypeName<'_>, json: &[u8]) -> Result<Body> {
     macro_rules! parts {
         ($kind:ty) => {{
             let it: $kind = stored(json)?;
-            typed(
-                head(name, it.metadata),
-                it.spec.unwrap_or_default(),
-                it.status.unwrap_or_default(),
-            )
+            let (spec, status) = (it.spec.unwrap_or_default(), it.status.unwrap_or_default());
+            typed(head(name, it.metadata), spec, status)
         }};
     }
     // Each kind has a type of its own for conditions.
@@ -193,6 +190,9 @@ fn custom(name: TypeName<'_>, json: &[u8]) -> Result<Body> {
         (true, kind) if kind.ends_with("Route") => {
             Body::Route(typed(head, part(spec)?, part(status)?))
         }
+        _ if name == super::HorizontalPodAutoscaler::NAME => {
+            Body::HorizontalPodAutoscaler(typed(head, part(spec)?, ()))
+        }
         _ if name == crate::backups::KIND => Body::Backup(typed(head, stored(json)?, ())),
         _ => {
             let status = CommonStatus {
@@ -251,40 +251,9 @@ fn by_selector(selector: Option<&meta::LabelSelector>) -> LabelSelector {
     selector.unwrap_or_default()
 }
 
-/// No rule reads managed fields, and their many small maps are slow to build.
-fn without_managed_fields(json: &[u8]) -> Cow<'_, [u8]> {
-    #[derive(Deserialize)]
-    struct Outline<'a> {
-        #[serde(borrow)]
-        metadata: Metadata<'a>,
-    }
-    #[derive(Deserialize)]
-    struct Metadata<'a> {
-        #[serde(borrow, rename = "managedFields")]
-        fields: &'a RawValue,
-    }
-    let Ok(Outline { metadata }) = serde_json::from_slice(json) else {
-        return json.into();
-    };
-    // A borrowed raw value is a slice of the input.
-    let fields = metadata.fields.get();
-    let start = fields.as_ptr().addr() - json.as_ptr().addr();
-    [&json[..start], b"null", &json[start + fields.len()..]]
-        .concat()
-        .into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn only_the_managed_fields_of_the_object_itself_are_skipped() {
-        let json =
-            r#"{"spec":{"managedFields":1},"metadata":{"managedFields": [{"a":"]"}],"name":"ä"}}"#;
-        let rest = r#"{"spec":{"managedFields":1},"metadata":{"managedFields": null,"name":"ä"}}"#;
-        assert_eq!(without_managed_fields(json.as_bytes()), rest.as_bytes());
-    }
 
     #[test]
     fn a_malformed_condition_hides_no_other() {

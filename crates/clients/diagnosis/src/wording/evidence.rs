@@ -1,8 +1,8 @@
 //! What a finding rests on, and what it could not look at.
 
 use super::{
-    Age, EventAge, Exit, NetworkPath, NodeFault, State,
-    phrases::{after, count, count_is, first_of, join, list, optional},
+    Age, Exit, NetworkPath, NodeFault, State,
+    phrases::{after, count, count_is, event_age, first_of, join, list, optional},
 };
 use crate::{Subject, command::Command, limits::LISTENERS_COUNT};
 use pontoon_api::{sleep::SLEEP_AFTER, start_order::START_AFTER};
@@ -17,7 +17,8 @@ codes! {
     Reason(reason, message) = "{reason}: {message}";
     Condition(condition, message) = "{condition}: {message}";
     ConditionStatus(condition, status, message) = "{condition} is {status}: {message}";
-    Event(age: EventAge, reason, message) = "{age} ago, {reason}: {message}";
+    Event(age: Age, count: i64, first: Age, reason, message) = "{} ago, {reason}: {message}",
+        event_age(*age, *count, *first);
     Related(object: Subject, state: State, reason: Option<Box<Evidence>>) = "{} {} {state} {}",
         if object.kind == "PersistentVolumeClaim" { "Claim" } else { &object.kind }, object.name, optional(reason);
     Owners(owners: Vec<Subject>) = "It belongs to {}.",

@@ -9,14 +9,6 @@ use std::fmt::{self, Display};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
 pub struct Age(pub Option<i64>);
 
-/// How long ago an Event first and last happened, and how often.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize)]
-pub struct EventAge {
-    pub(crate) first: Age,
-    pub(crate) last: Age,
-    pub(crate) count: i64,
-}
-
 /// How a container ended.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize)]
 pub struct Exit {
@@ -79,15 +71,6 @@ impl Display for Age {
     }
 }
 
-impl Display for EventAge {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.count {
-            ..=1 => self.last.fmt(f),
-            count => write!(f, "{} (x{count} over {})", self.last, self.first),
-        }
-    }
-}
-
 impl Display for Exit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let meaning = match (&*self.reason, self.status) {
@@ -131,6 +114,14 @@ impl Display for NodeFault {
 pub(crate) fn explanation<'a>(message: &'a str, reason: &'a str) -> &'a str {
     let given = [message, reason].into_iter().find(|it| !it.is_empty());
     given.unwrap_or("no reason is given")
+}
+
+/// The age of an Event, such as `30s (x7 over 10m)`.
+pub(crate) fn event_age(last: Age, count: i64, first: Age) -> String {
+    match count {
+        ..=1 => last.to_string(),
+        _ => format!("{last} (x{count} over {first})"),
+    }
 }
 
 /// `1 pod` or `3 pods`.

@@ -25,6 +25,9 @@ codes! {
     NoAdverseConditions = "reports no fault in its conditions.";
     AdverseConditions = "has conditions that may tell of a fault.";
 
+    // HorizontalPodAutoscalers.
+    CannotScale(kind, name) = "cannot scale {kind} {name}.";
+
     // Nodes and servers.
     NodeReady(age: Age) = "has been ready for {age}.";
     NodeNotReported = "has not reported its state yet.";

@@ -4,59 +4,18 @@ use super::{
     Evidence, State,
     phrases::{count, first_of},
 };
-use crate::{Health, Subject, finding, limits::NAMED_COUNT, survey};
+use crate::{
+    Health, Subject,
+    finding::{Finding, Next, Unchecked},
+    limits::NAMED_COUNT,
+    survey::Survey,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::{self, Write as _},
 };
 
-/// The judgement of one object.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Finding {
-    /// The object.
-    pub subject: Subject,
-    /// The verdict.
-    pub health: Health,
-    /// The state and its cause, as a sentence that follows the subject.
-    pub summary: String,
-    /// What the summary rests on.
-    pub evidence: Vec<String>,
-    /// Commands or advice, the most useful first.
-    pub next: Vec<String>,
-    /// What could not be looked at.
-    pub unchecked: Vec<Unchecked>,
-    /// The other object whose fault this one suffers from.
-    pub cause: Option<Subject>,
-    /// The outermost workload that owns it.
-    pub workload: Option<Subject>,
-    /// It waits only as it was asked to: a canary against which nothing was found.
-    pub is_on_trial: bool,
-}
-
-/// Something that could not be looked at.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
-pub struct Unchecked {
-    /// Such as `the log of pod shop/web`.
-    pub what: String,
-    /// Such as `node one is not connected`.
-    pub why: String,
-}
-
-/// What is ill among nodes, claims, pods, workloads, services and routes.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Survey {
-    /// Each cause, with the findings that follow from it.
-    pub causes: Vec<(Finding, Vec<Finding>)>,
-    /// What could not be looked at.
-    pub unchecked: BTreeSet<Unchecked>,
-    /// How many objects were looked at.
-    pub objects: usize,
-}
-
-impl finding::Finding {
+impl Finding {
     /// The sentence that follows the subject.
     #[must_use]
     pub fn summary(&self) -> String {
@@ -72,6 +31,17 @@ impl finding::Finding {
                 "{own} The same holds for {} of its owner.",
                 count(pods, "more pod")
             ),
+        }
+    }
+
+    /// The summary as a terminal shows it: a rollout has a progress bar.
+    pub(crate) fn headline(&self) -> String {
+        let text = self.summary();
+        match &self.state {
+            State::RollingOut { rollout } => {
+                text.replace(&rollout.to_string(), &rollout.with_bar())
+            }
+            _ => text,
         }
     }
 
@@ -92,62 +62,7 @@ impl finding::Finding {
     }
 }
 
-impl From<&finding::Finding> for Finding {
-    fn from(it: &finding::Finding) -> Self {
-        let mut summary = it.summary();
-        if let State::RollingOut { rollout } = &it.state {
-            summary = summary.replace(&rollout.to_string(), &rollout.with_bar());
-        }
-        let evidence = it.shown_evidence().into_iter();
-        let unchecked: BTreeSet<_> = it.unchecked.iter().map(Unchecked::from).collect();
-        Self {
-            subject: it.subject.clone(),
-            health: it.health,
-            summary,
-            evidence: evidence.map(|it| it.to_string().trim().into()).collect(),
-            next: it.next.iter().map(ToString::to_string).collect(),
-            unchecked: Vec::from_iter(unchecked),
-            cause: it.cause.clone(),
-            workload: it.workload.clone(),
-            is_on_trial: it.is_on_trial,
-        }
-    }
-}
-
-impl From<&finding::Unchecked> for Unchecked {
-    fn from(it: &finding::Unchecked) -> Self {
-        let (what, why) = (it.what.to_string(), it.why.to_string());
-        Self { what, why }
-    }
-}
-
-impl From<&survey::Survey> for Survey {
-    fn from(it: &survey::Survey) -> Self {
-        let causes = it
-            .causes
-            .iter()
-            .map(|(cause, effects)| (cause.into(), effects.iter().map(Finding::from).collect()));
-        Self {
-            causes: causes.collect(),
-            unchecked: it.unchecked.iter().map(Unchecked::from).collect(),
-            objects: it.objects,
-        }
-    }
-}
-
-macro_rules! display_in_words {
-    ($($module:ident::$name:ident),*) => {$(
-        impl fmt::Display for $module::$name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                $name::from(self).fmt(f)
-            }
-        }
-    )*};
-}
-
-display_in_words!(finding::Finding, finding::Unchecked, survey::Survey);
-
-impl fmt::Display for finding::Next {
+impl fmt::Display for Next {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Command(command) => command.fmt(f),
@@ -167,58 +82,93 @@ impl fmt::Display for Subject {
 
 impl fmt::Display for Unchecked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let why = Printable(self.why.trim_end_matches('.'));
-        write!(f, "Not checked: {}: {why}.", Printable(&self.what))
+        f.write_str(&not_checked(&self.what.to_string(), &self.why.to_string()))
     }
 }
 
 impl fmt::Display for Finding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} {}", self.subject, Printable(&self.summary))?;
-        for evidence in &self.evidence {
-            writeln!(f, "  - {}", Printable(evidence))?;
-        }
-        for unchecked in &self.unchecked {
-            writeln!(f, "  - {unchecked}")?;
-        }
-        for (index, command) in self.next.iter().enumerate() {
-            let label = if index == 0 { "Next:" } else { "     " };
-            writeln!(f, "{label} {}", Printable(command))?;
-        }
-        Ok(())
+        let (title, evidence) = (
+            title(&self.subject, &self.headline()),
+            self.shown_evidence(),
+        );
+        let unchecked = in_words(&self.unchecked).map(|(what, why)| not_checked(&what, &why));
+        write_finding(f, &title, &evidence, unchecked, &self.next)
     }
 }
 
 impl fmt::Display for Survey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (cause, effects) in &self.causes {
-            write!(f, "{cause}")?;
-            for effect in effects {
-                writeln!(
-                    f,
-                    "Effect: {} {}",
-                    effect.subject,
-                    Printable(&effect.summary)
-                )?;
-            }
-            writeln!(f)?;
-        }
-        let objects = count(self.objects, "object");
-        match self.causes.len() {
-            0 => writeln!(f, "No fault was found in {objects}.")?,
-            1 => writeln!(f, "1 fault was found in {objects}.")?,
-            faults => writeln!(f, "{faults} faults were found in {objects}.")?,
-        }
-        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-        for Unchecked { what, why } in &self.unchecked {
-            by_reason.entry(why).or_default().push(what);
-        }
-        for (why, all) in by_reason {
-            let (what, why) = (first_of(&all, NAMED_COUNT), why.to_owned());
-            writeln!(f, "{}", Unchecked { what, why })?;
-        }
-        Ok(())
+        let title = |it: &Finding| title(&it.subject, &it.headline());
+        let unchecked = in_words(&self.unchecked);
+        write_survey(f, &self.causes, title, self.objects, unchecked)
     }
+}
+
+/// What was not checked and why, in alphabetical order.
+fn in_words(all: &BTreeSet<Unchecked>) -> impl Iterator<Item = (String, String)> {
+    let words = |it: &Unchecked| (it.what.to_string(), it.why.to_string());
+    BTreeSet::from_iter(all.iter().map(words)).into_iter()
+}
+
+pub(crate) fn title(subject: &Subject, summary: &str) -> String {
+    format!("{subject} {}", Printable(summary))
+}
+
+pub(crate) fn not_checked(what: &str, why: &str) -> String {
+    let why = Printable(why.trim_end_matches('.'));
+    format!("Not checked: {}: {why}.", Printable(what))
+}
+
+pub(crate) fn write_finding(
+    f: &mut fmt::Formatter<'_>,
+    title: &str,
+    evidence: &[impl fmt::Display],
+    unchecked: impl Iterator<Item: fmt::Display>,
+    next: &[impl fmt::Display],
+) -> fmt::Result {
+    writeln!(f, "{title}")?;
+    for it in evidence {
+        writeln!(f, "  - {}", Printable(&it.to_string()))?;
+    }
+    for it in unchecked {
+        writeln!(f, "  - {it}")?;
+    }
+    for (index, step) in next.iter().enumerate() {
+        let label = if index == 0 { "Next:" } else { "     " };
+        writeln!(f, "{label} {}", Printable(&step.to_string()))?;
+    }
+    Ok(())
+}
+
+pub(crate) fn write_survey<F: fmt::Display>(
+    f: &mut fmt::Formatter<'_>,
+    causes: &[(F, Vec<F>)],
+    title: fn(&F) -> String,
+    objects: usize,
+    unchecked: impl Iterator<Item = (String, String)>,
+) -> fmt::Result {
+    for (cause, effects) in causes {
+        write!(f, "{cause}")?;
+        for effect in effects {
+            writeln!(f, "Effect: {}", title(effect))?;
+        }
+        writeln!(f)?;
+    }
+    let objects = count(objects, "object");
+    match causes.len() {
+        0 => writeln!(f, "No fault was found in {objects}.")?,
+        1 => writeln!(f, "1 fault was found in {objects}.")?,
+        faults => writeln!(f, "{faults} faults were found in {objects}.")?,
+    }
+    let mut by_reason: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for (what, why) in unchecked {
+        by_reason.entry(why).or_default().push(what);
+    }
+    for (why, all) in by_reason {
+        writeln!(f, "{}", not_checked(&first_of(&all, NAMED_COUNT), &why))?;
+    }
+    Ok(())
 }
 
 /// Text of which a container may have written a part. It cannot steer a terminal, or begin a line
