@@ -4,7 +4,7 @@
 
 use crate::problem::Problem;
 use crate::route::{Address, Form, Place};
-use pontoon_diagnosis::fields;
+use pontoon_diagnosis::internal::{Command, Object};
 use serde_json::Value;
 
 #[derive(Debug, Clone)]
@@ -36,8 +36,7 @@ pub enum Operation {
 }
 
 pub fn has_canary(deployment: &Value) -> bool {
-    let trial = fields::condition(deployment, pontoon_api::rollout::TRIAL);
-    trial.is_some_and(|it| fields::text(it, "/reason").starts_with("Canary"))
+    Object::decode_value(("apps/v1", "Deployment"), deployment).has_canary()
 }
 
 /// `VERB TYPE/NAME -n NAMESPACE`.
@@ -50,7 +49,7 @@ pub fn about(verb: &str, address: &Address) -> Vec<String> {
 
 /// A command as a POSIX shell takes it.
 pub fn line(words: &[String]) -> String {
-    pontoon_diagnosis::internal::Command::new(words).to_string()
+    Command::new(words).to_string()
 }
 
 /// Only for texts without names in them.

@@ -150,19 +150,16 @@ fn state<'a>(kind: &str, object: &Value, status: &'a str, ready: &str) -> Option
         .is_some_and(|(ready, wanted)| ready != wanted);
     Some(match kind {
         "Deployment" | "StatefulSet" | "DaemonSet" => {
-            match Rollout::of(&Object::decode_value(("apps/v1", kind), object)) {
-                Rollout::DeadlineExceeded { .. } => (Tone::Ill, "Failed"),
-                _ if fields::condition(object, pontoon_api::sleep::CONDITION)
-                    .is_some_and(|it| it["status"] == "True") =>
-                {
-                    (Tone::Idle, "Asleep")
-                }
-                _ if fields::is_true(object, "/spec/paused") => (Tone::Idle, "Paused"),
-                _ if crate::action::has_canary(object) => (Tone::Busy, "Canary"),
-                it if it.is_waiting() && ready.starts_with("0/") => (Tone::Busy, "Not ready"),
-                it if it.is_waiting() => (Tone::Busy, "Waiting"),
-                _ if ready == "0/0" => (Tone::Idle, "No pods"),
-                _ if is_short => (Tone::Busy, "Not ready"),
+            let workload = Object::decode_value(("apps/v1", kind), object);
+            match (Rollout::of(&workload), workload.replicas()) {
+                (Rollout::DeadlineExceeded { .. }, _) => (Tone::Ill, "Failed"),
+                _ if workload.is_asleep() => (Tone::Idle, "Asleep"),
+                _ if workload.is_paused() => (Tone::Idle, "Paused"),
+                _ if workload.has_canary() => (Tone::Busy, "Canary"),
+                (it, Some((0, _))) if it.is_waiting() => (Tone::Busy, "Not ready"),
+                (it, _) if it.is_waiting() => (Tone::Busy, "Waiting"),
+                (_, Some((0, 0))) => (Tone::Idle, "No pods"),
+                (_, Some((ready, desired))) if ready != desired => (Tone::Busy, "Not ready"),
                 _ => (Tone::Well, "Ready"),
             }
         }
@@ -254,6 +251,26 @@ pub mod tests {
         assert!(matches!(node, Some((Tone::Ill, _))));
         let pod = state("Pod", &with("Ready", "False"), "Running", "1/1");
         assert!(matches!(pod, Some((Tone::Busy, _))));
+    }
+
+    #[test]
+    fn the_state_of_a_deployment_follows_from_its_fields() {
+        for (desired, ready, paused, word) in [
+            (2, 2, false, "Ready"),
+            (2, 1, false, "Waiting"),
+            (2, 0, false, "Not ready"),
+            (0, 0, false, "No pods"),
+            (2, 2, true, "Paused"),
+        ] {
+            let object = serde_json::json!({
+                "spec": {"replicas": desired, "paused": paused},
+                "status": {"updatedReplicas": desired, "readyReplicas": ready, "availableReplicas": ready},
+            });
+            assert_eq!(
+                state("Deployment", &object, "", "").map(|it| it.1),
+                Some(word)
+            );
+        }
     }
 
     #[test]
