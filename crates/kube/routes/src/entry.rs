@@ -1,4 +1,4 @@
-//! The entries of the table. Their JSON goes to agents, to their disks and to their gateways.
+//! The entries of the table. Their JSON goes to agents and to their gateways.
 
 use crate::steps::{self, Step};
 use crate::{Backend, Certificate, Challenge, Filter, Match, Options, Port, Target, Tls, compat};

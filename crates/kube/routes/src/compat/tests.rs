@@ -103,7 +103,7 @@ fn an_agent_reads_the_same_from_a_current_and_from_an_older_server() {
 }
 
 #[test]
-fn a_downgraded_agent_closes_what_it_cannot_read_from_its_disk() {
+fn an_older_reader_of_the_current_form_closes_guarded_rules_and_relays() {
     let read = |entry| serde_json::from_value::<Entry>(json!(entry)).ok();
     assert_eq!(read(guarded()), Some(Entry::from(&closed())));
     assert_eq!(read(relay()), None);

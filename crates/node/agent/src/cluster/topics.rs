@@ -2,6 +2,7 @@
 //!
 //! The ledger keeps each topic, so a restarted agent has it with every server down.
 
+use super::compat;
 use crate::ledger::Ledger;
 use crate::limits::TOPIC_SAVE_PAUSE;
 use parking_lot::Mutex;
@@ -113,9 +114,9 @@ impl Topics {
             }
         }
         for (topic, entries) in changed {
-            let raw: BTreeMap<&String, &RawValue> = entries
+            let raw: BTreeMap<_, _> = entries
                 .iter()
-                .filter_map(|(key, json)| Some((key, serde_json::from_str(json).ok()?)))
+                .filter_map(|(key, json)| Some((key, compat::stored_form(topic, json)?)))
                 .collect();
             self.ledger.put_topic(topic, &raw);
         }
@@ -180,5 +181,61 @@ mod tests {
         let known = Topics::new(ledger).follow("t");
         assert_eq!(keys(&known), ["a"]);
         assert_eq!(known.borrow().revision, None);
+    }
+
+    #[tokio::test]
+    async fn a_downgraded_agent_finds_all_steps_and_relays_on_its_disk() {
+        use pontoon_routes::steps::{Limit, Step};
+        use pontoon_routes::{self as released, Port, TOPIC, internal as current};
+        use serde_json::{from_str, json};
+
+        let steps = vec![Step::Limit(Limit::default()), Step::BufferBody];
+        let rule = current::Rule {
+            steps: steps.clone(),
+            ..current::Rule::default()
+        };
+        let site = current::Entry::Site(current::Site {
+            hosts: [(String::new(), vec![rule])].into(),
+            ..current::Site::default()
+        });
+        let relay = current::Entry::Relay(current::Relay {
+            address: None,
+            port: Port::Udp(53),
+            backends: Vec::new(),
+        });
+        let later = json!({"Later": {"steps": 1}});
+        let sent = [
+            ("site", json!(site)),
+            ("relay", json!(relay)),
+            ("later", later.clone()),
+        ];
+        let entries = sent.map(|(key, json)| Fact {
+            key: key.to_owned(),
+            value: json.to_string().into(),
+        });
+
+        let directory = tempfile::tempdir().unwrap();
+        let (ledger, _) = Ledger::open(directory.path()).unwrap();
+        tokio::spawn(Arc::clone(&ledger).run());
+        let topics = Topics::new(Arc::clone(&ledger));
+        topics.follow(TOPIC);
+        topics.take(Facts {
+            topic: TOPIC.to_owned(),
+            entries: entries.into(),
+            ..Facts::default()
+        });
+        topics.save();
+        ledger.flush().await;
+
+        let kept = Topics::new(ledger).restore(TOPIC).entries;
+        let downgraded = |key: &str| match from_str(&kept[key]).unwrap() {
+            released::Entry::Site(site) => site,
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(downgraded("site").hosts[""][0].clone().take_steps(), steps);
+        assert_eq!(downgraded("relay").relayed(), Some(Port::Udp(53)));
+        assert_eq!(from_str::<current::Entry>(&kept["site"]).unwrap(), site);
+        assert_eq!(from_str::<current::Entry>(&kept["relay"]).unwrap(), relay);
+        assert_eq!(*kept["later"], later.to_string());
     }
 }
