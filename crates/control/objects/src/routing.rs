@@ -10,6 +10,7 @@ use bytes::Bytes;
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::networking::v1::Ingress;
 use pontoon_api::Resource as _;
+use pontoon_routes::internal::Selection;
 use pontoon_routes::object::{Kind, Name};
 use pontoon_routes::tenancy::{self, Alias, Wish};
 use pontoon_routes::{Compiled, GATEWAY_LABEL, Query, Store};
@@ -30,35 +31,23 @@ struct Objects<'a>(&'a View);
 
 impl Store for Objects<'_> {
     fn answer(&self, query: &Query) -> Vec<Bytes> {
+        self.select(&query.into())
+    }
+
+    fn select(&self, selection: &Selection) -> Vec<Bytes> {
         let json = |object: &Arc<Object>| object.json.clone();
-        match query {
-            Query::All(kind) => self.0.list(kind.resource(), None).map(json).collect(),
-            Query::One(kind, namespace, name) => Vec::from_iter(
-                self.0
-                    .get(&Key::new(kind.resource(), namespace, name))
-                    .map(json),
-            ),
-            Query::Labelled(kind, namespace, label) => self
+        match selection {
+            Selection::All(resource) => self.0.list(resource, None).map(json).collect(),
+            Selection::One(name) => {
+                let key = Key::new(name.kind.resource(), &name.namespace, &name.name);
+                Vec::from_iter(self.0.get(&key).map(json))
+            }
+            Selection::Labelled(kind, namespace, label) => self
                 .0
                 .labelled(kind.resource(), Some(namespace), label, "true")
                 .map(json)
                 .collect(),
         }
-    }
-
-    fn records(&self) -> Vec<Bytes> {
-        let records = self.0.list(tenancy::RESOURCE, None);
-        records.map(|record| record.json.clone()).collect()
-    }
-
-    fn custom(&self, resource: &str) -> Vec<Bytes> {
-        let objects = self.0.list(resource, None);
-        objects.map(|object| object.json.clone()).collect()
-    }
-
-    fn object(&self, name: &Name) -> Option<Bytes> {
-        let key = Key::new(name.kind.resource(), &name.namespace, &name.name);
-        self.0.get(&key).map(|object| object.json.clone())
     }
 
     fn isolation(&self, alias: &Alias) -> Option<String> {
@@ -67,7 +56,7 @@ impl Store for Objects<'_> {
 }
 
 /// The compiled Ingresses, Gateways and routes of a view. Sessions and the controller share it.
-/// Its `entries` are empty: `pontoon_routes::internal::table` gives the table.
+/// Its `entries` and `reports` are empty: `pontoon_routes::internal::table` gives the table.
 #[doc(hidden)]
 #[must_use]
 pub fn compilation(view: &View) -> Arc<Compiled> {

@@ -3,11 +3,13 @@
 //! In that form, the steps of a rule are JSON in a backend with the weight 0, which gateways leave
 //! out. A relay is a site with a host that no client can name, under a tag that 0.1.0 does not know.
 
+pub(crate) mod kinds;
 #[cfg(test)]
 mod tests;
 
 use crate::steps::{self, Step};
 use crate::{Backend, Certificate, Challenge, Filter, Match, Options, Port, Target, Tls, entry};
+use crate::{Compiled, Store, compile};
 use serde::{Deserialize, Deserializer, Serialize, de};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -182,11 +184,18 @@ pub(crate) fn encoded_bytes(rule: &entry::Rule) -> usize {
     serde_json::to_vec(&Rule::from(rule)).map_or(0, |json| json.len())
 }
 
-pub(crate) fn entries(table: &BTreeMap<String, entry::Entry>) -> BTreeMap<String, Entry> {
-    table
-        .iter()
-        .map(|(key, entry)| (key.clone(), entry.into()))
-        .collect()
+impl Compiled {
+    /// Compiles all objects. It parses and checks only what `earlier` has not seen.
+    #[must_use]
+    pub fn of(store: &dyn Store, earlier: Option<&Self>) -> Self {
+        let mut compiled = Self::without_entries(store, earlier);
+        let table = compile::table(&compiled).iter();
+        compiled.entries = table.map(|(key, it)| (key.clone(), it.into())).collect();
+        compiled.reports = (compiled.all_reports.iter())
+            .filter_map(|(name, report)| Some((name.fixed()?, report.clone())))
+            .collect();
+        compiled
+    }
 }
 
 impl From<&entry::Rule> for Rule {

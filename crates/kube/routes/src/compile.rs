@@ -6,9 +6,9 @@ use crate::limits::{PROBLEM_BYTES, PROBLEMS};
 use crate::object::{Kind, Name};
 use crate::secrets::{CHALLENGE_LABEL, SYSTEM};
 use crate::sites::Sites;
-use crate::store::{Reader, Reads};
+use crate::store::{Reader, Reads, Selection};
 use crate::tenancy::Tenancy;
-use crate::{Port, Query, Store, compat, ingress};
+use crate::{Port, Store, compat, ingress};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -17,7 +17,7 @@ use std::net::IpAddr;
 const SHARED_SERVICE: &str = "pontoon-gateway";
 
 /// What became of an object that Pontoon serves.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Report {
     /// What its author should mend.
     pub problems: Vec<String>,
@@ -44,7 +44,7 @@ pub struct Compiled {
     /// Who owns which host name.
     pub tenancy: Tenancy,
     table: BTreeMap<String, Entry>,
-    other_reports: BTreeMap<Name, Report>,
+    pub(crate) all_reports: BTreeMap<Name, Report>,
     reads: Reads,
 }
 
@@ -64,15 +64,7 @@ pub const fn table(compiled: &Compiled) -> &BTreeMap<String, Entry> {
 }
 
 impl Compiled {
-    /// Compiles all objects. It parses and checks only what `earlier` has not seen.
-    #[must_use]
-    pub fn of(store: &dyn Store, earlier: Option<&Self>) -> Self {
-        let mut compiled = Self::without_entries(store, earlier);
-        compiled.entries = compat::entries(&compiled.table);
-        compiled
-    }
-
-    /// As [`Self::of`], but [`Self::entries`], a copy of the whole table, stays empty.
+    /// As [`Self::of`], but [`Self::entries`] and [`Self::reports`], which are copies, stay empty.
     #[doc(hidden)]
     #[must_use]
     pub fn without_entries(store: &dyn Store, earlier: Option<&Self>) -> Self {
@@ -100,21 +92,14 @@ impl Compiled {
         let shared_ports = compiler.sites.shared_ports();
         let shared_address = compiler.address_of(SYSTEM, SHARED_SERVICE);
         compiler.entries.extend(compiler.sites.into_entries());
-        let (mut reports, mut other_reports) = (BTreeMap::new(), BTreeMap::new());
-        for (name, report) in compiler.reports {
-            match name.fixed() {
-                Some(name) => reports.insert(name, report),
-                None => other_reports.insert(name, report),
-            };
-        }
         Self {
             entries: BTreeMap::new(),
             table: compiler.entries,
-            reports,
+            reports: BTreeMap::new(),
             shared_address,
             shared_ports,
             tenancy: compiler.tenancy,
-            other_reports,
+            all_reports: compiler.reports,
             reads: compiler.reader.reads,
         }
     }
@@ -122,10 +107,7 @@ impl Compiled {
     /// What became of an object. Those of other controllers have no report.
     #[must_use]
     pub fn report(&self, name: &Name) -> Option<&Report> {
-        match name.fixed() {
-            Some(name) => self.reports.get(&name),
-            None => self.other_reports.get(name),
-        }
+        self.all_reports.get(name)
     }
 
     /// Whether nothing that it has read is different in `store`.
@@ -134,18 +116,14 @@ impl Compiled {
         let address = |json: &bytes::Bytes| json.as_ptr();
         let same = |a: &[_], b: &[_]| a.iter().map(address).eq(b.iter().map(address));
         let reads = &self.reads;
-        (reads.answers.iter()).all(|(query, answer)| same(&store.answer(query), answer))
-            && same(&store.records(), &reads.records)
-            && (reads.custom.iter()).all(|(resource, all)| same(&store.custom(resource), all))
-            && (reads.objects.iter())
-                .all(|(name, it)| same(store.object(name).as_slice(), it.as_slice()))
+        (reads.answers.iter()).all(|(query, answer)| same(&store.select(query), answer))
             && (reads.isolations.iter()).all(|(alias, policy)| store.isolation(alias) == *policy)
     }
 
-    /// Whether each object of a resource that no [`Query`] can name can change the result.
+    /// Whether each object of a resource can change the result.
     #[must_use]
     pub fn depends_on_custom(&self, resource: &str) -> bool {
-        self.reads.custom.contains_key(resource)
+        (self.reads.answers).contains_key(&Selection::All(resource.to_owned()))
     }
 
     /// Whether the network policies and services of a namespace can change the result.
@@ -165,17 +143,10 @@ impl Compiled {
         has_label: impl Fn(&str) -> bool,
     ) -> bool {
         let kind: Kind = kind.into();
-        let Some(kind) = kind.fixed() else {
-            return self.depends_on_custom(kind.resource())
-                || self
-                    .reads
-                    .objects
-                    .contains_key(&Name::new(kind, namespace, name));
-        };
-        let asked = |query| self.reads.answers.contains_key(&query);
-        asked(Query::All(kind))
-            || asked(Query::One(kind, namespace.to_owned(), name.to_owned()))
-            || (kind == crate::Kind::Secret && has_label(CHALLENGE_LABEL))
+        let one = Selection::One(Name::new(kind, namespace, name));
+        self.depends_on_custom(kind.resource())
+            || self.reads.answers.contains_key(&one)
+            || (kind == Kind::Secret && has_label(CHALLENGE_LABEL))
     }
 }
 

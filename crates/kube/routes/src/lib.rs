@@ -14,7 +14,6 @@
 mod compat;
 mod compile;
 mod entry;
-mod fixed_kinds;
 mod gateway;
 pub mod hop_by_hop;
 mod ingress;
@@ -31,19 +30,20 @@ mod store;
 mod table;
 pub mod tenancy;
 
+pub use compat::kinds::{Kind, Name, Query};
 pub use compat::{Entry, Rule, Site};
 pub use compile::{Compiled, Report};
-pub use fixed_kinds::{Kind, Name};
 pub use ingress::ingress_warnings;
 pub use relay::Port;
 pub use status::Stated;
-pub use store::{CUSTOM_RESOURCES, Query, Store};
+pub use store::{CUSTOM_RESOURCES, Store};
 pub use table::*;
 
 #[doc(hidden)]
 pub mod internal {
     pub use crate::compile::table;
     pub use crate::entry::{Entry, Relay, Rule, Site};
+    pub use crate::store::Selection;
 }
 
 /// The topic of a node's session that carries the table.

@@ -1,7 +1,6 @@
 //! The kinds that the compiler reads, and the names of their objects.
 //!
-//! To add a kind, add a variant, its resource, and its place in the lists. The compiler then reads
-//! it through [`Store::custom`](crate::Store::custom) and [`Store::object`](crate::Store::object).
+//! To add a kind, add a variant, its resource, and its place in the lists.
 
 use crate::store::Metadata;
 

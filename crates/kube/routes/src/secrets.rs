@@ -3,7 +3,7 @@
 use crate::compile::Compiler;
 use crate::entry::Entry;
 use crate::object::Kind;
-use crate::{Certificate, Challenge, Query};
+use crate::{Certificate, Challenge, store::Selection};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
@@ -99,11 +99,9 @@ impl Compiler<'_> {
     }
 
     pub(crate) fn add_challenges(&mut self) {
-        let secrets = self.reader.ask::<Secret>(Query::Labelled(
-            crate::Kind::Secret,
-            SYSTEM,
-            CHALLENGE_LABEL,
-        ));
+        let secrets =
+            self.reader
+                .ask::<Secret>(Selection::Labelled(Kind::Secret, SYSTEM, CHALLENGE_LABEL));
         for challenge in secrets.iter().filter_map(|secret| secret.challenge()) {
             let key = format!("challenge/{}/{}", challenge.host, challenge.token);
             self.entries.insert(key, Entry::Challenge(challenge));

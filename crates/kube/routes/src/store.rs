@@ -5,6 +5,7 @@ use crate::ingress::middlewares::RESOURCES as MIDDLEWARES;
 use crate::limits::REGEX_BYTES;
 use crate::object::{Kind, Name};
 use crate::tenancy::Alias;
+use crate::{Query, compat};
 use bytes::Bytes;
 use serde::{Deserialize, de::DeserializeOwned};
 use std::any::{Any, TypeId};
@@ -16,13 +17,13 @@ pub const CUSTOM_RESOURCES: &[&str] = &MIDDLEWARES;
 
 /// A question to the store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Query {
-    /// All objects of a kind.
-    All(crate::Kind),
-    /// One object, by namespace and name.
-    One(crate::Kind, String, String),
+pub enum Selection {
+    /// All objects of a resource.
+    All(String),
+    /// One object.
+    One(Name),
     /// The objects in a namespace that have a label with the value `true`.
-    Labelled(crate::Kind, &'static str, &'static str),
+    Labelled(Kind, &'static str, &'static str),
 }
 
 /// The objects of a cluster at one moment.
@@ -43,6 +44,12 @@ pub trait Store {
     /// The JSON of one object that no [`Query`] can name.
     fn object(&self, _name: &Name) -> Option<Bytes> {
         None
+    }
+
+    /// The compiler reads all objects through this. It stands for the four methods above.
+    #[doc(hidden)]
+    fn select(&self, selection: &Selection) -> Vec<Bytes> {
+        compat::kinds::select(self, selection)
     }
 
     /// The name of a NetworkPolicy that keeps the namespace of an alias from the service.
@@ -77,10 +84,7 @@ type Parsed = BTreeMap<(usize, TypeId), Arc<dyn Any + Send + Sync>>;
 /// What one compilation has read.
 #[derive(Default)]
 pub(crate) struct Reads {
-    pub(crate) answers: BTreeMap<Query, Vec<Bytes>>,
-    pub(crate) records: Vec<Bytes>,
-    pub(crate) custom: BTreeMap<&'static str, Vec<Bytes>>,
-    pub(crate) objects: BTreeMap<Name, Option<Bytes>>,
+    pub(crate) answers: BTreeMap<Selection, Vec<Bytes>>,
     pub(crate) isolations: BTreeMap<Alias, Option<String>>,
     parsed: Parsed,
     patterns: BTreeMap<String, Result<(), String>>,
@@ -110,31 +114,32 @@ impl<'a> Reader<'a> {
     /// Leaves out objects of another shape. Only a changed definition admits such.
     pub(crate) fn ask<T: DeserializeOwned + Any + Send + Sync>(
         &mut self,
-        query: Query,
+        selection: Selection,
     ) -> Vec<Arc<T>> {
         let Reads {
             answers, parsed, ..
         } = &mut self.reads;
-        let answer = answers
-            .entry(query)
-            .or_insert_with_key(|query| self.store.answer(query));
-        parse(answer, parsed, self.earlier)
+        let all = answers
+            .entry(selection)
+            .or_insert_with_key(|it| self.store.select(it));
+        let objects = all.iter().filter_map(|json| {
+            let key = (json.as_ptr().addr(), TypeId::of::<T>());
+            let object = match parsed.get(&key).or_else(|| self.earlier?.parsed.get(&key)) {
+                Some(known) => known.clone().downcast().ok()?,
+                None => Arc::new(serde_json::from_slice::<T>(json).ok()?),
+            };
+            parsed.insert(key, object.clone());
+            Some(object)
+        });
+        objects.collect()
     }
 
-    pub(crate) fn records<T: DeserializeOwned + Any + Send + Sync>(&mut self) -> Vec<Arc<T>> {
-        self.reads.records = self.store.records();
-        parse(&self.reads.records, &mut self.reads.parsed, self.earlier)
-    }
-
-    pub(crate) fn custom<T: DeserializeOwned + Any + Send + Sync>(
+    /// In the order of namespace and name.
+    pub(crate) fn list<T: DeserializeOwned + Any + Send + Sync>(
         &mut self,
-        resource: &'static str,
+        resource: &str,
     ) -> Vec<Arc<T>> {
-        let Reads { custom, parsed, .. } = &mut self.reads;
-        let all = custom
-            .entry(resource)
-            .or_insert_with(|| self.store.custom(resource));
-        parse(all, parsed, self.earlier)
+        self.ask(Selection::All(resource.to_owned()))
     }
 
     pub(crate) fn isolation(&mut self, alias: Alias) -> Option<String> {
@@ -148,18 +153,8 @@ impl<'a> Reader<'a> {
         namespace: &str,
         name: &str,
     ) -> Option<Arc<T>> {
-        if let Some(kind) = kind.fixed() {
-            return self
-                .ask(Query::One(kind, namespace.to_owned(), name.to_owned()))
-                .pop();
-        }
-        let Reads {
-            objects, parsed, ..
-        } = &mut self.reads;
-        let found = objects
-            .entry(Name::new(kind, namespace, name))
-            .or_insert_with_key(|name| self.store.object(name));
-        parse(found.as_slice(), parsed, self.earlier).pop()
+        self.ask(Selection::One(Name::new(kind, namespace, name)))
+            .pop()
     }
 
     /// The oldest comes first, and so wins every conflict.
@@ -167,10 +162,7 @@ impl<'a> Reader<'a> {
         &mut self,
         kind: Kind,
     ) -> Vec<Arc<Object<S>>> {
-        let mut all = match kind.fixed() {
-            Some(kind) => self.ask::<Object<S>>(Query::All(kind)),
-            None => self.custom(kind.resource()),
-        };
+        let mut all = self.list::<Object<S>>(kind.resource());
         all.sort_by(|a, b| {
             a.metadata
                 .creation_timestamp
@@ -199,21 +191,4 @@ impl<'a> Reader<'a> {
             .or_insert_with(|| known.cloned().unwrap_or_else(check))
             .clone()
     }
-}
-
-fn parse<T: DeserializeOwned + Any + Send + Sync>(
-    all: &[Bytes],
-    parsed: &mut Parsed,
-    earlier: Option<&Reads>,
-) -> Vec<Arc<T>> {
-    let objects = all.iter().filter_map(|json| {
-        let key = (json.as_ptr().addr(), TypeId::of::<T>());
-        let object = match parsed.get(&key).or_else(|| earlier?.parsed.get(&key)) {
-            Some(known) => known.clone().downcast().ok()?,
-            None => Arc::new(serde_json::from_slice::<T>(json).ok()?),
-        };
-        parsed.insert(key, object.clone());
-        Some(object)
-    });
-    objects.collect()
 }

@@ -88,7 +88,7 @@ impl Author {
 
 impl Tenancy {
     pub(crate) fn read(reader: &mut Reader<'_>) -> Self {
-        let stored = reader.records::<Stored>();
+        let stored = reader.list::<Stored>(RESOURCE);
         let records = || stored.iter().map(|stored| &stored.record);
         let enforced = records().any(|record| *record == Record::Enforced);
         let mut wishes = wishes::all(reader);

@@ -55,7 +55,7 @@ impl Middlewares {
     /// It reads nothing unless `is_needed`, so that changes of them concern no other cluster.
     pub(super) fn read(reader: &mut Reader<'_>, is_needed: bool) -> Self {
         let resources = RESOURCES.into_iter().filter(|_| is_needed);
-        let mut found = Vec::from_iter(resources.flat_map(|it| reader.custom::<Middleware>(it)));
+        let mut found = Vec::from_iter(resources.flat_map(|it| reader.list::<Middleware>(it)));
         found.sort_by(|a, b| {
             a.metadata
                 .creation_timestamp

@@ -3,8 +3,8 @@
 use super::wishes::Origin;
 use super::{Author, Claim, GRANT_ANNOTATION, SHARE_ANNOTATION, Wish, names};
 use crate::limits::HELD_PER_NAMESPACE;
+use crate::object::Kind;
 use crate::store::{Object, Reader};
-use crate::{Kind, Query};
 use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -202,7 +202,7 @@ impl Owners {
     }
 
     fn read_grants(&mut self, reader: &mut Reader<'_>) {
-        for namespace in reader.ask::<Object<IgnoredAny>>(Query::All(Kind::Namespace)) {
+        for namespace in reader.list::<Object<IgnoredAny>>(Kind::Namespace.resource()) {
             let metadata = &namespace.metadata;
             let granted = names::list(metadata.annotation(GRANT_ANNOTATION).unwrap_or_default());
             let granted = granted.map(|name| name.trim_end_matches('.').to_ascii_lowercase());

@@ -1,7 +1,9 @@
-//! The kinds of a [`Query`](crate::Query). Callers match them whole, so the list cannot grow.
+//! The kinds of a [`Query`]. Callers match them whole, so the list cannot grow.
 //! [`object`] has all kinds.
 
-use crate::object;
+use crate::store::Selection;
+use crate::{Store, object, tenancy};
+use bytes::Bytes;
 
 /// A part of [`object::Kind`]. `Debug` gives the name that the API uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -95,13 +97,13 @@ impl From<Kind> for object::Kind {
 }
 
 impl object::Kind {
-    pub(crate) fn fixed(self) -> Option<Kind> {
+    pub(super) fn fixed(self) -> Option<Kind> {
         Kind::ALL.into_iter().find(|kind| kind.widened() == self)
     }
 }
 
 impl object::Name {
-    pub(crate) fn fixed(&self) -> Option<Name> {
+    pub(super) fn fixed(&self) -> Option<Name> {
         Some(Name {
             kind: self.kind.fixed()?,
             namespace: self.namespace.clone(),
@@ -113,5 +115,49 @@ impl object::Name {
 impl std::fmt::Display for Name {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:?} {}/{}", self.kind, self.namespace, self.name)
+    }
+}
+
+/// A question to the store.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Query {
+    /// All objects of a kind.
+    All(Kind),
+    /// One object, by namespace and name.
+    One(Kind, String, String),
+    /// The objects in a namespace that have a label with the value `true`.
+    Labelled(Kind, &'static str, &'static str),
+}
+
+impl From<&Query> for Selection {
+    fn from(query: &Query) -> Self {
+        match query {
+            Query::All(kind) => Self::All(kind.resource().to_owned()),
+            Query::One(kind, namespace, name) => {
+                Self::One(object::Name::new(kind.widened(), namespace, name))
+            }
+            Query::Labelled(kind, namespace, label) => {
+                Self::Labelled(kind.widened(), namespace, label)
+            }
+        }
+    }
+}
+
+/// Asks a store that has only the released methods.
+pub(crate) fn select(store: &(impl Store + ?Sized), selection: &Selection) -> Vec<Bytes> {
+    match selection {
+        Selection::All(resource) => match Kind::of(resource) {
+            Some(kind) => store.answer(&Query::All(kind)),
+            None if resource == tenancy::RESOURCE => store.records(),
+            None => store.custom(resource),
+        },
+        Selection::One(name) => match name.fixed() {
+            Some(it) => store.answer(&Query::One(it.kind, it.namespace, it.name)),
+            None => Vec::from_iter(store.object(name)),
+        },
+        Selection::Labelled(kind, namespace, label) => match kind.fixed() {
+            Some(kind) => store.answer(&Query::Labelled(kind, namespace, label)),
+            None => Vec::new(),
+        },
     }
 }
