@@ -4,6 +4,7 @@
 //! The types here are plain: the caller turns Pods, Services and EndpointSlices into them. Every
 //! operation is idempotent, so an agent may repeat whatever it is unsure about after a restart.
 
+use crate::limits::{ENDPOINTS_PER_PORT_COUNT, PORTS_PER_OBJECT_COUNT};
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -71,6 +72,13 @@ pub struct PodAttachment {
     pub hostname: String,
     /// Ports of the node that lead to this pod. At most [`crate::limits::PORTS_PER_OBJECT_COUNT`].
     pub host_ports: Vec<HostPort>,
+}
+
+impl PodAttachment {
+    pub(crate) fn check_limits(&self) -> Result<(), DataplaneError> {
+        let count = self.host_ports.len();
+        within("host ports of a pod", count, PORTS_PER_OBJECT_COUNT)
+    }
 }
 
 /// Limits on a pod's traffic, in bits per second. `None` is no limit.
@@ -483,7 +491,6 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
 pub(crate) fn check_limits<'a>(
     services: impl IntoIterator<Item = &'a ServiceRule>,
 ) -> Result<(), DataplaneError> {
-    use crate::limits::{ENDPOINTS_PER_PORT_COUNT, PORTS_PER_OBJECT_COUNT};
     for service in services {
         within(
             "ports of a service",

@@ -9,24 +9,20 @@ use pontoon_types::name::PodUid;
 
 use crate::dataplane::{
     Attached, Dataplane, DataplaneError, Description, PodAttachment, ServiceDelta, ServiceKey,
-    ServiceRule, check_limits, within,
+    ServiceRule, check_limits,
 };
-use crate::ledger::{Lease, Ledger};
-use crate::limits::PORTS_PER_OBJECT_COUNT;
-use crate::ranges::first_host;
+use crate::hollow::HollowDataplane;
 use ipnet::Ipv4Net;
 
 /// A [`Dataplane`] that only remembers. Pods share the host's network (`netns_path` is `None`).
 #[derive(Debug)]
 pub struct FakeDataplane {
     state: Mutex<State>,
-    node_address: Ipv4Addr,
-    dns_address: Ipv4Addr,
+    addresses: HollowDataplane,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct State {
-    ledger: Ledger,
     services: BTreeMap<ServiceKey, ServiceRule>,
     failures: VecDeque<DataplaneError>,
 }
@@ -36,15 +32,9 @@ impl FakeDataplane {
     /// at `dns_address`.
     #[must_use]
     pub fn new(pods: Ipv4Net, dns_address: Ipv4Addr) -> Self {
-        let state = State {
-            ledger: Ledger::in_memory(pods),
-            services: BTreeMap::new(),
-            failures: VecDeque::new(),
-        };
         Self {
-            state: Mutex::new(state),
-            node_address: first_host(pods),
-            dns_address,
+            state: Mutex::default(),
+            addresses: HollowDataplane::new(pods, dns_address),
         }
     }
 
@@ -67,47 +57,21 @@ impl State {
     }
 }
 
-fn attached(uid: &str, lease: &Lease) -> Attached {
-    Attached {
-        uid: PodUid::new(uid),
-        namespace: lease.namespace.clone(),
-        name: lease.name.clone(),
-        ip: IpAddr::V4(lease.ip),
-        netns_path: None,
-    }
-}
-
 #[async_trait]
 impl Dataplane for FakeDataplane {
     async fn attach(&self, pod: &PodAttachment) -> Result<Attached, DataplaneError> {
-        within(
-            "host ports of a pod",
-            pod.host_ports.len(),
-            PORTS_PER_OBJECT_COUNT,
-        )?;
-        let mut state = self.state.lock();
-        state.take_failure()?;
-        let uid = pod.uid.as_str();
-        state
-            .ledger
-            .lease(uid, &pod.namespace, &pod.name, &pod.host_ports)?;
-        let lease = state.ledger.get(uid).expect("the lease was made above");
-        Ok(attached(uid, lease))
+        pod.check_limits()?;
+        self.state.lock().take_failure()?;
+        self.addresses.attach(pod).await
     }
 
     async fn detach(&self, uid: &PodUid) -> Result<(), DataplaneError> {
-        let mut state = self.state.lock();
-        state.take_failure()?;
-        state.ledger.release(uid.as_str())
+        self.state.lock().take_failure()?;
+        self.addresses.detach(uid).await
     }
 
     fn attached(&self) -> Vec<Attached> {
-        self.state
-            .lock()
-            .ledger
-            .iter()
-            .map(|(uid, lease)| attached(uid, lease))
-            .collect()
+        self.addresses.attached()
     }
 
     async fn apply_services(&self, delta: ServiceDelta) -> Result<(), DataplaneError> {
@@ -138,11 +102,11 @@ impl Dataplane for FakeDataplane {
     }
 
     fn node_address(&self) -> IpAddr {
-        IpAddr::V4(self.node_address)
+        self.addresses.node_address()
     }
 
     fn dns_address(&self) -> IpAddr {
-        IpAddr::V4(self.dns_address)
+        self.addresses.dns_address()
     }
 
     fn describe(&self) -> Description {
@@ -154,9 +118,8 @@ impl Dataplane for FakeDataplane {
     }
 
     async fn teardown(&self) -> Result<(), DataplaneError> {
-        let mut state = self.state.lock();
-        state.services.clear();
-        state.ledger.clear()
+        self.state.lock().services.clear();
+        self.addresses.teardown().await
     }
 }
 

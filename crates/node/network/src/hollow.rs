@@ -6,10 +6,9 @@
 
 use crate::dataplane::{
     Attached, Dataplane, DataplaneError, Description, PodAttachment, ServiceDelta, ServiceRule,
-    check_limits, within,
+    check_limits,
 };
 use crate::ledger::{Lease, Ledger};
-use crate::limits::PORTS_PER_OBJECT_COUNT;
 use crate::ranges::first_host;
 use async_trait::async_trait;
 use ipnet::Ipv4Net;
@@ -51,11 +50,7 @@ fn attached(uid: &str, lease: &Lease) -> Attached {
 #[async_trait]
 impl Dataplane for HollowDataplane {
     async fn attach(&self, pod: &PodAttachment) -> Result<Attached, DataplaneError> {
-        within(
-            "host ports of a pod",
-            pod.host_ports.len(),
-            PORTS_PER_OBJECT_COUNT,
-        )?;
+        pod.check_limits()?;
         let (mut ledger, uid) = (self.ledger.lock(), pod.uid.as_str());
         ledger.lease(uid, &pod.namespace, &pod.name, &pod.host_ports)?;
         let lease = ledger.get(uid).expect("the lease was made above");

@@ -12,10 +12,9 @@ use pontoon_types::name::PodUid;
 
 use crate::dataplane::{
     Attached, Dataplane, DataplaneError, Description, PodAttachment, ServiceDelta, ServiceRule,
-    check_limits, within,
+    check_limits,
 };
 use crate::ledger::Ledger;
-use crate::limits::PORTS_PER_OBJECT_COUNT;
 
 /// A [`Dataplane`] without isolation and without service addresses.
 #[derive(Debug)]
@@ -68,11 +67,7 @@ impl HostDataplane {
 #[async_trait]
 impl Dataplane for HostDataplane {
     async fn attach(&self, pod: &PodAttachment) -> Result<Attached, DataplaneError> {
-        within(
-            "host ports of a pod",
-            pod.host_ports.len(),
-            PORTS_PER_OBJECT_COUNT,
-        )?;
+        pod.check_limits()?;
         self.ledger
             .lock()
             .lease(pod.uid.as_str(), &pod.namespace, &pod.name, &pod.host_ports)?;

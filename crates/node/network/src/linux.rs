@@ -308,7 +308,11 @@ impl LinuxDataplane {
             netlink::delete_address(LOOPBACK, first_host(range)),
             netlink::delete_address(LOOPBACK, range.network()),
         ];
-        self.node.lock().change(steps).map_err(refused)
+        self.change_network(steps)
+    }
+
+    fn change_network(&self, requests: Vec<netlink::Request>) -> Result<(), DataplaneError> {
+        self.node.lock().change(requests).map_err(refused)
     }
 
     fn node_end(&self) -> Ipv4Addr {
@@ -351,10 +355,7 @@ impl LinuxDataplane {
             .filter(|name| !links.contains(name))
         {
             tracing::info!(link = %name, "a pod link that no lease explains is removed");
-            self.node
-                .lock()
-                .change(vec![netlink::delete_link(&name)])
-                .map_err(refused)?;
+            self.change_network(vec![netlink::delete_link(&name)])?;
         }
         for file in self
             .own_namespaces()?
@@ -382,18 +383,10 @@ impl LinuxDataplane {
     }
 
     fn own_namespaces(&self) -> Result<Vec<PathBuf>, DataplaneError> {
-        let list = || {
-            std::fs::read_dir(self.names.netns_dir())?
-                .map(|entry| Ok(entry?.path()))
-                .collect()
+        let listed: std::io::Result<_> = match std::fs::read_dir(self.names.netns_dir()) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
+            listed => listed.and_then(|all| all.map(|entry| Ok(entry?.path())).collect()),
         };
-        let listed: std::io::Result<Vec<PathBuf>> = list();
-        if listed
-            .as_ref()
-            .is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound)
-        {
-            return Ok(Vec::new());
-        }
         listed.map_err(|error| failed("list pods' namespaces", error))
     }
 
@@ -452,14 +445,8 @@ impl LinuxDataplane {
         match done.await {
             Ok((result, turn)) => (result.and_then(|()| no_arp.raise().map(drop)), Some(turn)),
             Err(_) => {
-                let detail = "the thread ended early".to_owned();
-                (
-                    Err(DataplaneError::Kernel {
-                        operation: "plumb a pod".to_owned(),
-                        detail,
-                    }),
-                    None,
-                )
+                let ended = std::io::Error::other("the thread ended early");
+                (Err(failed("plumb a pod", ended)), None)
             }
         }
     }
@@ -580,11 +567,7 @@ fn host_ports(names: &Names, uid: &str, lease: &Lease) -> Option<(Owner, Option<
 #[async_trait]
 impl Dataplane for LinuxDataplane {
     async fn attach(&self, pod: &PodAttachment) -> Result<Attached, DataplaneError> {
-        within(
-            "host ports of a pod",
-            pod.host_ports.len(),
-            PORTS_PER_OBJECT_COUNT,
-        )?;
+        pod.check_limits()?;
         let started = Instant::now();
         let uid = pod.uid.as_str();
         let turn = self.turns.of(uid).await;
@@ -834,10 +817,7 @@ impl Dataplane for LinuxDataplane {
         self.announce(Claims::new())?;
         let mut rules = self.table.lock().await;
         rules.delete().await?;
-        self.node
-            .lock()
-            .change(vec![netlink::delete_group(self.names.link_group())])
-            .map_err(refused)?;
+        self.change_network(vec![netlink::delete_group(self.names.link_group())])?;
         self.forget_encryption().await?;
         for file in self.own_namespaces()? {
             plumbing::unname(&file)?;
@@ -845,13 +825,10 @@ impl Dataplane for LinuxDataplane {
         self.filter.lock().await.delete().await?;
         self.guard.lock().await.delete().await?;
         let _ = std::fs::remove_dir(self.names.netns_dir());
-        self.node
-            .lock()
-            .change(vec![
-                netlink::delete_local_route(self.config.services, LOOPBACK, self.node_end()),
-                netlink::delete_address(LOOPBACK, self.node_end()),
-            ])
-            .map_err(refused)?;
+        self.change_network(vec![
+            netlink::delete_local_route(self.config.services, LOOPBACK, self.node_end()),
+            netlink::delete_address(LOOPBACK, self.node_end()),
+        ])?;
         self.ledger.lock().clear()?;
         self.restore_forwarding(&rules).await
     }

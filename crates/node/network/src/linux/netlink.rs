@@ -21,11 +21,13 @@ use rtnetlink::packet_core::{
     NetlinkDeserializable, NetlinkMessage, NetlinkPayload,
 };
 use rtnetlink::packet_route::address::AddressMessage;
-use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute, LinkMessage, State};
+use rtnetlink::packet_route::link::{
+    InfoData, InfoVeth, LinkAttribute, LinkFlags, LinkMessage, State,
+};
 use rtnetlink::packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState,
 };
-use rtnetlink::packet_route::route::{RouteAttribute, RouteScope, RouteType};
+use rtnetlink::packet_route::route::{RouteAttribute, RouteMessage, RouteScope, RouteType};
 use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage};
 use rtnetlink::sys::protocols::NETLINK_ROUTE;
 use rtnetlink::sys::{Socket, SocketAddr};
@@ -70,7 +72,7 @@ pub(crate) struct Refused {
 }
 
 /// One network interface as the kernel lists it.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Link {
     pub(crate) index: u32,
     pub(crate) name: String,
@@ -162,40 +164,39 @@ impl Netlink {
 
     /// The index of the interface of that name.
     pub(crate) fn link_index(&mut self, name: &str) -> io::Result<u32> {
-        self.sequence += 1;
-        let mut bytes = Vec::new();
-        let message = RouteNetlinkMessage::GetLink(LinkUnspec::new_with_name(name).build());
-        append(&mut bytes, message, NLM_F_REQUEST, self.sequence);
-        self.socket.send(&bytes, 0)?;
-        loop {
-            for message in self.receive()? {
-                match message.payload {
-                    NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewLink(link)) => {
-                        return Ok(link.header.index);
-                    }
-                    NetlinkPayload::Error(error) => return Err(error.to_io()),
-                    _ => {}
-                }
-            }
-        }
+        let link = self.get_link(LinkUnspec::new_with_name(name).build())?;
+        Ok(link.header.index)
     }
 
     /// Whether packets sent to the interface are taken. One that was just brought up drops them
     /// until the kernel's link watch has come by: it then sets the operational state (RFC 2863) and
     /// the queue in one step.
     pub(crate) fn takes_packets(&mut self, index: u32) -> io::Result<bool> {
+        let link = self.get_link(LinkUnspec::new_with_index(index).build())?;
+        Ok((link.attributes).contains(&LinkAttribute::OperState(State::Up)))
+    }
+
+    fn send(&mut self, message: RouteNetlinkMessage, flags: u16) -> io::Result<()> {
         self.sequence += 1;
         let mut bytes = Vec::new();
-        let message = RouteNetlinkMessage::GetLink(LinkUnspec::new_with_index(index).build());
-        append(&mut bytes, message, NLM_F_REQUEST, self.sequence);
-        self.socket.send(&bytes, 0)?;
+        append(&mut bytes, message, NLM_F_REQUEST | flags, self.sequence);
+        self.socket.send(&bytes, 0).map(drop)
+    }
+
+    /// Sends a question, and returns the first answer that `pick` takes.
+    fn ask<T>(
+        &mut self,
+        question: RouteNetlinkMessage,
+        pick: impl Fn(RouteNetlinkMessage) -> Option<T>,
+    ) -> io::Result<T> {
+        self.send(question, 0)?;
         loop {
             for message in self.receive()? {
                 match message.payload {
-                    NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewLink(link)) => {
-                        return Ok(link
-                            .attributes
-                            .contains(&LinkAttribute::OperState(State::Up)));
+                    NetlinkPayload::InnerMessage(answer) => {
+                        if let Some(found) = pick(answer) {
+                            return Ok(found);
+                        }
                     }
                     NetlinkPayload::Error(error) => return Err(error.to_io()),
                     _ => {}
@@ -204,16 +205,25 @@ impl Netlink {
         }
     }
 
+    fn get_link(&mut self, which: LinkMessage) -> io::Result<LinkMessage> {
+        self.ask(RouteNetlinkMessage::GetLink(which), |answer| match answer {
+            RouteNetlinkMessage::NewLink(link) => Some(link),
+            _ => None,
+        })
+    }
+
+    /// The IPv4 routes of all tables.
+    fn all_routes(&mut self) -> io::Result<impl Iterator<Item = RouteMessage>> {
+        let all = RouteMessageBuilder::<Ipv4Addr>::new().build();
+        let answers = self.dump(RouteNetlinkMessage::GetRoute(all))?;
+        Ok(answers.into_iter().filter_map(|answer| match answer {
+            RouteNetlinkMessage::NewRoute(route) => Some(route),
+            _ => None,
+        }))
+    }
+
     fn dump(&mut self, message: RouteNetlinkMessage) -> io::Result<Vec<RouteNetlinkMessage>> {
-        self.sequence += 1;
-        let mut bytes = Vec::new();
-        append(
-            &mut bytes,
-            message,
-            NLM_F_REQUEST | NLM_F_DUMP,
-            self.sequence,
-        );
-        self.socket.send(&bytes, 0)?;
+        self.send(message, NLM_F_DUMP)?;
         let mut answers = Vec::new();
         loop {
             for message in self.receive()? {
@@ -262,42 +272,23 @@ fn append(bytes: &mut Vec<u8>, message: RouteNetlinkMessage, flags: u16, sequenc
 }
 
 fn link_of(message: &LinkMessage) -> Link {
-    let name = message
-        .attributes
-        .iter()
-        .find_map(|attribute| match attribute {
-            LinkAttribute::IfName(name) => Some(name.clone()),
-            _ => None,
-        });
-    let mtu = message
-        .attributes
-        .iter()
-        .find_map(|attribute| match attribute {
-            LinkAttribute::Mtu(mtu) => Some(*mtu),
-            _ => None,
-        });
-    let (mut mac, mut peer_namespace, mut is_shaped) = (Vec::new(), None, false);
+    let mut link = Link {
+        index: message.header.index,
+        up: message.header.flags.contains(LinkFlags::Up),
+        tunnel_from: message.attributes.iter().find_map(remote::tunnel_from),
+        ..Link::default()
+    };
     for attribute in &message.attributes {
         match attribute {
-            LinkAttribute::Address(address) => mac.clone_from(address),
-            LinkAttribute::Qdisc(kind) => is_shaped = kind == "tbf",
-            LinkAttribute::LinkNetNsId(id) => peer_namespace = Some(*id),
+            LinkAttribute::IfName(name) => link.name.clone_from(name),
+            LinkAttribute::Mtu(mtu) => link.mtu = *mtu,
+            LinkAttribute::Address(address) => link.mac.clone_from(address),
+            LinkAttribute::Qdisc(kind) => link.is_shaped = kind == "tbf",
+            LinkAttribute::LinkNetNsId(id) => link.peer_namespace = Some(*id),
             _ => {}
         }
     }
-    Link {
-        mac,
-        peer_namespace,
-        is_shaped,
-        index: message.header.index,
-        name: name.unwrap_or_default(),
-        up: message
-            .header
-            .flags
-            .contains(rtnetlink::packet_route::link::LinkFlags::Up),
-        mtu: mtu.unwrap_or_default(),
-        tunnel_from: message.attributes.iter().find_map(remote::tunnel_from),
-    }
+    link
 }
 
 /// Brings an interface up.
@@ -444,7 +435,7 @@ pub(crate) fn add_route(
     }
 }
 
-fn local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> RouteNetlinkMessage {
+fn local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> RouteMessage {
     let mut route = RouteMessageBuilder::<Ipv4Addr>::new()
         .destination_prefix(network.network(), network.prefix_len())
         .output_interface(index)
@@ -456,12 +447,12 @@ fn local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> RouteNetlinkMe
     route
         .attributes
         .retain(|attribute| !matches!(attribute, RouteAttribute::Table(_)));
-    RouteNetlinkMessage::NewRoute(route)
+    route
 }
 
 /// Makes every address of `network` one of the node's own.
 pub(crate) fn add_local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> Request {
-    let message = local_route(network, index, source);
+    let message = RouteNetlinkMessage::NewRoute(local_route(network, index, source));
     Request {
         what: "add the route of the service network",
         message,
@@ -472,12 +463,9 @@ pub(crate) fn add_local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) ->
 
 /// Takes the route that [`add_local_route`] made away.
 pub(crate) fn delete_local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> Request {
-    let RouteNetlinkMessage::NewRoute(route) = local_route(network, index, source) else {
-        unreachable!("local_route makes this variant")
-    };
     Request {
         what: "remove the route of the service network",
-        message: RouteNetlinkMessage::DelRoute(route),
+        message: RouteNetlinkMessage::DelRoute(local_route(network, index, source)),
         flags: 0,
         already: Some(nix::libc::ESRCH),
     }

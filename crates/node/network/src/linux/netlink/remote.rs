@@ -1,9 +1,9 @@
 //! What is asked of the kernel to reach other nodes: routes that carry our mark, and the VXLAN
 //! interface.
 
-use super::{Netlink, REPLACE, Request, append};
+use super::{Netlink, REPLACE, Request};
 use ipnet::Ipv4Net;
-use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_EXCL, NLM_F_REQUEST, NetlinkPayload};
+use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_EXCL};
 use rtnetlink::packet_route::address::{AddressAttribute, AddressMessage};
 use rtnetlink::packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkInfo};
 use rtnetlink::packet_route::neighbour::{
@@ -65,22 +65,13 @@ impl Netlink {
     }
 
     fn look_up(&mut self, route: RouteMessage) -> io::Result<Way> {
-        self.sequence += 1;
-        let mut bytes = Vec::new();
-        let message = RouteNetlinkMessage::GetRoute(route);
-        append(&mut bytes, message, NLM_F_REQUEST, self.sequence);
-        self.socket.send(&bytes, 0)?;
-        loop {
-            for message in self.receive()? {
-                match message.payload {
-                    NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewRoute(route)) => {
-                        return Ok(way_of(&route));
-                    }
-                    NetlinkPayload::Error(error) => return Err(error.to_io()),
-                    _ => {}
-                }
-            }
-        }
+        self.ask(
+            RouteNetlinkMessage::GetRoute(route),
+            |answer| match answer {
+                RouteNetlinkMessage::NewRoute(route) => Some(way_of(&route)),
+                _ => None,
+            },
+        )
     }
 
     /// The index of the interface that has an address; `None` when it is none of the node's.
@@ -97,15 +88,10 @@ impl Netlink {
 
     /// Our routes to other nodes.
     pub(crate) fn node_routes(&mut self) -> io::Result<Vec<NodeRoute>> {
-        let all = RouteMessageBuilder::<Ipv4Addr>::new().build();
-        let answers = self.dump(RouteNetlinkMessage::GetRoute(all))?;
-        let ours = answers.iter().filter_map(|answer| match answer {
-            RouteNetlinkMessage::NewRoute(route) if route.header.protocol == OURS => Some(route),
-            _ => None,
-        });
+        let ours = self.all_routes()?.filter(|it| it.header.protocol == OURS);
         Ok(ours
             .filter_map(|route| {
-                let (to, way) = (destination(route)?, way_of(route));
+                let (to, way) = (destination(&route)?, way_of(&route));
                 Some(NodeRoute { to, way })
             })
             .collect())

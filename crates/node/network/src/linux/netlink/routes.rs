@@ -3,8 +3,6 @@
 use super::remote::{OURS, way_of};
 use super::{Netlink, Way};
 use ipnet::Ipv4Net;
-use rtnetlink::RouteMessageBuilder;
-use rtnetlink::packet_route::RouteNetlinkMessage;
 use rtnetlink::packet_route::route::{RouteAddress, RouteAttribute, RouteType};
 use std::io;
 use std::net::Ipv4Addr;
@@ -20,12 +18,7 @@ pub(crate) struct Route {
 impl Netlink {
     /// All such routes, apart from default routes and ours to other nodes.
     pub(crate) fn other_routes(&mut self) -> io::Result<Vec<Route>> {
-        let all = RouteMessageBuilder::<Ipv4Addr>::new().build();
-        let answers = self.dump(RouteNetlinkMessage::GetRoute(all))?;
-        let routes = answers.iter().filter_map(|answer| {
-            let RouteNetlinkMessage::NewRoute(route) = answer else {
-                return None;
-            };
+        let routes = self.all_routes()?.filter_map(|route| {
             let delivers = matches!(route.header.kind, RouteType::Unicast | RouteType::Local);
             if !delivers || route.header.protocol == OURS {
                 return None;
@@ -40,7 +33,7 @@ impl Netlink {
             }
             Some(Route {
                 to: Ipv4Net::new(to?, route.header.destination_prefix_length).ok()?,
-                way: way_of(route),
+                way: way_of(&route),
                 source,
             })
         });

@@ -1,12 +1,13 @@
 //! What the kernel has of links, addresses, routes and neighbours, and whether any of it has changed.
 
 use super::remote::{destination, way_of};
-use super::{LOCAL_TABLE, Link, Netlink, Request, append};
+use super::{LOCAL_TABLE, Link, Netlink, Request};
 use crate::limits::{NOTICE_BYTES, NOTICES_COUNT};
 use crate::linux::nfnetlink::messages;
 use ipnet::Ipv4Net;
 use nix::libc;
-use rtnetlink::packet_core::{NLM_F_REQUEST, NetlinkPayload};
+use rtnetlink::LinkUnspec;
+use rtnetlink::packet_core::NetlinkPayload;
 use rtnetlink::packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourMessage, NeighbourState,
 };
@@ -15,7 +16,6 @@ use rtnetlink::packet_route::route::RouteHeader;
 use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage};
 use rtnetlink::sys::Socket;
 use rtnetlink::sys::protocols::NETLINK_ROUTE;
-use rtnetlink::{LinkUnspec, RouteMessageBuilder};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -54,11 +54,8 @@ impl Survey {
             tunnels: netlink.permanent(AddressFamily::Bridge)?,
             ..Self::default()
         };
-        let all = RouteMessageBuilder::<Ipv4Addr>::new().build();
-        for answer in netlink.dump(RouteNetlinkMessage::GetRoute(all))? {
-            if let RouteNetlinkMessage::NewRoute(route) = answer
-                && let Some(to) = destination(&route)
-            {
+        for route in netlink.all_routes()? {
+            if let Some(to) = destination(&route) {
                 let way = way_of(&route);
                 match route.header.table {
                     LOCAL_TABLE if way.local => survey.local.insert(to),
@@ -122,14 +119,10 @@ impl Notices {
 impl Netlink {
     /// The number by which links name another network namespace, if it has one.
     pub(crate) fn namespace_id(&mut self, namespace: BorrowedFd<'_>) -> io::Result<Option<i32>> {
-        self.sequence += 1;
         let mut message = NsidMessage::default();
         let descriptor = NsidAttribute::Fd(namespace.as_raw_fd().cast_unsigned());
         message.attributes.push(descriptor);
-        let mut bytes = Vec::new();
-        let message = RouteNetlinkMessage::GetNsId(message);
-        append(&mut bytes, message, NLM_F_REQUEST, self.sequence);
-        self.socket.send(&bytes, 0)?;
+        self.send(RouteNetlinkMessage::GetNsId(message), 0)?;
         match self.receive()?.pop().map(|message| message.payload) {
             Some(NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewNsId(found))) => {
                 Ok(found.attributes.iter().find_map(|it| match it {
