@@ -1,5 +1,6 @@
 //! The agent as a whole: what it is started with, and how it ends.
 
+mod compat;
 mod wiring;
 
 use crate::cluster::{Cluster, dial::Dial};
@@ -93,30 +94,6 @@ impl std::fmt::Debug for Agent {
 impl Agent {
     /// Starts the agent: reads its ledger, finds what runs, goes on with it, and dials a server.
     /// Returns once the pods of the ledger are driven, whether or not a server is there.
-    ///
-    /// # Errors
-    /// See [`StartError`].
-    pub async fn start(config: Config) -> Result<Self, StartError> {
-        Self::start_with_logs(config, None).await
-    }
-
-    /// As [`Agent::start`]. With an absolute `log_root` such as /var/log, the logs of containers
-    /// are in `pods/` and `containers/` below it.
-    ///
-    /// # Errors
-    /// See [`StartError`].
-    pub async fn start_with_logs(
-        config: Config,
-        log_root: Option<PathBuf>,
-    ) -> Result<Self, StartError> {
-        let options = Options {
-            log_root,
-            ..Options::default()
-        };
-        Self::start_with(config, options).await
-    }
-
-    /// As [`Agent::start`], with further settings.
     ///
     /// # Errors
     /// See [`StartError`].

@@ -25,4 +25,7 @@ pub(crate) mod limits {
         FREEZE_COPY_BYTES_PER_SECOND, FREEZE_TIMEOUT, LINKED_FILES_COUNT, PUBLISHED_TURN_WAIT,
         VOLUME_IMAGE_MIN_BYTES, VOLUME_ORDER_PATIENCE, VOLUME_ORDERS_COUNT, VOLUME_PAYLOAD_BYTES,
     };
+
+    /// How long services are gathered before they are written to the disk.
+    pub const SERVICES_SAVE_DELAY: std::time::Duration = std::time::Duration::from_millis(500);
 }

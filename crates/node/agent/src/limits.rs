@@ -214,9 +214,6 @@ pub const HEALTH_CHECK_CLIENTS_COUNT: usize = 64;
 /// How long such a connection lasts. A load balancer sends its request at once.
 pub const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long services are gathered before they are written to the disk.
-pub const SERVICES_SAVE_DELAY: Duration = Duration::from_millis(500);
-
 /// The longest message read from a container's termination message file, in bytes: kubelet's
 /// `MaxContainerTerminationMessageLength`.
 pub const TERMINATION_MESSAGE_BYTES: usize = 4_096;

@@ -21,8 +21,6 @@ use hickory_proto::rr::{DNSClass, LowerName, Name, RData, Record, RecordType};
 use hickory_server::net::runtime::Time;
 use hickory_server::server::{Request, RequestHandler, ResponseHandler, ResponseInfo};
 use hickory_server::zone_handler::MessageResponseBuilder;
-use k8s_openapi::api::core::v1::Service;
-use k8s_openapi::api::discovery::v1::EndpointSlice;
 use parking_lot::RwLock;
 
 use crate::entry::Entry;
@@ -82,6 +80,15 @@ impl Reply {
         records.iter().any(|record| record.record_type() == kind)
     }
 
+    fn own(code: ResponseCode, answers: Answers) -> Self {
+        Self {
+            code,
+            authoritative: true,
+            answers,
+            negative: false,
+        }
+    }
+
     fn error(code: ResponseCode) -> Self {
         Self {
             code,
@@ -121,38 +128,9 @@ impl Dns {
         self.zone.write().upsert(entry)
     }
 
-    /// Takes a service as the objects say it is: [`Dns::upsert`] of what can be read from them, or [`Dns::remove`] when that is nothing.
-    pub fn observe(&self, service: &Service, slices: &[EndpointSlice]) {
-        let metadata = &service.metadata;
-        let (Some(namespace), Some(name)) = (&metadata.namespace, &metadata.name) else {
-            return;
-        };
-        let Some(entry) = Entry::read(service, slices) else {
-            return self.remove(namespace, name);
-        };
-        if let Err(error) = self.upsert(&entry) {
-            tracing::warn!(namespace, name, %error, "a service has no names");
-        }
-    }
-
     /// Removes a service. One that is not there is no error.
     pub fn remove(&self, namespace: &str, name: &str) {
         self.zone.write().remove(namespace, name);
-    }
-
-    /// Makes the zone that of exactly these services. Entries that DNS cannot carry are logged and left out.
-    pub fn replace(&self, entries: &[Entry]) {
-        let wanted: HashSet<_> = entries
-            .iter()
-            .map(|entry| (entry.namespace.as_str(), entry.name.as_str()))
-            .collect();
-        self.retain(&wanted);
-        // One at a time: queries are answered in between.
-        for entry in entries {
-            if let Err(error) = self.upsert(entry) {
-                tracing::warn!(namespace = entry.namespace, name = entry.name, %error, "a service has no names");
-            }
-        }
     }
 
     /// Removes all services but these, each given by namespace and name.
@@ -214,12 +192,7 @@ impl Dns {
         match found {
             Found::Records(set) => {
                 metrics::answered("zone");
-                Reply {
-                    code: ResponseCode::NoError,
-                    authoritative: true,
-                    answers: Answers::Shared(set),
-                    negative: false,
-                }
+                Reply::own(ResponseCode::NoError, Answers::Shared(set))
             }
             Found::NoData => {
                 metrics::answered("zone");
@@ -297,12 +270,7 @@ impl Dns {
                 authorities: Vec::new(),
                 additionals: Vec::new(),
             };
-            return Reply {
-                code,
-                authoritative: true,
-                answers,
-                negative: false,
-            };
+            return Reply::own(code, answers);
         }
         // An alias that leads back to itself.
         Reply::error(ResponseCode::ServFail)
@@ -335,12 +303,7 @@ impl Dns {
                     }
                 }
                 Found::NoData => Reply::negative(ResponseCode::NoError),
-                Found::Records(set) => Reply {
-                    code: ResponseCode::NoError,
-                    authoritative: true,
-                    answers: Answers::Shared(set),
-                    negative: false,
-                },
+                Found::Records(set) => Reply::own(ResponseCode::NoError, Answers::Shared(set)),
                 Found::Alias(set, target) => self.follow(set.records.clone(), target, kind).await,
             };
             // Resolvers ask for both kinds of address at once, and either kind ends their search.

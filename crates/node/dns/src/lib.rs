@@ -1,7 +1,7 @@
 //! The cluster's names, answered on each node from the node's own copy of services and endpoints.
 //!
 //! What it is: a [`zone::Zone`] (pure: services in, records out, by the Kubernetes DNS
-//! specification), a server that answers from it and forwards the rest ([`server::DnsServer`]), and
+//! specification), a server that answers from it and forwards the rest ([`handler::Dns`]), and
 //! the texts of a pod's `/etc/resolv.conf` and `/etc/hosts` ([`resolv`]). On a node the server is a
 //! [`process`] that outlives the agent.
 //!

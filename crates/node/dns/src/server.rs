@@ -1,6 +1,5 @@
 //! The sockets: UDP and TCP at one address, served by hickory.
 
-use futures::future::BoxFuture;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,6 +8,7 @@ use hickory_server::Server;
 use socket2::{Socket, Type};
 use tokio::net::{TcpListener, UdpSocket};
 
+pub use crate::compat::server::DnsServer;
 use crate::handler::{Dns, Handler};
 use crate::limits::{BACKLOG_COUNT, SOCKET_RETRY_PAUSE, TCP_ANSWERS_COUNT, TCP_IDLE_TIMEOUT};
 
@@ -16,68 +16,13 @@ use crate::limits::{BACKLOG_COUNT, SOCKET_RETRY_PAUSE, TCP_ANSWERS_COUNT, TCP_ID
 /// the port.
 const PORT_TRIES_COUNT: usize = 16;
 
-/// A running name server. Dropping it closes its sockets.
-pub struct DnsServer {
-    server: Server<Handler>,
-    address: SocketAddr,
-}
-
-impl std::fmt::Debug for DnsServer {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("DnsServer")
-            .field("address", &self.address)
-            .finish_non_exhaustive()
-    }
-}
-
 /// The server could not be started.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot serve DNS at {address}")]
 pub struct ServeError {
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
     #[source]
-    source: io::Error,
-}
-
-impl DnsServer {
-    /// Serves `dns` at `address` over UDP and TCP. Port 0 takes a free one.
-    ///
-    /// # Errors
-    /// [`ServeError`] when the address cannot be bound.
-    pub async fn start(dns: Arc<Dns>, address: SocketAddr) -> Result<Self, ServeError> {
-        Self::start_boxed(dns, address).await
-    }
-
-    /// Boxed, so that the server is compiled in this crate, for speed (ADR 24).
-    #[inline(never)]
-    fn start_boxed(
-        dns: Arc<Dns>,
-        address: SocketAddr,
-    ) -> BoxFuture<'static, Result<Self, ServeError>> {
-        Box::pin(async move { Self::listen(dns, address) })
-    }
-
-    fn listen(dns: Arc<Dns>, address: SocketAddr) -> Result<Self, ServeError> {
-        let (address, sockets) = bind(address)?;
-        let mut server = Server::new(Handler(dns));
-        for socket in &sockets {
-            register(&mut server, socket).map_err(|source| ServeError { address, source })?;
-        }
-        Ok(Self { server, address })
-    }
-
-    /// Where it serves.
-    #[must_use]
-    pub fn local_addr(&self) -> SocketAddr {
-        self.address
-    }
-
-    /// Stops taking queries and waits until the sockets are closed.
-    pub async fn shutdown(mut self) {
-        if let Err(error) = self.server.shutdown_gracefully().await {
-            tracing::warn!(%error, "the name server did not end in order");
-        }
-    }
+    pub(crate) source: io::Error,
 }
 
 /// Answers at one socket until it is dropped.
@@ -92,7 +37,7 @@ pub(crate) async fn serve(dns: Arc<Dns>, socket: Socket) {
     }
 }
 
-fn register(server: &mut Server<Handler>, socket: &Socket) -> io::Result<()> {
+pub(crate) fn register(server: &mut Server<Handler>, socket: &Socket) -> io::Result<()> {
     let copy = socket.try_clone()?;
     copy.set_nonblocking(true)?;
     if copy.r#type()? == Type::DGRAM {

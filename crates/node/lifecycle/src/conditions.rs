@@ -34,6 +34,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) disruption: Option<&'a String>,
 }
 
+#[derive(Clone)]
 struct Verdict {
     status: bool,
     reason: Option<&'static str>,
@@ -112,11 +113,7 @@ fn containers_ready(facts: &Facts<'_>) -> Verdict {
 
 fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
     if !containers.status {
-        return Verdict {
-            status: false,
-            reason: containers.reason,
-            message: containers.message.clone(),
-        };
+        return containers.clone();
     }
     let conditions = facts
         .pod

@@ -51,12 +51,7 @@ pub fn whole(pod: &Pod) -> Whole {
 /// Those of a pod.
 #[must_use]
 pub fn sizes(pod: &Pod) -> Sizes {
-    let all = pod.spec.iter().flat_map(|spec| {
-        spec.init_containers
-            .iter()
-            .flatten()
-            .chain(&spec.containers)
-    });
+    let all = crate::spec::containers(pod);
     all.map(|container| container.resources.clone()).collect()
 }
 

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use tokio::sync::{Notify, watch};
 
 mod balancer;
+mod compat;
 mod farewell;
 pub(crate) mod follower;
 mod hints;

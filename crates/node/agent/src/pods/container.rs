@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use pontoon_lifecycle::internal::{self as environment, ConfigError, Facts};
 use pontoon_lifecycle::qos;
 use pontoon_runtime::{ContainerSpec, ImageUser, PullPolicy, ResourceLimits, RunAs};
-use pontoon_types::pod::{Amounts, demand, limited, requested};
+use pontoon_types::pod::{Amounts, demand, is_sidecar, limited, requested};
 use pontoon_types::quantity::Quantity;
 use pontoon_volumes::internal::mounts;
 use pontoon_volumes::internal::mounts::mount_path;
@@ -135,15 +135,9 @@ fn spare_memory(pod: &Pod) -> Option<i64> {
 /// Sums over a pod's containers, where each has a bound.
 fn sums(pod: &Pod) -> ResourceLimits {
     let spec = pod.spec.as_ref();
-    let containers: Vec<&Container> = spec.iter().flat_map(|s| &s.containers).collect();
-    let sidecars: Vec<&Container> = spec
-        .iter()
-        .flat_map(|s| s.init_containers.iter().flatten())
-        .filter(|c| c.restart_policy.as_deref() == Some("Always"))
-        .collect();
-    let own: Vec<ResourceLimits> = containers
-        .into_iter()
-        .chain(sidecars)
+    let init = || spec.iter().flat_map(|s| s.init_containers.iter().flatten());
+    let own: Vec<ResourceLimits> = (spec.iter().flat_map(|s| &s.containers))
+        .chain(init().filter(|it| is_sidecar(it)))
         .map(|it| bounds(it.resources.as_ref()))
         .collect();
     let sum = |of: fn(&ResourceLimits) -> Option<u64>| -> Option<u64> {
@@ -153,7 +147,7 @@ fn sums(pod: &Pod) -> ResourceLimits {
     };
     // Init containers run before the others and may be larger: a bound that they exceed would be
     // wrong.
-    let init = spec.is_some_and(|s| s.init_containers.iter().flatten().count() > 0);
+    let init = init().next().is_some();
     ResourceLimits {
         cpu_request_millis: sum(|l| Some(l.cpu_request_millis.unwrap_or(0))).filter(|n| *n > 0),
         cpu_limit_millis: sum(|l| l.cpu_limit_millis).filter(|_| !init),

@@ -1,6 +1,7 @@
 //! A pod's own limits on files: `ephemeral-storage`, and `sizeLimit` of an emptyDir.
 
 use super::{Resource, is_critical};
+use crate::spec::{containers, volumes};
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
 use pontoon_types::pod::is_sidecar;
@@ -71,12 +72,7 @@ impl Written {
                 show(most)
             )
         });
-        let mut containers = spec
-            .init_containers
-            .iter()
-            .flatten()
-            .chain(&spec.containers);
-        let container = containers.find_map(|container| {
+        let container = containers(pod).find_map(|container| {
             let (name, most) = (&container.name, of_container(container)?);
             (self.by(name) > most).then(|| {
                 format!(
@@ -93,14 +89,7 @@ impl Written {
 #[must_use]
 pub fn is_limited(pod: &Pod) -> bool {
     let spec = pod.spec.as_ref().filter(|_| !is_critical(pod));
-    spec.is_some_and(|spec| {
-        of_pod(spec) > 0
-            || spec
-                .volumes
-                .iter()
-                .flatten()
-                .any(|it| of_volume(it).is_some())
-    })
+    spec.is_some_and(|spec| of_pod(spec) > 0 || volumes(pod).any(|it| of_volume(it).is_some()))
 }
 
 fn bytes(text: &Text) -> Option<u64> {

@@ -1,9 +1,9 @@
-//! How services come to the node: from the ledger, as differences, or whole from an older server.
+//! How services come to the node: from the ledger, or as differences.
 
 use super::Services;
 use crate::ledger::{Ledger, ServiceEntry};
 use pontoon_services::{DifferenceError, Digests, Incoming, LocalEndpoints, Name, Service, Table};
-use pontoon_wire::node::v1::{Facts, ServiceUpdate};
+use pontoon_wire::node::v1::Facts;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeSet;
@@ -61,50 +61,22 @@ impl Services {
         Ok(())
     }
 
-    /// Takes a whole service.
-    pub(crate) fn take_update(&self, update: &ServiceUpdate, ledger: &Ledger) {
-        let name = Name::new(&update.namespace, &update.name);
-        let slices = update.slices.iter().map(|slice| &**slice);
-        let service = (!update.deleted).then(|| Service::read(&update.service, slices));
-        let Ok(service) = service.transpose().inspect_err(|error| {
-            tracing::error!(?name, %error, "a service cannot be read and is passed over");
-        }) else {
-            return;
-        };
-        let mut table = self.table();
-        Arc::make_mut(&mut table).set(&name, service);
-        let mut local = self.state.lock().endpoints.clone();
-        local.replace(&name, &table.local_to(self.node.as_str()));
-        if let Some(named) = &mut self.state.lock().named {
-            named.insert(name);
-        }
-        self.adopt((table, local), Some(ledger), update.revision);
-    }
-
     /// The node has every service that existed at `revision`: others are gone, and so are rules of
     /// services that nobody knows.
     pub(crate) fn synced(&self, ledger: &Ledger, revision: u64) {
-        let named = self.state.lock().named.take();
-        if let Some(named) = named {
-            let (known, mut table) = (self.table(), self.table());
-            for (name, _) in known.iter().filter(|(name, _)| !named.contains(name)) {
-                Arc::make_mut(&mut table).set(name, None);
-            }
-            let local = table.local_to(self.node.as_str());
-            self.adopt((table, local), Some(ledger), revision);
-        }
+        self.remove_unnamed(ledger, revision);
         self.names.synced();
         let mut state = self.state.lock();
         state.replace = !self.is_hollow;
         self.changed(state, revision);
     }
 
-    fn table(&self) -> Arc<Table> {
+    pub(super) fn table(&self) -> Arc<Table> {
         self.state.lock().table.clone()
     }
 
     /// Goes on with another table, which is the server's at `revision`.
-    fn adopt(
+    pub(super) fn adopt(
         &self,
         (table, local): (Arc<Table>, LocalEndpoints),
         ledger: Option<&Ledger>,
