@@ -2,5 +2,6 @@
 
 pub mod admission;
 pub mod body;
+pub mod rollout;
 
 pub use crate::patch::json::apply_if_tests_hold;

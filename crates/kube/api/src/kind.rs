@@ -7,6 +7,7 @@ use crate::body::{Body, Decoded, Validated};
 use crate::schema::{Definitions, Schema};
 use crate::validation::FieldError;
 use jiff::Timestamp;
+use k8s_openapi::{ClusterResourceScope, NamespaceResourceScope, Resource};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -17,6 +18,19 @@ pub enum Scope {
     Cluster,
     /// One set of names in each namespace.
     Namespaced,
+}
+
+/// The [`Scope`] that a marker type of k8s-openapi stands for.
+pub(crate) trait ScopeMarker {
+    const SCOPE: Scope;
+}
+
+impl ScopeMarker for ClusterResourceScope {
+    const SCOPE: Scope = Scope::Cluster;
+}
+
+impl ScopeMarker for NamespaceResourceScope {
+    const SCOPE: Scope = Scope::Namespaced;
 }
 
 /// What can be asked of a collection or object: the word in discovery, in rules, logs and metrics.
@@ -208,6 +222,23 @@ pub struct Descriptor {
 }
 
 impl Descriptor {
+    /// The names and the scope of Kubernetes' type, with all verbs and the columns of name and age.
+    pub(crate) const fn of<K: Resource<Scope: ScopeMarker>>(singular: &'static str) -> Self {
+        Self {
+            group: K::GROUP,
+            version: K::VERSION,
+            kind: K::KIND,
+            plural: K::URL_PATH_SEGMENT,
+            singular,
+            short_names: &[],
+            categories: &[],
+            scope: <K::Scope as ScopeMarker>::SCOPE,
+            verbs: Verb::ALL,
+            subresources: &[],
+            columns: &[Column::NAME, Column::AGE],
+        }
+    }
+
     /// `v1` or `apps/v1`: the value of `apiVersion`.
     #[must_use]
     pub fn api_version(&self) -> String {

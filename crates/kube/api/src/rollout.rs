@@ -1,6 +1,7 @@
 //! Annotations by which a workload asks for a careful rollout. Kubernetes ignores them, so a
 //! manifest that has them stays portable.
 
+use crate::internal::rollout::{HEALTHY_FOR, READY_WITHIN};
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -23,10 +24,8 @@ pub const TRIAL: &str = "Trial";
 
 const CANARY: &str = "rollout.pontoon/canary";
 const PROMOTION: &str = "rollout.pontoon/promotion";
-const HEALTHY_FOR: &str = "rollout.pontoon/healthy-for";
 const AUTO_ROLLBACK: &str = "rollout.pontoon/auto-rollback";
 const MAX_RESTARTS: &str = "rollout.pontoon/max-restarts";
-const READY_WITHIN: &str = "rollout.pontoon/ready-within";
 
 /// Three periods of a probe with default settings: as long as it takes to fail.
 const HEALTHY_SECONDS: i32 = 30;

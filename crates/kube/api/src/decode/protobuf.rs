@@ -18,6 +18,7 @@ mod tests;
 
 use super::{Document, SyntaxError};
 use crate::limits::{DOCUMENT_DEPTH, PROTOBUF_VALUES};
+use crate::patch::json::depth;
 use crate::schema::{Field, Object, Scalar, Schema, Zero};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -89,14 +90,6 @@ fn object(body: &[u8]) -> Result<Value, Fault> {
         return Err(Fault::TooDeep);
     }
     Ok(object)
-}
-
-fn depth(value: &Value) -> usize {
-    match value {
-        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
-        Value::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
-        _ => 0,
-    }
 }
 
 /// `runtime.Unknown`.

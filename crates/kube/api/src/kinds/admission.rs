@@ -12,7 +12,7 @@ pub use webhooks::client_config;
 
 use super::duration::age;
 use super::typed::Definition;
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, ScopeMarker, Subresource};
 use crate::validation::Errors;
 use cursor::Cursor;
 use jiff::Timestamp;
@@ -218,19 +218,14 @@ impl Definition for ValidatingBindings {
     );
 }
 
-const fn descriptor<T: Resource>(singular: &'static str, columns: &'static [Column]) -> Descriptor {
+const fn descriptor<T: Resource<Scope: ScopeMarker>>(
+    singular: &'static str,
+    columns: &'static [Column],
+) -> Descriptor {
     Descriptor {
-        group: T::GROUP,
-        version: T::VERSION,
-        kind: T::KIND,
-        plural: T::URL_PATH_SEGMENT,
-        singular,
-        short_names: &[],
         categories: &["api-extensions"],
-        scope: Scope::Cluster,
-        verbs: Verb::ALL,
-        subresources: &[],
         columns,
+        ..Descriptor::of::<T>(singular)
     }
 }
 

@@ -1,10 +1,10 @@
 //! APIService: who serves a group and version, the cluster itself or a service in it.
 
+use super::checks::Checks as _;
 use super::duration::age;
-use super::storage::choice;
 use super::typed::Definition;
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::{
     APIService, APIServiceCondition, APIServiceSpec, APIServiceStatus,
@@ -14,15 +14,7 @@ use serde_json::Value;
 pub(super) struct ApiServices;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "apiregistration.k8s.io",
-    version: "v1",
-    kind: "APIService",
-    plural: "apiservices",
-    singular: "apiservice",
-    short_names: &[],
     categories: &["api-extensions"],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("APIService")],
     columns: &[
         Column::NAME,
@@ -30,6 +22,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Available", "Whether it can be reached."),
         Column::AGE,
     ],
+    ..Descriptor::of::<APIService>("apiservice")
 };
 
 impl Definition for ApiServices {
@@ -101,24 +94,14 @@ impl Definition for ApiServices {
             ));
         }
         if !group.is_empty() {
-            validation::each(
-                errors,
-                &path.child("group"),
-                group,
-                format::dns_subdomain(group),
-            );
+            errors.check_format(&path.child("group"), group, format::dns_subdomain);
         } else if version != "v1" {
             errors.push(FieldError::required(
                 &path.child("group"),
                 "only v1 may have an empty group",
             ));
         }
-        validation::each(
-            errors,
-            &path.child("version"),
-            version,
-            format::dns1035_label(version),
-        );
+        errors.check_format(&path.child("version"), version, format::dns1035_label);
         for (member, priority, most) in [
             ("groupPriorityMinimum", spec.group_priority_minimum, 20_000),
             ("versionPriority", spec.version_priority, 1000),
@@ -141,12 +124,7 @@ impl Definition for ApiServices {
             .flat_map(|it| it.conditions.iter().flatten());
         let (list, known) = (Path::new("status.conditions"), ["False", "True", "Unknown"]);
         for (index, it) in conditions.enumerate() {
-            choice(
-                Some(&it.status),
-                &known,
-                &list.index(index).child("status"),
-                errors,
-            );
+            errors.check_choice(&list.index(index).child("status"), &it.status, &known);
         }
     }
 
@@ -209,11 +187,5 @@ fn service(spec: &APIServiceSpec, path: &Path<'_>, errors: &mut Errors) {
             errors.push(FieldError::required(&path.child(member), ""));
         }
     }
-    for problem in format::port_number(service.port.unwrap_or(0).into()) {
-        errors.push(FieldError::invalid(
-            &path.child("port"),
-            service.port,
-            problem,
-        ));
-    }
+    errors.check_port(&path.child("port"), service.port.unwrap_or(0));
 }

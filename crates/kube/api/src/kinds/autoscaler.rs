@@ -2,7 +2,7 @@
 
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
-use crate::kind::{Column, Descriptor, Scope, Subresource, Verb};
+use crate::kind::{Column, Descriptor, Subresource};
 use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{
@@ -17,15 +17,8 @@ pub(super) mod v1;
 pub(super) struct Autoscalers;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "autoscaling",
-    version: "v2",
-    kind: "HorizontalPodAutoscaler",
-    plural: "horizontalpodautoscalers",
-    singular: "horizontalpodautoscaler",
     short_names: &["hpa"],
     categories: &["all"],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("HorizontalPodAutoscaler")],
     columns: &[
         Column::NAME,
@@ -36,6 +29,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Replicas", "The replicas at its last look."),
         Column::AGE,
     ],
+    ..Descriptor::of::<Autoscaler>("horizontalpodautoscaler")
 };
 
 /// How many metrics a table shows.

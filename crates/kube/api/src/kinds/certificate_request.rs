@@ -3,9 +3,10 @@
 //! The subresources `approval` and `status` both write the status. Admission knows the user and the
 //! subresource, and decides which of them may write what. The signer reads the content of a request.
 
+use super::checks::Checks as _;
 use super::duration::{age, human};
 use super::typed::{Definition, selectable};
-use crate::kind::{Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Column, Descriptor, Part, Subresource, Verb};
 use crate::validation::{Errors, FieldError, Path, format};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -51,15 +52,7 @@ const USAGES: &[&str] = &[
 ];
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "certificates.k8s.io",
-    version: "v1",
-    kind: KIND,
-    plural: "certificatesigningrequests",
-    singular: "certificatesigningrequest",
     short_names: &["csr"],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
     subresources: &[
         Subresource::new("approval", KIND, Verb::STATUS),
         Subresource::status(KIND),
@@ -72,6 +65,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("RequestedDuration", "How long the certificate is to last."),
         Column::text("Condition", "What became of the request."),
     ],
+    ..Descriptor::of::<Request>("certificatesigningrequest")
 };
 
 impl Definition for CertificateRequests {
@@ -142,15 +136,7 @@ impl Definition for CertificateRequests {
             } else {
                 &["False", "True", "Unknown"]
             };
-            if status.is_empty() {
-                errors.push(FieldError::required(&path.child("status"), ""));
-            } else if !choices.contains(&status.as_str()) {
-                errors.push(FieldError::not_supported(
-                    &path.child("status"),
-                    status,
-                    choices,
-                ));
-            }
+            errors.require_choice(&path.child("status"), status, choices);
         }
         if has(object, "Approved") && has(object, "Denied") {
             errors.push(FieldError::invalid(

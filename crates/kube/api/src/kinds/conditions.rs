@@ -1,5 +1,6 @@
 //! The rules for conditions in Kubernetes' standard form (`metav1.Condition`).
 
+use super::checks::Checks as _;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use std::collections::BTreeSet;
@@ -18,23 +19,12 @@ pub(super) fn validate_at(conditions: &[Condition], field: &Path<'_>, errors: &m
     let mut seen = BTreeSet::new();
     for (index, condition) in conditions.iter().enumerate() {
         let (path, name) = (field.index(index), &condition.type_);
-        validation::each(
-            errors,
-            &path.child("type"),
-            name,
-            format::qualified_name(name),
-        );
+        errors.check_format(&path.child("type"), name, format::qualified_name);
         if !seen.insert(name) {
             errors.push(FieldError::duplicate(&path.child("type"), name));
         }
         let known = ["False", "True", "Unknown"];
-        if !known.contains(&condition.status.as_str()) {
-            errors.push(FieldError::not_supported(
-                &path.child("status"),
-                &condition.status,
-                &known,
-            ));
-        }
+        errors.check_choice(&path.child("status"), &condition.status, &known);
         let generation = condition.observed_generation.unwrap_or(0);
         validation::non_negative(errors, &path.child("observedGeneration"), generation);
         // The reader gives Go's zero time, in the year 1, for one that is left out.
@@ -42,9 +32,7 @@ pub(super) fn validate_at(conditions: &[Condition], field: &Path<'_>, errors: &m
             errors.push(FieldError::required(&path.child("lastTransitionTime"), ""));
         }
         reason(&condition.reason, &path.child("reason"), errors);
-        if condition.message.len() > MESSAGE_BYTES {
-            errors.push(FieldError::too_long(&path.child("message"), MESSAGE_BYTES));
-        }
+        errors.check_length(&path.child("message"), &condition.message, MESSAGE_BYTES);
     }
 }
 

@@ -1,10 +1,11 @@
 //! ConfigMap: named texts and bytes for pods.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
 use crate::kind::Part;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kind::{Behaviour, Column, Descriptor};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::Value;
@@ -18,21 +19,13 @@ pub(super) const SEALED: &str = "field is immutable when `immutable` is set";
 pub(super) struct ConfigMaps;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "ConfigMap",
-    plural: "configmaps",
-    singular: "configmap",
     short_names: &["cm"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("Data", "How many entries it holds."),
         Column::AGE,
     ],
+    ..Descriptor::of::<ConfigMap>("configmap")
 };
 
 impl Definition for ConfigMaps {
@@ -47,7 +40,7 @@ impl Definition for ConfigMaps {
         let binary = object.binary_data.as_ref().unwrap_or(&empty);
         let mut bytes = 0;
         for (key, value) in object.data.iter().flatten() {
-            validation::each(errors, &path.key(key), key, format::data_key(key));
+            errors.check_format(&path.key(key), key, format::data_key);
             if binary.contains_key(key) {
                 errors.push(FieldError::invalid(
                     &path.key(key),
@@ -59,7 +52,7 @@ impl Definition for ConfigMaps {
         }
         let path = Path::new("binaryData");
         for (key, value) in binary {
-            validation::each(errors, &path.key(key), key, format::data_key(key));
+            errors.check_format(&path.key(key), key, format::data_key);
             bytes += value.0.len();
         }
         if bytes > DATA_BYTES {

@@ -2,7 +2,6 @@
 
 use super::duration::age;
 use super::typed::Definition;
-use super::workload;
 use crate::kind::{Column, Descriptor, Part};
 use crate::validation::{self, Errors, FieldError, Path};
 use jiff::Timestamp;
@@ -12,17 +11,13 @@ use serde_json::Value;
 pub(super) struct ControllerRevisions;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    kind: "ControllerRevision",
-    plural: "controllerrevisions",
-    singular: "controllerrevision",
-    categories: &[],
     columns: &[
         Column::NAME,
         Column::text("Controller", "Whose revision it is."),
         Column::integer("Revision", "Its place in the history."),
         Column::AGE,
     ],
-    ..workload::DESCRIPTOR
+    ..Descriptor::of::<ControllerRevision>("controllerrevision")
 };
 
 impl Definition for ControllerRevisions {

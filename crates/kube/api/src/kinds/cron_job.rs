@@ -18,10 +18,7 @@ const POD: &str = "spec.jobTemplate.spec.template.spec";
 pub(super) struct CronJobs;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "batch",
-    kind: "CronJob",
-    plural: "cronjobs",
-    singular: "cronjob",
+    categories: &["all"],
     short_names: &["cj"],
     subresources: &[Subresource::status("CronJob")],
     columns: &[
@@ -39,7 +36,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         workload::IMAGES,
         workload::SELECTOR,
     ],
-    ..workload::DESCRIPTOR
+    ..Descriptor::of::<CronJob>("cronjob")
 };
 
 impl Definition for CronJobs {

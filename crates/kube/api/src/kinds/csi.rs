@@ -1,10 +1,11 @@
 //! The records that CSI drivers keep: CSIDriver, CSINode, CSIStorageCapacity and VolumeAttachment.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::pod::{defaults::set_absent, resources};
 use super::typed::{Definition, spec_and_status};
 use super::{label_selector, persistent_volume, storage};
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, VolumeAttachment};
@@ -40,9 +41,6 @@ impl Definition for Drivers {
     const GENERATION: bool = true;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "CSIDriver",
-        plural: "csidrivers",
-        singular: "csidriver",
         columns: &[
             Column::NAME,
             flag("AttachRequired", "Whether volumes are attached first."),
@@ -53,7 +51,7 @@ impl Definition for Drivers {
             Column::text("Modes", "The sorts of volumes that it serves."),
             Column::AGE,
         ],
-        ..storage::DESCRIPTOR
+        ..Descriptor::of::<CSIDriver>("csidriver")
     };
     const BEHAVIOUR: Behaviour = BEHAVIOUR;
 
@@ -81,11 +79,10 @@ impl Definition for Drivers {
     fn validate(object: &CSIDriver, errors: &mut Errors) {
         let (spec, path) = (&object.spec, Path::new("spec"));
         let known = ["File", "None", "ReadWriteOnceWithFSType"];
-        storage::choice(
+        errors.check_optional_choice(
+            &path.child("fsGroupPolicy"),
             spec.fs_group_policy.as_deref(),
             &known,
-            &path.child("fsGroupPolicy"),
-            errors,
         );
         let field = path.child("tokenRequests");
         let mut audiences = BTreeSet::new();
@@ -114,7 +111,7 @@ impl Definition for Drivers {
         }
         for mode in spec.volume_lifecycle_modes.iter().flatten() {
             let field = path.child("volumeLifecycleModes");
-            storage::choice(Some(mode), &["Ephemeral", "Persistent"], &field, errors);
+            errors.check_choice(&field, mode, &["Ephemeral", "Persistent"]);
         }
         if let Some(seconds @ ..10) = spec.node_allocatable_update_period_seconds {
             let field = path.child("nodeAllocatableUpdatePeriodSeconds");
@@ -166,15 +163,12 @@ impl Definition for DriverNodes {
     type Object = CSINode;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "CSINode",
-        plural: "csinodes",
-        singular: "csinode",
         columns: &[
             Column::NAME,
             Column::integer("Drivers", "How many drivers the node has."),
             Column::AGE,
         ],
-        ..storage::DESCRIPTOR
+        ..Descriptor::of::<CSINode>("csinode")
     };
     const BEHAVIOUR: Behaviour = BEHAVIOUR;
 
@@ -200,7 +194,7 @@ impl Definition for DriverNodes {
                 if !keys.insert(key) {
                     errors.push(FieldError::duplicate(&path, key));
                 }
-                validation::each(errors, &path, key, format::qualified_name(key));
+                errors.check_format(&path, key, format::qualified_name);
             }
         }
     }
@@ -238,16 +232,12 @@ impl Definition for Capacities {
     type Object = CSIStorageCapacity;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "CSIStorageCapacity",
-        plural: "csistoragecapacities",
-        singular: "csistoragecapacity",
-        scope: Scope::Namespaced,
         columns: &[
             Column::NAME,
             Column::text("StorageClassName", "The class that it is about."),
             Column::text("Capacity", "The free space."),
         ],
-        ..storage::DESCRIPTOR
+        ..Descriptor::of::<CSIStorageCapacity>("csistoragecapacity")
     };
     const BEHAVIOUR: Behaviour = Behaviour {
         answers_deleted: false,
@@ -259,12 +249,7 @@ impl Definition for Capacities {
             label_selector::validate(selector, &Path::new("nodeTopology"), errors);
         }
         let class = &object.storage_class_name;
-        validation::each(
-            errors,
-            &Path::new("storageClassName"),
-            class,
-            format::dns_subdomain(class),
-        );
+        errors.check_format(&Path::new("storageClassName"), class, format::dns_subdomain);
         if let Some(size) = &object.capacity {
             validation::non_negative(
                 errors,
@@ -300,9 +285,6 @@ impl Definition for Attachments {
     const STATUS_KEEPS_METADATA: bool = true;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "VolumeAttachment",
-        plural: "volumeattachments",
-        singular: "volumeattachment",
         subresources: &[Subresource::status("VolumeAttachment")],
         columns: &[
             Column::NAME,
@@ -315,7 +297,7 @@ impl Definition for Attachments {
             flag("Attached", "Whether the driver has attached it."),
             Column::AGE,
         ],
-        ..storage::DESCRIPTOR
+        ..Descriptor::of::<VolumeAttachment>("volumeattachment")
     };
     const BEHAVIOUR: Behaviour = BEHAVIOUR;
 
@@ -369,7 +351,7 @@ impl Definition for Attachments {
             (Some(_), Some(_)) => errors.push(FieldError::forbidden(&field, detail)),
             (Some(name), None) => {
                 let field = field.child("persistentVolumeName");
-                validation::each(errors, &field, name, format::dns_subdomain(name));
+                errors.check_format(&field, name, format::dns_subdomain);
             }
             (None, Some(inline)) => {
                 persistent_volume::validate_inline(
@@ -380,12 +362,7 @@ impl Definition for Attachments {
             }
         }
         let node = &spec.node_name;
-        validation::each(
-            errors,
-            &path.child("nodeName"),
-            node,
-            format::dns_subdomain(node),
-        );
+        errors.check_format(&path.child("nodeName"), node, format::dns_subdomain);
     }
 
     fn validate_update(new: &Self::Object, old: &Self::Object, _: Part, errors: &mut Errors) {

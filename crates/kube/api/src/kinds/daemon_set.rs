@@ -6,7 +6,7 @@ use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
 use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::rollout;
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetUpdateStrategy};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -18,9 +18,7 @@ const TEMPLATE_GENERATION: &str = "deprecated.daemonset.template.generation";
 pub(super) struct DaemonSets;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    kind: "DaemonSet",
-    plural: "daemonsets",
-    singular: "daemonset",
+    categories: &["all"],
     short_names: &["ds"],
     subresources: &[Subresource::status("DaemonSet")],
     columns: &[
@@ -36,7 +34,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         workload::IMAGES,
         workload::SELECTOR,
     ],
-    ..workload::DESCRIPTOR
+    ..Descriptor::of::<DaemonSet>("daemonset")
 };
 
 impl Definition for DaemonSets {
@@ -132,12 +130,7 @@ impl Definition for DaemonSets {
             errors,
         );
         if let (Some(new), Some(old)) = (&new.spec, &old.spec) {
-            validation::immutable(
-                errors,
-                &Path::new("spec.selector"),
-                &new.selector,
-                &old.selector,
-            );
+            workload::same_selector(&new.selector, &old.selector, errors);
         }
     }
 

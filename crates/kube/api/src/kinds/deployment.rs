@@ -17,9 +17,7 @@ use serde_json::Value;
 pub(super) struct Deployments;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    kind: "Deployment",
-    plural: "deployments",
-    singular: "deployment",
+    categories: &["all"],
     short_names: &["deploy"],
     subresources: &[Subresource::SCALE, Subresource::status("Deployment")],
     columns: &[
@@ -32,7 +30,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         workload::IMAGES,
         workload::SELECTOR,
     ],
-    ..workload::DESCRIPTOR
+    ..Descriptor::of::<Deployment>("deployment")
 };
 
 impl Definition for Deployments {
@@ -138,16 +136,9 @@ impl Definition for Deployments {
             [new, old].map(|it| it.status.as_ref()?.collision_count),
             errors,
         );
-        let (Some(new), Some(old), Part::Main) = (&new.spec, &old.spec, part) else {
-            return;
-        };
-        let path = Path::new("spec");
-        validation::immutable(
-            errors,
-            &path.child("selector"),
-            &new.selector,
-            &old.selector,
-        );
+        if let (Some(new), Some(old), Part::Main) = (&new.spec, &old.spec, part) {
+            workload::same_selector(&new.selector, &old.selector, errors);
+        }
     }
 
     fn cells(object: &Deployment, now: Timestamp) -> Vec<Value> {

@@ -10,17 +10,11 @@ mod requests;
 mod rules;
 mod slice;
 
-use crate::kind::{Behaviour, Column, Descriptor};
+use crate::kind::Behaviour;
 
 pub(super) use claim::{ClaimTemplates, Claims};
 pub(super) use class::Classes;
 pub(super) use slice::Slices;
-
-const DESCRIPTOR: Descriptor = Descriptor {
-    group: "resource.k8s.io",
-    columns: &[Column::NAME, Column::AGE],
-    ..super::storage::DESCRIPTOR
-};
 
 /// The level is `state::level::DEVICES`.
 const BEHAVIOUR: Behaviour = Behaviour {

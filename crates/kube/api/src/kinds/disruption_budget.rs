@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use super::{conditions, label_selector, workload};
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Subresource};
 use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
@@ -13,15 +13,7 @@ use serde_json::Value;
 pub(super) struct DisruptionBudgets;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "policy",
-    version: "v1",
-    kind: "PodDisruptionBudget",
-    plural: "poddisruptionbudgets",
-    singular: "poddisruptionbudget",
     short_names: &["pdb"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("PodDisruptionBudget")],
     columns: &[
         Column::NAME,
@@ -30,6 +22,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::integer("Allowed Disruptions", "Pods that may be evicted now."),
         Column::AGE,
     ],
+    ..Descriptor::of::<PodDisruptionBudget>("poddisruptionbudget")
 };
 
 impl Definition for DisruptionBudgets {

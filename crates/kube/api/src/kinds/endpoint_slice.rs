@@ -1,9 +1,10 @@
 //! EndpointSlice: some of the addresses behind a service.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
 use crate::kind::Part;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, EndpointPort, EndpointSlice};
@@ -18,22 +19,10 @@ const ADDRESSES: usize = 100;
 const PORTS: usize = 20_000;
 /// Most zones, and most nodes, that an endpoint is meant for.
 const HINTS: usize = 8;
-/// How many items a table shows before it counts the rest.
-const SHOWN: usize = 3;
 
 pub(super) struct EndpointSlices;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "discovery.k8s.io",
-    version: "v1",
-    kind: "EndpointSlice",
-    plural: "endpointslices",
-    singular: "endpointslice",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("AddressType", "Family of its addresses."),
@@ -41,6 +30,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Endpoints", "The addresses, with their ports."),
         Column::AGE,
     ],
+    ..Descriptor::of::<EndpointSlice>("endpointslice")
 };
 
 impl Definition for EndpointSlices {
@@ -73,11 +63,7 @@ impl Definition for EndpointSlices {
         let field = Path::new("addressType");
         let known = ["FQDN", "IPv4", "IPv6"];
         let family = object.address_type.as_str();
-        if family.is_empty() {
-            errors.push(FieldError::required(&field, ""));
-        } else if !known.contains(&family) {
-            errors.push(FieldError::not_supported(&field, family, &known));
-        }
+        errors.require_choice(&field, family, &known);
         ports(
             object.ports.as_deref().unwrap_or_default(),
             &Path::new("ports"),
@@ -131,17 +117,7 @@ fn shown(items: Vec<String>) -> String {
     if items.is_empty() {
         return "<unset>".to_owned();
     }
-    let text = items
-        .iter()
-        .take(SHOWN)
-        .map(String::as_str)
-        .collect::<Vec<_>>()
-        .join(",");
-    if items.len() > SHOWN {
-        format!("{text} + {} more...", items.len() - SHOWN)
-    } else {
-        text
-    }
+    super::endpoints::abridged(&items)
 }
 
 fn endpoints(slice: &EndpointSlice, errors: &mut Errors) {
@@ -174,20 +150,10 @@ fn endpoint(endpoint: &Endpoint, family: &str, path: &Path<'_>, errors: &mut Err
         self::address(address, family, &field, &field.index(index), errors);
     }
     if let Some(name) = &endpoint.node_name {
-        validation::each(
-            errors,
-            &path.child("nodeName"),
-            name,
-            format::dns_subdomain(name),
-        );
+        errors.check_format(&path.child("nodeName"), name, format::dns_subdomain);
     }
     if let Some(name) = &endpoint.hostname {
-        validation::each(
-            errors,
-            &path.child("hostname"),
-            name,
-            format::dns_label(name),
-        );
+        errors.check_format(&path.child("hostname"), name, format::dns_label);
     }
     if let Some(hints) = &endpoint.hints {
         self::hints(hints, &path.child("hints"), errors);
@@ -214,7 +180,7 @@ fn hints(hints: &EndpointHints, path: &Path<'_>, errors: &mut Errors) {
             if names[..index].contains(name) {
                 errors.push(FieldError::duplicate(&field, name));
             }
-            validation::each(errors, &field, name, rule(name));
+            errors.check_format(&field, name, rule);
         }
     }
 }
@@ -246,35 +212,27 @@ fn address(text: &str, family: &str, list: &Path<'_>, item: &Path<'_>, errors: &
         let detail = format!("must be an {family} address");
         errors.push(FieldError::invalid(list, text, detail));
     }
-    validation::each(errors, item, text, format::endpoint_address(text));
+    errors.check_format(item, text, format::endpoint_address);
 }
 
 fn ports(ports: &[EndpointPort], path: &Path<'_>, errors: &mut Errors) {
-    if ports.len() > PORTS {
-        errors.push(FieldError::too_many(path, ports.len(), PORTS));
-    }
+    errors.check_count(path, ports.len(), PORTS);
     let mut names = BTreeSet::new();
     for (index, port) in ports.iter().enumerate() {
         let path = path.index(index);
         let name = port.name.as_deref().unwrap_or("");
         if !name.is_empty() {
-            validation::each(errors, &path.child("name"), name, format::dns_label(name));
+            errors.check_format(&path.child("name"), name, format::dns_label);
         }
         if !names.insert(name) {
             errors.push(FieldError::duplicate(&path.child("name"), name));
         }
         let protocol = port.protocol.as_deref().unwrap_or("");
         let known = ["SCTP", "TCP", "UDP"];
-        if !known.contains(&protocol) {
-            errors.push(FieldError::not_supported(
-                &path.child("protocol"),
-                protocol,
-                &known,
-            ));
-        }
+        errors.check_choice(&path.child("protocol"), protocol, &known);
         if let Some(name) = &port.app_protocol {
             let field = path.child("appProtocol");
-            validation::each(errors, &field, name, format::qualified_name(name));
+            errors.check_format(&field, name, format::qualified_name);
         }
     }
 }

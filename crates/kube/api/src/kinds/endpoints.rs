@@ -1,9 +1,10 @@
 //! Endpoints: the addresses behind a service, in their older form.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Verb};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kind::{Behaviour, Column, Descriptor, Part};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints};
 use serde_json::Value;
@@ -14,21 +15,13 @@ const SHOWN: usize = 3;
 pub(super) struct EndpointsKind;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "Endpoints",
-    plural: "endpoints",
-    singular: "endpoints",
     short_names: &["ep"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("Endpoints", "The addresses, with their ports."),
         Column::AGE,
     ],
+    ..Descriptor::of::<Endpoints>("endpoints")
 };
 
 impl Definition for EndpointsKind {
@@ -105,24 +98,13 @@ fn subset(subset: &EndpointSubset, path: &Path<'_>, errors: &mut Errors) {
 
 fn address(address: &EndpointAddress, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("ip");
-    validation::each(errors, &field, &address.ip, format::ip_address(&address.ip));
-    let problems = format::endpoint_address(&address.ip);
-    validation::each(errors, &field, &address.ip, problems);
+    errors.check_format(&field, &address.ip, format::ip_address);
+    errors.check_format(&field, &address.ip, format::endpoint_address);
     if let Some(name) = address.hostname.as_deref().filter(|name| !name.is_empty()) {
-        validation::each(
-            errors,
-            &path.child("hostname"),
-            name,
-            format::dns_label(name),
-        );
+        errors.check_format(&path.child("hostname"), name, format::dns_label);
     }
     if let Some(name) = &address.node_name {
-        validation::each(
-            errors,
-            &path.child("nodeName"),
-            name,
-            format::dns_subdomain(name),
-        );
+        errors.check_format(&path.child("nodeName"), name, format::dns_subdomain);
     }
 }
 
@@ -131,23 +113,15 @@ fn port(port: &EndpointPort, named: bool, path: &Path<'_>, errors: &mut Errors) 
     if named && name.is_empty() {
         errors.push(FieldError::required(&path.child("name"), ""));
     } else if !name.is_empty() {
-        validation::each(errors, &path.child("name"), name, format::dns_label(name));
+        errors.check_format(&path.child("name"), name, format::dns_label);
     }
-    for problem in format::port_number(port.port.into()) {
-        errors.push(FieldError::invalid(&path.child("port"), port.port, problem));
-    }
+    errors.check_port(&path.child("port"), port.port);
     let protocol = port.protocol.as_deref().unwrap_or("");
     let known = ["SCTP", "TCP", "UDP"];
-    if !known.contains(&protocol) {
-        errors.push(FieldError::not_supported(
-            &path.child("protocol"),
-            protocol,
-            &known,
-        ));
-    }
+    errors.check_choice(&path.child("protocol"), protocol, &known);
     if let Some(name) = &port.app_protocol {
         let field = path.child("appProtocol");
-        validation::each(errors, &field, name, format::qualified_name(name));
+        errors.check_format(&field, name, format::qualified_name);
     }
 }
 
@@ -174,12 +148,12 @@ fn shown(subsets: &[EndpointSubset]) -> String {
             );
         }
     }
-    let text = all
-        .iter()
-        .take(SHOWN)
-        .map(String::as_str)
-        .collect::<Vec<_>>()
-        .join(",");
+    abridged(&all)
+}
+
+/// The first items of a list, and how many follow.
+pub(super) fn abridged(all: &[String]) -> String {
+    let text = all[..all.len().min(SHOWN)].join(",");
     if all.len() > SHOWN {
         format!("{text} + {} more...", all.len() - SHOWN)
     } else {

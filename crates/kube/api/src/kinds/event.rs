@@ -1,9 +1,10 @@
 //! Event: what happened to an object.
 
+use super::checks::Checks as _;
 use super::duration::since;
 use super::typed::{Definition, selectable};
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kind::{Behaviour, Column, Descriptor};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
@@ -16,16 +17,7 @@ pub(super) const NOTE_BYTES: usize = 1024;
 pub(super) struct Events;
 
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "Event",
-    plural: "events",
-    singular: "event",
     short_names: &["ev"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::text("Last Seen", "Time since it last happened."),
         Column::text("Type", "Its type."),
@@ -38,6 +30,7 @@ pub(super) const DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Count", "How often it happened.").wide(),
         Column::NAME.wide(),
     ],
+    ..Descriptor::of::<Event>("event")
 };
 
 impl Definition for Events {
@@ -89,8 +82,7 @@ impl Definition for Events {
         if controller.is_empty() {
             errors.push(FieldError::required(&field, ""));
         }
-        let problems = format::qualified_name(controller);
-        validation::each(errors, &field, controller, problems);
+        errors.check_format(&field, controller, format::qualified_name);
         for (name, text) in [
             ("reportingInstance", &object.reporting_instance),
             ("action", &object.action),

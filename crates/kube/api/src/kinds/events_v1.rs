@@ -1,6 +1,7 @@
 //! Event of `events.k8s.io`: another form of the core group's Event, and one and the same object.
 //! Only some names of fields differ, and what is asked of new ones.
 
+use super::checks::Checks as _;
 use super::conditions::ZERO_TIME_SECONDS;
 use super::event::{self, Events, NOTE_BYTES, WORD_BYTES, length};
 use super::typed::{Definition, selectable};
@@ -125,12 +126,7 @@ impl Definition for EventsV1 {
         if controller.is_empty() {
             errors.push(FieldError::required(&path, ""));
         }
-        validation::each(
-            errors,
-            &path,
-            controller,
-            format::qualified_name(controller),
-        );
+        errors.check_format(&path, controller, format::qualified_name);
         for (name, text) in [
             ("reportingInstance", &object.reporting_instance),
             ("action", &object.action),

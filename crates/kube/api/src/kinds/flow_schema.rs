@@ -1,10 +1,11 @@
 //! FlowSchema: which requests belong to which priority level.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, BuiltIn, CATCH_ALL, EXEMPT};
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kind::{Behaviour, Column, Descriptor, Subresource};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::flowcontrol::v1::{
     FlowSchema, FlowSchemaSpec, NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule,
@@ -16,15 +17,6 @@ use std::collections::BTreeSet;
 pub(super) struct FlowSchemas;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "flowcontrol.apiserver.k8s.io",
-    version: "v1",
-    kind: "FlowSchema",
-    plural: "flowschemas",
-    singular: "flowschema",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("FlowSchema")],
     columns: &[
         Column::NAME,
@@ -37,6 +29,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::AGE,
         Column::text("MissingPL", "Whether its level does not exist."),
     ],
+    ..Descriptor::of::<FlowSchema>("flowschema")
 };
 
 /// Of both kinds of flow control. The level is `state::level::TENANTS`.
@@ -159,8 +152,11 @@ fn validate_spec(name: &str, spec: &FlowSchemaSpec, errors: &mut Errors) {
     if let Some(method) = &spec.distinguisher_method
         && !known.contains(&method.type_.as_str())
     {
-        let field = path.child("distinguisherMethod.type");
-        errors.push(FieldError::not_supported(&field, method, &known));
+        errors.push(FieldError::not_supported(
+            &path.child("distinguisherMethod.type"),
+            method,
+            &known,
+        ));
     }
     let field = path.child("priorityLevelConfiguration.name");
     match spec.priority_level_configuration.name.as_str() {
@@ -168,7 +164,7 @@ fn validate_spec(name: &str, spec: &FlowSchemaSpec, errors: &mut Errors) {
             &field,
             "must reference a priority level",
         )),
-        level => validation::each(errors, &field, level, format::dns_subdomain(level)),
+        level => errors.check_format(&field, level, format::dns_subdomain),
     }
     for (index, one) in spec.rules.iter().flatten().enumerate() {
         rule(one, &path.child("rules").index(index), errors);
@@ -242,12 +238,7 @@ fn subject(subject: &Subject, path: &Path<'_>, errors: &mut Errors) {
     };
     if !matches!(account.name.as_str(), "" | "*") {
         let field = path.child("serviceAccount.name");
-        validation::each(
-            errors,
-            &field,
-            &account.name,
-            format::dns_subdomain(&account.name),
-        );
+        errors.check_format(&field, &account.name, format::dns_subdomain);
     }
     let field = path.child("serviceAccount.namespace");
     match account.namespace.as_str() {
@@ -255,7 +246,7 @@ fn subject(subject: &Subject, path: &Path<'_>, errors: &mut Errors) {
             &field,
             "must specify namespace for service account",
         )),
-        name => validation::each(errors, &field, name, format::dns_label(name)),
+        name => errors.check_format(&field, name, format::dns_label),
     }
 }
 

@@ -1,8 +1,9 @@
 //! Ingress: which HTTP requests from outside go to which service.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
-use crate::kind::{Column, Descriptor, Scope, Subresource, Verb};
+use crate::kind::{Column, Descriptor, Subresource};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::{HTTPIngressPath, Ingress, IngressBackend, IngressRule};
@@ -12,15 +13,7 @@ use std::net::IpAddr;
 pub(super) struct Ingresses;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "networking.k8s.io",
-    version: "v1",
-    kind: "Ingress",
-    plural: "ingresses",
-    singular: "ingress",
     short_names: &["ing"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("Ingress")],
     columns: &[
         Column::NAME,
@@ -30,6 +23,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Ports", "The ports that it is served on."),
         Column::AGE,
     ],
+    ..Descriptor::of::<Ingress>("ingress")
 };
 
 const CLASS_ANNOTATION: &str = "kubernetes.io/ingress.class";
@@ -74,21 +68,11 @@ impl Definition for Ingresses {
                 host(name, &path.child("hosts").index(index), errors);
             }
             if let Some(name) = &tls.secret_name {
-                validation::each(
-                    errors,
-                    &path.child("secretName"),
-                    name,
-                    format::dns_subdomain(name),
-                );
+                errors.check_format(&path.child("secretName"), name, format::dns_subdomain);
             }
         }
         if let Some(name) = &spec.ingress_class_name {
-            validation::each(
-                errors,
-                &path.child("ingressClassName"),
-                name,
-                format::dns_subdomain(name),
-            );
+            errors.check_format(&path.child("ingressClassName"), name, format::dns_subdomain);
         }
     }
 
@@ -104,7 +88,7 @@ impl Definition for Ingresses {
         {
             let path = field.index(index);
             if let Some(ip) = &point.ip {
-                validation::each(errors, &path.child("ip"), ip, format::ip_address(ip));
+                errors.check_format(&path.child("ip"), ip, format::ip_address);
             }
             if let Some(name) = &point.hostname {
                 let mut problems = format::dns_subdomain(name);
@@ -256,17 +240,14 @@ fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("service.name");
     match service.name.as_str() {
         "" => errors.push(FieldError::required(&field, "")),
-        name => validation::each(errors, &field, name, format::dns_label(name)),
+        name => errors.check_format(&field, name, format::dns_label),
     }
     let port = service.port.clone().unwrap_or_default();
     match (port.name, port.number) {
-        (Some(name), None) => validation::each(
-            errors,
-            &path.child("service.port.name"),
-            &name,
-            format::port_name(&name),
-        ),
-        (None, Some(number)) => port_number(number, &path.child("service.port.number"), errors),
+        (Some(name), None) => {
+            errors.check_format(&path.child("service.port.name"), &name, format::port_name)
+        }
+        (None, Some(number)) => errors.check_port(&path.child("service.port.number"), number),
         (Some(_), Some(_)) => errors.push(FieldError::invalid(
             path,
             "",
@@ -279,11 +260,6 @@ fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-pub(super) fn port_number(number: i32, field: &Path<'_>, errors: &mut Errors) {
-    let problems = format::port_number(number.into()).into_iter();
-    errors.extend(problems.map(|problem| FieldError::invalid(field, number, problem)));
-}
-
 /// Finds what is wrong with a reference to an object of any kind.
 pub(super) fn reference(
     group: Option<&str>,
@@ -293,17 +269,12 @@ pub(super) fn reference(
     errors: &mut Errors,
 ) {
     if let Some(group) = group {
-        validation::each(
-            errors,
-            &path.child("apiGroup"),
-            group,
-            format::dns_subdomain(group),
-        );
+        errors.check_format(&path.child("apiGroup"), group, format::dns_subdomain);
     }
     for (field, text) in [("kind", kind), ("name", name)] {
         if text.is_empty() {
             errors.push(FieldError::required(&path.child(field), ""));
         }
-        validation::each(errors, &path.child(field), text, format::path_segment(text));
+        errors.check_format(&path.child(field), text, format::path_segment);
     }
 }

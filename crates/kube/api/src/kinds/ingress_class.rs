@@ -1,9 +1,10 @@
 //! IngressClass: which controller serves an Ingress.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::ingress;
 use super::typed::Definition;
-use crate::kind::{Column, Descriptor, Part, Scope, Verb};
+use crate::kind::{Column, Descriptor, Part};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::IngressClass;
@@ -15,22 +16,13 @@ const CONTROLLER_BYTES: usize = 250;
 pub(super) struct IngressClasses;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "networking.k8s.io",
-    version: "v1",
-    kind: "IngressClass",
-    plural: "ingressclasses",
-    singular: "ingressclass",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("Controller", "The controller that serves it."),
         Column::text("Parameters", "The object with its settings."),
         Column::AGE,
     ],
+    ..Descriptor::of::<IngressClass>("ingressclass")
 };
 
 impl Definition for IngressClasses {
@@ -55,12 +47,9 @@ impl Definition for IngressClasses {
         let controller = spec.controller.as_deref().unwrap_or_default();
         match controller.len() {
             0 => errors.push(FieldError::required(&field, "")),
-            1..=CONTROLLER_BYTES => validation::each(
-                errors,
-                &field,
-                controller,
-                pontoon_types::internal::domain_and_path(controller),
-            ),
+            1..=CONTROLLER_BYTES => {
+                errors.check_format(&field, controller, pontoon_types::internal::domain_and_path)
+            }
             _ => errors.push(FieldError::too_long(&field, CONTROLLER_BYTES)),
         }
         let Some(parameters) = &spec.parameters else {
@@ -86,9 +75,7 @@ impl Definition for IngressClasses {
             ("Namespace", None) => {
                 errors.push(FieldError::required(&field, "the scope is 'Namespace'"))
             }
-            ("Namespace", Some(name)) => {
-                validation::each(errors, &field, name, format::dns_label(name))
-            }
+            ("Namespace", Some(name)) => errors.check_format(&field, name, format::dns_label),
             (other, _) => errors.push(FieldError::not_supported(
                 &path.child("scope"),
                 other,

@@ -1,7 +1,8 @@
 //! IPAddress: an address that is in use, and the object that has it.
 
+use super::checks::Checks as _;
 use super::typed::Definition;
-use crate::kind::{Column, Descriptor, Part, Scope, Verb};
+use crate::kind::{Column, Descriptor, Part};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::{IPAddress, ParentReference};
@@ -11,20 +12,12 @@ use std::net::IpAddr;
 pub(super) struct IpAddresses;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "networking.k8s.io",
-    version: "v1",
-    kind: "IPAddress",
-    plural: "ipaddresses",
-    singular: "ipaddress",
     short_names: &["ip"],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("ParentRef", "The object that has the address."),
     ],
+    ..Descriptor::of::<IPAddress>("ipaddress")
 };
 
 impl Definition for IpAddresses {
@@ -48,12 +41,7 @@ impl Definition for IpAddresses {
             return errors.push(FieldError::required(&path, ""));
         };
         if let Some(group) = parent.group.as_deref().filter(|group| !group.is_empty()) {
-            validation::each(
-                errors,
-                &path.child("group"),
-                group,
-                format::dns_subdomain(group),
-            );
+            errors.check_format(&path.child("group"), group, format::dns_subdomain);
         }
         let namespace = parent.namespace.as_deref().unwrap_or_default();
         for (field, text) in [
@@ -64,7 +52,7 @@ impl Definition for IpAddresses {
             if text.is_empty() && field != "namespace" {
                 errors.push(FieldError::required(&path.child(field), ""));
             }
-            validation::each(errors, &path.child(field), text, format::path_segment(text));
+            errors.check_format(&path.child(field), text, format::path_segment);
         }
     }
 

@@ -23,10 +23,7 @@ const CONTROLLER_UID: &str = "batch.kubernetes.io/controller-uid";
 pub(super) struct Jobs;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "batch",
-    kind: "Job",
-    plural: "jobs",
-    singular: "job",
+    categories: &["all"],
     subresources: &[Subresource::status("Job")],
     columns: &[
         Column::NAME,
@@ -38,7 +35,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         workload::IMAGES,
         workload::SELECTOR,
     ],
-    ..workload::DESCRIPTOR
+    ..Descriptor::of::<Job>("job")
 };
 
 impl Definition for Jobs {

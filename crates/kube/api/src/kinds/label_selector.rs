@@ -1,7 +1,8 @@
 //! Checking and applying the label selectors that stand in objects.
 
+use super::checks::Checks as _;
 use super::metadata;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 use std::collections::BTreeMap;
 
@@ -18,7 +19,17 @@ pub(super) fn validate(selector: &LabelSelector, path: &Path<'_>, errors: &mut E
 
 fn requirement(requirement: &LabelSelectorRequirement, path: &Path<'_>, errors: &mut Errors) {
     let values = requirement.values.as_deref().unwrap_or_default();
-    match requirement.operator.as_str() {
+    operator(&requirement.operator, values, path, errors);
+    errors.check_format(&path.child("key"), &requirement.key, format::qualified_name);
+    let field = path.child("values");
+    for (index, value) in values.iter().enumerate() {
+        errors.check_format(&field.index(index), value, format::label_value);
+    }
+}
+
+/// Checks that the operator of a requirement is known, and has values only if it takes any.
+pub(super) fn operator(operator: &str, values: &[String], path: &Path<'_>, errors: &mut Errors) {
+    match operator {
         "In" | "NotIn" if values.is_empty() => errors.push(FieldError::required(
             &path.child("values"),
             "must be specified when `operator` is 'In' or 'NotIn'",
@@ -33,21 +44,6 @@ fn requirement(requirement: &LabelSelectorRequirement, path: &Path<'_>, errors: 
             other,
             "not a valid selector operator",
         )),
-    }
-    validation::each(
-        errors,
-        &path.child("key"),
-        &requirement.key,
-        format::qualified_name(&requirement.key),
-    );
-    let field = path.child("values");
-    for (index, value) in values.iter().enumerate() {
-        validation::each(
-            errors,
-            &field.index(index),
-            value,
-            format::label_value(value),
-        );
     }
 }
 
@@ -70,23 +66,8 @@ pub(super) fn matches(selector: &LabelSelector, labels: &BTreeMap<String, String
     if !mistakes.is_empty() {
         return None;
     }
-    let mut all = selector
-        .match_labels
-        .iter()
-        .flatten()
-        .all(|(key, value)| labels.get(key) == Some(value));
-    for requirement in selector.match_expressions.iter().flatten() {
-        let values = requirement.values.as_deref().unwrap_or_default();
-        let found = labels.get(&requirement.key);
-        all &= match requirement.operator.as_str() {
-            "In" if !values.is_empty() => found.is_some_and(|found| values.contains(found)),
-            "NotIn" if !values.is_empty() => !found.is_some_and(|found| values.contains(found)),
-            "Exists" if values.is_empty() => found.is_some(),
-            "DoesNotExist" if values.is_empty() => found.is_none(),
-            _ => return None,
-        };
-    }
-    Some(all)
+    let parsed = crate::selector::LabelSelector::from_typed(selector).ok()?;
+    Some(parsed.matches_map(labels))
 }
 
 /// A selector as tables show it: `app=web,tier in (a,b),!debug`.

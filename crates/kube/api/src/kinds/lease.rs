@@ -1,8 +1,9 @@
 //! Lease: who holds a role, and until when.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
@@ -14,21 +15,12 @@ const ELECTION: &str = "OldestEmulationVersion";
 pub(super) struct Leases;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "coordination.k8s.io",
-    version: "v1",
-    kind: "Lease",
-    plural: "leases",
-    singular: "lease",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("Holder", "Who holds it."),
         Column::AGE,
     ],
+    ..Descriptor::of::<Lease>("lease")
 };
 
 impl Definition for Leases {
@@ -91,7 +83,7 @@ fn strategy(strategy: &str, path: &Path<'_>, errors: &mut Errors) {
     // Kubernetes names the field twice.
     let field = path.child("strategy");
     if strategy.contains('/') {
-        validation::each(errors, &field, strategy, format::qualified_name(strategy));
+        errors.check_format(&field, strategy, format::qualified_name);
     } else if strategy != ELECTION {
         errors.push(FieldError::not_supported(&field, strategy, &[ELECTION]));
     }

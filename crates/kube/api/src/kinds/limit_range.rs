@@ -1,10 +1,11 @@
 //! LimitRange: defaults and bounds for the resources of containers, pods and claims.
 
+use super::checks::Checks as _;
 use super::pod::resources::{self, amount};
 use super::typed::Definition;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor};
 use crate::quantity::Quantity;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{LimitRange, LimitRangeItem};
 use serde_json::Value;
@@ -13,16 +14,7 @@ use std::collections::BTreeSet;
 pub(super) struct LimitRanges;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "LimitRange",
-    plural: "limitranges",
-    singular: "limitrange",
     short_names: &["limits"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column {
@@ -30,6 +22,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
             ..Column::text("Created At", "When it was created.")
         },
     ],
+    ..Descriptor::of::<LimitRange>("limitrange")
 };
 
 impl Definition for LimitRanges {
@@ -104,12 +97,9 @@ fn of_type(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
                 ));
             }
         }
-        other if other.contains('/') => validation::each(
-            errors,
-            &path.child("type"),
-            other,
-            format::qualified_name(other),
-        ),
+        other if other.contains('/') => {
+            errors.check_format(&path.child("type"), other, format::qualified_name)
+        }
         other => errors.push(FieldError::invalid(
             &path.child("type"),
             other,

@@ -1,5 +1,6 @@
 //! The rules for `metadata`, which are the same for every kind (apimachinery's `api/validation`).
 
+use super::checks::Checks as _;
 use crate::deletion::{FOREGROUND, ORPHAN};
 use crate::kind::Scope;
 use crate::limits::{ANNOTATIONS_BYTES, FIELDS_NAMED};
@@ -88,7 +89,7 @@ pub(super) fn validate(
             &path.child("name"),
             "name or generateName is required",
         )),
-        Some(text) => validation::each(errors, &path.child("name"), text, name(text)),
+        Some(text) => errors.check_format(&path.child("name"), text, name),
     }
     namespace(metadata, scope, &path, errors);
     if let Some(labels) = &metadata.labels {
@@ -108,9 +109,7 @@ fn namespace(metadata: &ObjectMeta, scope: Scope, path: &Path<'_>, errors: &mut 
     let field = path.child("namespace");
     match (scope, metadata.namespace.as_deref().unwrap_or("")) {
         (Scope::Namespaced, "") => errors.push(FieldError::required(&field, "")),
-        (Scope::Namespaced, text) => {
-            validation::each(errors, &field, text, format::dns_label(text))
-        }
+        (Scope::Namespaced, text) => errors.check_format(&field, text, format::dns_label),
         (Scope::Cluster, "") => {}
         (Scope::Cluster, _) => {
             errors.push(FieldError::forbidden(&field, "not allowed on this type"))
@@ -121,8 +120,8 @@ fn namespace(metadata: &ObjectMeta, scope: Scope, path: &Path<'_>, errors: &mut 
 /// Keys are qualified names, values are label values.
 pub(super) fn labels(labels: &BTreeMap<String, String>, field: &Path<'_>, errors: &mut Errors) {
     for (key, value) in labels {
-        validation::each(errors, field, key, format::qualified_name(key));
-        validation::each(errors, field, value, format::label_value(value));
+        errors.check_format(field, key, format::qualified_name);
+        errors.check_format(field, value, format::label_value);
     }
 }
 
@@ -134,12 +133,7 @@ pub(super) fn annotations(
 ) {
     let mut bytes = 0;
     for (key, value) in annotations {
-        validation::each(
-            errors,
-            field,
-            key,
-            format::qualified_name(&key.to_lowercase()),
-        );
+        errors.check_format(field, key, name_in_any_case);
         bytes += key.len() + value.len();
     }
     if bytes > ANNOTATIONS_BYTES {
@@ -167,37 +161,28 @@ pub(super) fn of_claim_template(metadata: &ObjectMeta, path: &Path<'_>, errors: 
     }
 }
 
+/// What is wrong with a qualified name whose domain may have capitals.
+pub(super) fn name_in_any_case(name: &str) -> Vec<String> {
+    format::qualified_name(&name.to_lowercase())
+}
+
 fn owner_references(owners: &[OwnerReference], field: &Path<'_>, errors: &mut Errors) {
     let mut controller: Option<&OwnerReference> = None;
     // Kubernetes leaves the index out of these paths.
     for owner in owners {
-        if owner.api_version.is_empty() {
-            errors.push(FieldError::invalid(
-                &field.child("apiVersion"),
-                "",
+        for (name, text, detail) in [
+            (
+                "apiVersion",
+                &owner.api_version,
                 "version must not be empty",
-            ));
-        }
-        if owner.kind.is_empty() {
-            errors.push(FieldError::invalid(
-                &field.child("kind"),
-                "",
-                "must not be empty",
-            ));
-        }
-        if owner.name.is_empty() {
-            errors.push(FieldError::invalid(
-                &field.child("name"),
-                "",
-                "must not be empty",
-            ));
-        }
-        if owner.uid.is_empty() {
-            errors.push(FieldError::invalid(
-                &field.child("uid"),
-                "",
-                "must not be empty",
-            ));
+            ),
+            ("kind", &owner.kind, "must not be empty"),
+            ("name", &owner.name, "must not be empty"),
+            ("uid", &owner.uid, "must not be empty"),
+        ] {
+            if text.is_empty() {
+                errors.push(FieldError::invalid(&field.child(name), "", detail));
+            }
         }
         if owner.api_version == "v1" && owner.kind == "Event" {
             errors.push(FieldError::invalid(
@@ -232,7 +217,7 @@ const STANDARD_FINALIZERS: [&str; 3] = ["kubernetes", ORPHAN, FOREGROUND];
 fn finalizers(names: &[String], field: &Path<'_>, errors: &mut Errors) {
     // Kubernetes leaves the index out of these paths.
     for name in names {
-        validation::each(errors, field, name, format::qualified_name(name));
+        errors.check_format(field, name, format::qualified_name);
     }
     let has = |wanted: &str| names.iter().any(|name| name == wanted);
     if has(ORPHAN) && has(FOREGROUND) {

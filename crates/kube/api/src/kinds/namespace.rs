@@ -1,10 +1,11 @@
 //! Namespace: a set of names.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::metadata;
 use super::typed::{Definition, selectable};
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource, Verb};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
 use serde_json::Value;
@@ -18,14 +19,7 @@ const FINALIZER: &str = "kubernetes";
 pub(super) struct Namespaces;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "Namespace",
-    plural: "namespaces",
-    singular: "namespace",
     short_names: &["ns"],
-    categories: &[],
-    scope: Scope::Cluster,
     verbs: &[
         Verb::Create,
         Verb::Delete,
@@ -44,6 +38,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Status", "The state it is in."),
         Column::AGE,
     ],
+    ..Descriptor::of::<Namespace>("namespace")
 };
 
 impl Definition for Namespaces {
@@ -145,6 +140,6 @@ pub fn added_finalizers(new: &[&str], old: &[&str]) -> Errors {
 }
 
 fn finalizer(name: &str, field: &Path<'_>, errors: &mut Errors) {
-    validation::each(errors, field, name, format::qualified_name(name));
+    errors.check_format(field, name, format::qualified_name);
     metadata::finalizer_domain(name, field, errors);
 }

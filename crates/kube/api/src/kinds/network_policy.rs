@@ -1,10 +1,10 @@
 //! NetworkPolicy: which connections pods may take and make.
 
+use super::checks::Checks as _;
 use super::duration::age;
-use super::ingress::port_number;
 use super::typed::Definition;
 use super::{label_selector, workload};
-use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::kind::{Column, Descriptor};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use ipnet::IpNet;
 use jiff::Timestamp;
@@ -17,21 +17,13 @@ use serde_json::Value;
 pub(super) struct NetworkPolicies;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "networking.k8s.io",
-    version: "v1",
-    kind: "NetworkPolicy",
-    plural: "networkpolicies",
-    singular: "networkpolicy",
     short_names: &["netpol"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("Pod-Selector", "Labels of the pods that it applies to."),
         Column::AGE,
     ],
+    ..Descriptor::of::<NetworkPolicy>("networkpolicy")
 };
 
 impl Definition for NetworkPolicies {
@@ -131,16 +123,14 @@ fn port(port: &NetworkPolicyPort, path: &Path<'_>, errors: &mut Errors) {
     );
     let (first, last) = (path.child("port"), path.child("endPort"));
     match &port.port {
-        Some(IntOrString::Int(number)) => port_number(*number, &first, errors),
-        Some(IntOrString::String(name)) => {
-            validation::each(errors, &first, name, format::port_name(name))
-        }
+        Some(IntOrString::Int(number)) => errors.check_port(&first, *number),
+        Some(IntOrString::String(name)) => errors.check_format(&first, name, format::port_name),
         None => {}
     }
     match (&port.port, port.end_port) {
         (_, None) => {}
         (Some(IntOrString::Int(start)), Some(end)) if *start <= end => {
-            port_number(end, &last, errors)
+            errors.check_port(&last, end)
         }
         (_, Some(end)) => errors.push(FieldError::invalid(
             &last,
@@ -176,12 +166,7 @@ fn peer(peer: &NetworkPolicyPeer, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn block(block: &IPBlock, path: &Path<'_>, errors: &mut Errors) {
-    validation::each(
-        errors,
-        &path.child("cidr"),
-        &block.cidr,
-        format::cidr(&block.cidr),
-    );
+    errors.check_format(&path.child("cidr"), &block.cidr, format::cidr);
     let Ok(whole) = block.cidr.parse::<IpNet>() else {
         return;
     };

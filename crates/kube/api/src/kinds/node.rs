@@ -1,11 +1,12 @@
 //! Node: a machine that runs pods.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::pod::resources;
 use super::typed::{Definition, selectable};
 use crate::kind::Part;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kind::{Behaviour, Column, Descriptor, Subresource};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeSpec, NodeStatus, Taint};
 use serde_json::Value;
@@ -17,15 +18,7 @@ const ROLE_PREFIX: &str = "node-role.kubernetes.io/";
 pub(super) struct Nodes;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "Node",
-    plural: "nodes",
-    singular: "node",
     short_names: &["no"],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("Node")],
     columns: &[
         Column::NAME,
@@ -39,6 +32,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Kernel-Version", "Its kernel.").wide(),
         Column::text("Container-Runtime", "Its runtime and version.").wide(),
     ],
+    ..Descriptor::of::<Node>("node")
 };
 
 impl Definition for Nodes {
@@ -87,7 +81,7 @@ impl Definition for Nodes {
         let field = path.child("podCIDRs");
         let ranges = spec.pod_cidrs.as_deref().unwrap_or_default();
         for (index, range) in ranges.iter().enumerate() {
-            validation::each(errors, &field.index(index), range, format::cidr(range));
+            errors.check_format(&field.index(index), range, format::cidr);
         }
         let sixes = ranges.iter().filter(|range| range.contains(':')).count();
         if ranges.len() > 2 || (ranges.len() == 2 && sixes != 1) {
@@ -226,12 +220,7 @@ fn taints(taints: &[Taint], path: &Path<'_>, errors: &mut Errors) {
     let mut seen = BTreeSet::new();
     for (index, taint) in taints.iter().enumerate() {
         let path = path.index(index);
-        validation::each(
-            errors,
-            &path.child("key"),
-            &taint.key,
-            format::qualified_name(&taint.key),
-        );
+        errors.check_format(&path.child("key"), &taint.key, format::qualified_name);
         let value = taint.value.as_deref().unwrap_or("");
         let problems = format::label_value(value);
         if !problems.is_empty() {
@@ -239,15 +228,7 @@ fn taints(taints: &[Taint], path: &Path<'_>, errors: &mut Errors) {
             errors.push(FieldError::invalid(&field, value, problems.join(";")));
         }
         let known = ["NoExecute", "NoSchedule", "PreferNoSchedule"];
-        if taint.effect.is_empty() {
-            errors.push(FieldError::required(&path.child("effect"), ""));
-        } else if !known.contains(&taint.effect.as_str()) {
-            errors.push(FieldError::not_supported(
-                &path.child("effect"),
-                &taint.effect,
-                &known,
-            ));
-        }
+        errors.require_choice(&path.child("effect"), &taint.effect, &known);
         if !seen.insert((&taint.key, &taint.effect)) {
             errors.push(FieldError::duplicate(&path, taint));
         }

@@ -1,5 +1,6 @@
 //! PersistentVolume: a piece of storage that outlives pods.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::pod::{
     defaults::{set, set_absent},
@@ -21,10 +22,6 @@ use serde_json::Value;
 pub(super) struct PersistentVolumes;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    kind: "PersistentVolume",
-    plural: "persistentvolumes",
-    singular: "persistentvolume",
     short_names: &["pv"],
     subresources: &[Subresource::status("PersistentVolume")],
     columns: &[
@@ -40,7 +37,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::AGE,
         Column::text("VolumeMode", "A file system or a block device.").wide(),
     ],
-    ..storage::DESCRIPTOR
+    ..Descriptor::of::<PersistentVolume>("persistentvolume")
 };
 
 /// The fields that say where the data is, in the order in which Kubernetes checks them.
@@ -128,7 +125,7 @@ impl Definition for PersistentVolumes {
         capacity(spec, &path.child("capacity"), errors);
         let policy = spec.persistent_volume_reclaim_policy.as_deref();
         let field = path.child("persistentVolumeReclaimPolicy");
-        storage::choice(policy, &["Delete", "Recycle", "Retain"], &field, errors);
+        errors.check_optional_choice(&field, policy, &["Delete", "Recycle", "Retain"]);
         let field = path.child("nodeAffinity.required");
         match spec
             .node_affinity
@@ -148,12 +145,7 @@ impl Definition for PersistentVolumes {
         let class = spec.storage_class_name.as_deref();
         storage::optional_name(class, &path.child("storageClassName"), errors);
         let mode = spec.volume_mode.as_deref();
-        storage::choice(
-            mode,
-            storage::VOLUME_MODES,
-            &path.child("volumeMode"),
-            errors,
-        );
+        errors.check_optional_choice(&path.child("volumeMode"), mode, storage::VOLUME_MODES);
         let class = spec.volume_attributes_class_name.as_deref();
         storage::optional_name(class, &path.child("volumeAttributesClassName"), errors);
         if class == Some("") {
@@ -316,7 +308,7 @@ fn capacity(spec: &Spec, field: &Path<'_>, errors: &mut Errors) {
 fn secret_reference(secret: &SecretReference, path: &Path<'_>, errors: &mut Errors) {
     let mut check = |field, text: Option<&str>, format: fn(&str) -> Vec<String>| match text {
         None => errors.push(FieldError::required(&path.child(field), "")),
-        Some(text) => validation::each(errors, &path.child(field), text, format(text)),
+        Some(text) => errors.check_format(&path.child(field), text, format),
     };
     check("name", secret.name.as_deref(), format::dns_subdomain);
     check("namespace", secret.namespace.as_deref(), format::dns_label);

@@ -2,7 +2,7 @@
 
 use super::typed::{Definition, selectable};
 use super::without_effect::Patterns;
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource, Verb};
 use crate::validation::{Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec, PodStatus};
@@ -40,15 +40,8 @@ pub(super) use without_effect::WITHOUT_EFFECT;
 pub(super) struct Pods;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "Pod",
-    plural: "pods",
-    singular: "pod",
     short_names: &["po"],
     categories: &["all"],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
     subresources: &[
         Subresource::new("attach", "PodAttachOptions", &[Verb::Create, Verb::Get]),
         Subresource::new("binding", "Binding", &[Verb::Create]),
@@ -78,6 +71,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Nominated Node", "Where room is being made for it.").wide(),
         Column::text("Readiness Gates", "Conditions met, of those asked for.").wide(),
     ],
+    ..Descriptor::of::<Pod>("pod")
 };
 
 impl Definition for Pods {

@@ -11,11 +11,6 @@ use serde_json::Value;
 pub(super) struct PodTemplates;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    kind: "PodTemplate",
-    plural: "podtemplates",
-    singular: "podtemplate",
-    categories: &[],
     columns: &[
         Column::NAME,
         Column {
@@ -28,7 +23,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         },
         Column::text("Pod Labels", "Labels of its pods."),
     ],
-    ..workload::DESCRIPTOR
+    ..Descriptor::of::<PodTemplate>("podtemplate")
 };
 
 impl Definition for PodTemplates {

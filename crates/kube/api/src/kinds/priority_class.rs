@@ -1,9 +1,10 @@
 //! PriorityClass: which pods are placed first, and which give way.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
 use crate::admission::{PREEMPTION, PRIORITIES};
-use crate::kind::{Column, Descriptor, Part, Scope, Verb};
+use crate::kind::{Column, Descriptor, Part};
 use crate::validation::{self, Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::scheduling::v1::PriorityClass;
@@ -12,16 +13,7 @@ use serde_json::Value;
 pub(super) struct PriorityClasses;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "scheduling.k8s.io",
-    version: "v1",
-    kind: "PriorityClass",
-    plural: "priorityclasses",
-    singular: "priorityclass",
     short_names: &["pc"],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::integer("Value", "The priority of its pods."),
@@ -32,6 +24,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::AGE,
         Column::text("PreemptionPolicy", "Whether its pods displace others."),
     ],
+    ..Descriptor::of::<PriorityClass>("priorityclass")
 };
 
 /// Higher values are reserved for the system's classes, as in Kubernetes.
@@ -70,13 +63,7 @@ impl Definition for PriorityClasses {
             object.preemption_policy.as_deref().unwrap_or_default(),
             [PREEMPTION, "Never"],
         );
-        if !known.contains(&policy) {
-            errors.push(FieldError::not_supported(
-                &Path::new("preemptionPolicy"),
-                policy,
-                &known,
-            ));
-        }
+        errors.check_choice(&Path::new("preemptionPolicy"), policy, &known);
     }
 
     fn validate_update(new: &PriorityClass, old: &PriorityClass, _: Part, errors: &mut Errors) {

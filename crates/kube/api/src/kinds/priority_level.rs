@@ -4,7 +4,7 @@ use super::duration::age;
 use super::flow_schema::{BEHAVIOUR, conditions, fixed, instead_of_zero};
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, CATCH_ALL, EXEMPT};
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Subresource};
 use crate::validation::{Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::flowcontrol::v1::{
@@ -16,15 +16,6 @@ use serde_json::{Value, json};
 pub(super) struct PriorityLevels;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "flowcontrol.apiserver.k8s.io",
-    version: "v1",
-    kind: "PriorityLevelConfiguration",
-    plural: "prioritylevelconfigurations",
-    singular: "prioritylevelconfiguration",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("PriorityLevelConfiguration")],
     columns: &[
         Column::NAME,
@@ -35,6 +26,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("QueueLengthLimit", "The other factor."),
         Column::AGE,
     ],
+    ..Descriptor::of::<Level>("prioritylevelconfiguration")
 };
 
 /// Kubernetes' default, and its most.

@@ -13,9 +13,7 @@ use serde_json::Value;
 pub(super) struct ReplicaSets;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    kind: "ReplicaSet",
-    plural: "replicasets",
-    singular: "replicaset",
+    categories: &["all"],
     short_names: &["rs"],
     subresources: &[Subresource::SCALE, Subresource::status("ReplicaSet")],
     columns: &[
@@ -28,7 +26,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         workload::IMAGES,
         workload::SELECTOR,
     ],
-    ..workload::DESCRIPTOR
+    ..Descriptor::of::<ReplicaSet>("replicaset")
 };
 
 impl Definition for ReplicaSets {
@@ -90,16 +88,9 @@ impl Definition for ReplicaSets {
     }
 
     fn validate_update(new: &ReplicaSet, old: &ReplicaSet, part: Part, errors: &mut Errors) {
-        let (Some(new), Some(old), Part::Main) = (&new.spec, &old.spec, part) else {
-            return;
-        };
-        let path = Path::new("spec");
-        validation::immutable(
-            errors,
-            &path.child("selector"),
-            &new.selector,
-            &old.selector,
-        );
+        if let (Some(new), Some(old), Part::Main) = (&new.spec, &old.spec, part) {
+            workload::same_selector(&new.selector, &old.selector, errors);
+        }
     }
 
     fn cells(object: &ReplicaSet, now: Timestamp) -> Vec<Value> {

@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::pod::resources;
 use super::typed::{Definition, spec_and_status};
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
@@ -16,15 +16,7 @@ use std::collections::BTreeMap;
 pub(super) struct ResourceQuotas;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "ResourceQuota",
-    plural: "resourcequotas",
-    singular: "resourcequota",
     short_names: &["quota"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("ResourceQuota")],
     columns: &[
         Column::NAME,
@@ -32,6 +24,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::text("Limit", "Use and bound of limits."),
         Column::AGE,
     ],
+    ..Descriptor::of::<ResourceQuota>("resourcequota")
 };
 
 /// Scopes that a pod is in or not.

@@ -2,7 +2,7 @@
 
 use super::label_selector;
 use super::typed::Definition;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope};
 use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::rbac::v1::{ClusterRole, PolicyRule, Role};
@@ -18,16 +18,6 @@ pub(super) const BEHAVIOUR: Behaviour = Behaviour {
 };
 
 pub(super) const ROLE: Descriptor = Descriptor {
-    group: "rbac.authorization.k8s.io",
-    version: "v1",
-    kind: "Role",
-    plural: "roles",
-    singular: "role",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column {
@@ -35,6 +25,7 @@ pub(super) const ROLE: Descriptor = Descriptor {
             ..Column::text("Created At", "When the object was created.")
         },
     ],
+    ..Descriptor::of::<Role>("role")
 };
 
 impl Definition for Roles {

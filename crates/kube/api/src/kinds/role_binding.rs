@@ -1,5 +1,6 @@
 //! RoleBinding and ClusterRoleBinding: who has a role.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::role::{BEHAVIOUR, ROLE};
 use super::typed::Definition;
@@ -119,7 +120,7 @@ fn role(role: &RoleRef, scope: Scope, errors: &mut Errors) {
     if role.name.is_empty() {
         errors.push(FieldError::required(&field, ""));
     }
-    validation::each(errors, &field, &role.name, format::path_segment(&role.name));
+    errors.check_format(&field, &role.name, format::path_segment);
 }
 
 fn subject(subject: &Subject, scope: Scope, path: &Path<'_>, errors: &mut Errors) {
@@ -127,12 +128,7 @@ fn subject(subject: &Subject, scope: Scope, path: &Path<'_>, errors: &mut Errors
     if name.is_empty() {
         errors.push(FieldError::required(&path.child("name"), ""));
     } else if kind == ACCOUNT {
-        validation::each(
-            errors,
-            &path.child("name"),
-            name,
-            format::dns_subdomain(name),
-        );
+        errors.check_format(&path.child("name"), name, format::dns_subdomain);
     }
     if one_of(
         kind,

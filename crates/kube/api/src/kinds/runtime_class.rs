@@ -1,11 +1,12 @@
 //! RuntimeClass: which runtime runs a pod.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::metadata;
 use super::pod::{placement, resources};
 use super::typed::Definition;
 use crate::kind::Part;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::node::v1::RuntimeClass;
@@ -15,21 +16,12 @@ use std::collections::BTreeSet;
 pub(super) struct RuntimeClasses;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "node.k8s.io",
-    version: "v1",
-    kind: "RuntimeClass",
-    plural: "runtimeclasses",
-    singular: "runtimeclass",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("Handler", "The runtime that it names."),
         Column::AGE,
     ],
+    ..Descriptor::of::<RuntimeClass>("runtimeclass")
 };
 
 impl Definition for RuntimeClasses {
@@ -44,12 +36,7 @@ impl Definition for RuntimeClasses {
     };
 
     fn validate(object: &RuntimeClass, errors: &mut Errors) {
-        validation::each(
-            errors,
-            &Path::new("handler"),
-            &object.handler,
-            format::dns_label(&object.handler),
-        );
+        errors.check_format(&Path::new("handler"), &object.handler, format::dns_label);
         if let Some(fixed) = object
             .overhead
             .as_ref()

@@ -1,10 +1,11 @@
 //! Secret: named bytes that are not shown.
 
+use super::checks::Checks as _;
 use super::config_map::{DATA_BYTES, SEALED};
 use super::duration::age;
 use super::typed::{Definition, selectable};
 use crate::kind::Part;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
@@ -16,22 +17,13 @@ use std::collections::BTreeMap;
 pub(super) struct Secrets;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "Secret",
-    plural: "secrets",
-    singular: "secret",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
     columns: &[
         Column::NAME,
         Column::text("Type", "Its type."),
         Column::text("Data", "How many entries it holds."),
         Column::AGE,
     ],
+    ..Descriptor::of::<Secret>("secret")
 };
 
 impl Definition for Secrets {
@@ -61,7 +53,7 @@ impl Definition for Secrets {
         let path = Path::new("data");
         let mut bytes = 0;
         for (key, value) in object.data.iter().flatten() {
-            validation::each(errors, &path.key(key), key, format::data_key(key));
+            errors.check_format(&path.key(key), key, format::data_key);
             bytes += value.0.len();
         }
         if bytes > DATA_BYTES {

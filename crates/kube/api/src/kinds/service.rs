@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::typed::{Definition, selectable};
 use super::without_effect::Patterns;
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{Errors, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Service, ServiceSpec, ServiceStatus};
@@ -20,15 +20,8 @@ const WITHOUT_EFFECT: &[&str] = &["externalIPs"];
 pub(super) struct Services;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "Service",
-    plural: "services",
-    singular: "service",
     short_names: &["svc"],
     categories: &["all"],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("Service")],
     columns: &[
         Column::NAME,
@@ -39,6 +32,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::AGE,
         Column::text("Selector", "Labels of the pods it selects.").wide(),
     ],
+    ..Descriptor::of::<Service>("service")
 };
 
 impl Definition for Services {

@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::typed::Definition;
 use super::without_effect::Patterns;
-use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Descriptor, Subresource, Verb};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, ServiceAccount};
 use serde_json::Value;
@@ -11,15 +11,7 @@ use serde_json::Value;
 pub(super) struct ServiceAccounts;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    version: "v1",
-    kind: "ServiceAccount",
-    plural: "serviceaccounts",
-    singular: "serviceaccount",
     short_names: &["sa"],
-    categories: &[],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
     subresources: &[Subresource::of(
         "token",
         "TokenRequest",
@@ -27,7 +19,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         "v1",
         &[Verb::Create],
     )],
-    columns: &[Column::NAME, Column::AGE],
+    ..Descriptor::of::<ServiceAccount>("serviceaccount")
 };
 
 impl Definition for ServiceAccounts {

@@ -1,8 +1,9 @@
 //! ServiceCIDR: a range from which services get their cluster addresses.
 
+use super::checks::Checks as _;
 use super::duration::age;
-use super::typed::Definition;
-use crate::kind::{Column, Descriptor, Part, Scope, Subresource, Verb};
+use super::typed::{Definition, spec_and_status};
+use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::ServiceCIDR;
@@ -11,21 +12,13 @@ use serde_json::Value;
 pub(super) struct ServiceCidrs;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "networking.k8s.io",
-    version: "v1",
-    kind: "ServiceCIDR",
-    plural: "servicecidrs",
-    singular: "servicecidr",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
     subresources: &[Subresource::status("ServiceCIDR")],
     columns: &[
         Column::NAME,
         Column::text("CIDRs", "Its ranges."),
         Column::AGE,
     ],
+    ..Descriptor::of::<ServiceCIDR>("servicecidr")
 };
 
 impl Definition for ServiceCidrs {
@@ -38,17 +31,7 @@ impl Definition for ServiceCidrs {
         object.status.get_or_insert_default();
     }
 
-    fn prepare_create(object: &mut ServiceCIDR) {
-        object.status = Some(Default::default());
-    }
-
-    fn prepare_update(object: &mut ServiceCIDR, old: &ServiceCIDR, part: Part) {
-        if part == Part::Status {
-            object.spec.clone_from(&old.spec);
-        } else {
-            object.status.clone_from(&old.status);
-        }
-    }
+    spec_and_status!();
 
     fn validate(object: &ServiceCIDR, errors: &mut Errors) {
         let (path, all) = (Path::new("spec.cidrs"), cidrs(object));
@@ -68,7 +51,7 @@ impl Definition for ServiceCidrs {
             }
         }
         for (index, cidr) in all.iter().enumerate() {
-            validation::each(errors, &path.index(index), cidr, format::cidr(cidr));
+            errors.check_format(&path.index(index), cidr, format::cidr);
         }
     }
 

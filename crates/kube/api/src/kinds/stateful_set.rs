@@ -2,13 +2,14 @@
 //!
 //! Unlike Kubernetes, it lets a claim template ask for more storage than before.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use super::without_effect::Patterns;
 use super::{pod, volume_claim, workload};
 use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::rollout;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy};
 use k8s_openapi::api::core::v1::{
@@ -20,9 +21,7 @@ use serde_json::Value;
 pub(super) struct StatefulSets;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    kind: "StatefulSet",
-    plural: "statefulsets",
-    singular: "statefulset",
+    categories: &["all"],
     short_names: &["sts"],
     subresources: &[Subresource::SCALE, Subresource::status("StatefulSet")],
     columns: &[
@@ -32,7 +31,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         workload::CONTAINERS,
         workload::IMAGES,
     ],
-    ..workload::DESCRIPTOR
+    ..Descriptor::of::<StatefulSet>("statefulset")
 };
 
 impl Definition for StatefulSets {
@@ -162,7 +161,7 @@ impl Definition for StatefulSets {
         }
         if let Some(name) = spec.service_name.as_deref().filter(|name| !name.is_empty()) {
             let field = Path::new("spec.serviceName");
-            validation::each(errors, &field, name, format::dns_label(name));
+            errors.check_format(&field, name, format::dns_label);
         }
     }
 

@@ -1,24 +1,10 @@
 //! The rules that the kinds of storage share.
 
-use crate::kind::{Behaviour, Descriptor, Scope, Verb};
+use super::checks::Checks as _;
+use crate::kind::Behaviour;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
-
-/// What the kinds of `storage.k8s.io` have in common.
-pub(super) const DESCRIPTOR: Descriptor = Descriptor {
-    group: "storage.k8s.io",
-    version: "v1",
-    kind: "",
-    plural: "",
-    singular: "",
-    short_names: &[],
-    categories: &[],
-    scope: Scope::Cluster,
-    verbs: Verb::ALL,
-    subresources: &[],
-    columns: &[],
-};
 
 pub(super) const BEHAVIOUR: Behaviour = Behaviour {
     answers_deleted: true,
@@ -38,13 +24,6 @@ const ACCESS_MODES: [(&str, &str); 4] = [
 /// The longest name of a driver, from the CSI specification.
 const DRIVER_NAME_BYTES: usize = 63;
 
-/// Adds an error if `value` is given and is none of `known`.
-pub(super) fn choice(value: Option<&str>, known: &[&str], field: &Path<'_>, errors: &mut Errors) {
-    if let Some(value) = value.filter(|value| !known.contains(value)) {
-        errors.push(FieldError::not_supported(field, value, known));
-    }
-}
-
 pub(super) fn access_modes(modes: &[String], field: &Path<'_>, errors: &mut Errors) {
     if modes.is_empty() {
         errors.push(FieldError::required(
@@ -54,7 +33,7 @@ pub(super) fn access_modes(modes: &[String], field: &Path<'_>, errors: &mut Erro
     }
     let known = ACCESS_MODES.map(|(name, _)| name);
     for mode in modes {
-        choice(Some(mode), &known, field, errors);
+        errors.check_choice(field, mode, &known);
     }
     let has = |name: &str| modes.iter().any(|mode| mode == name);
     if has("ReadWriteOncePod") && known.iter().filter(|name| has(name)).count() > 1 {
@@ -66,7 +45,7 @@ pub(super) fn access_modes(modes: &[String], field: &Path<'_>, errors: &mut Erro
 /// Checks the name of another object, which may be left out.
 pub(super) fn optional_name(name: Option<&str>, field: &Path<'_>, errors: &mut Errors) {
     if let Some(name) = name.filter(|name| !name.is_empty()) {
-        validation::each(errors, field, name, format::dns_subdomain(name));
+        errors.check_format(field, name, format::dns_subdomain);
     }
 }
 
@@ -74,9 +53,7 @@ pub(super) fn driver_name(name: &str, field: &Path<'_>, errors: &mut Errors) {
     if name.is_empty() {
         return errors.push(FieldError::required(field, ""));
     }
-    if name.len() > DRIVER_NAME_BYTES {
-        errors.push(FieldError::too_long(field, DRIVER_NAME_BYTES));
-    }
+    errors.check_length(field, name, DRIVER_NAME_BYTES);
     validation::each(
         errors,
         field,

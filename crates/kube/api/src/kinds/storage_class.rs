@@ -1,5 +1,6 @@
 //! StorageClass and VolumeAttributesClass: who makes a volume, and with which parameters.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::pod::defaults::{set, set_absent};
 use super::storage;
@@ -25,9 +26,6 @@ impl Definition for StorageClasses {
     type Object = StorageClass;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "StorageClass",
-        plural: "storageclasses",
-        singular: "storageclass",
         short_names: &["sc"],
         columns: &[
             Column::NAME,
@@ -37,7 +35,7 @@ impl Definition for StorageClasses {
             Column::text("AllowVolumeExpansion", "Whether claims may grow."),
             Column::AGE,
         ],
-        ..storage::DESCRIPTOR
+        ..Descriptor::of::<StorageClass>("storageclass")
     };
     const BEHAVIOUR: Behaviour = storage::BEHAVIOUR;
     const WITHOUT_EFFECT: &'static [Patterns] = &[("", &["mountOptions"])];
@@ -56,17 +54,12 @@ impl Definition for StorageClasses {
             parameters(given, errors);
         }
         let policy = object.reclaim_policy.as_deref();
-        storage::choice(
-            policy,
-            &["Delete", "Retain"],
-            &Path::new("reclaimPolicy"),
-            errors,
-        );
+        errors.check_optional_choice(&Path::new("reclaimPolicy"), policy, &["Delete", "Retain"]);
         let (mode, field) = (
             object.volume_binding_mode.as_deref(),
             Path::new("volumeBindingMode"),
         );
-        storage::choice(mode, &["Immediate", "WaitForFirstConsumer"], &field, errors);
+        errors.check_optional_choice(&field, mode, &["Immediate", "WaitForFirstConsumer"]);
         // Kubernetes counts a term without requirements as a duplicate.
         let mut seen = BTreeSet::from([BTreeMap::new()]);
         let field = Path::new("allowedTopologies");
@@ -129,16 +122,13 @@ impl Definition for AttributesClasses {
     type Object = VolumeAttributesClass;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "VolumeAttributesClass",
-        plural: "volumeattributesclasses",
-        singular: "volumeattributesclass",
         short_names: &["vac"],
         columns: &[
             Column::NAME,
             Column::text("DriverName", "The CSI driver."),
             Column::AGE,
         ],
-        ..storage::DESCRIPTOR
+        ..Descriptor::of::<VolumeAttributesClass>("volumeattributesclass")
     };
     const BEHAVIOUR: Behaviour = storage::BEHAVIOUR;
 
@@ -178,23 +168,12 @@ impl Definition for AttributesClasses {
 }
 
 fn provisioner(name: &str, field: &Path<'_>, errors: &mut Errors) {
-    if name.is_empty() {
-        errors.push(FieldError::required(field, ""));
-    } else {
-        validation::each(
-            errors,
-            field,
-            name,
-            format::qualified_name(&name.to_lowercase()),
-        );
-    }
+    errors.require_format(field, name, super::metadata::name_in_any_case);
 }
 
 fn parameters(parameters: &BTreeMap<String, String>, errors: &mut Errors) {
     let field = Path::new("parameters");
-    if parameters.len() > PARAMETERS {
-        errors.push(FieldError::too_many(&field, parameters.len(), PARAMETERS));
-    }
+    errors.check_count(&field, parameters.len(), PARAMETERS);
     if parameters.contains_key("") {
         errors.push(FieldError::invalid(&field, "", "field can not be empty."));
     }
@@ -221,7 +200,7 @@ fn topology(term: &TopologySelectorTerm, path: &Path<'_>, errors: &mut Errors) {
                 errors.push(FieldError::duplicate(&field.index(index), value));
             }
         }
-        validation::each(errors, &path.child("key"), key, format::qualified_name(key));
+        errors.check_format(&path.child("key"), key, format::qualified_name);
         if !keys.insert(key) {
             errors.push(FieldError::duplicate(&path.child("key"), key));
         }

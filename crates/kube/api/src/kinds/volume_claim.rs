@@ -1,9 +1,10 @@
 //! PersistentVolumeClaim: a request for storage.
 
+use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
 use super::{label_selector, pod, storage};
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, FieldError, Path};
 use crate::volume;
@@ -17,12 +18,7 @@ use serde_json::Value;
 pub(super) struct VolumeClaims;
 
 static DESCRIPTOR: Descriptor = Descriptor {
-    group: "",
-    kind: "PersistentVolumeClaim",
-    plural: "persistentvolumeclaims",
-    singular: "persistentvolumeclaim",
     short_names: &["pvc"],
-    scope: Scope::Namespaced,
     subresources: &[Subresource::status("PersistentVolumeClaim")],
     columns: &[
         Column::NAME,
@@ -35,7 +31,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::AGE,
         Column::text("VolumeMode", "A file system or a block device.").wide(),
     ],
-    ..storage::DESCRIPTOR
+    ..Descriptor::of::<Claim>("persistentvolumeclaim")
 };
 
 const RESIZE_STATES: [&str; 5] = [
@@ -114,9 +110,7 @@ impl Definition for VolumeClaims {
         let field = path.child("allocatedResourceStatuses");
         for (name, state) in status.allocated_resource_statuses.iter().flatten() {
             is_resizable(name, &field, errors);
-            if !RESIZE_STATES.contains(&state.as_str()) {
-                errors.push(FieldError::not_supported(&field, state, &RESIZE_STATES));
-            }
+            errors.check_choice(&field, state, &RESIZE_STATES);
         }
     }
 
@@ -295,12 +289,7 @@ fn all_but_groups(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     let class = spec.storage_class_name.as_deref();
     storage::optional_name(class, &path.child("storageClassName"), errors);
     let mode = spec.volume_mode.as_deref();
-    storage::choice(
-        mode,
-        storage::VOLUME_MODES,
-        &path.child("volumeMode"),
-        errors,
-    );
+    errors.check_optional_choice(&path.child("volumeMode"), mode, storage::VOLUME_MODES);
     let reference = spec.data_source_ref.as_ref().map(local);
     for (name, given) in [
         ("dataSource", &spec.data_source),

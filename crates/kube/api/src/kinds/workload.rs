@@ -1,29 +1,15 @@
 //! What the kinds that make pods share: names, columns, a selector, a template, and their cells.
 
+use super::checks::Checks as _;
 use super::pod::{annotations, spec, warnings};
 use super::{label_selector, metadata};
-use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::kind::Column;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::Value;
 use std::collections::BTreeMap;
-
-/// What the descriptors of workloads in `apps/v1` have in common; each fills in its own names.
-pub(super) const DESCRIPTOR: Descriptor = Descriptor {
-    group: "apps",
-    version: "v1",
-    kind: "",
-    plural: "",
-    singular: "",
-    short_names: &[],
-    categories: &["all"],
-    scope: Scope::Namespaced,
-    verbs: Verb::ALL,
-    subresources: &[],
-    columns: &[],
-};
 
 /// The wide columns of workloads.
 pub(super) const CONTAINERS: Column = Column::text("Containers", "Names of its containers.").wide();
@@ -50,6 +36,10 @@ pub(super) fn selector(selector: &LabelSelector, what: &str, errors: &mut Errors
         let detail = format!("empty selector is invalid for {what}");
         errors.push(FieldError::invalid(&field, selector, detail));
     }
+}
+
+pub(super) fn same_selector(new: &LabelSelector, old: &LabelSelector, errors: &mut Errors) {
+    validation::immutable(errors, &Path::new("spec.selector"), new, old);
 }
 
 /// Checks that a selector selects the pods of its own template.
@@ -268,7 +258,7 @@ fn share(value: &IntOrString) -> Option<u64> {
 pub(super) fn amount(value: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
     match value {
         IntOrString::Int(number) => validation::non_negative(errors, field, (*number).into()),
-        IntOrString::String(text) => validation::each(errors, field, text, format::percent(text)),
+        IntOrString::String(text) => errors.check_format(field, text, format::percent),
     }
 }
 

@@ -1,6 +1,7 @@
 //! A value of an object together with its path, and the checks that many fields share.
 
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::kinds::checks::Checks as _;
+use crate::validation::{Errors, FieldError, Path};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -67,7 +68,7 @@ impl<'a> Cursor<'a> {
 
     pub(super) fn require_format(&self, format: fn(&str) -> Vec<String>, errors: &mut Errors) {
         if self.require(errors) {
-            validation::each(errors, &self.path(), self.text(), format(self.text()));
+            errors.check_format(&self.path(), self.text(), format);
         }
     }
 
@@ -82,9 +83,7 @@ impl<'a> Cursor<'a> {
 
     pub(super) fn at_most(&self, most: usize, errors: &mut Errors) {
         let count = self.value.as_array().map_or(0, Vec::len);
-        if count > most {
-            errors.push(FieldError::too_many(&self.path(), count, most));
-        }
+        errors.check_count(&self.path(), count, most);
     }
 
     /// No two items of the list have the same `key`, or without one the same text.

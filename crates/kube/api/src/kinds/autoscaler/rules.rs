@@ -1,9 +1,9 @@
 //! What an autoscaler may ask for.
 
+use crate::kinds::checks::Checks as _;
 use crate::kinds::pod::resources::{self, amount};
-use crate::kinds::storage::choice;
 use crate::quantity::Quantity;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference, HPAScalingRules, HorizontalPodAutoscalerSpec, MetricSpec,
     MetricTarget,
@@ -93,11 +93,7 @@ fn within(value: i32, range: RangeInclusive<i32>, field: &Path<'_>, errors: &mut
 }
 
 fn segment(text: &str, field: &Path<'_>, errors: &mut Errors) {
-    if text.is_empty() {
-        errors.push(FieldError::required(field, ""));
-    } else {
-        validation::each(errors, field, text, format::path_segment(text));
-    }
+    errors.require_format(field, text, format::path_segment);
 }
 
 fn reference(reference: &CrossVersionObjectReference, path: &Path<'_>, errors: &mut Errors) {
@@ -108,7 +104,7 @@ fn reference(reference: &CrossVersionObjectReference, path: &Path<'_>, errors: &
 fn metric(metric: &MetricSpec, path: &Path<'_>, errors: &mut Errors) {
     let Some(&(_, expected)) = TYPES.iter().find(|(kind, _)| *kind == metric.type_) else {
         let known = TYPES.map(|(kind, _)| kind);
-        return choice(Some(&metric.type_), &known, &path.child("type"), errors);
+        return errors.check_choice(&path.child("type"), &metric.type_, &known);
     };
     if super::sources(metric).all(|(field, ..)| field != expected) {
         let detail = "must populate information for the given metric source";
@@ -132,7 +128,7 @@ fn metric(metric: &MetricSpec, path: &Path<'_>, errors: &mut Errors) {
         ),
         ("containerResource", _, Some(source)) => {
             let (container, field) = (&source.container, path.child("container"));
-            validation::each(errors, &field, container, format::dns_label(container));
+            errors.check_format(&field, container, format::dns_label);
             if !name.is_empty() {
                 resources::container_name(name, &path.child("name"), errors);
             }
@@ -213,16 +209,11 @@ fn scaling(rules: &HPAScalingRules, path: &Path<'_>, errors: &mut Errors) {
         errors,
     );
     let (select, field) = (rules.select_policy.as_deref(), path.child("selectPolicy"));
-    choice(select, &["Disabled", "Max", "Min"], &field, errors);
+    errors.check_optional_choice(&field, select, &["Disabled", "Max", "Min"]);
     let field = path.child("policies");
     for (index, policy) in rules.policies.iter().flatten().enumerate() {
         let path = field.index(index);
-        choice(
-            Some(&policy.type_),
-            &["Percent", "Pods"],
-            &path.child("type"),
-            errors,
-        );
+        errors.check_choice(&path.child("type"), &policy.type_, &["Percent", "Pods"]);
         within(policy.value, POSITIVE, &path.child("value"), errors);
         within(
             policy.period_seconds,

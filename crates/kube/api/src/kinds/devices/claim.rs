@@ -2,7 +2,7 @@
 
 use super::{claim_status, requests};
 use crate::device_claim::{allocation, consumers};
-use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::kinds::duration::age;
 use crate::kinds::metadata;
 use crate::kinds::typed::Definition;
@@ -18,17 +18,13 @@ impl Definition for Claims {
     type Object = ResourceClaim;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "ResourceClaim",
-        plural: "resourceclaims",
-        singular: "resourceclaim",
-        scope: Scope::Namespaced,
-        subresources: &[Subresource::status("ResourceClaim")],
         columns: &[
             Column::NAME,
             Column::text("State", "Whether it has devices, and users."),
             Column::AGE,
         ],
-        ..super::DESCRIPTOR
+        subresources: &[Subresource::status("ResourceClaim")],
+        ..Descriptor::of::<ResourceClaim>("resourceclaim")
     };
     const BEHAVIOUR: Behaviour = super::BEHAVIOUR;
 
@@ -91,13 +87,8 @@ impl Definition for Claims {
 impl Definition for ClaimTemplates {
     type Object = ResourceClaimTemplate;
 
-    const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "ResourceClaimTemplate",
-        plural: "resourceclaimtemplates",
-        singular: "resourceclaimtemplate",
-        scope: Scope::Namespaced,
-        ..super::DESCRIPTOR
-    };
+    const DESCRIPTOR: &'static Descriptor =
+        &Descriptor::of::<ResourceClaimTemplate>("resourceclaimtemplate");
     const BEHAVIOUR: Behaviour = super::BEHAVIOUR;
 
     fn refused_zeros(body: &Value) -> Errors {

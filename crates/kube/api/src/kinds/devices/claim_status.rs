@@ -2,6 +2,7 @@
 
 use super::{requests, rules};
 use crate::device_claim::{allocation, consumers, results};
+use crate::kinds::checks::Checks as _;
 use crate::kinds::conditions;
 use crate::kinds::pod::placement::required_nodes;
 use crate::kinds::storage::driver_name;
@@ -120,7 +121,7 @@ fn allocated(
     let (all, field) = (devices.config.as_deref(), path.child("devices.config"));
     rules::list(all, CLAIM_CONFIGS, &field, errors, |it, path, errors| {
         let sources = ["FromClaim", "FromClass"];
-        rules::required_choice(&it.source, &sources, &path.child("source"), errors);
+        errors.require_choice(&path.child("source"), &it.source, &sources);
         requests::references(spec, it.requests.as_deref(), path, errors);
         rules::opaque(it.opaque.as_ref(), path, errors);
     });
@@ -161,9 +162,7 @@ fn report(it: &AllocatedDeviceStatus, path: &Path<'_>, errors: &mut Errors) {
         it.conditions.as_deref().unwrap_or_default(),
         path.child("conditions"),
     );
-    if all.len() > CONDITIONS {
-        errors.push(FieldError::too_many(&field, all.len(), CONDITIONS));
-    }
+    errors.check_count(&field, all.len(), CONDITIONS);
     conditions::validate_at(all, &field, errors);
     if let Some(data) = &it.data {
         rules::driver_data(&data.0, &path.child("data"), errors);

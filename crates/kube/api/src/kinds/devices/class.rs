@@ -15,12 +15,7 @@ pub(in crate::kinds) struct Classes;
 impl Definition for Classes {
     type Object = DeviceClass;
 
-    const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "DeviceClass",
-        plural: "deviceclasses",
-        singular: "deviceclass",
-        ..super::DESCRIPTOR
-    };
+    const DESCRIPTOR: &'static Descriptor = &Descriptor::of::<DeviceClass>("deviceclass");
     const BEHAVIOUR: Behaviour = super::BEHAVIOUR;
     const GENERATION: bool = true;
 

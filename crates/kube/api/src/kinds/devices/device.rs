@@ -2,8 +2,9 @@
 
 use super::capacity;
 use super::rules::{self, EFFECTS, ENTRIES};
+use crate::kinds::checks::Checks as _;
 use crate::kinds::pod::placement::required_nodes;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::NodeSelector;
 use k8s_openapi::api::resource::v1::{Device, DeviceAttribute, DeviceTaint};
 
@@ -22,12 +23,7 @@ pub(super) struct Nodes<'a> {
 impl Nodes<'_> {
     pub(super) fn validate(&self, path: &Path<'_>, errors: &mut Errors) {
         if let Some(name) = self.name {
-            validation::each(
-                errors,
-                &path.child("nodeName"),
-                name,
-                format::dns_subdomain(name),
-            );
+            errors.check_format(&path.child("nodeName"), name, format::dns_subdomain);
         }
         if let Some(selector) = self.selector {
             required_nodes(selector, &path.child("nodeSelector"), errors);
@@ -155,19 +151,9 @@ fn is_semantic_version(text: &str) -> bool {
 }
 
 fn taint(it: &DeviceTaint, path: &Path<'_>, errors: &mut Errors) {
-    validation::each(
-        errors,
-        &path.child("key"),
-        &it.key,
-        format::qualified_name(&it.key),
-    );
+    errors.check_format(&path.child("key"), &it.key, format::qualified_name);
     if let Some(value) = &it.value {
-        validation::each(
-            errors,
-            &path.child("value"),
-            value,
-            format::label_value(value),
-        );
+        errors.check_format(&path.child("value"), value, format::label_value);
     }
-    rules::required_choice(&it.effect, EFFECTS, &path.child("effect"), errors);
+    errors.require_choice(&path.child("effect"), &it.effect, EFFECTS);
 }

@@ -2,8 +2,8 @@
 
 use super::rules::{self, EFFECTS, ENTRIES};
 use crate::device_claim::{alternatives, requests};
-use crate::kinds::storage::choice;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kinds::checks::Checks as _;
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::resource::v1::{
     DeviceRequest, DeviceToleration, ExactDeviceRequest, ResourceClaimSpec,
 };
@@ -140,22 +140,13 @@ fn request(request: &DeviceRequest, path: &Path<'_>, errors: &mut Errors) -> Str
 
 fn exact(request: &ExactDeviceRequest, path: &Path<'_>, errors: &mut Errors) {
     let (class, field) = (&request.device_class_name, path.child("deviceClassName"));
-    if class.is_empty() {
-        errors.push(FieldError::required(&field, ""));
-    } else {
-        validation::each(errors, &field, class, format::dns_subdomain(class));
-    }
+    errors.require_format(&field, class, format::dns_subdomain);
     rules::selectors(request.selectors.as_deref(), path, errors);
     let (mode, count) = (
         request.allocation_mode.as_deref(),
         request.count.unwrap_or(0),
     );
-    choice(
-        mode,
-        &["All", "ExactCount"],
-        &path.child("allocationMode"),
-        errors,
-    );
+    errors.check_optional_choice(&path.child("allocationMode"), mode, &["All", "ExactCount"]);
     let mistake = match mode {
         Some("All") if count != 0 => Some("must not be set when allocationMode is All"),
         Some("ExactCount") if count <= 0 => Some("must be greater than zero"),
@@ -168,24 +159,19 @@ fn exact(request: &ExactDeviceRequest, path: &Path<'_>, errors: &mut Errors) {
 
 fn toleration(it: &DeviceToleration, path: &Path<'_>, errors: &mut Errors) {
     if let Some(key) = &it.key {
-        validation::each(errors, &path.child("key"), key, format::qualified_name(key));
+        errors.check_format(&path.child("key"), key, format::qualified_name);
     }
     let field = path.child("value");
     match (it.operator.as_deref(), &it.value) {
-        (Some("Equal"), Some(value)) => {
-            validation::each(errors, &field, value, format::label_value(value))
-        }
+        (Some("Equal"), Some(value)) => errors.check_format(&field, value, format::label_value),
         (Some("Exists"), Some(value)) => errors.push(FieldError::invalid(
             &field,
             value,
             "must be empty with `Exists`",
         )),
-        (operator, _) => choice(
-            operator,
-            &["Equal", "Exists"],
-            &path.child("operator"),
-            errors,
-        ),
+        (operator, _) => {
+            errors.check_optional_choice(&path.child("operator"), operator, &["Equal", "Exists"])
+        }
     }
-    choice(it.effect.as_deref(), EFFECTS, &path.child("effect"), errors);
+    errors.check_optional_choice(&path.child("effect"), it.effect.as_deref(), EFFECTS);
 }

@@ -1,7 +1,8 @@
 //! The rules that several kinds of the group share.
 
+use crate::kinds::checks::Checks as _;
 use crate::kinds::storage::driver_name;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::resource::v1::{DeviceSelector, OpaqueDeviceConfiguration};
 use serde::Serialize;
 use serde_json::Value;
@@ -49,20 +50,12 @@ pub(super) fn set<T, K: Ord + Serialize>(
 }
 
 pub(super) fn label(name: &str, path: &Path<'_>, errors: &mut Errors) {
-    validation::each(errors, path, name, format::dns_label(name));
+    errors.check_format(path, name, format::dns_label);
 }
 
 pub(super) fn length(text: Option<&str>, most: usize, path: &Path<'_>, errors: &mut Errors) {
     if text.is_some_and(|it| it.len() > most) {
         errors.push(FieldError::too_long(path, most));
-    }
-}
-
-pub(super) fn required_choice(value: &str, known: &[&str], path: &Path<'_>, errors: &mut Errors) {
-    if value.is_empty() {
-        errors.push(FieldError::required(path, ""));
-    } else if !known.contains(&value) {
-        errors.push(FieldError::not_supported(path, value, known));
     }
 }
 
@@ -87,7 +80,7 @@ pub(super) fn pool_name(name: &str, path: &Path<'_>, errors: &mut Errors) {
         errors.push(FieldError::too_long(path, format::SUBDOMAIN_BYTES));
     } else {
         for part in name.split('/') {
-            validation::each(errors, path, part, format::dns_subdomain(part));
+            errors.check_format(path, part, format::dns_subdomain);
         }
     }
 }
@@ -175,7 +168,7 @@ pub(super) fn binding_conditions(
             &path,
             errors,
             |name, path, errors| {
-                validation::each(errors, path, name, format::qualified_name(name));
+                errors.check_format(path, name, format::qualified_name);
                 if taken.is_some_and(|it| it.contains(name)) {
                     errors.push(FieldError::invalid(
                         path,

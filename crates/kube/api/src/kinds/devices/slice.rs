@@ -22,9 +22,6 @@ impl Definition for Slices {
     type Object = ResourceSlice;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
-        kind: "ResourceSlice",
-        plural: "resourceslices",
-        singular: "resourceslice",
         columns: &[
             Column::NAME,
             Column::text("Node", "The node that has the devices."),
@@ -32,7 +29,7 @@ impl Definition for Slices {
             Column::text("Pool", "The pool that they belong to."),
             Column::AGE,
         ],
-        ..super::DESCRIPTOR
+        ..Descriptor::of::<ResourceSlice>("resourceslice")
     };
     const BEHAVIOUR: Behaviour = super::BEHAVIOUR;
     const GENERATION: bool = true;

@@ -2,9 +2,10 @@
 
 use super::spec::NEEDS_INDEXES;
 use crate::batch::{self, Indexes};
+use crate::kinds::checks::Checks as _;
 use crate::kinds::workload;
 use crate::limits::{JOB_EXIT_CODES, JOB_INDEXES_BYTES, JOB_RULES};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::batch::v1::{
     JobSpec, PodFailurePolicyOnExitCodesRequirement, PodFailurePolicyRule, SuccessPolicyRule,
 };
@@ -51,9 +52,7 @@ fn limited<'a, T>(
     path: &Path<'_>,
     errors: &mut Errors,
 ) -> impl Iterator<Item = (usize, &'a T)> + use<'a, T> {
-    if items.len() > most {
-        errors.push(FieldError::too_many(path, items.len(), most));
-    }
+    errors.check_count(path, items.len(), most);
     items.iter().take(most).enumerate()
 }
 
@@ -79,12 +78,7 @@ fn failure_rule(spec: &JobSpec, rule: &PodFailurePolicyRule, path: &Path<'_>, er
     let field = path.child("onPodConditions");
     for (index, pattern) in limited(patterns, JOB_RULES, &field, errors) {
         let field = field.index(index);
-        validation::each(
-            errors,
-            &field.child("type"),
-            &pattern.type_,
-            format::qualified_name(&pattern.type_),
-        );
+        errors.check_format(&field.child("type"), &pattern.type_, format::qualified_name);
         workload::choice(
             pattern.status.as_deref(),
             &field.child("status"),

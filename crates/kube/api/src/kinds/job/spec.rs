@@ -2,6 +2,7 @@
 
 use super::policies;
 use crate::batch;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::{pod, workload};
 use crate::limits::{JOB_INDEXES, JOB_INDEXES_OF_LARGE};
 use crate::validation::{self, Errors, FieldError, Path, format};
@@ -77,15 +78,8 @@ pub(in crate::kinds) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut E
 }
 
 fn managed_by(manager: &str, field: &Path<'_>, errors: &mut Errors) {
-    validation::each(
-        errors,
-        field,
-        manager,
-        pontoon_types::internal::domain_and_path(manager),
-    );
-    if manager.len() > format::LABEL_BYTES {
-        errors.push(FieldError::too_long(field, format::LABEL_BYTES));
-    }
+    errors.check_format(field, manager, pontoon_types::internal::domain_and_path);
+    errors.check_length(field, manager, format::LABEL_BYTES);
 }
 
 fn indexed(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {

@@ -1,6 +1,7 @@
 //! A pod's claims of devices (dynamic resource allocation), and where it refers to them.
 
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kinds::checks::Checks as _;
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{Container, Pod, PodExtendedResourceClaimStatus, PodSpec};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +13,7 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         if name.is_empty() {
             errors.push(FieldError::required(&field, ""));
         } else if names.insert(name) {
-            validation::each(errors, &field, name, format::dns_label(name));
+            errors.check_format(&field, name, format::dns_label);
         } else {
             errors.push(FieldError::duplicate(&field, name));
         }
@@ -29,12 +30,7 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         }
         for (field, name) in sources {
             if let Some(name) = name {
-                validation::each(
-                    errors,
-                    &path.child(field),
-                    name,
-                    format::dns_subdomain(name),
-                );
+                errors.check_format(&path.child(field), name, format::dns_subdomain);
             }
         }
     }
@@ -69,12 +65,7 @@ fn uses(container: &Container, known: &BTreeSet<&str>, field: &Path<'_>, errors:
         }
         let request = claim.request.as_deref();
         if let Some(request) = request {
-            validation::each(
-                errors,
-                &path.child("request"),
-                request,
-                format::dns_label(request),
-            );
+            errors.check_format(&path.child("request"), request, format::dns_label);
         }
         // A claim without a request stands for all its requests.
         let overlaps = !named.insert(name) && (request.is_none() || taken.contains(&(name, None)));
@@ -110,7 +101,7 @@ pub(super) fn validate_status(pod: &Pod, errors: &mut Errors) {
         }
         if let Some(name) = &status.resource_claim_name {
             let field = path.child("resourceClaimName");
-            validation::each(errors, &field, name, format::dns_subdomain(name));
+            errors.check_format(&field, name, format::dns_subdomain);
         }
     }
     if let (Some(spec), Some(status)) = (&pod.spec, &pod.status)
@@ -166,7 +157,7 @@ fn extended(claim: &PodExtendedResourceClaimStatus, spec: &PodSpec, errors: &mut
         }
         // Kubernetes leaves the list out of this path.
         let field = path.child("requestName");
-        validation::each(errors, &field, request, format::dns_label(request));
+        errors.check_format(&field, request, format::dns_label);
         if !seen.insert(names) {
             let fields = ["containerName", "resourceName", "requestName"];
             for (field, name) in fields.into_iter().zip(names) {
@@ -175,5 +166,5 @@ fn extended(claim: &PodExtendedResourceClaimStatus, spec: &PodSpec, errors: &mut
         }
     }
     let (name, field) = (&claim.resource_claim_name, path.child("resourceClaimName"));
-    validation::each(errors, &field, name, format::dns_subdomain(name));
+    errors.check_format(&field, name, format::dns_subdomain);
 }

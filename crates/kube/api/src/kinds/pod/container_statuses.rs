@@ -1,7 +1,7 @@
 //! The users and the devices in the statuses of containers.
 
 use super::{security, transitions};
-use crate::kinds::storage::choice;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{Container, LinuxContainerUser, Pod, ResourceStatus};
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,11 +93,10 @@ fn health(
     let (list, mut seen) = (path.child("resources"), BTreeSet::new());
     for (index, device) in status.resources.iter().flatten().enumerate() {
         let (path, known) = (list.index(index), ["Healthy", "Unhealthy", "Unknown"]);
-        choice(
+        errors.check_optional_choice(
+            &path.child("health"),
             device.health.as_deref().or(Some("")),
             &known,
-            &path.child("health"),
-            errors,
         );
         if !seen.insert(&device.resource_id) {
             errors.push(FieldError::duplicate(

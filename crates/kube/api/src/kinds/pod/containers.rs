@@ -2,6 +2,7 @@
 
 use super::volumes::Volumes;
 use super::{env, probes, resources, security, volumes};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, ContainerPort, ContainerResizePolicy, ContainerRestartRule, PodSpec,
@@ -87,9 +88,7 @@ fn restart(container: &Container, path: &Path<'_>, errors: &mut Errors) {
         _ => {}
     }
     let field = path.child("restartPolicyRules");
-    if rules.len() > RESTART_RULES {
-        errors.push(FieldError::too_many(&field, rules.len(), RESTART_RULES));
-    }
+    errors.check_count(&field, rules.len(), RESTART_RULES);
     for (index, rule) in rules.iter().enumerate() {
         restart_rule(rule, &field.index(index), errors);
     }
@@ -97,20 +96,14 @@ fn restart(container: &Container, path: &Path<'_>, errors: &mut Errors) {
 
 fn restart_rule(rule: &ContainerRestartRule, path: &Path<'_>, errors: &mut Errors) {
     let known = ["Restart", "RestartAllContainers"];
-    if !known.contains(&rule.action.as_str()) {
-        let field = path.child("action");
-        errors.push(FieldError::not_supported(&field, &rule.action, &known));
-    }
+    errors.check_choice(&path.child("action"), &rule.action, &known);
     let field = path.child("exitCodes");
     let Some(codes) = &rule.exit_codes else {
         errors.push(FieldError::required(&field, "must be specified"));
         return;
     };
     let known = ["In", "NotIn"];
-    if !known.contains(&codes.operator.as_str()) {
-        let field = field.child("operator");
-        errors.push(FieldError::not_supported(&field, &codes.operator, &known));
-    }
+    errors.check_choice(&field.child("operator"), &codes.operator, &known);
     let given = codes.values.as_ref().map_or(0, Vec::len);
     if given > EXIT_CODES {
         let field = field.child("values");
@@ -159,19 +152,17 @@ pub(super) fn common(
 ) {
     let field = path.child("name");
     let name = container.name.as_str();
-    if name.is_empty() {
-        errors.push(FieldError::required(&field, ""));
-    } else {
-        validation::each(errors, &field, name, format::dns_label(name));
-    }
+    errors.require_format(&field, name, format::dns_label);
     if container.image.as_deref().unwrap_or("").is_empty() {
         errors.push(FieldError::required(&path.child("image"), ""));
     }
-    choice(
-        container.termination_message_policy.as_deref(),
-        &["FallbackToLogsOnError", "File"],
+    errors.check_choice(
         &path.child("terminationMessagePolicy"),
-        errors,
+        container
+            .termination_message_policy
+            .as_deref()
+            .unwrap_or(""),
+        &["FallbackToLogsOnError", "File"],
     );
     ports(
         container.ports.as_deref().unwrap_or_default(),
@@ -180,11 +171,10 @@ pub(super) fn common(
     );
     env::validate(container, path, errors);
     volumes::mounts(container, volumes, path, errors);
-    choice(
-        container.image_pull_policy.as_deref(),
-        &["Always", "IfNotPresent", "Never"],
+    errors.check_choice(
         &path.child("imagePullPolicy"),
-        errors,
+        container.image_pull_policy.as_deref().unwrap_or(""),
+        &["Always", "IfNotPresent", "Never"],
     );
     if let Some(resources) = &container.resources {
         resources::validate(resources, &path.child("resources"), errors);
@@ -193,14 +183,6 @@ pub(super) fn common(
     let never = spec.restart_policy.as_deref() == Some("Never");
     resize(policies, never, &path.child("resizePolicy"), errors);
     security::container(container, spec, path, errors);
-}
-
-/// Defaults are filled in, so a choice that is empty was never one.
-fn choice(text: Option<&str>, known: &[&str], field: &Path<'_>, errors: &mut Errors) {
-    let text = text.unwrap_or("");
-    if !known.contains(&text) {
-        errors.push(FieldError::not_supported(field, text, known));
-    }
 }
 
 /// Kubernetes leaves the index out of all these paths but one.
@@ -218,11 +200,7 @@ fn resize(policies: &[ContainerResizePolicy], never: bool, path: &Path<'_>, erro
                 ["NotRequired", "RestartContainer"],
             ),
         ] {
-            if text.is_empty() {
-                errors.push(FieldError::required(path, ""));
-            } else if !known.contains(&text) {
-                errors.push(FieldError::not_supported(path, text, &known));
-            }
+            errors.require_choice(path, text, &known);
         }
         if never && policy.restart_policy != "NotRequired" {
             let detail = "must be 'NotRequired' when pod `restartPolicy` is 'Never'";
@@ -248,22 +226,13 @@ fn ports(ports: &[ContainerPort], path: &Path<'_>, errors: &mut Errors) {
         if port.container_port == 0 {
             errors.push(FieldError::required(&field, ""));
         } else {
-            number(port.container_port, &field, errors);
+            errors.check_port(&field, port.container_port);
         }
         if let Some(host) = port.host_port.filter(|host| *host != 0) {
-            number(host, &path.child("hostPort"), errors);
+            errors.check_port(&path.child("hostPort"), host);
         }
         let protocol = port.protocol.as_deref().unwrap_or("");
-        if !PROTOCOLS.contains(&protocol) {
-            let field = path.child("protocol");
-            errors.push(FieldError::not_supported(&field, protocol, PROTOCOLS));
-        }
-    }
-}
-
-fn number(port: i32, field: &Path<'_>, errors: &mut Errors) {
-    for problem in format::port_number(port.into()) {
-        errors.push(FieldError::invalid(field, port, problem));
+        errors.check_choice(&path.child("protocol"), protocol, PROTOCOLS);
     }
 }
 

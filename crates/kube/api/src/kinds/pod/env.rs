@@ -1,7 +1,8 @@
 //! Environment variables and where their values come from.
 
 use super::volumes::{self, Volumes};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kinds::checks::Checks as _;
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, EnvFromSource, EnvVar, EnvVarSource, FileKeySelector, ObjectFieldSelector, PodSpec,
     ResourceFieldSelector,
@@ -53,16 +54,7 @@ pub(super) fn validate(container: &Container, path: &Path<'_>, errors: &mut Erro
 
 fn variable(variable: &EnvVar, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("name");
-    if variable.name.is_empty() {
-        errors.push(FieldError::required(&field, ""));
-    } else {
-        validation::each(
-            errors,
-            &field,
-            &variable.name,
-            format::env_name(&variable.name),
-        );
-    }
+    errors.require_format(&field, &variable.name, format::env_name);
     let Some(source) = &variable.value_from else {
         return;
     };
@@ -130,11 +122,7 @@ fn file_reference(file: &FileKeySelector, path: &Path<'_>, errors: &mut Errors) 
     ];
     for (name, text, rule) in rules {
         let field = path.child(name);
-        if text.is_empty() {
-            errors.push(FieldError::required(&field, ""));
-        } else {
-            validation::each(errors, &field, text, rule(text));
-        }
+        errors.require_format(&field, text, rule);
     }
 }
 
@@ -180,34 +168,20 @@ fn file_volume(name: &str, volumes: &Volumes<'_>, path: &Path<'_>, errors: &mut 
 }
 
 fn key_reference(name: &str, key: &str, path: &Path<'_>, errors: &mut Errors) {
-    validation::each(
-        errors,
-        &path.child("name"),
-        name,
-        format::dns_subdomain(name),
-    );
+    errors.check_format(&path.child("name"), name, format::dns_subdomain);
     let field = path.child("key");
-    if key.is_empty() {
-        errors.push(FieldError::required(&field, ""));
-    } else {
-        validation::each(errors, &field, key, format::data_key(key));
-    }
+    errors.require_format(&field, key, format::data_key);
 }
 
 fn reference(name: &str, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("name");
-    if name.is_empty() {
-        errors.push(FieldError::required(&field, ""));
-    } else {
-        validation::each(errors, &field, name, format::dns_subdomain(name));
-    }
+    errors.require_format(&field, name, format::dns_subdomain);
 }
 
 /// Kubernetes leaves the index out where the number of sources is wrong.
 fn from(source: &EnvFromSource, list: &Path<'_>, path: &Path<'_>, errors: &mut Errors) {
     if let Some(prefix) = source.prefix.as_deref().filter(|prefix| !prefix.is_empty()) {
-        let problems = format::env_name(prefix);
-        validation::each(errors, &path.child("prefix"), prefix, problems);
+        errors.check_format(&path.child("prefix"), prefix, format::env_name);
     }
     if let Some(map) = &source.config_map_ref {
         reference(&map.name, &path.child("configMapRef"), errors);
@@ -258,7 +232,7 @@ fn field_selector(
                 return;
             }
         };
-        validation::each(errors, path, &key, format::qualified_name(&key));
+        errors.check_format(path, &key, format::qualified_name);
     } else if known.contains(&text) {
     } else if VARIABLE_FIELDS.contains(&text) || KNOWN_FIELDS.contains(&text) {
         errors.push(FieldError::not_supported(&at, text, known));

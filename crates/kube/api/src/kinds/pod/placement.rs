@@ -1,7 +1,8 @@
 //! Where a pod may run: node selector, affinity, tolerations, spread.
 
+use crate::kinds::checks::Checks as _;
 use crate::kinds::{label_selector, metadata};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     Affinity, NodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm,
     PodAffinityTerm, PodSpec, Toleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
@@ -89,8 +90,7 @@ fn label_values(term: &NodeSelectorTerm, path: &Path<'_>, errors: &mut Errors) {
         let path = field.index(index);
         let field = path.child("values");
         for (index, value) in requirement.values.iter().flatten().enumerate() {
-            let problems = format::label_value(value);
-            validation::each(errors, &field.index(index), value, problems);
+            errors.check_format(&field.index(index), value, format::label_value);
         }
     }
 }
@@ -120,31 +120,14 @@ fn node_requirement(requirement: &NodeSelectorRequirement, path: &Path<'_>, erro
     let values = requirement.values.as_deref().unwrap_or_default();
     let field = path.child("values");
     match requirement.operator.as_str() {
-        "In" | "NotIn" if values.is_empty() => {
-            let detail = "must be specified when `operator` is 'In' or 'NotIn'";
-            errors.push(FieldError::required(&field, detail));
-        }
-        "Exists" | "DoesNotExist" if !values.is_empty() => {
-            let detail = "may not be specified when `operator` is 'Exists' or 'DoesNotExist'";
-            errors.push(FieldError::forbidden(&field, detail));
-        }
         "Gt" | "Lt" if values.len() != 1 => {
             let detail = "must be specified single value when `operator` is 'Lt' or 'Gt'";
             errors.push(FieldError::required(&field, detail));
         }
-        "In" | "NotIn" | "Exists" | "DoesNotExist" | "Gt" | "Lt" => {}
-        other => errors.push(FieldError::invalid(
-            &path.child("operator"),
-            other,
-            "not a valid selector operator",
-        )),
+        "Gt" | "Lt" => {}
+        other => label_selector::operator(other, values, path, errors),
     }
-    validation::each(
-        errors,
-        &path.child("key"),
-        &requirement.key,
-        format::qualified_name(&requirement.key),
-    );
+    errors.check_format(&path.child("key"), &requirement.key, format::qualified_name);
 }
 
 /// Fields of a node that can be asked for: its name alone.
@@ -173,12 +156,7 @@ fn node_field(requirement: &NodeSelectorRequirement, path: &Path<'_>, errors: &m
     }
     let field = path.child("values");
     for (index, value) in values.iter().enumerate() {
-        validation::each(
-            errors,
-            &field.index(index),
-            value,
-            format::dns_subdomain(value),
-        );
+        errors.check_format(&field.index(index), value, format::dns_subdomain);
     }
 }
 
@@ -213,7 +191,7 @@ fn pod_term(term: &PodAffinityTerm, path: &Path<'_>, errors: &mut Errors) {
     }
     let field = path.child("namespace");
     for namespace in term.namespaces.iter().flatten() {
-        validation::each(errors, &field, namespace, format::dns_label(namespace));
+        errors.check_format(&field, namespace, format::dns_label);
     }
     label_keys(
         term.match_label_keys.as_deref().unwrap_or_default(),
@@ -227,7 +205,7 @@ fn pod_term(term: &PodAffinityTerm, path: &Path<'_>, errors: &mut Errors) {
     if key.is_empty() {
         errors.push(FieldError::required(&field, "can not be empty"));
     }
-    validation::each(errors, &field, key, format::qualified_name(key));
+    errors.check_format(&field, key, format::qualified_name);
 }
 
 /// Keys whose values are taken from the pod itself: each may be asked for in one way only.
@@ -246,8 +224,7 @@ fn label_keys(
             continue;
         }
         for (index, key) in keys.iter().enumerate() {
-            let problems = format::qualified_name(key);
-            validation::each(errors, &field.index(index), key, problems);
+            errors.check_format(&field.index(index), key, format::qualified_name);
         }
     }
     let field = path.child("matchLabelKeys");
@@ -281,7 +258,7 @@ fn toleration(toleration: &Toleration, path: &Path<'_>, errors: &mut Errors) {
     let effect = toleration.effect.as_deref().unwrap_or("");
     let field = path.child("operator");
     if !key.is_empty() {
-        validation::each(errors, &path.child("key"), key, format::qualified_name(key));
+        errors.check_format(&path.child("key"), key, format::qualified_name);
     } else if operator != "Exists" {
         let detail = "operator must be Exists when `key` is empty, which means \"match all values and all keys\"";
         errors.push(FieldError::invalid(&field, operator, detail));
@@ -336,10 +313,7 @@ pub(super) fn spread(
         }
         let when = constraint.when_unsatisfiable.as_str();
         let known = ["DoNotSchedule", "ScheduleAnyway"];
-        if !known.contains(&when) {
-            let field = path.child("whenUnsatisfiable");
-            errors.push(FieldError::not_supported(&field, when, &known));
-        }
+        errors.check_choice(&path.child("whenUnsatisfiable"), when, &known);
         if last[&(&constraint.topology_key, when)] > index {
             let pair = format!("{{{}, {when}}}", constraint.topology_key);
             let field = path.child("{topologyKey, whenUnsatisfiable}");
@@ -383,8 +357,6 @@ fn domains(constraint: &TopologySpreadConstraint, path: &Path<'_>, errors: &mut 
         ("nodeTaintsPolicy", &constraint.node_taints_policy),
     ] {
         let known = ["Honor", "Ignore"];
-        if let Some(policy) = policy.as_deref().filter(|policy| !known.contains(policy)) {
-            errors.push(FieldError::not_supported(&path.child(name), policy, &known));
-        }
+        errors.check_optional_choice(&path.child(name), policy.as_deref(), &known);
     }
 }

@@ -1,5 +1,6 @@
 //! Probes and lifecycle hooks.
 
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, ExecAction, GRPCAction, HTTPGetAction, LifecycleHandler, PodSpec, Probe,
@@ -75,7 +76,7 @@ fn probe(probe: &Probe, path: &Path<'_>, errors: &mut Errors) {
         errors,
     );
     if let Some(GRPCAction { port, .. }) = probe.grpc.as_ref().filter(|_| !is_other) {
-        port_number(i64::from(*port), &path.child("grpc").child("port"), errors);
+        errors.check_port(&path.child("grpc").child("port"), *port);
     }
     for (name, value) in [
         ("initialDelaySeconds", probe.initial_delay_seconds),
@@ -230,13 +231,7 @@ fn actions(
         }
         port(&http.port, &path.child("port"), errors);
         let scheme = http.scheme.as_deref().unwrap_or("");
-        if !["HTTP", "HTTPS"].contains(&scheme) {
-            errors.push(FieldError::not_supported(
-                &path.child("scheme"),
-                scheme,
-                &["HTTP", "HTTPS"],
-            ));
-        }
+        errors.check_choice(&path.child("scheme"), scheme, &["HTTP", "HTTPS"]);
         // Kubernetes leaves the index out of this path.
         let headers = path.child("httpHeaders");
         for header in http.http_headers.iter().flatten() {
@@ -259,13 +254,7 @@ fn actions(
 
 fn port(port: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
     match port {
-        IntOrString::Int(number) => port_number(i64::from(*number), field, errors),
-        IntOrString::String(name) => validation::each(errors, field, name, format::port_name(name)),
-    }
-}
-
-fn port_number(number: i64, field: &Path<'_>, errors: &mut Errors) {
-    for problem in format::port_number(number) {
-        errors.push(FieldError::invalid(field, number, problem));
+        IntOrString::Int(number) => errors.check_port(field, *number),
+        IntOrString::String(name) => errors.check_format(field, name, format::port_name),
     }
 }

@@ -2,8 +2,9 @@
 
 pub(super) mod whole;
 
+use crate::kinds::checks::Checks as _;
 use crate::quantity::Quantity;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource;
 use std::collections::BTreeMap;
@@ -46,7 +47,7 @@ pub(in crate::kinds) fn is_standard(name: &str) -> bool {
 
 /// Finds what is wrong with the name of a resource in a quota or a limit range.
 pub(in crate::kinds) fn name(name: &str, field: &Path<'_>, errors: &mut Errors) {
-    validation::each(errors, field, name, format::qualified_name(name));
+    errors.check_format(field, name, format::qualified_name);
     if !name.contains('/') && !is_standard(name) {
         let detail = "must be a standard resource type or fully qualified";
         errors.push(FieldError::invalid(field, name, detail));
@@ -142,7 +143,7 @@ pub(in crate::kinds) fn quantity(
 
 /// Finds what is wrong with the name of a container's resource.
 pub(in crate::kinds) fn container_name(name: &str, field: &Path<'_>, errors: &mut Errors) {
-    validation::each(errors, field, name, format::qualified_name(name));
+    errors.check_format(field, name, format::qualified_name);
     if !name.contains('/') && !is_container_resource(name) {
         if !STANDARD.contains(&name) {
             errors.push(FieldError::invalid(

@@ -1,6 +1,7 @@
 //! Security contexts, and what the host's namespaces exclude.
 
 use super::volumes;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     AppArmorProfile, Container, PodSpec, SeccompProfile, SecurityContext, Sysctl,
@@ -43,7 +44,7 @@ pub(super) fn pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     sysctls(parameters, spec, &field.child("sysctls"), errors);
     if let Some(policy) = &context.fs_group_change_policy {
         let known = ["Always", "OnRootMismatch"];
-        choice(policy, &known, &field.child("fsGroupChangePolicy"), errors);
+        errors.check_choice(&field.child("fsGroupChangePolicy"), policy, &known);
     }
     seccomp(
         context.seccomp_profile.as_ref(),
@@ -57,11 +58,11 @@ pub(super) fn pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     );
     if let Some(policy) = &context.supplemental_groups_policy {
         let field = field.child("supplementalGroupsPolicy");
-        choice(policy, &["Merge", "Strict"], &field, errors);
+        errors.check_choice(&field, policy, &["Merge", "Strict"]);
     }
     if let Some(policy) = &context.se_linux_change_policy {
         let known = ["MountOption", "Recursive"];
-        choice(policy, &known, &field.child("seLinuxChangePolicy"), errors);
+        errors.check_choice(&field.child("seLinuxChangePolicy"), policy, &known);
     }
 }
 
@@ -133,12 +134,6 @@ pub(super) fn host_users(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn choice(text: &str, known: &[&str], field: &Path<'_>, errors: &mut Errors) {
-    if !known.contains(&text) {
-        errors.push(FieldError::not_supported(field, text, known));
-    }
-}
-
 fn seccomp(profile: Option<&SeccompProfile>, path: &Path<'_>, errors: &mut Errors) {
     let Some(profile) = profile else { return };
     let local = profile.localhost_profile.as_deref();
@@ -176,9 +171,7 @@ fn app_armor(profile: Option<&AppArmorProfile>, path: &Path<'_>, errors: &mut Er
                 let detail = "must not be padded with whitespace";
                 errors.push(FieldError::invalid(&field, local, detail));
             }
-            if local.len() > PATH_BYTES {
-                errors.push(FieldError::too_long(&field, PATH_BYTES));
-            }
+            errors.check_length(&field, local, PATH_BYTES);
         }
         ("RuntimeDefault" | "Unconfined", Some(local)) => {
             let detail = "can only be set when AppArmor type is Localhost";
@@ -194,7 +187,7 @@ fn profile(kind: &str, what: &str, path: &Path<'_>, errors: &mut Errors) {
         let detail = format!("type is required when {what}Profile is set");
         errors.push(FieldError::required(&field, &detail));
     } else {
-        choice(kind, PROFILES, &field, errors);
+        errors.check_choice(&field, kind, PROFILES);
     }
 }
 
@@ -213,7 +206,7 @@ pub(super) fn container(
     identity(context.run_as_group, &path.child("runAsGroup"), errors);
     if let Some(mount) = &context.proc_mount {
         let field = path.child("procMount");
-        choice(mount, &["Default", "Unmasked"], &field, errors);
+        errors.check_choice(&field, mount, &["Default", "Unmasked"]);
         if mount == "Unmasked" && spec.host_users != Some(false) {
             let detail = "`hostUsers` must be false to use `Unmasked`";
             errors.push(FieldError::invalid(&field, mount, detail));

@@ -1,7 +1,8 @@
 //! The rules for a pod's spec as a whole, in the order in which Kubernetes reports them.
 
 use super::{containers, env, ephemeral, placement, resources, security, system, volumes};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kinds::checks::Checks as _;
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{HostAlias, PodDNSConfig, PodSpec};
 use std::collections::BTreeSet;
 
@@ -14,10 +15,14 @@ pub(in crate::kinds) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut E
     containers::host_network(spec, path, errors);
     let policies = ["Always", "Never", "OnFailure"];
     let field = path.child("restartPolicy");
-    one_of(spec.restart_policy.as_deref(), &policies, &field, errors);
+    errors.require_choice(
+        &field,
+        spec.restart_policy.as_deref().unwrap_or(""),
+        &policies,
+    );
     let policies = ["ClusterFirst", "ClusterFirstWithHostNet", "Default", "None"];
     let field = path.child("dnsPolicy");
-    one_of(spec.dns_policy.as_deref(), &policies, &field, errors);
+    errors.require_choice(&field, spec.dns_policy.as_deref().unwrap_or(""), &policies);
     placement::node_selector(spec, path, errors);
     security::pod(spec, path, errors);
     if let Some(affinity) = &spec.affinity {
@@ -48,7 +53,7 @@ pub(in crate::kinds) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut E
     if let Some(policy) = spec.preemption_policy.as_deref() {
         let known = ["Never", "PreemptLowerPriority"];
         let field = path.child("preemptionPolicy");
-        one_of(Some(policy), &known, &field, errors);
+        errors.require_choice(&field, policy, &known);
     }
     resources::whole::validate(spec, path, errors);
     if let Some(overhead) = &spec.overhead {
@@ -83,19 +88,8 @@ fn hostname(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             errors.push(FieldError::forbidden(&field, detail));
         }
     }
-    if name.len() > HOSTNAME_BYTES {
-        errors.push(FieldError::too_long(&field, HOSTNAME_BYTES));
-    }
-    validation::each(errors, &field, name, format::dns_subdomain(name));
-}
-
-fn one_of(text: Option<&str>, known: &[&str], field: &Path<'_>, errors: &mut Errors) {
-    let text = text.unwrap_or("");
-    if text.is_empty() {
-        errors.push(FieldError::required(field, ""));
-    } else if !known.contains(&text) {
-        errors.push(FieldError::not_supported(field, text, known));
-    }
+    errors.check_length(&field, name, HOSTNAME_BYTES);
+    errors.check_format(&field, name, format::dns_subdomain);
 }
 
 fn names(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -122,7 +116,7 @@ fn names(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     ];
     for (name, text, rule) in rules {
         if let Some(text) = text {
-            validation::each(errors, &path.child(name), text, rule(text));
+            errors.check_format(&path.child(name), text, rule);
         }
     }
 }
@@ -169,12 +163,7 @@ fn dns(config: Option<&PodDNSConfig>, policy: Option<&str>, path: &Path<'_>, err
         errors.push(FieldError::invalid(&field, servers, detail));
     }
     for (index, server) in servers.iter().enumerate() {
-        validation::each(
-            errors,
-            &field.index(index),
-            server,
-            format::ip_address(server),
-        );
+        errors.check_format(&field.index(index), server, format::ip_address);
     }
     let field = path.child("searches");
     let searches = config.searches.as_deref().unwrap_or_default();
@@ -191,8 +180,7 @@ fn dns(config: Option<&PodDNSConfig>, policy: Option<&str>, path: &Path<'_>, err
     for (index, search) in searches.iter().enumerate() {
         if search != "." {
             let name = search.strip_suffix('.').unwrap_or(search);
-            let problems = format::search_domain(name);
-            validation::each(errors, &field.index(index), name, problems);
+            errors.check_format(&field.index(index), name, format::search_domain);
         }
     }
     let field = path.child("options");
@@ -210,11 +198,10 @@ fn gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("readinessGates");
     for (index, gate) in spec.readiness_gates.iter().flatten().enumerate() {
         let name = gate.condition_type.as_str();
-        validation::each(
-            errors,
+        errors.check_format(
             &field.index(index).child("conditionType"),
             name,
-            format::qualified_name(name),
+            format::qualified_name,
         );
     }
     let field = path.child("schedulingGates");
@@ -222,12 +209,7 @@ fn gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let mut seen = BTreeSet::new();
     for (index, gate) in gates.iter().enumerate() {
         let path = field.index(index);
-        validation::each(
-            errors,
-            &path,
-            &gate.name,
-            format::qualified_name(&gate.name),
-        );
+        errors.check_format(&path, &gate.name, format::qualified_name);
         if !seen.insert(&gate.name) {
             errors.push(FieldError::duplicate(&path, &gate.name));
         }
@@ -238,20 +220,10 @@ fn host_aliases(aliases: &[HostAlias], path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("hostAliases");
     for (index, alias) in aliases.iter().enumerate() {
         let path = field.index(index);
-        validation::each(
-            errors,
-            &path.child("ip"),
-            &alias.ip,
-            format::ip_address(&alias.ip),
-        );
+        errors.check_format(&path.child("ip"), &alias.ip, format::ip_address);
         let names = path.child("hostnames");
         for (index, name) in alias.hostnames.iter().flatten().enumerate() {
-            validation::each(
-                errors,
-                &names.index(index),
-                name,
-                format::dns_subdomain(name),
-            );
+            errors.check_format(&names.index(index), name, format::dns_subdomain);
         }
     }
 }

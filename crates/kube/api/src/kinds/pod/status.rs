@@ -1,5 +1,6 @@
 //! The rules for a pod's status, which its node writes.
 
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use std::collections::BTreeMap;
@@ -25,15 +26,14 @@ pub(super) fn validate(pod: &Pod, errors: &mut Errors) {
         let name = condition.type_.as_str();
         generation(condition.observed_generation, &path, errors);
         if !CONDITIONS.contains(&name) {
-            let problems = format::qualified_name(name);
-            validation::each(errors, &path.child("Type"), name, problems);
+            errors.check_format(&path.child("Type"), name, format::qualified_name);
         }
     }
     generation(status.observed_generation, &path, errors);
     let name = status.nominated_node_name.as_deref().unwrap_or("");
     if !name.is_empty() {
         let field = path.child("nominatedNodeName");
-        validation::each(errors, &field, name, format::dns_subdomain(name));
+        errors.check_format(&field, name, format::dns_subdomain);
     }
     addresses(status, &path, errors);
     super::claims::validate_status(pod, errors);
@@ -59,8 +59,7 @@ fn addresses(status: &PodStatus, path: &Path<'_>, errors: &mut Errors) {
 /// One address, or one of each family.
 fn pair(addresses: &[&str], field: &Path<'_>, errors: &mut Errors) {
     for (index, address) in addresses.iter().enumerate() {
-        let problems = format::ip_address(address);
-        validation::each(errors, &field.index(index), address, problems);
+        errors.check_format(&field.index(index), address, format::ip_address);
     }
     let is_v4 = |address: &&str| address.parse::<IpAddr>().is_ok_and(|ip| ip.is_ipv4());
     let fours = addresses.iter().filter(|address| is_v4(address)).count();

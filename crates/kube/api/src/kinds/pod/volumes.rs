@@ -1,8 +1,9 @@
 //! Volumes and the mounts that use them.
 
 use super::{env, projected};
+use crate::kinds::checks::Checks as _;
 use crate::kinds::{in_tree, metadata, storage, volume_claim};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     CSIVolumeSource, Container, DownwardAPIVolumeFile, KeyToPath, NFSVolumeSource, PodSpec, Volume,
     VolumeMount,
@@ -118,11 +119,7 @@ pub(super) fn own_claims(pod: &str, spec: &PodSpec, errors: &mut Errors) {
 
 fn volume(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     let name = path.child("name");
-    if volume.name.is_empty() {
-        errors.push(FieldError::required(&name, ""));
-    } else {
-        validation::each(errors, &name, &volume.name, format::dns_label(&volume.name));
-    }
+    errors.require_format(&name, &volume.name, format::dns_label);
     let sources = sources(volume);
     for more in sources.iter().skip(1) {
         // Kubernetes misspells this path.
@@ -237,10 +234,7 @@ fn elsewhere(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
         }
         let policy = source.pull_policy.as_deref().unwrap_or("");
         let known = ["Always", "IfNotPresent", "Never"];
-        if !known.contains(&policy) {
-            let field = path.child("pullPolicy");
-            errors.push(FieldError::not_supported(&field, policy, &known));
-        }
+        errors.check_choice(&path.child("pullPolicy"), policy, &known);
     }
 }
 
@@ -257,12 +251,7 @@ fn csi(source: &CSIVolumeSource, path: &Path<'_>, errors: &mut Errors) {
             "",
         )),
         // Kubernetes leaves the reference out of this path.
-        Some(name) => validation::each(
-            errors,
-            &path.child("name"),
-            name,
-            format::dns_subdomain(name),
-        ),
+        Some(name) => errors.check_format(&path.child("name"), name, format::dns_subdomain),
     }
 }
 
@@ -299,13 +288,7 @@ pub(in crate::kinds) fn host_path(text: &str, kind: &str, path: &Path<'_>, error
         return;
     }
     no_backsteps(text, &field, errors);
-    if !HOST_PATH_TYPES.contains(&kind) {
-        errors.push(FieldError::not_supported(
-            &path.child("type"),
-            kind,
-            HOST_PATH_TYPES,
-        ));
-    }
+    errors.check_choice(&path.child("type"), kind, HOST_PATH_TYPES);
 }
 
 fn no_backsteps(text: &str, field: &Path<'_>, errors: &mut Errors) {
@@ -437,9 +420,7 @@ fn options(mount: &VolumeMount, container: &Container, path: &Path<'_>, errors: 
     if let Some(text) = propagation {
         let field = path.child("mountPropagation");
         let known = ["Bidirectional", "HostToContainer", "None"];
-        if !known.contains(&text) {
-            errors.push(FieldError::not_supported(&field, text, &known));
-        }
+        errors.check_choice(&field, text, &known);
         let context = container.security_context.as_ref();
         let privileged = context.is_some_and(|context| context.privileged == Some(true));
         if text == "Bidirectional" && !privileged {

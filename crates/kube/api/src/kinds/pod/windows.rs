@@ -1,7 +1,8 @@
 //! The rules for `windowsOptions`. Pontoon's nodes do not act on them.
 
 use super::system::contexts;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::kinds::checks::Checks as _;
+use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{PodSpec, WindowsSecurityContextOptions};
 
 /// Kubernetes' limits.
@@ -54,7 +55,7 @@ fn options(given: Option<&WindowsSecurityContextOptions>, path: &Path<'_>, error
     let Some(given) = given else { return };
     if let Some(name) = &given.gmsa_credential_spec_name {
         let field = path.child("gmsaCredentialSpecName");
-        validation::each(errors, &field, name, format::dns_subdomain(name));
+        errors.check_format(&field, name, format::dns_subdomain);
     }
     if let Some(text) = &given.gmsa_credential_spec
         && !(1..=CREDENTIAL_BYTES).contains(&text.len())

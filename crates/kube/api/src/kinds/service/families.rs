@@ -5,6 +5,7 @@
 //! selector may have any families, because whoever writes its endpoints chooses their addresses.
 
 use super::{has_cluster_ip, is_headless};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::ServiceSpec;
 use std::collections::BTreeSet;
@@ -129,18 +130,13 @@ fn families(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     let mut seen = BTreeSet::new();
     for (index, family) in spec.ip_families.iter().flatten().enumerate() {
         let field = field.index(index);
-        if !FAMILIES.contains(&family.as_str()) {
-            errors.push(FieldError::not_supported(&field, family, FAMILIES));
-        }
+        errors.check_choice(&field, family, FAMILIES);
         if !seen.insert(family) {
             errors.push(FieldError::duplicate(&field, family));
         }
     }
     let known = [SINGLE, PREFER, REQUIRE];
-    if !known.contains(&policy(spec)) {
-        let field = path.child("ipFamilyPolicy");
-        errors.push(FieldError::not_supported(&field, policy(spec), &known));
-    }
+    errors.check_choice(&path.child("ipFamilyPolicy"), policy(spec), &known);
 }
 
 fn family_of(address: &str) -> Option<&'static str> {

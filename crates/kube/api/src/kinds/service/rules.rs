@@ -1,6 +1,7 @@
 //! What may stand in a service.
 
 use super::{has_cluster_ip, is_balanced, is_external, is_headless, needs_health_check};
+use crate::kinds::checks::Checks as _;
 use crate::kinds::metadata;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
@@ -45,7 +46,7 @@ pub(super) fn annotations(service: &Service, errors: &mut Errors) {
         }
         let ranges = ranges.split(',').map(str::trim);
         for range in ranges.filter(|range| !range.is_empty()) {
-            validation::each(errors, &field, range, format::cidr(range));
+            errors.check_format(&field, range, format::cidr);
         }
     }
 }
@@ -78,9 +79,7 @@ pub(super) fn validate(spec: &ServiceSpec, errors: &mut Errors) {
         }
         validation::each(errors, &field.index(index), address, problems);
     }
-    if !TYPES.contains(&kind) {
-        errors.push(FieldError::not_supported(&path.child("type"), kind, TYPES));
-    }
+    errors.check_choice(&path.child("type"), kind, TYPES);
     repeated_ports(spec, &path, errors);
     balancer(spec, &path, errors);
     policies(spec, &path, errors);
@@ -101,11 +100,7 @@ fn external_name(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("externalName");
     let name = spec.external_name.as_deref().unwrap_or("");
     let bare = name.strip_suffix('.').unwrap_or(name);
-    if bare.is_empty() {
-        errors.push(FieldError::required(&field, ""));
-    } else {
-        validation::each(errors, &field, bare, format::dns_subdomain(bare));
-    }
+    errors.require_format(&field, bare, format::dns_subdomain);
 }
 
 fn ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -120,7 +115,7 @@ fn ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
                 errors.push(FieldError::required(&path.child("name"), ""));
             }
         } else {
-            validation::each(errors, &path.child("name"), name, format::dns_label(name));
+            errors.check_format(&path.child("name"), name, format::dns_label);
             if !names.insert(name) {
                 errors.push(FieldError::duplicate(&path.child("name"), name));
             }
@@ -131,27 +126,22 @@ fn ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
 
 fn port(port: &ServicePort, path: &Path<'_>, errors: &mut Errors) {
     let number = |number: i32, name: &str, errors: &mut Errors| {
-        for problem in format::port_number(number.into()) {
-            errors.push(FieldError::invalid(&path.child(name), number, problem));
-        }
+        errors.check_port(&path.child(name), number);
     };
     number(port.port, "port", errors);
     let protocol = port.protocol.as_deref().unwrap_or("");
-    if !PROTOCOLS.contains(&protocol) {
-        let field = path.child("protocol");
-        errors.push(FieldError::not_supported(&field, protocol, PROTOCOLS));
-    }
+    errors.check_choice(&path.child("protocol"), protocol, PROTOCOLS);
     match &port.target_port {
         Some(IntOrString::Int(target)) => number(*target, "targetPort", errors),
         Some(IntOrString::String(name)) => {
             let field = path.child("targetPort");
-            validation::each(errors, &field, name, format::port_name(name));
+            errors.check_format(&field, name, format::port_name);
         }
         None => {}
     }
     if let Some(protocol) = &port.app_protocol {
         let field = path.child("appProtocol");
-        validation::each(errors, &field, protocol, format::qualified_name(protocol));
+        errors.check_format(&field, protocol, format::qualified_name);
     }
 }
 
@@ -220,7 +210,7 @@ fn balancer(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         errors.push(FieldError::forbidden(&field, ONLY_BALANCED));
     }
     for (index, range) in ranges.iter().map(|range| range.trim()).enumerate() {
-        validation::each(errors, &field.index(index), range, format::cidr(range));
+        errors.check_format(&field.index(index), range, format::cidr);
     }
     if spec.allocate_load_balancer_node_ports.is_some() && !balanced {
         let field = path.child("allocateLoadBalancerNodePorts");
@@ -229,7 +219,7 @@ fn balancer(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("loadBalancerClass");
     match &spec.load_balancer_class {
         Some(_) if !balanced => errors.push(FieldError::forbidden(&field, ONLY_BALANCED)),
-        Some(class) => validation::each(errors, &field, class, format::qualified_name(class)),
+        Some(class) => errors.check_format(&field, class, format::qualified_name),
         None => {}
     }
 }
@@ -258,7 +248,7 @@ fn policies(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         .health_check_node_port
         .filter(|_| needs_health_check(spec))
     {
-        crate::kinds::ingress::port_number(port, &field, errors);
+        errors.check_port(&field, port);
     }
     for (name, text, known) in [
         (
@@ -272,9 +262,7 @@ fn policies(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
             DISTRIBUTIONS,
         ),
     ] {
-        if let Some(text) = text.as_deref().filter(|text| !known.contains(text)) {
-            errors.push(FieldError::not_supported(&path.child(name), text, known));
-        }
+        errors.check_optional_choice(&path.child(name), text.as_deref(), known);
     }
 }
 
@@ -347,7 +335,7 @@ pub(super) fn status(service: &Service, errors: &mut Errors) {
         let path = field.index(index);
         let ip = point.ip.as_deref().unwrap_or("");
         if !ip.is_empty() {
-            validation::each(errors, &path.child("ip"), ip, format::ip_address(ip));
+            errors.check_format(&path.child("ip"), ip, format::ip_address);
         }
         let field = path.child("ipMode");
         match point.ip_mode.as_deref() {
