@@ -6,9 +6,7 @@ mod certificates;
 mod token_secrets;
 
 use crate::controller::{Controller, Intent, Plan};
-use pontoon_api::Part;
 use pontoon_objects::access::Issuer;
-use pontoon_state::Object;
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -34,21 +32,6 @@ fn only(write: Intent) -> Plan {
     Plan {
         writes: vec![write],
         ..Plan::default()
-    }
-}
-
-fn update(base: &Arc<Object>, object: Value, part: Part) -> Intent {
-    Intent::Update {
-        base: base.clone(),
-        object,
-        part,
-    }
-}
-
-fn delete(base: &Arc<Object>) -> Intent {
-    Intent::Delete {
-        base: base.clone(),
-        options: Default::default(),
     }
 }
 

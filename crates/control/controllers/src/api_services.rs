@@ -2,7 +2,6 @@
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
-use pontoon_api::deletion::Options;
 use pontoon_api::{Resource as _, reviews};
 use pontoon_custom::definitions;
 use pontoon_objects::Catalogue;
@@ -69,10 +68,7 @@ impl Controller for LocalApiServices {
                 .get(MANAGED)
                 .is_some_and(|how| &**how == "true");
             if missing.remove(&*object.key().name).is_none() && is_ours && !object.meta().deleting {
-                plan.writes.push(Intent::Delete {
-                    base: object.object(),
-                    options: Options::default(),
-                });
+                plan.writes.push(Intent::delete(&object.object()));
             }
         }
         for (name, (kind, is_custom)) in missing {

@@ -9,7 +9,7 @@ mod metrics;
 mod ratio;
 mod target;
 
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::summaries::may_differ;
 use behaviour::History;
 use jiff::Timestamp;
@@ -19,7 +19,7 @@ use k8s_openapi::api::autoscaling::v2::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use metrics::{Meter, Missing};
-use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_api::usage::Reports;
 use pontoon_objects::internal::memory;
 use pontoon_objects::notes::SCALING;
@@ -84,8 +84,7 @@ impl Controller for Autoscaler {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let all = view.of::<HorizontalPodAutoscaler>().list(None);
-        all.map(|it| it.key().clone()).collect()
+        keys_of(view, HorizontalPodAutoscaler::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -115,11 +114,7 @@ impl Controller for Autoscaler {
         look.plan
             .remember(view, SCALING, (base, &mut object), Some(note), context.now);
         if object != before {
-            look.plan.writes.push(Intent::Update {
-                base: base.clone(),
-                object,
-                part: Part::Status,
-            });
+            look.plan.writes.push(Intent::update_status(base, object));
         }
         Ok(look.plan)
     }
@@ -201,8 +196,7 @@ impl Look<'_> {
                 Err(Missing::Failed(why)) => {
                     statuses.push(Default::default());
                     let reason = format!("FailedGet{}Metric", metric.type_);
-                    self.plan
-                        .note(self.base, EventType::Warning, &reason, why.clone());
+                    self.plan.warn(self.base, &reason, why.clone());
                     failure.get_or_insert((reason, why));
                 }
             }
@@ -265,9 +259,8 @@ impl Look<'_> {
             "SucceededRescale",
             &format!("the target was scaled to {replicas}"),
         );
-        self.plan.note(
+        self.plan.tell(
             self.base,
-            EventType::Normal,
             "SuccessfulRescale",
             format!("New size: {replicas}; reason: {why}"),
         );
@@ -286,8 +279,7 @@ impl Look<'_> {
 
     fn fail(&mut self, condition: &str, reason: &str, message: String) {
         self.condition(condition, false, reason, &message);
-        self.plan
-            .note(self.base, EventType::Warning, reason, message);
+        self.plan.warn(self.base, reason, message);
     }
 
     fn condition(&mut self, kind: &str, holds: bool, reason: &str, message: &str) {

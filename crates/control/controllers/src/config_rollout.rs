@@ -4,7 +4,7 @@
 //! the template changes, and the workload's own controller rolls that out. The digests are not in
 //! the template, so a rollback does not start the same rollout again.
 
-use crate::controller::{Context, Controller, EventType, Plan, PlanError};
+use crate::controller::{Context, Controller, Plan, PlanError};
 use crate::deployment;
 use crate::summaries::{RolloutAnnotations, may};
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
@@ -132,9 +132,8 @@ impl Controller for ConfigRollout {
             plan.edit(object, |workload| *workload = next)?;
         }
         if !changed.is_empty() {
-            plan.note(
+            plan.tell(
                 object,
-                EventType::Normal,
                 "ConfigChanged",
                 format!("Rolling pods: {} changed", changed.join(", ")),
             );

@@ -65,18 +65,18 @@ pub trait Controller: Send + Sync + 'static {
     /// The key is planned again with back-off. The message may hold a generated name, so it can
     /// differ each time.
     fn refused(&self, view: &View, key: &Key, _context: &Context<'_>, message: &str) -> Plan {
-        let note = view.get(key).map(|about| EventNote {
-            about: about.clone(),
-            kind: EventType::Warning,
-            reason: "FailedUpdate".into(),
-            message: message.into(),
-            made: None,
-        });
-        Plan {
-            events: note.into_iter().collect(),
-            ..Plan::default()
+        let mut plan = Plan::default();
+        if let Some(about) = view.get(key) {
+            plan.warn(about, "FailedUpdate", message.into());
         }
+        plan
     }
+}
+
+/// The keys of all objects of a resource.
+pub(crate) fn keys_of(view: &View, resource: &str) -> Vec<Key> {
+    let all = view.of_resource(resource).list(None);
+    all.map(|it| it.key().clone()).collect()
 }
 
 /// What a plan may know beside the view.
@@ -160,11 +160,7 @@ impl Plan {
     ) -> Result<(), PlanError> {
         let mut object = base.value()?;
         change(&mut object);
-        self.writes.push(Intent::Update {
-            base: base.clone(),
-            object,
-            part: Part::Main,
-        });
+        self.writes.push(Intent::update(base, object));
         Ok(())
     }
 
@@ -185,13 +181,19 @@ impl Plan {
         let writes = edits.filter_map(|edit| match (edit.before, edit.after) {
             (None, after) => after.map(Intent::Create),
             (Some(base), None) => Some(Intent::Remove(base)),
-            (Some(base), Some(object)) => Some(Intent::Update {
-                base,
-                object,
-                part: Part::Main,
-            }),
+            (Some(base), Some(object)) => Some(Intent::update(&base, object)),
         });
         self.writes.extend(writes);
+    }
+
+    /// Adds a normal event.
+    pub(crate) fn tell(&mut self, about: &Arc<Object>, reason: &str, message: String) {
+        self.note(about, EventType::Normal, reason, message);
+    }
+
+    /// Adds a warning.
+    pub(crate) fn warn(&mut self, about: &Arc<Object>, reason: &str, message: String) {
+        self.note(about, EventType::Warning, reason, message);
     }
 
     /// Adds an event.
@@ -284,6 +286,35 @@ pub enum Intent {
         /// The node's name.
         node: String,
     },
+}
+
+impl Intent {
+    /// Writes an object, apart from its status.
+    pub(crate) fn update(base: &Arc<Object>, object: Value) -> Self {
+        let (base, part) = (base.clone(), Part::Main);
+        Self::Update { base, object, part }
+    }
+
+    /// Writes the status that `object` has.
+    pub(crate) fn update_status(base: &Arc<Object>, object: Value) -> Self {
+        let (base, part) = (base.clone(), Part::Status);
+        Self::Update { base, object, part }
+    }
+
+    /// Deletes an object with its own grace and propagation.
+    pub(crate) fn delete(base: &Arc<Object>) -> Self {
+        let (base, options) = (base.clone(), Options::default());
+        Self::Delete { base, options }
+    }
+
+    /// Evicts a pod with its own grace.
+    pub(crate) fn evict(pod: &Arc<Object>, condition: Value) -> Self {
+        Self::Evict {
+            base: pod.clone(),
+            condition,
+            options: Options::default(),
+        }
+    }
 }
 
 /// An event for the user.

@@ -1,11 +1,10 @@
 //! Definitions of custom resources: their names are accepted, they are established, and their
 //! objects go before they do.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::garbage_collector::{has_finalizer, owner_key, without_finalizer};
 use crate::limits::PLAN_BYTES;
-use pontoon_api::Part;
-use pontoon_api::deletion::{CLEANUP, Options};
+use pontoon_api::deletion::CLEANUP;
 use pontoon_custom::definitions::RESOURCE;
 use pontoon_custom::{Definition, Names};
 use pontoon_objects::Catalogue;
@@ -55,9 +54,7 @@ impl Controller for DefinitionController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(RESOURCE, None)
-            .map(|object| object.key.clone())
-            .collect()
+        keys_of(view, RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -168,11 +165,7 @@ fn status(
         condition["lastTransitionTime"] = timestamp(context.now).into();
         set_condition(&mut value, condition);
     }
-    plan.writes.push(Intent::Update {
-        base: object.clone(),
-        object: value,
-        part: Part::Status,
-    });
+    plan.writes.push(Intent::update_status(object, value));
     // Of two definitions that ask for one name at the same time, only one may get it.
     let wanted: BTreeSet<_> = definition.wanted.claims().map(|(_, claim)| claim).collect();
     let rivals = others.iter().filter(|other| {
@@ -223,10 +216,7 @@ fn delete_content(view: &View, resource: &str) -> Plan {
         .filter(|object| !object.meta.deleting)
         .take(CONTENT)
     {
-        plan.writes.push(Intent::Delete {
-            base: object.clone(),
-            options: Options::default(),
-        });
+        plan.writes.push(Intent::delete(object));
         bytes += object.json.len();
         if bytes > PLAN_BYTES {
             break;

@@ -16,13 +16,12 @@ mod trial;
 pub(crate) use history::{present_hash, template_hash};
 pub(crate) use rollout::resolve;
 
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::ownership::{OwnerKind, OwnerOf, claim, selector};
 use crate::replica_set;
 use crate::summaries::{RolloutAnnotations, may};
 use history::Revisions;
-use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet};
-use pontoon_api::Part;
+use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet, ReplicaSetStatus};
 use pontoon_api::Resource as _;
 use pontoon_api::rollout::STANDING;
 use pontoon_state::{Change, Key, Object, View};
@@ -149,29 +148,21 @@ impl Set {
 
     /// `status.readyReplicas`.
     pub(crate) fn ready(&self) -> i32 {
-        self.set
-            .status
-            .as_ref()
-            .and_then(|status| status.ready_replicas)
-            .unwrap_or(0)
+        self.count(|status| status.ready_replicas)
     }
 
     /// `status.availableReplicas`.
     pub(crate) fn available(&self) -> i32 {
-        self.set
-            .status
-            .as_ref()
-            .and_then(|status| status.available_replicas)
-            .unwrap_or(0)
+        self.count(|status| status.available_replicas)
     }
 
     /// `status.terminatingReplicas`.
     pub(crate) fn terminating(&self) -> i32 {
-        self.set
-            .status
-            .as_ref()
-            .and_then(|status| status.terminating_replicas)
-            .unwrap_or(0)
+        self.count(|status| status.terminating_replicas)
+    }
+
+    fn count(&self, field: fn(&ReplicaSetStatus) -> Option<i32>) -> i32 {
+        self.set.status.as_ref().and_then(field).unwrap_or(0)
     }
 
     pub(crate) fn annotation(&self, name: &str) -> Option<&str> {
@@ -291,10 +282,6 @@ impl<'a> Rollout<'a> {
             == Some("Recreate")
     }
 
-    pub(crate) fn note(&self, plan: &mut Plan, kind: EventType, reason: &str, message: String) {
-        plan.note(self.owner.object, kind, reason, message);
-    }
-
     /// Changes a set's size, with the annotations that go with it.
     pub(crate) fn resize(
         &self,
@@ -315,13 +302,9 @@ impl<'a> Rollout<'a> {
                 "Scaled {direction} replica set {} from {before} to {replicas}",
                 set.object.key.name
             );
-            self.note(plan, EventType::Normal, "ScalingReplicaSet", message);
+            plan.tell(self.owner.object, "ScalingReplicaSet", message);
         }
-        plan.writes.push(Intent::Update {
-            base: set.object.clone(),
-            object: value,
-            part: Part::Main,
-        });
+        plan.writes.push(Intent::update(&set.object, value));
         Ok(())
     }
 

@@ -97,8 +97,3 @@ impl Summary for Readiness {
         Ok(Self::new(&object.content()?))
     }
 }
-
-fn all_claims(view: &View) -> Vec<Key> {
-    let all = view.of::<ResourceClaim>().list(None);
-    all.map(|it| it.key().clone()).collect()
-}

@@ -1,12 +1,12 @@
 //! The status of a PodDisruptionBudget. It is for people and tools: evictions count by themselves.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::workload::time;
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use pontoon_api::{Part, Resource as _};
+use pontoon_api::Resource as _;
 use pontoon_objects::disruption::Budget;
 use pontoon_state::{Change, Key, View};
 
@@ -53,8 +53,7 @@ impl Controller for DisruptionController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let all = view.of::<PodDisruptionBudget>().list(None);
-        all.map(|it| it.key().clone()).collect()
+        keys_of(view, PodDisruptionBudget::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -100,11 +99,7 @@ impl Controller for DisruptionController {
         if status != before {
             let mut object = base.value()?;
             object["status"] = serde_json::to_value(status)?;
-            plan.writes.push(Intent::Update {
-                base: base.clone(),
-                object,
-                part: Part::Status,
-            });
+            plan.writes.push(Intent::update_status(base, object));
         }
         Ok(plan)
     }

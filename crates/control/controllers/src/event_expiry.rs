@@ -3,13 +3,12 @@
 //! A namespace is looked at when the oldest event it had would be due, not whenever one comes.
 //! The Event of a note stays as long as its object.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::limits::PLAN_BYTES;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Event, Namespace};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_objects::notes;
 use pontoon_state::{Change, Key, Object, View};
 use serde::Deserialize;
@@ -63,9 +62,7 @@ impl Controller for EventExpiry {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(Namespace::RESOURCE, None)
-            .map(|object| object.key.clone())
-            .collect()
+        keys_of(view, Namespace::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -91,10 +88,7 @@ impl Controller for EventExpiry {
                 break;
             }
             bytes += event.json.len();
-            plan.writes.push(Intent::Delete {
-                base: event.clone(),
-                options: Options::default(),
-            });
+            plan.writes.push(Intent::delete(event));
         }
         // What did not fit into this plan follows at once.
         let wait = if next.is_zero() {

@@ -5,7 +5,6 @@
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, View};
 use std::time::Duration;
@@ -69,10 +68,7 @@ impl Controller for FinishedPods {
         plan.writes = ended
             .into_iter()
             .take(surplus.min(AT_ONCE))
-            .map(|(_, pod)| Intent::Delete {
-                base: pod.object(),
-                options: Options::default(),
-            })
+            .map(|(_, pod)| Intent::delete(&pod.object()))
             .collect();
         Ok(plan)
     }

@@ -6,8 +6,8 @@ use crate::workload::time;
 use k8s_openapi::api::flowcontrol::v1::{
     FlowSchema, FlowSchemaCondition, PriorityLevelConfiguration,
 };
+use pontoon_api::Resource as _;
 use pontoon_api::flow_control::{self, AUTOUPDATE};
-use pontoon_api::{Part, Resource as _};
 use pontoon_objects::json::items;
 use pontoon_state::records::MEMBERS;
 use pontoon_state::{Change, Key, View, level};
@@ -76,11 +76,7 @@ fn built_in(view: &View) -> Result<Vec<Intent>, PlanError> {
                 && object["spec"] != wanted["spec"]
             {
                 object["spec"] = wanted["spec"].clone();
-                writes.push(Intent::Update {
-                    base: base.clone(),
-                    object,
-                    part: Part::Main,
-                });
+                writes.push(Intent::update(base, object));
             }
         }
     }
@@ -122,11 +118,7 @@ fn conditions(view: &View, context: &Context<'_>) -> Result<Vec<Intent>, PlanErr
         let mut object = base.value()?;
         let others = items(&object["status"]["conditions"]).filter(|it| it["type"] != "Dangling");
         object["status"]["conditions"] = others.cloned().chain([json!(wanted)]).collect();
-        writes.push(Intent::Update {
-            base,
-            object,
-            part: Part::Status,
-        });
+        writes.push(Intent::update_status(&base, object));
     }
     Ok(writes)
 }

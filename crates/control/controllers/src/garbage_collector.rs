@@ -10,7 +10,6 @@
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::{OWNERS_FOLLOWED, PLAN_BYTES};
 use crate::ownership::drop_references;
-use pontoon_api::Part;
 use pontoon_api::deletion::{FOREGROUND, ORPHAN, Options, Propagation};
 use pontoon_api::kind::Scope;
 use pontoon_objects::Catalogue;
@@ -152,11 +151,7 @@ pub(crate) fn without_finalizer(object: &Arc<Object>, name: &str) -> Result<Inte
             metadata.remove("finalizers");
         }
     }
-    Ok(Intent::Update {
-        base: object.clone(),
-        object: value,
-        part: Part::Main,
-    })
+    Ok(Intent::update(object, value))
 }
 
 /// An object in a namespace owns nothing outside of it, whatever a reference says.
@@ -267,11 +262,7 @@ fn waits_for(view: &View, dependent: &Object, owner: &Arc<Object>) -> bool {
 fn without_owners(object: &Arc<Object>, drops: impl Fn(&str) -> bool) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
     drop_references(&mut value, drops);
-    Ok(Intent::Update {
-        base: object.clone(),
-        object: value,
-        part: Part::Main,
-    })
+    Ok(Intent::update(object, value))
 }
 
 /// Deletes a dependent whose owners are all gone; drops the references to gone ones if some are

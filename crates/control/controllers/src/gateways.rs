@@ -3,13 +3,12 @@
 //! Any of these objects can change the status of any other. So the key of statuses is a whole
 //! namespace. The service of a Gateway has the Gateway as its key, because a quota may refuse it.
 
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::{GATEWAY_ADDRESSES, PLAN_BYTES, ROUTES_PER_PLAN};
 use crate::summaries::NodeEntrance;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Service};
-use pontoon_api::deletion::Options;
-use pontoon_api::{Part, Resource as _};
+use pontoon_api::Resource as _;
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
 use pontoon_objects::internal::memory;
 use pontoon_objects::json::{items, meta_text, timestamp};
@@ -158,7 +157,7 @@ fn statuses(view: &View, namespace: &str, now: Timestamp) -> Result<Plan, PlanEr
             if restate(view, (kind, base), report, &shared, now, &mut plan)? {
                 for problem in report.iter().flat_map(|report| &report.problems) {
                     let reason = "InvalidConfiguration";
-                    plan.note(base, EventType::Warning, reason, problem.clone());
+                    plan.warn(base, reason, problem.clone());
                 }
             }
             if plan.writes.len() > written {
@@ -206,11 +205,7 @@ fn restate(
     if next != stored {
         let mut object = base.value()?;
         next.put(&mut object);
-        plan.writes.push(Intent::Update {
-            base: base.clone(),
-            object,
-            part: Part::Status,
-        });
+        plan.writes.push(Intent::update_status(base, object));
     }
     Ok(is_news)
 }
@@ -235,10 +230,8 @@ fn service(view: &View, gateway: &Object) -> Result<Plan, PlanError> {
         let owned = view.of::<Service>().owned_by(&gateway.meta.uid);
         let owned =
             owned.filter(|it| it.meta().labels.contains_key(GATEWAY_LABEL) && !it.meta().deleting);
-        plan.writes.extend(owned.map(|service| Intent::Delete {
-            base: service.object(),
-            options: Options::default(),
-        }));
+        plan.writes
+            .extend(owned.map(|service| Intent::delete(&service.object())));
         return Ok(plan);
     };
     let Some(base) = view.get(&Key::of::<Service>(
@@ -268,11 +261,7 @@ fn service(view: &View, gateway: &Object) -> Result<Plan, PlanError> {
         }
     }
     if object != present {
-        plan.writes.push(Intent::Update {
-            base: base.clone(),
-            object,
-            part: Part::Main,
-        });
+        plan.writes.push(Intent::update(base, object));
     }
     Ok(plan)
 }

@@ -7,7 +7,7 @@
 mod balancer;
 mod stock;
 
-use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::{BALANCER_ADDRESSES, BALANCERS_PER_PLAN};
 use crate::summaries::{Exposure, May as _, NodeEntrance, may};
 use balancer::Balancer;
@@ -16,7 +16,7 @@ use k8s_openapi::api::core::v1::{
     EndpointAddress, EndpointSubset, Endpoints, LoadBalancerIngress, Namespace, Node, PortStatus,
     Service,
 };
-use pontoon_api::{Part, Resource as _, pool};
+use pontoon_api::{Resource as _, pool};
 use pontoon_objects::json::{items, set_condition, timestamp};
 use pontoon_objects::traffic::ports::{self as gateway_ports, GIVEN};
 use pontoon_objects::{notes, pools};
@@ -333,18 +333,10 @@ fn write(
     } else if let Some(Value::Object(annotations)) = service["metadata"].get_mut("annotations") {
         annotations.remove(GIVEN);
     }
-    plan.writes.push(Intent::Update {
-        base: base.clone(),
-        object: service,
-        part: Part::Status,
-    });
-    plan.events.extend(given.err().map(|message| EventNote {
-        about: base,
-        kind: EventType::Warning,
-        reason: FAILED.to_owned(),
-        message,
-        made: None,
-    }));
+    plan.writes.push(Intent::update_status(&base, service));
+    if let Err(message) = given {
+        plan.warn(&base, FAILED, message);
+    }
 }
 
 /// Sets a condition to the addresses or to why there are none, or removes it.

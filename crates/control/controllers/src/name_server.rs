@@ -8,7 +8,6 @@ use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
-use pontoon_api::deletion::Options;
 use pontoon_api::{Resource as _, claim};
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::services::ServiceAddresses;
@@ -100,10 +99,7 @@ fn range(view: &View) -> Result<Option<ServiceAddresses>, PlanError> {
 }
 
 fn delete(base: &Arc<Object>) -> Option<Intent> {
-    (!base.meta.deleting).then(|| Intent::Delete {
-        base: base.clone(),
-        options: Options::default(),
-    })
+    (!base.meta.deleting).then(|| Intent::delete(base))
 }
 
 /// They have the names that kubeadm gives them.

@@ -9,8 +9,8 @@ use crate::limits::PLAN_BYTES;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceCondition, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::{Options, Propagation};
-use pontoon_api::{Part, Resource as _};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -74,11 +74,7 @@ impl Controller for NamespaceController {
                 } else {
                     json!({"finalizers": others})
                 };
-                plan.writes.push(Intent::Update {
-                    base: namespace.clone(),
-                    object,
-                    part: Part::Main,
-                });
+                plan.writes.push(Intent::update(namespace, object));
             } else {
                 tell(&mut plan, view, namespace, &resources, context.now)?;
             }
@@ -145,11 +141,7 @@ fn tell(
     }
     let mut value = object.value()?;
     value["status"] = serde_json::to_value(status)?;
-    plan.writes.push(Intent::Update {
-        base: object.clone(),
-        object: value,
-        part: Part::Status,
-    });
+    plan.writes.push(Intent::update_status(object, value));
     Ok(())
 }
 

@@ -19,14 +19,13 @@ mod taints;
 mod timing;
 mod witnesses;
 
-use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::limits::PLAN_BYTES;
 use crate::pod;
 use crate::summaries::may;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use pontoon_api::Part;
 use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
@@ -93,7 +92,7 @@ impl Controller for NodeHealthController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of_nodes(view)
+        keys_of(view, RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -134,11 +133,6 @@ impl Controller for NodeHealthController {
     }
 }
 
-fn keys_of_nodes(view: &View) -> Vec<Key> {
-    let nodes = view.list(RESOURCE, None);
-    nodes.map(|node| node.key.clone()).collect()
-}
-
 fn wake_node(change: &Change, wake: &mut dyn FnMut(Key)) {
     let key = &change.object().key;
     if &*key.resource == RESOURCE {
@@ -158,11 +152,7 @@ fn write_condition(
     // Scripts take the last condition for Ready.
     let all: Vec<_> = condition.into_iter().chain(others.cloned()).collect();
     object["status"]["conditions"] = all.into();
-    Ok(Intent::Update {
-        base: node.clone(),
-        object,
-        part: Part::Status,
-    })
+    Ok(Intent::update_status(node, object))
 }
 
 /// How long a node has been silent under this leadership.
@@ -229,18 +219,12 @@ fn mark_unknown(
     }
     let mut value = object.value()?;
     value["status"] = serde_json::to_value(status)?;
-    plan.writes.push(Intent::Update {
-        base: object.clone(),
-        object: value,
-        part: Part::Status,
-    });
-    plan.events.push(EventNote {
-        about: object.clone(),
-        kind: EventType::Warning,
-        reason: "NodeNotReady".into(),
-        message: format!("Node {} status is now: NodeNotReady", object.key.name),
-        made: None,
-    });
+    plan.writes.push(Intent::update_status(object, value));
+    plan.warn(
+        object,
+        "NodeNotReady",
+        format!("Node {} status is now: NodeNotReady", object.key.name),
+    );
     Ok(())
 }
 
@@ -264,13 +248,7 @@ fn unready_pods(
                 "lastProbeTime": null, "lastTransitionTime": now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
             }),
         });
-        plan.events.push(EventNote {
-            about: object.clone(),
-            kind: EventType::Warning,
-            reason: "NodeNotReady".into(),
-            message: "Node is not ready".into(),
-            made: None,
-        });
+        plan.warn(object, "NodeNotReady", "Node is not ready".into());
         bytes += object.json.len();
         if bytes > PLAN_BYTES {
             break;

@@ -9,7 +9,6 @@ use crate::limits::{LEASE_PERIOD, LEASES_PER_PERIOD, LEASES_PER_PLAN};
 use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::api::core::v1::{Namespace, Node};
-use pontoon_api::Part;
 use pontoon_api::Resource as _;
 use pontoon_objects::json::namespace_key;
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
@@ -86,11 +85,7 @@ impl Controller for NodeLeases {
         let seconds = period.cast_signed() * RENEWALS;
         for (_, node, lease, heard) in due.into_iter().take(LEASES_PER_PLAN) {
             plan.writes.push(match lease {
-                Some(base) => Intent::Update {
-                    base: base.clone(),
-                    object: renewed(base.value()?, node, heard, seconds),
-                    part: Part::Main,
-                },
+                Some(base) => Intent::update(base, renewed(base.value()?, node, heard, seconds)),
                 None => {
                     let metadata = json!({"namespace": NAMESPACE, "name": &*node.key.name});
                     let new = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata});

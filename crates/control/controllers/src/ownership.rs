@@ -3,13 +3,12 @@
 //! The rules are Kubernetes' `ControllerRefManager`: an owner adopts only while it is not being deleted, and never takes
 //! what another controls.
 
-use crate::controller::{Intent, PlanError};
+use crate::controller::{Intent, PlanError, keys_of};
 use crate::limits::PLAN_BYTES;
 use k8s_openapi::api::core::v1::ResourceQuota;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
     LabelSelector as TypedSelector, OwnerReference,
 };
-use pontoon_api::Part;
 use pontoon_api::selector::LabelSelector;
 use pontoon_state::{Change, Key, Lister, Meta, Object, Owner, Stored, View};
 use serde_json::{Value, json};
@@ -46,9 +45,7 @@ impl OwnerKind {
     }
 
     pub(crate) fn keys(self, view: &View) -> Vec<Key> {
-        view.list(self.resource, None)
-            .map(|object| object.key.clone())
-            .collect()
+        keys_of(view, self.resource)
     }
 
     /// Wakes an owner for a change of itself, of its `dependents`, of one that it may adopt, and of
@@ -228,21 +225,13 @@ pub(crate) fn selected<'a, K: 'a>(
 fn adopt(object: &Arc<Object>, owner: &OwnerOf<'_>) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
     add_reference(&mut value, owner);
-    Ok(Intent::Update {
-        base: object.clone(),
-        object: value,
-        part: Part::Main,
-    })
+    Ok(Intent::update(object, value))
 }
 
 fn release(object: &Arc<Object>, owner: &str) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
     drop_references(&mut value, |uid| uid == owner);
-    Ok(Intent::Update {
-        base: object.clone(),
-        object: value,
-        part: Part::Main,
-    })
+    Ok(Intent::update(object, value))
 }
 
 /// Makes `owner` the controller of an object.

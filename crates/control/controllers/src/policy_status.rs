@@ -1,8 +1,8 @@
 //! The status of a ValidatingAdmissionPolicy tells of expressions that do not fit their kinds.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use k8s_openapi::api::admissionregistration::v1::ValidatingAdmissionPolicy;
-use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_objects::admission::type_warnings;
 use pontoon_state::{Change, Key, View};
 use serde_json::json;
@@ -24,8 +24,7 @@ impl Controller for PolicyStatus {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let all = view.of::<ValidatingAdmissionPolicy>().list(None);
-        all.map(|it| it.key().clone()).collect()
+        keys_of(view, ValidatingAdmissionPolicy::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -39,11 +38,7 @@ impl Controller for PolicyStatus {
             object["status"]["typeChecking"] =
                 json!({"expressionWarnings": type_warnings(view, &object)});
             object["status"]["observedGeneration"] = generation;
-            plan.writes.push(Intent::Update {
-                base,
-                object,
-                part: Part::Status,
-            });
+            plan.writes.push(Intent::update_status(&base, object));
         }
         Ok(plan)
     }

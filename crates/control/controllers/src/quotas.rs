@@ -1,11 +1,11 @@
 //! Counts a ResourceQuota again when objects give something back. Writes charge a quota themselves
 //! ([`pontoon_objects::quota`]), so a burst of creations causes no count.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::summaries::may_differ;
 use k8s_openapi::api::core::v1::{ResourceQuota, ResourceQuotaSpec};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_objects::internal::Quota;
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
 use std::collections::BTreeMap;
@@ -30,8 +30,7 @@ impl Controller for QuotaController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let all = view.of::<ResourceQuota>().list(None);
-        all.map(|it| it.key().clone()).collect()
+        keys_of(view, ResourceQuota::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -47,11 +46,8 @@ impl Controller for QuotaController {
         let status = serde_json::from_value(count.status)?;
         if quota.status != status {
             quota.status = status;
-            plan.writes.push(Intent::Update {
-                base: base.clone(),
-                object: serde_json::to_value(quota)?,
-                part: Part::Status,
-            });
+            plan.writes
+                .push(Intent::update_status(base, serde_json::to_value(quota)?));
         }
         Ok(plan)
     }

@@ -7,9 +7,7 @@
 
 mod spares;
 
-use crate::controller::{
-    Context, Controller, EventNote, EventType, Intent, Plan, PlanError, Requeue,
-};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, Requeue};
 use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS, HEAD_START};
 use crate::node_health::suspicion;
 use crate::ownership::{OwnerKind, claim_among, selector};
@@ -202,7 +200,7 @@ fn plan(
     match (aim.checked_sub(count), refused) {
         _ if object.meta.deleting => {}
         (Some(1..), Some(why)) => failure = Some(why.to_owned()),
-        (_, Some(why)) => plan.note(object, EventType::Warning, "FailedUpdate", why.to_owned()),
+        (_, Some(why)) => plan.warn(object, "FailedUpdate", why.to_owned()),
         (Some(0), None) => {}
         (Some(missing), None) => {
             let pod = workload::pod_of(&owner, &spec.template.clone().unwrap_or_default());
@@ -396,21 +394,11 @@ fn update_status(
     }
     if status != before {
         if let Some(why) = failure.filter(|_| status.conditions != before.conditions) {
-            plan.events.push(EventNote {
-                about: object.clone(),
-                kind: EventType::Warning,
-                reason: FAILED_CREATE.into(),
-                message: format!("Error creating: {why}"),
-                made: None,
-            });
+            plan.warn(object, FAILED_CREATE, format!("Error creating: {why}"));
         }
         let mut value: Value = object.content()?;
         value["status"] = serde_json::to_value(status)?;
-        plan.writes.push(Intent::Update {
-            base: object.clone(),
-            object: value,
-            part: Part::Status,
-        });
+        plan.writes.push(Intent::update_status(object, value));
     }
     Ok(())
 }

@@ -12,7 +12,6 @@ use k8s_openapi::api::apps::v1::ControllerRevision;
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_api::selector::LabelSelector;
 use pontoon_state::{Key, Object};
 use serde_json::json;
@@ -118,10 +117,7 @@ impl History {
             .filter(|revision| !revision.object.meta.deleting && !is_used(revision));
         for revision in unused.skip(limit) {
             if step.has_room_for(&revision.object) {
-                step.plan.writes.push(Intent::Delete {
-                    base: revision.object.clone(),
-                    options: Options::default(),
-                });
+                step.plan.writes.push(Intent::delete(&revision.object));
             }
         }
     }

@@ -3,9 +3,9 @@
 //!
 //! Follows Kubernetes' root-ca-cert-publisher: what somebody deletes or changes is put back.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
-use pontoon_api::{Part, Resource as _};
+use pontoon_api::Resource as _;
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::Record as _;
 use pontoon_state::{Change, Key, View};
@@ -56,8 +56,7 @@ impl Controller for RootCaPublisher {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let all = view.of::<Namespace>().list(None);
-        all.map(|it| it.key().clone()).collect()
+        keys_of(view, Namespace::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -88,11 +87,7 @@ impl Controller for RootCaPublisher {
         let mut value = object.value()?;
         value["data"] = json!(self.data(view));
         value["metadata"]["annotations"][DESCRIPTION] = description();
-        plan.writes.push(Intent::Update {
-            base: object.clone(),
-            object: value,
-            part: Part::Main,
-        });
+        plan.writes.push(Intent::update(object, value));
         Ok(plan)
     }
 }

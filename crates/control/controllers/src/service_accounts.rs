@@ -1,6 +1,6 @@
 //! Every namespace has a ServiceAccount named `default`.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
 use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, View};
@@ -29,8 +29,7 @@ impl Controller for ServiceAccountController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let all = view.of::<Namespace>().list(None);
-        all.map(|it| it.key().clone()).collect()
+        keys_of(view, Namespace::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {

@@ -4,7 +4,6 @@
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::{IPAddress, ParentReference, ServiceCIDR};
-use pontoon_api::deletion::Options;
 use pontoon_api::{Resource as _, claim};
 use pontoon_objects::json::timestamp;
 use pontoon_objects::services::ranges::{self, MANAGED};
@@ -149,8 +148,5 @@ fn address(view: &View, key: &Key) -> Result<Option<Intent>, PlanError> {
     };
     let is_wrong =
         ranges::is_managed(shown) && parent != Some(shown.content::<IPAddress>()?.spec.parent_ref);
-    Ok((is_wrong && !shown.meta.deleting).then(|| Intent::Delete {
-        base: shown.clone(),
-        options: Options::default(),
-    }))
+    Ok((is_wrong && !shown.meta.deleting).then(|| Intent::delete(shown)))
 }

@@ -5,7 +5,7 @@
 //! transaction gives it to the ReplicaSet and evicts the old pod. Otherwise it is deleted. So a
 //! move ends also when the command does not.
 
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::{SUCCESSOR_BUDGET_RETRY, SUCCESSOR_DEADLINE_SECONDS};
 use crate::ownership::{OwnerKind, add_reference, drop_references, selector};
 use crate::workload::Member;
@@ -14,7 +14,6 @@ use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_objects::disruption::{Budget, is_successor};
 use pontoon_objects::summaries::PodSummary;
@@ -68,11 +67,8 @@ impl Controller for SuccessorController {
         };
         if let Some(why) = advance(&mut plan, view, &Member::read(new)?, context.now)? {
             let message = format!("Pod {} takes no other pod's place: {why}", key.name);
-            plan.note(new, EventType::Warning, "MoveAbandoned", message);
-            plan.writes.push(Intent::Delete {
-                base: new.clone(),
-                options: Options::default(),
-            });
+            plan.warn(new, "MoveAbandoned", message);
+            plan.writes.push(Intent::delete(new));
         }
         Ok(plan)
     }
@@ -138,12 +134,11 @@ fn succeed(
         }
     })?;
     let message = format!("Pod {} takes the place of {}", new.key.name, old.key.name);
-    plan.writes.push(Intent::Evict {
-        base: old.clone(),
-        condition: pod::disruption("EvictionByRebalance", &message, now),
-        options: Options::default(),
-    });
+    plan.writes.push(Intent::evict(
+        old,
+        pod::disruption("EvictionByRebalance", &message, now),
+    ));
     plan.writes.push(Intent::Unchanged(set.clone()));
-    plan.note(set, EventType::Normal, "Moved", message);
+    plan.tell(set, "Moved", message);
     Ok(())
 }

@@ -151,8 +151,3 @@ fn possible_users<'a>(
         .map(|pod| Ok((pod, pod.content()?)))
         .collect()
 }
-
-fn keys_of<K: Resource>(view: &View) -> Vec<Key> {
-    let all = view.of::<K>().list(None);
-    all.map(|it| it.key().clone()).collect()
-}

@@ -7,9 +7,7 @@ use crate::pod::{self, Availability};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
-use pontoon_api::Part;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_state::{Key, Object, View};
 use serde::Serialize;
 use std::sync::Arc;
@@ -110,12 +108,7 @@ pub(crate) fn refused(
     let mut plan = Step::new(view, object, context.now, 0)
         .run(decide)
         .unwrap_or_default();
-    plan.note(
-        object,
-        EventType::Warning,
-        "FailedCreate",
-        format!("Error creating: {message}"),
-    );
+    plan.warn(object, "FailedCreate", format!("Error creating: {message}"));
     plan
 }
 
@@ -189,13 +182,11 @@ impl<'a> Step<'a> {
     }
 
     pub(crate) fn tell(&mut self, reason: &str, message: impl Into<String>) {
-        self.plan
-            .note(self.object, EventType::Normal, reason, message.into());
+        self.plan.tell(self.object, reason, message.into());
     }
 
     pub(crate) fn warn(&mut self, reason: &str, message: impl Into<String>) {
-        self.plan
-            .note(self.object, EventType::Warning, reason, message.into());
+        self.plan.warn(self.object, reason, message.into());
     }
 
     /// Writes the workload's status if it has changed.
@@ -207,11 +198,9 @@ impl<'a> Step<'a> {
         if status != before {
             let mut object = self.object.value()?;
             object["status"] = serde_json::to_value(status)?;
-            self.plan.writes.push(Intent::Update {
-                base: self.object.clone(),
-                object,
-                part: Part::Status,
-            });
+            self.plan
+                .writes
+                .push(Intent::update_status(self.object, object));
         }
         Ok(())
     }
@@ -252,13 +241,9 @@ pub(crate) fn create_encoded(plan: &mut Plan, owner: &Arc<Object>, pod: serde_js
 }
 
 pub(crate) fn delete(plan: &mut Plan, owner: &Arc<Object>, pod: &Arc<Object>) {
-    plan.writes.push(Intent::Delete {
-        base: pod.clone(),
-        options: Options::default(),
-    });
-    plan.note(
+    plan.writes.push(Intent::delete(pod));
+    plan.tell(
         owner,
-        EventType::Normal,
         "SuccessfulDelete",
         format!("Deleted pod: {}", pod.key.name),
     );

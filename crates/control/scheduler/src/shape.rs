@@ -281,6 +281,7 @@ impl Shape {
             .map(|owner| owner.uid.clone())
             .next();
         let spread = spec.topology_spread_constraints.iter().flatten();
+        let [towards, away] = required_pods(&affinity, &namespace, &labels);
         Self {
             owner,
             requests: Requests::of(pod, class.map(|class| &class.overhead)),
@@ -289,8 +290,8 @@ impl Shape {
             constraint: Arc::new(constraint(spec, &affinity, class)),
             preferred: preferred(affinity.node_affinity.as_ref()),
             spread: spread.map(|one| Spread::read(one, &labels)).collect(),
-            affinity: required_pods(&affinity, &namespace, &labels),
-            anti_affinity: required_anti(&affinity, &namespace, &labels),
+            affinity: towards,
+            anti_affinity: away,
             preferred_pods: preferred_pods(&affinity, &namespace, &labels),
             namespace,
             labels,
@@ -480,28 +481,16 @@ fn pod_term(term: &PodAffinityTerm, namespace: &str, labels: &BTreeMap<String, S
 
 type PodLabels = BTreeMap<String, String>;
 
-fn required_pods(affinity: &Affinity, namespace: &str, labels: &PodLabels) -> Vec<PodTerm> {
-    let list = affinity.pod_affinity.as_ref();
-    let list = list.and_then(|one| {
-        one.required_during_scheduling_ignored_during_execution
-            .as_ref()
-    });
-    list.into_iter()
-        .flatten()
-        .map(|term| pod_term(term, namespace, labels))
-        .collect()
-}
-
-fn required_anti(affinity: &Affinity, namespace: &str, labels: &PodLabels) -> Vec<PodTerm> {
-    let list = affinity.pod_anti_affinity.as_ref();
-    let list = list.and_then(|one| {
-        one.required_during_scheduling_ignored_during_execution
-            .as_ref()
-    });
-    list.into_iter()
-        .flatten()
-        .map(|term| pod_term(term, namespace, labels))
-        .collect()
+/// The terms of affinity, and those of anti-affinity.
+fn required_pods(affinity: &Affinity, namespace: &str, labels: &PodLabels) -> [Vec<PodTerm>; 2] {
+    let towards = affinity.pod_affinity.as_ref();
+    let away = affinity.pod_anti_affinity.as_ref();
+    let lists = [
+        towards.map(|it| &it.required_during_scheduling_ignored_during_execution),
+        away.map(|it| &it.required_during_scheduling_ignored_during_execution),
+    ];
+    let read = |term| pod_term(term, namespace, labels);
+    lists.map(|list| list.into_iter().flatten().flatten().map(read).collect())
 }
 
 fn preferred_pods(affinity: &Affinity, namespace: &str, labels: &PodLabels) -> Vec<(i64, PodTerm)> {

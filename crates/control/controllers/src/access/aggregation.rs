@@ -1,9 +1,8 @@
 //! A ClusterRole with an `aggregationRule` has the rules of the roles that it selects.
 
-use super::{only, update};
-use crate::controller::{Context, Controller, Plan, PlanError};
+use super::only;
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::rbac::v1::ClusterRole;
-use pontoon_api::Part;
 use pontoon_objects::access::Roles;
 use pontoon_state::{Change, Key, View};
 
@@ -37,6 +36,6 @@ impl Controller for RoleAggregation {
         }
         let mut object = base.value()?;
         object["rules"] = serde_json::to_value(wanted)?;
-        Ok(only(update(base, object, Part::Main)))
+        Ok(only(Intent::update(base, object)))
     }
 }

@@ -1,10 +1,10 @@
 //! Makes the built-in roles and bindings, and puts back what is taken out of them. What was added
 //! stays. A key is a namespace, or the empty name for the cluster: a new cluster needs two writes.
 
-use super::{delete, push, update};
+use super::push;
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::Namespace;
-use pontoon_api::{Part, Resource as _};
+use pontoon_api::Resource as _;
 use pontoon_objects::access::GROUP;
 use pontoon_objects::access::built_in::{AUTOUPDATE, objects};
 use pontoon_objects::json::items;
@@ -62,9 +62,9 @@ impl Controller for BuiltInRoles {
             let mended = mended(stored.clone(), wanted);
             if stored["roleRef"] != wanted["roleRef"] {
                 // The role of a binding cannot be changed, so the binding is made again.
-                plan.writes.push(delete(base));
+                plan.writes.push(Intent::delete(base));
             } else if mended != stored {
-                plan.writes.push(update(base, mended, Part::Main));
+                plan.writes.push(Intent::update(base, mended));
             }
         }
         Ok(plan)

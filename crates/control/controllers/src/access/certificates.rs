@@ -1,15 +1,15 @@
 //! Signs approved requests for client certificates, approves those of nodes that a role entitles,
 //! and removes old requests.
 
-use super::{delete, only, push, update};
-use crate::controller::{Context, Controller, Plan, PlanError};
+use super::{only, push};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::certificates::v1::{
     CertificateSigningRequest, CertificateSigningRequestSpec as Spec,
 };
 use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding};
-use pontoon_api::{Part, Resource as _};
+use pontoon_api::Resource as _;
 use pontoon_objects::User;
 use pontoon_objects::access::{
     Access, Issuer, Request,
@@ -46,8 +46,7 @@ impl Controller for CertificateSigner {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let all = view.of::<CertificateSigningRequest>().list(None);
-        all.map(|it| it.key().clone()).collect()
+        keys_of(view, CertificateSigningRequest::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -63,7 +62,7 @@ impl Controller for CertificateSigner {
         if !settled {
             let (mut object, approved) = (base.value()?, has("Approved"));
             if self.advance(view, &request.spec, approved, &mut object, context.now) {
-                return Ok(only(update(base, object, Part::Status)));
+                return Ok(only(Intent::update_status(base, object)));
             }
         }
         let times = conditions.iter().map(|it| &it.last_update_time);
@@ -72,7 +71,7 @@ impl Controller for CertificateSigner {
         let kept = if settled { KEPT_SETTLED } else { KEPT_OPEN };
         let left = kept - context.now.duration_since(last.unwrap_or(context.now));
         if !left.is_positive() {
-            return Ok(only(delete(base)));
+            return Ok(only(Intent::delete(base)));
         }
         let mut plan = Plan::default();
         plan.look_again(left.min(kept).unsigned_abs());

@@ -2,12 +2,12 @@
 //! Secret. It waits for its account, and once it is filled it is deleted with that account. It
 //! follows a replacement of the cluster's authorities.
 
-use super::{delete, only, update};
-use crate::controller::{Context, Controller, Plan, PlanError};
+use super::only;
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::summaries::{May as _, SecretType, may};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
-use pontoon_api::{Part, Resource as _};
+use pontoon_api::Resource as _;
 use pontoon_objects::access::Issuer;
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::{Member, Record as _, TokenKeys};
@@ -82,7 +82,7 @@ impl Controller for TokenSecrets {
             // A Secret that was copied from another cluster is its user's data.
             let is_ours = !uid.is_empty() && (trusts(&bundle.certificates) || age.is_some());
             return Ok(if is_ours {
-                only(delete(base))
+                only(Intent::delete(base))
             } else {
                 Plan::default()
             });
@@ -102,6 +102,6 @@ impl Controller for TokenSecrets {
         object["metadata"]["annotations"][ACCOUNT_UID] = (*account.meta().uid).into();
         object["data"]["ca.crt"] = BASE64_STANDARD.encode(&bundle.certificates).into();
         object["data"]["namespace"] = BASE64_STANDARD.encode(&*key.namespace).into();
-        Ok(only(update(base, object, Part::Main)))
+        Ok(only(Intent::update(base, object)))
     }
 }

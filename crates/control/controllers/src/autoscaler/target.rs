@@ -7,7 +7,6 @@ use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference as Reference, HorizontalPodAutoscaler,
 };
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::Part;
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::sleep::Sleeper;
 use pontoon_objects::{Catalogue, scale};
@@ -96,11 +95,7 @@ impl Target {
         } = self;
         let scale = json!({"spec": {"replicas": replicas}});
         scale::apply(&place, &mut object, &scale).map_err(|error| error.to_string())?;
-        Ok(Intent::Update {
-            base,
-            object,
-            part: Part::Main,
-        })
+        Ok(Intent::update(&base, object))
     }
 }
 

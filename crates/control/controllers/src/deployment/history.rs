@@ -1,11 +1,9 @@
 //! Which ReplicaSet is which version, and which old ones are kept.
 
-use super::{DESIRED, EventType, MAX, REVISION, Rollout, Set, TEMPLATE_HASH};
+use super::{DESIRED, MAX, REVISION, Rollout, Set, TEMPLATE_HASH};
 use crate::controller::{Intent, Plan, PlanError};
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
-use pontoon_api::Part;
-use pontoon_api::deletion::Options;
 use pontoon_api::rollout::{CONFIG, PROMOTE, ROLLED_BACK, STANDING};
 use pontoon_api::schema::Schema;
 use pontoon_state::{Key, Object, View};
@@ -202,11 +200,7 @@ impl Rollout<'_> {
         if value == before {
             return Ok(true);
         }
-        plan.writes.push(Intent::Update {
-            base: set.object.clone(),
-            object: value,
-            part: Part::Main,
-        });
+        plan.writes.push(Intent::update(&set.object, value));
         if set.revision() < wanted {
             self.restart_deadline(plan, &set.object.key.name)?;
         }
@@ -272,9 +266,8 @@ impl Rollout<'_> {
         plan.writes.push(Intent::Create(set));
         self.restart_deadline(plan, &name)?;
         if replicas > 0 {
-            self.note(
-                plan,
-                EventType::Normal,
+            plan.tell(
+                self.owner.object,
                 "ScalingReplicaSet",
                 format!("Scaled up replica set {name} from 0 to {replicas}"),
             );
@@ -286,11 +279,8 @@ impl Rollout<'_> {
     fn count_collision(&self, plan: &mut Plan, collisions: Option<i32>) -> Result<(), PlanError> {
         let mut value: Value = self.owner.object.content()?;
         value["status"]["collisionCount"] = (collisions.unwrap_or(0) + 1).into();
-        plan.writes.push(Intent::Update {
-            base: self.owner.object.clone(),
-            object: value,
-            part: Part::Status,
-        });
+        plan.writes
+            .push(Intent::update_status(self.owner.object, value));
         Ok(())
     }
 
@@ -324,10 +314,7 @@ impl Rollout<'_> {
                 .and_then(|status| status.observed_generation)
                 >= set.set.metadata.generation;
             if set.actual() == 0 && set.desired() == 0 && observed {
-                plan.writes.push(Intent::Delete {
-                    base: set.object.clone(),
-                    options: Options::default(),
-                });
+                plan.writes.push(Intent::delete(&set.object));
             }
         }
         Ok(())

@@ -1,13 +1,12 @@
 //! What a Deployment says of itself: counts, and the conditions Available and Progressing.
 
 use super::trial::Stage;
-use super::{EventType, REVISION, Revisions, Rollout, Set, annotate};
+use super::{REVISION, Revisions, Rollout, Set, annotate};
 use crate::controller::{Intent, Plan, PlanError};
 use crate::replica_set::REPLICA_FAILURE;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::{DeploymentCondition, DeploymentStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use pontoon_api::Part;
 use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
 
 const PROGRESSING: &str = "Progressing";
@@ -91,11 +90,8 @@ impl Rollout<'_> {
             {
                 annotate(&mut value, ROLLED_BACK, None);
             }
-            plan.writes.push(Intent::Update {
-                base: self.owner.object.clone(),
-                object: value,
-                part: Part::Status,
-            });
+            plan.writes
+                .push(Intent::update_status(self.owner.object, value));
         }
         Ok(())
     }
@@ -306,7 +302,7 @@ impl Rollout<'_> {
             return;
         }
         let message = format!("ReplicaSet \"{name}\" has timed out progressing.");
-        self.note(plan, EventType::Warning, TIMED_OUT, message.clone());
+        plan.warn(self.owner.object, TIMED_OUT, message.clone());
         set(
             conditions,
             PROGRESSING,

@@ -79,16 +79,9 @@ impl Rollout<'_> {
             .and_then(|strategy| strategy.rolling_update.as_ref())
     }
 
-    fn is_rolling(&self) -> bool {
-        self.spec
-            .strategy
-            .as_ref()
-            .is_none_or(|strategy| strategy.type_.as_deref() != Some("Recreate"))
-    }
-
     /// Pods there may be above the wanted number.
     pub(crate) fn max_surge(&self) -> i32 {
-        if !self.is_rolling() {
+        if self.is_recreate() {
             return 0;
         }
         resolve(
@@ -101,7 +94,7 @@ impl Rollout<'_> {
 
     /// Pods that may be unavailable. When both bounds come to nothing, one may, or the rollout could not move.
     pub(crate) fn max_unavailable(&self) -> i32 {
-        if !self.is_rolling() || self.replicas() == 0 {
+        if self.is_recreate() || self.replicas() == 0 {
             return 0;
         }
         let unavailable = resolve(
@@ -120,7 +113,7 @@ impl Rollout<'_> {
     /// The size the new set may have at once.
     fn new_size(&self, revisions: &Revisions<'_>) -> i32 {
         let now = revisions.new.map_or(0, Set::desired);
-        if !self.is_rolling() {
+        if self.is_recreate() {
             return self.replicas();
         }
         let total: i32 = revisions.all().map(Set::desired).sum();

@@ -3,7 +3,7 @@
 //! Nodes make two of the steps: they leave the list of `Asking`, and they tell of a request. The
 //! other steps are here.
 
-use super::{EventType, Revisions, Rollout};
+use super::{Revisions, Rollout};
 use crate::controller::{Plan, PlanError};
 use crate::limits::{SLEEP_CHECK_PERIOD, SLEEP_GATEWAYS};
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentCondition};
@@ -182,7 +182,7 @@ impl Rollout<'_> {
         };
         if stage == Stage::Asleep {
             let message = format!("No request came for {}s", sleep.sleeper.after_seconds);
-            self.note(plan, EventType::Normal, "FellAsleep", message);
+            plan.tell(self.owner.object, "FellAsleep", message);
         }
         write_state(conditions, Some(&State::new(stage, since)));
         Ok(())

@@ -6,7 +6,7 @@
 
 use super::history::without_hash;
 use super::rollout::resolve;
-use super::{EventType, Revisions, Rollout, Set, annotate};
+use super::{Revisions, Rollout, Set, annotate};
 use crate::controller::{Plan, PlanError};
 use crate::pod;
 use crate::workload::count;
@@ -93,9 +93,8 @@ impl Rollout<'_> {
                 return Ok(None);
             }
             if canary.is_none() && is_healthy && self.is_complete(revisions) {
-                self.note(
-                    plan,
-                    EventType::Normal,
+                plan.tell(
+                    self.owner.object,
                     "RevisionGood",
                     format!("Revision {revision} stayed healthy"),
                 );
@@ -105,9 +104,8 @@ impl Rollout<'_> {
             if canary.is_some()
                 && (policy.promoted == Some(revision) || (is_healthy && !policy.is_manual))
             {
-                self.note(
-                    plan,
-                    EventType::Normal,
+                plan.tell(
+                    self.owner.object,
                     "CanaryPromoted",
                     format!("Revision {revision} goes to all pods"),
                 );
@@ -250,7 +248,7 @@ impl Rollout<'_> {
             annotate(deployment, CHANGE_CAUSE, good.annotation(CHANGE_CAUSE));
             annotate(deployment, ROLLED_BACK, Some(&message));
         })?;
-        self.note(plan, EventType::Warning, "RolledBack", message);
+        plan.warn(self.owner.object, "RolledBack", message);
         Ok(())
     }
 }

@@ -2,13 +2,13 @@
 //!
 //! An allocation without the finalizer was not made by a scheduler, and stays.
 
+use super::Claim;
 use super::references::{References, has_claims, living};
-use super::{Claim, all_claims};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::Part;
-use pontoon_api::deletion::Options;
+use pontoon_api::Resource as _;
 use pontoon_api::device_claim::{FINALIZER, is_pod};
 use pontoon_state::{Change, Key, View};
 
@@ -35,7 +35,7 @@ impl Controller for ClaimRelease {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        all_claims(view)
+        keys_of(view, ResourceClaim::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -68,10 +68,7 @@ impl Controller for ClaimRelease {
             && !base.meta.deleting
             && owner.is_some_and(|it| is_done(&it.name, &it.uid))
         {
-            plan.writes.push(Intent::Delete {
-                base,
-                options: Options::default(),
-            });
+            plan.writes.push(Intent::delete(&base));
         }
         Ok(plan)
     }

@@ -3,7 +3,7 @@
 
 use super::references::{Reference, References, has_claims};
 use super::{Claim, Readiness};
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::CLAIMS_PER_POD;
 use crate::ownership::OwnerOf;
 use crate::summaries::{May as _, may_differ};
@@ -111,11 +111,8 @@ impl Controller for PodClaims {
             let all = status.resource_claim_statuses.get_or_insert_default();
             all.retain(|old| made.iter().all(|new| new.name != old.name));
             all.extend(made);
-            plan.writes.push(Intent::Update {
-                base: pod.clone(),
-                object: serde_json::to_value(object)?,
-                part: Part::Status,
-            });
+            plan.writes
+                .push(Intent::update_status(pod, serde_json::to_value(object)?));
         }
         Ok(plan)
     }
@@ -123,7 +120,7 @@ impl Controller for PodClaims {
     fn refused(&self, view: &View, key: &Key, _context: &Context<'_>, message: &str) -> Plan {
         let mut plan = Plan::default();
         if let Some(pod) = view.get(key) {
-            plan.note(pod, EventType::Warning, FAILED, message.into());
+            plan.warn(pod, FAILED, message.into());
         }
         plan
     }
@@ -156,7 +153,7 @@ fn make(
     }
     let Some(stored) = view.of::<ResourceClaimTemplate>().find(namespace, template) else {
         let message = format!("resourceclaimtemplate {template:?} not found");
-        plan.note(pod, EventType::Warning, FAILED, message);
+        plan.warn(pod, FAILED, message);
         return Ok(None);
     };
     let template = stored.content()?.spec;

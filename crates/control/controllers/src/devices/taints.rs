@@ -1,13 +1,13 @@
 //! Taints of devices: they keep new claims away, and `NoExecute` also evicts the pods that use them.
 
+use super::Claim;
 use super::references::living;
-use super::{Claim, all_claims};
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use jiff::Timestamp;
 use k8s_openapi::api::resource::v1::{
     AllocationResult, Device, DeviceTaint, DeviceToleration, ResourceClaim, ResourceSlice,
 };
-use pontoon_api::deletion::Options;
+use pontoon_api::Resource as _;
 use pontoon_api::device_claim::{allocation, consumers, is_pod, results};
 use pontoon_objects::devices::{DeviceId, Inventory};
 use pontoon_state::{Change, Key, View};
@@ -39,12 +39,14 @@ impl Controller for TaintEviction {
         if object.key.is::<ResourceClaim>() {
             wake(object.key.clone());
         } else if object.key.is::<ResourceSlice>() && object.content().is_ok_and(evicts) {
-            all_claims(view).into_iter().for_each(wake);
+            keys_of(view, ResourceClaim::RESOURCE)
+                .into_iter()
+                .for_each(wake);
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        all_claims(view)
+        keys_of(view, ResourceClaim::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -59,19 +61,10 @@ impl Controller for TaintEviction {
         let pods = consumers(&claim.object).iter().filter(|it| is_pod(it));
         let pods = pods.filter_map(|it| living(view, &key.namespace, &it.name, &it.uid));
         for base in pods.filter(|it| !it.meta().deleting).map(|it| it.object()) {
-            plan.note(
-                &base,
-                EventType::Normal,
-                "DeviceTaintManagerEviction",
-                passed.cause.clone(),
-            );
+            plan.tell(&base, "DeviceTaintManagerEviction", passed.cause.clone());
             let condition =
                 crate::pod::disruption("DeletionByDeviceTaintManager", &passed.cause, context.now);
-            plan.writes.push(Intent::Evict {
-                base,
-                condition,
-                options: Options::default(),
-            });
+            plan.writes.push(Intent::evict(&base, condition));
         }
         Ok(plan)
     }

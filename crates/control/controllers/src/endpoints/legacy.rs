@@ -4,9 +4,7 @@ use super::members::{Member, MemberPort, members};
 use super::{selector, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::{Endpoints, Node, Service};
-use pontoon_api::Part;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, View};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -75,10 +73,7 @@ impl Controller for EndpointsController {
                 .is_some_and(|manager| &**manager == MANAGER)
         });
         let Some(object) = view.get(key) else {
-            plan.writes.extend(ours.map(|object| Intent::Delete {
-                base: object.clone(),
-                options: Options::default(),
-            }));
+            plan.writes.extend(ours.map(Intent::delete));
             return Ok(plan);
         };
         let service: Service = object.content()?;
@@ -100,11 +95,7 @@ impl Controller for EndpointsController {
                     &wanted["metadata"]["annotations"],
                 );
                 if after != before {
-                    plan.writes.push(Intent::Update {
-                        base: object.clone(),
-                        object: after,
-                        part: Part::Main,
-                    });
+                    plan.writes.push(Intent::update(object, after));
                 }
             }
         }

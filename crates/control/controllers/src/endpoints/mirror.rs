@@ -6,12 +6,10 @@
 
 use super::slices::{MANAGED_BY, RESOURCE, SERVICE_NAME};
 use super::{SERVICES, selector};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointSubset, Endpoints, Service};
-use pontoon_api::Part;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use std::net::IpAddr;
@@ -54,9 +52,7 @@ impl Controller for MirrorController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(Endpoints::RESOURCE, None)
-            .map(|object| object.key.clone())
-            .collect()
+        keys_of(view, Endpoints::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -85,18 +81,10 @@ impl Controller for MirrorController {
                 after["metadata"][member] = wanted["metadata"][member].clone();
             }
             if after != before {
-                plan.writes.push(Intent::Update {
-                    base: base.clone(),
-                    object: after,
-                    part: Part::Main,
-                });
+                plan.writes.push(Intent::update(base, after));
             }
         }
-        plan.writes
-            .extend(left.into_iter().map(|slice| Intent::Delete {
-                base: slice.clone(),
-                options: Options::default(),
-            }));
+        plan.writes.extend(left.into_iter().map(Intent::delete));
         Ok(plan.only_while(object))
     }
 }

@@ -2,13 +2,11 @@
 
 use super::members::{Member, MemberPort, members};
 use super::{hints, selector, wake_services, wake_services_of_node};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::discovery::v1::{EndpointPort, EndpointSlice};
-use pontoon_api::Part;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, Object, View};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -48,9 +46,7 @@ impl Controller for EndpointSliceController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(super::SERVICES, None)
-            .map(|object| object.key.clone())
-            .collect()
+        keys_of(view, super::SERVICES)
     }
 
     fn is_final(&self, _plan: &Plan) -> bool {
@@ -98,10 +94,7 @@ impl Controller for EndpointSliceController {
                 } else {
                     // Of another service that had this name: it goes, and must not take this one's
                     // endpoints with it.
-                    plan.writes.push(Intent::Delete {
-                        base: slice.clone(),
-                        options: Options::default(),
-                    });
+                    plan.writes.push(Intent::delete(slice));
                 }
             }
         }
@@ -164,10 +157,7 @@ fn arrange(
         arrange_group(plan, owner, service, &ports, members, kept)?;
     }
     for (object, _) in slices.into_values().flatten() {
-        plan.writes.push(Intent::Delete {
-            base: object,
-            options: Options::default(),
-        });
+        plan.writes.push(Intent::delete(&object));
     }
     Ok(())
 }
@@ -221,10 +211,7 @@ fn arrange_group(
         in_use += stay.len();
         let last_resort = at + 1 == count && in_use == 0;
         if stay.is_empty() && !last_resort {
-            plan.writes.push(Intent::Delete {
-                base: object,
-                options: Options::default(),
-            });
+            plan.writes.push(Intent::delete(&object));
             continue;
         }
         change(plan, owner, service, ports, &stay, &object)?;
@@ -250,11 +237,7 @@ fn change(
     {
         after["endpoints"] = wanted["endpoints"].take();
         after["metadata"]["labels"] = wanted["metadata"]["labels"].take();
-        plan.writes.push(Intent::Update {
-            base: object.clone(),
-            object: after,
-            part: Part::Main,
-        });
+        plan.writes.push(Intent::update(object, after));
     }
     Ok(())
 }

@@ -9,7 +9,6 @@ use crate::workload::{self, Step, count, time};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EnvVar, EnvVarSource, ObjectFieldSelector, Pod};
 use pontoon_api::batch;
-use pontoon_api::deletion::Options;
 use serde_json::json;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,11 +88,7 @@ impl Run<'_> {
                 kept += 1;
             } else if step.has_room_for(base) {
                 let condition = json!({"type": DISMISSED, "status": "True", "lastTransitionTime": time(step.now)});
-                step.plan.writes.push(Intent::Evict {
-                    base: base.clone(),
-                    condition,
-                    options: Options::default(),
-                });
+                step.plan.writes.push(Intent::evict(base, condition));
                 step.tell(
                     "SuccessfulDelete",
                     format!("Deleted pod: {}", base.key.name),

@@ -4,11 +4,10 @@
 //! store, so that a new leader goes on with them. (Kubernetes' taint manager has them in memory,
 //! and begins anew after a restart.)
 
-use crate::controller::{EventNote, EventType, Intent, Plan, PlanError};
+use crate::controller::{Intent, Plan, PlanError};
 use crate::pod;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Node, Pod, PodSpec, Taint, Toleration};
-use pontoon_api::deletion::Options;
 use pontoon_scheduler::tolerates;
 use pontoon_state::{Object, View};
 use std::sync::Arc;
@@ -43,22 +42,19 @@ pub(super) fn evict(
         match leaves_in(&pod, &taints, now) {
             None => {}
             Some(wait) if wait.is_zero() => {
-                plan.events.push(EventNote {
-                    about: pod_object.clone(),
-                    kind: EventType::Normal,
-                    reason: "TaintManagerEviction".into(),
-                    message: format!("Marking for deletion Pod {}", pod_object.key.path()),
-                    made: None,
-                });
-                plan.writes.push(Intent::Evict {
-                    base: pod_object.clone(),
-                    condition: pod::disruption(
+                plan.tell(
+                    pod_object,
+                    "TaintManagerEviction",
+                    format!("Marking for deletion Pod {}", pod_object.key.path()),
+                );
+                plan.writes.push(Intent::evict(
+                    pod_object,
+                    pod::disruption(
                         "DeletionByTaintManager",
                         "Taint manager: deleting due to NoExecute taint",
                         now,
                     ),
-                    options: Options::default(),
-                });
+                ));
             }
             Some(wait) => plan.look_again(wait),
         }

@@ -3,8 +3,8 @@
 //!
 //! It is true or absent, and only a few nodes have it at a time. So a mass loss costs a few writes.
 
-use super::{NodeHealth, RESOURCE, keys_of_nodes, silence, wake_node, write_condition};
-use crate::controller::{Context, Controller, Plan, PlanError};
+use super::{NodeHealth, RESOURCE, silence, wake_node, write_condition};
+use crate::controller::{Context, Controller, Plan, PlanError, keys_of};
 use crate::limits::{
     AGENT_SILENCE, AGENT_SILENCE_ALONE, AGENT_SILENCE_NEW_LEADER, SILENT_AGENTS_COUNT,
     SUSPICION_POLL,
@@ -30,7 +30,7 @@ impl Controller for SilenceController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of_nodes(view)
+        keys_of(view, RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {

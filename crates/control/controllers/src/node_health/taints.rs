@@ -6,7 +6,6 @@ use crate::controller::{Intent, PlanError};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Taint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use pontoon_api::Part;
 use pontoon_state::Object;
 use std::sync::Arc;
 
@@ -122,9 +121,5 @@ pub(super) fn write(object: &Arc<Object>, taints: &[Taint]) -> Result<Intent, Pl
     } else if let Some(spec) = value["spec"].as_object_mut() {
         spec.remove("taints");
     }
-    Ok(Intent::Update {
-        base: object.clone(),
-        object: value,
-        part: Part::Main,
-    })
+    Ok(Intent::update(object, value))
 }

@@ -6,8 +6,8 @@
 
 use super::NodeHealth;
 use super::suspicion::{FLAPPING, SUSPECTED, Suspicion, left};
-use super::{keys_of_nodes, silence, wake_node, write_condition};
-use crate::controller::{Context, Controller, EventType, Plan, PlanError};
+use super::{silence, wake_node, write_condition};
+use crate::controller::{Context, Controller, Plan, PlanError, keys_of};
 use crate::limits::{
     FLAP_WINDOW, RETURN_WAIT, RETURN_WAIT_FLAPPING, SUSPICION_POLL, SUSPICION_REVIEW, WITNESS_LEAD,
 };
@@ -43,7 +43,7 @@ impl Controller for SuspicionController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of_nodes(view)
+        keys_of(view, super::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -109,12 +109,7 @@ impl Case<'_> {
              probably off or cut from the network. Its pods get no traffic.",
             accusers.join(", ")
         );
-        self.plan.note(
-            self.node,
-            EventType::Warning,
-            "NodeSuspected",
-            message.clone(),
-        );
+        self.plan.warn(self.node, "NodeSuspected", message.clone());
         self.write(&Suspicion {
             holds: true,
             since: now,
@@ -152,8 +147,7 @@ impl Case<'_> {
     }
 
     fn acquit(&mut self, stored: Suspicion, message: &str) -> Result<(), PlanError> {
-        self.plan
-            .note(self.node, EventType::Normal, "NodeReturned", message.into());
+        self.plan.tell(self.node, "NodeReturned", message.into());
         self.write(&Suspicion {
             holds: false,
             since: self.context.now,

@@ -4,11 +4,10 @@
 //! same room again and evicts nobody else.
 
 use super::{Scheduling, key};
-use crate::controller::{EventNote, EventType, Intent, Plan};
+use crate::controller::{Intent, Plan};
 use crate::limits::{PREEMPTION_NODES, PREEMPTIONS_PER_ROUND};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Pod};
-use pontoon_api::Part;
 use pontoon_api::Resource as _;
 use pontoon_objects::disruption::Budget;
 use pontoon_scheduler::{Decision, PendingPod, Wake, is_pending};
@@ -79,11 +78,7 @@ impl Scheduling {
             };
             let mut plan = evictions(pod, &room, now);
             object["status"]["nominatedNodeName"] = (*room.node).into();
-            plan.writes.push(Intent::Update {
-                base: pod.clone(),
-                object,
-                part: Part::Status,
-            });
+            plan.writes.push(Intent::update_status(pod, object));
             plans.push((pod.key.clone(), plan));
             for victim in room.victims {
                 room.leaving.push(victim.key.path());
@@ -247,18 +242,8 @@ fn evictions(pod: &Object, room: &Room<'_>, now: Timestamp) -> Plan {
     let message = format!("Preempted by pod {} on node {}", pod.meta.uid, room.node);
     for &victim in &room.victims {
         let condition = crate::pod::disruption("PreemptionByScheduler", &message, now);
-        plan.writes.push(Intent::Evict {
-            base: victim.clone(),
-            condition,
-            options: Default::default(),
-        });
-        plan.events.push(EventNote {
-            about: victim.clone(),
-            kind: EventType::Normal,
-            reason: "Preempted".into(),
-            message: message.clone(),
-            made: None,
-        });
+        plan.writes.push(Intent::evict(victim, condition));
+        plan.tell(victim, "Preempted", message.clone());
     }
     plan
 }

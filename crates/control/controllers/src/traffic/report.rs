@@ -6,7 +6,6 @@ use crate::controller::{Intent, Plan, PlanError};
 use crate::limits::EXCUSES_LISTED;
 use k8s_openapi::api::core::v1::ConfigMap;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_objects::routing;
 use pontoon_objects::traffic::ports;
 use pontoon_routes::tenancy::Excuse;
@@ -46,10 +45,7 @@ pub(super) fn plan(view: &View) -> Result<Plan, PlanError> {
             "metadata": {"namespace": NAMESPACE, "name": NAME}, "data": data,
         }))),
         (Some(base), _) if base.meta.deleting => {}
-        (Some(base), true) => plan.writes.push(Intent::Delete {
-            base: base.clone(),
-            options: Options::default(),
-        }),
+        (Some(base), true) => plan.writes.push(Intent::delete(base)),
         (Some(base), false) if base.content::<ConfigMap>()?.data.as_ref() == Some(&data) => {}
         (Some(base), false) => plan.edit(base, |object| object["data"] = json!(data))?,
     }

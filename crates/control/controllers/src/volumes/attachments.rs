@@ -7,7 +7,7 @@
 //!   deleted. Time is no reason: a silent node may still write.
 
 use super::{Claim, Editable, Volume, claim_keys, possible_users, with_claims};
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::ATTACHMENT_WAIT_PERIOD;
 use crate::node_health::NodeHealth;
 use crate::pod;
@@ -15,7 +15,6 @@ use crate::summaries::{Binding, may};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::{CSIDriver, VolumeAttachment};
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::Options;
 use pontoon_api::volume::{self, local};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, ObjectRef, Stored, View};
@@ -128,12 +127,7 @@ fn attach(view: &View, volume: &Volume) -> Result<Plan, PlanError> {
         };
         if let Some(why) = obstacle {
             let message = format!("volume {:?}: {why}", volume.base.key.name);
-            plan.note(
-                &pod.object(),
-                EventType::Warning,
-                "FailedAttachVolume",
-                message,
-            );
+            plan.warn(&pod.object(), "FailedAttachVolume", message);
             plan.look_again(ATTACHMENT_WAIT_PERIOD);
         }
     }
@@ -165,10 +159,7 @@ fn detach(view: &View, attachment: &Attachment) -> Result<Plan, PlanError> {
     }) {
         return Ok(plan);
     }
-    plan.writes.push(Intent::Delete {
-        base: attachment.base.clone(),
-        options: Options::default(),
-    });
+    plan.writes.push(Intent::delete(&attachment.base));
     let node = view.get(&Key::of::<Node>("", attachment.node()));
     plan.writes.extend(node.cloned().map(Intent::Unchanged));
     Ok(plan)

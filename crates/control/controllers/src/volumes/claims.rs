@@ -2,11 +2,11 @@
 
 use super::stock::Stock;
 use super::{
-    BIND_COMPLETED, BOUND_BY_CONTROLLER, Claim, Volume, annotate, claim_keys, hold, kept, keys_of,
+    BIND_COMPLETED, BOUND_BY_CONTROLLER, Claim, Volume, annotate, claim_keys, hold, kept,
     possible_users, provision, with_claims,
 };
 use crate::controller::EventType::{Normal, Warning};
-use crate::controller::{Context, Controller, Plan, PlanError};
+use crate::controller::{Context, Controller, Plan, PlanError, keys_of};
 use crate::summaries::{Binding, May as _, may};
 use k8s_openapi::api::core::v1::{
     Node, PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimCondition, Pod,
@@ -63,7 +63,7 @@ impl Controller for ClaimController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of::<PersistentVolumeClaim>(view)
+        keys_of(view, PersistentVolumeClaim::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {

@@ -1,7 +1,7 @@
 //! The class of local volumes, and the protection of attributes classes.
 
-use super::{Editable, hold, keys_of};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use super::{Editable, hold};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::summaries::{Binding, may};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::{StorageClass, VolumeAttributesClass};
@@ -90,7 +90,7 @@ impl Controller for AttributesProtection {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of::<VolumeAttributesClass>(view)
+        keys_of(view, VolumeAttributesClass::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {

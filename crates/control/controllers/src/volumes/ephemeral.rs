@@ -1,7 +1,7 @@
 //! Generic ephemeral volumes: claims that a pod owns, so that they go with it.
 
 use super::Claim;
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::ownership::OwnerOf;
 use crate::summaries::{May as _, may};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
@@ -77,7 +77,7 @@ impl Controller for EphemeralClaims {
                 Some(_) => {
                     let message =
                         format!("the claim {name:?} exists and was not made for this pod");
-                    plan.note(base, EventType::Warning, "FailedBinding", message);
+                    plan.warn(base, "FailedBinding", message);
                 }
                 None => plan.writes.push(Intent::Create(json!({
                     "apiVersion": "v1",

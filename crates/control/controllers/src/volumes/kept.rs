@@ -8,7 +8,6 @@ use crate::controller::{EventType, Intent, Plan, PlanError};
 use crate::limits::DELETED_DATA_KEPT_SECONDS;
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
-use pontoon_api::deletion::Options;
 use pontoon_api::volume::local;
 use pontoon_objects::json::timestamp;
 use pontoon_objects::volumes::{KEEP_DELETED, KEPT, has_parameter};
@@ -20,7 +19,7 @@ pub(super) fn doom(mut volume: Volume, claim: &Claim) -> Result<Intent, PlanErro
         && !is_ephemeral(claim)
         && !volume.base.meta.deleting;
     if !is_kept {
-        return Ok(delete(volume));
+        return Ok(Intent::delete(&volume.base));
     }
     let status = volume.object.status.get_or_insert_default();
     status.reason = Some(KEPT.to_owned());
@@ -52,7 +51,7 @@ pub(super) fn expire(volume: Volume, since: Timestamp, now: Timestamp) -> Plan {
     if plan.has_waited(since, DELETED_DATA_KEPT_SECONDS, now) {
         let message = "its claim was deleted a day ago, and its data is deleted now";
         plan = volume.tell(EventType::Normal, "VolumeExpired", message);
-        plan.writes.push(delete(volume));
+        plan.writes.push(Intent::delete(&volume.base));
     }
     plan
 }
@@ -60,11 +59,4 @@ pub(super) fn expire(volume: Volume, since: Timestamp, now: Timestamp) -> Plan {
 /// Whether a local volume belonged to an earlier claim with this claim's namespace and name.
 pub(super) fn was_of_namesake(volume: &Volume, claim: &Claim) -> bool {
     local::is_local(&volume.object) && volume.claim_key().as_ref() == Some(&claim.base.key)
-}
-
-fn delete(volume: Volume) -> Intent {
-    Intent::Delete {
-        base: volume.base,
-        options: Options::default(),
-    }
 }

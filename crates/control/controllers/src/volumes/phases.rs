@@ -1,7 +1,7 @@
 //! The life of a volume: available, bound, released, gone.
 
-use super::{BOUND_BY_CONTROLLER, Claim, Volume, hold, kept, keys_of, provision};
-use crate::controller::{Context, Controller, EventType, Plan, PlanError};
+use super::{BOUND_BY_CONTROLLER, Claim, Volume, hold, kept, provision};
+use crate::controller::{Context, Controller, EventType, Plan, PlanError, keys_of};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -44,7 +44,7 @@ impl Controller for VolumeController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of::<PersistentVolume>(view)
+        keys_of(view, PersistentVolume::RESOURCE)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
