@@ -9,6 +9,7 @@ use pontoon_api::Resource as _;
 use pontoon_api::recorder::{Occurrence, Telling};
 use pontoon_objects::Target;
 use pontoon_objects::VerbError;
+use pontoon_objects::internal::is_altered_event;
 use pontoon_objects::json::{fit_type, timestamp};
 use pontoon_objects::{Draft, Drafted, Start, Stop};
 use pontoon_state::{Key, RawJson};
@@ -191,11 +192,34 @@ fn put(draft: &mut Draft<'_>, ready: &Ready) -> Result<Drafted, Stop> {
         event,
         count,
     } = ready;
-    let Ok(current) = draft.current(target) else {
+    let first = || {
         let mut first = event.clone();
         first["count"] = json!(event["count"].as_i64().unwrap_or(1).max(*count));
-        return draft.create(target, first);
+        first
     };
+    let Ok(current) = draft.current(target) else {
+        return draft.create(target, first());
+    };
+    let is_about_claim = event["involvedObject"]["kind"] == "PersistentVolumeClaim";
+    if is_altered_event(&current.value, text(&event["type"]), is_about_claim) {
+        // The name is fixed, so the report replaces all that a client can have written.
+        let mut fresh = target
+            .kind
+            .create(first())
+            .map_err(|it| target.refused(it))?
+            .object;
+        for member in [
+            "uid",
+            "resourceVersion",
+            "creationTimestamp",
+            "deletionTimestamp",
+        ] {
+            if let Some(value) = current.value["metadata"].get(member) {
+                fresh["metadata"][member] = value.clone();
+            }
+        }
+        return Ok(draft.amend(target, &current, fresh)?);
+    }
     let mut counted = current.value.clone();
     counted["count"] = json!(counted["count"].as_i64().unwrap_or(1) + count);
     counted["lastTimestamp"] = json!(timestamp(draft.request.now));

@@ -13,9 +13,10 @@
 //!
 //! Every step sees every write, so it returns at once from those that do not concern it.
 
+mod annotations;
 pub mod claims;
 mod classes;
-mod client_events;
+pub(crate) mod client_events;
 pub mod cluster_defaults;
 mod configured;
 mod critical;
@@ -29,9 +30,7 @@ mod node_paths;
 mod pod_security;
 mod pod_view;
 mod pods;
-mod restart_period;
 mod runtimes;
-mod start_and_sleep;
 mod traffic;
 mod two_writers;
 
@@ -94,8 +93,7 @@ const VALIDATIONS: &[Validation] = &[
     claims::validate,
     devices::validate,
     cluster_defaults::validate,
-    restart_period::validate,
-    start_and_sleep::validate,
+    annotations::validate,
     traffic::validate,
     critical::validate,
     encryption::validate,

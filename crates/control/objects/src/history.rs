@@ -11,6 +11,7 @@
 
 mod attribution;
 mod cascade;
+mod compat;
 mod past;
 mod revive;
 mod runs;
@@ -20,7 +21,8 @@ mod write;
 
 pub use attribution::Attribution;
 pub(crate) use attribution::Recording;
-pub use past::{between, created, objects_at, walk_at};
+pub use compat::objects_at;
+pub use past::{between, created, walk_at};
 pub use runs::{Run, latest, run_at};
 pub use steps::{Conflicts, Deed, Step};
 pub use subjects::Undo;

@@ -2,4 +2,5 @@
 
 pub mod memory;
 
+pub use crate::admission::client_events::is_altered_event;
 pub use crate::quota::rules::Quota;

@@ -168,13 +168,9 @@ fn of_pod(review: &Review<'_>, node: &str, update: Option<[&Pod; 2]>) -> Option<
     if let Some(field) = fixed {
         return Some(format!("may not change {field} of a pod"));
     }
-    let [was, is] = [was, is].map(|it| {
-        json!({"podIP": it.pod_ip, "podIPs": it.pod_ips, "hostIP": it.host_ip, "hostIPs": it.host_ips})
-    });
-    let foreign = addresses::foreign_to_pods(review.view, node, &is, &was);
-    let (field, address) = foreign.first()?;
+    let (field, address) = addresses::first_foreign(review.view, node, [was, is])?;
     Some(format!(
-        "may not report {address} as {field}: it is not an address of the node or of its pod range"
+        "may not report {address:?} as {field}: it is not an address of the node or of its pod range"
     ))
 }
 

@@ -4,10 +4,11 @@
 use crate::limits::{EVENT_SERIES, EVENTS_PAUSE, EVENTS_PER_PROPOSAL, EVENTS_WAITING};
 use crate::metrics;
 use crate::transaction::{seconds, target};
-use k8s_openapi::api::core::v1::Event;
+use k8s_openapi::api::core::v1::{Event, PersistentVolumeClaim};
 use lru::LruCache;
 use pontoon_api::recorder::{Budget, Occurrence, Recorder, Telling};
 use pontoon_controllers::EventNote;
+use pontoon_objects::internal::is_altered_event;
 use pontoon_objects::{Draft, Drafted, NoWebhooks, Origin, Request, Start, Stop, User, Writer};
 use pontoon_state::{Key, Object, Replica, View};
 use pontoon_world::World;
@@ -123,8 +124,10 @@ impl Teller {
             series,
         );
         let known = self.series.get(&series).and_then(|key| {
+            let is_about_claim = about.key.is::<PersistentVolumeClaim>();
+            let is_own = |it: &Value| !is_altered_event(it, note.kind.as_str(), is_about_claim);
             let pending = events.remove(key);
-            let event = pending.or_else(|| view.get(key)?.value().ok())?;
+            let event = pending.or_else(|| view.get(key)?.value().ok().filter(is_own))?;
             Some((key.clone(), event))
         });
         let (key, mut event) = known.unwrap_or_else(|| {

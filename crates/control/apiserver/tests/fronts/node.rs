@@ -469,6 +469,50 @@ async fn conditions_change_by_heartbeat_and_events_count_up() {
 }
 
 #[tokio::test]
+async fn a_fresh_report_replaces_an_event_that_a_client_changed() {
+    let (server, front) = cluster().await;
+    let created = front
+        .create(&pods(), "", "", &pod("p", "n1"), false)
+        .await
+        .unwrap();
+    let mut agent = Agent::start(&server, "n1").await;
+    agent.synced().await;
+    let all = Collection::core("events", "default");
+    let event = json!({
+        "apiVersion": "v1", "kind": "Event", "type": "Warning", "reason": "Failed", "message": "no",
+        "involvedObject": {"kind": "Pod", "namespace": "default", "name": "p", "uid": created["metadata"]["uid"]},
+    });
+    let mut report = async || {
+        let events = vec![bytes::Bytes::from(event.to_string())];
+        agent.send(Up::Events(wire::EventBatch { events })).await;
+        agent
+            .report(&created, json!({"phase": "Running"}), false)
+            .await;
+        agent.acked().await;
+        front
+            .list(&all, &Default::default())
+            .await
+            .unwrap()
+            .items
+            .remove(0)
+    };
+    let mut stored = report().await;
+    // A client's Normal event gets no mark.
+    for forged_type in ["Warning", "Normal"] {
+        stored["type"] = json!(forged_type);
+        stored["reason"] = json!("Forged");
+        stored["count"] = json!(99);
+        let name = stored["metadata"]["name"].as_str().unwrap();
+        front.update(&all, name, "", &stored).await.unwrap();
+        stored = report().await;
+        assert_eq!([&stored["type"], &stored["reason"]], ["Warning", "Failed"]);
+        assert_eq!(stored["count"], 1);
+        assert!(stored["metadata"]["annotations"].is_null(), "{stored}");
+    }
+    assert_eq!(report().await["count"], 2);
+}
+
+#[tokio::test]
 async fn the_time_of_a_transition_changes_only_with_the_status() {
     let (server, front) = cluster().await;
     let created = front

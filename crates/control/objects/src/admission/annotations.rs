@@ -1,11 +1,16 @@
-//! Checks the annotations for start order and sleep. A wrong value is refused. A wrong place or a
-//! near misspelling gets a warning.
+//! Checks Pontoon's annotations that a client adds or changes. A wrong value is refused. For start
+//! order and sleep, a wrong place or a near misspelling gets a warning.
+//!
+//! Controllers only carry out stored templates, which may be older than a rule.
+
+mod durations;
 
 use super::pod_view::PodView;
 use crate::limits::MISSPELLING_EDITS;
 use crate::outline::Metadata;
 use crate::typed::Lazy;
 use crate::{Origin, Review, Stop, Target, VerbError};
+use k8s_openapi::Resource as _;
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{Pod, PodTemplate};
 use pontoon_api::FieldError;
@@ -35,11 +40,21 @@ fn annotations<'a>(
             "spec.jobTemplate.",
             job.and_then(|it| it.annotations.as_ref()),
         );
-        add("spec.jobTemplate.spec.template.", of_pod);
-    } else if !target.is_kind::<Pod>() && !target.is_kind::<PodTemplate>() {
-        add("spec.template.", of_pod);
+    }
+    if !target.is_kind::<Pod>() {
+        add(place_of_pod(target), of_pod);
     }
     Ok(all)
+}
+
+/// The path to the metadata of the pod or its template, in a kind that has one.
+fn place_of_pod(target: &Target) -> &'static str {
+    match target.descriptor().plural {
+        Pod::URL_PATH_SEGMENT => "",
+        PodTemplate::URL_PATH_SEGMENT => "template.",
+        CronJob::URL_PATH_SEGMENT => "spec.jobTemplate.spec.template.",
+        _ => "spec.template.",
+    }
 }
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
@@ -49,14 +64,27 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     };
     let (target, mut errors) = (review.target, Vec::new());
     let pod = PodView::within(&review.typed_new, target)?;
+    let pod_place = pod.map(|_| place_of_pod(target));
     let pod = pod.filter(|_| !target.is_kind::<PodTemplate>());
     let old = annotations(target, review.old, &review.typed_old)?;
     let new = annotations(target, Some(object), &review.typed_new)?.into_iter();
     // What is stored already must not keep anybody from changing something else.
     for ((place, name), text) in new.filter(|(key, text)| old.get(key) != Some(text)) {
-        let may_sleep = place.is_empty() && review.writes("apps", "deployments");
+        let is_of_deployment = place.is_empty() && review.writes("apps", "deployments");
         let field = || format!("{place}metadata.annotations[{name}]");
-        match check(name, text, pod, may_sleep) {
+        let duration = if is_of_deployment {
+            durations::of_deployment(review.view, name, text)
+        } else if pod_place == Some(place) {
+            durations::of_pod(review.view, name, text)
+        } else {
+            Ok(())
+        };
+        let checked = match place {
+            // No controller starts the pod of a PodTemplate.
+            "template." => Ok(None),
+            _ => check(name, text, pod, is_of_deployment),
+        };
+        match checked.and_then(|warning| duration.map(|()| warning).map_err(String::from)) {
             Ok(None) => {}
             Ok(Some(why)) => review.warn(format!("{}: it has no effect; {why}", field())),
             Err(why) => errors.push(FieldError::invalid(&Path::new(&field()), text, why)),

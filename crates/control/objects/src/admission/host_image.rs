@@ -283,4 +283,4 @@ fn referred<'a>(review: &Review<'a>, version: &str, kind: &str, name: &str) -> O
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -32,20 +32,7 @@ pub fn between(
 /// The objects of a resource with all changes of people after a time taken back, in the order of
 /// their keys. What controllers did meanwhile stays, but objects that they made since are left out.
 /// The second list has the objects that existed, and were too large to be kept.
-///
-/// # Errors
-/// [`KvError`] when the store cannot be read.
-pub fn objects_at(
-    journal: &Journal,
-    view: &View,
-    collection: (&str, Option<&str>),
-    time: i64,
-) -> Result<(Vec<Arc<Object>>, Vec<Key>), KvError> {
-    let (objects, lost) = walk_at(journal, view, collection, time, &|_| true)?;
-    Ok((objects.collect(), lost))
-}
-
-/// As [`objects_at`], for the wanted keys. It unpacks each object when that is taken.
+/// Both have only the wanted keys. It unpacks each object when that is taken.
 ///
 /// # Errors
 /// [`KvError`] when the store cannot be read.

@@ -1,16 +1,21 @@
 //! The addresses that a node may report for itself and for its pods. Routes, services and network
 //! policies go by them, so a false one draws the traffic of others.
 
+mod compat;
+
+pub use compat::foreign_to_pods;
+
 use super::labels::is_other_node;
 use crate::Request;
 use crate::json::items;
-use crate::outline;
+use crate::outline::{self, Lenient, List, Text};
 use crate::summaries::NodeSummary;
 use crate::traffic::ServiceAddresses;
 use ipnet::{IpNet, Ipv4Net};
-use k8s_openapi::api::core::v1::{Node, NodeSpec, Service};
+use k8s_openapi::api::core::v1::{Node, NodeSpec, PodStatus, Service};
 use pontoon_state::records::{self, Wish};
 use pontoon_state::{DecodeError, View};
+use serde::Deserialize;
 use serde_json::Value;
 use std::net::{IpAddr, SocketAddr};
 
@@ -29,6 +34,20 @@ pub struct Claimant<'a> {
     /// Addresses that its connection shows to be its machine's. It may share these with a server
     /// or a node on the same machine, and take them from a node that had them before.
     pub proven: Vec<IpAddr>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, bound = "'de: 'a")]
+struct Status<'a> {
+    addresses: List<Address<'a>>,
+}
+
+/// An entry of `status.addresses`, which no kind may have checked.
+#[derive(Default, PartialEq, Deserialize)]
+#[serde(default, bound = "'de: 'a")]
+struct Address<'a> {
+    address: Text<'a>,
+    r#type: Lenient<Option<&'a str>>,
 }
 
 impl<'a> Claimant<'a> {
@@ -52,26 +71,27 @@ impl<'a> Claimant<'a> {
         if items(claimed).len() > ADDRESSES {
             refusals.push(format!("more than {ADDRESSES} addresses"));
         }
-        for entry in items(claimed).take(ADDRESSES) {
-            let is_old = items(&self.stored["status"]["addresses"]).any(|old| old == entry);
-            match self.objection(entry, is_old) {
-                None => kept.push(entry.clone()),
-                Some(why) => refusals.push(format!("the address {}, {why}", entry["address"])),
+        let stored: Status<'_> = outline::status(self.stored);
+        for json in items(claimed).take(ADDRESSES) {
+            let entry: Address<'_> = outline::read(json);
+            match self.objection(&entry, stored.addresses.iter().any(|old| **old == entry)) {
+                None => kept.push(json.clone()),
+                Some(why) => refusals.push(format!("the address {:?}, {why}", *entry.address)),
             }
         }
         (kept, refusals)
     }
 
-    fn objection(&self, entry: &Value, is_old: bool) -> Option<String> {
+    fn objection(&self, entry: &Address<'_>, is_old: bool) -> Option<String> {
         if is_old {
             return None;
         }
-        let text = entry["address"].as_str().unwrap_or_default();
+        let text = *entry.address;
         // One spelling for each address lets the search below compare texts.
         let address = text.parse::<IpAddr>().ok();
         match address.filter(|ip| ip.to_canonical().to_string() == text) {
             Some(address) => self.holder(address).map(|it| format!("which is {it}")),
-            None if address.is_some() || entry["type"].as_str()?.ends_with("IP") => {
+            None if address.is_some() || entry.r#type.0?.ends_with("IP") => {
                 Some("which is not an IP address in its shortest form".into())
             }
             None => is_other_node(self.view, self.node, text)
@@ -130,29 +150,26 @@ pub fn hosts(member: &records::Member) -> impl Iterator<Item = IpAddr> + '_ {
     both.filter_map(|address| Some(address.parse::<SocketAddr>().ok()?.ip()))
 }
 
-/// The new addresses in a pod's status that are neither its node's nor in that node's range, each
-/// with its field: `podIP` or `hostIP`.
-#[must_use]
-pub fn foreign_to_pods<'a>(
+/// The first new address in a pod's status that is neither its node's nor in that node's range, with
+/// its field.
+pub(super) fn first_foreign<'a>(
     view: &View,
     node: &str,
-    status: &'a Value,
-    stored: &Value,
-) -> Vec<(&'static str, &'a Value)> {
-    let mut new = Vec::new();
-    for (one, list) in [("podIP", "podIPs"), ("hostIP", "hostIPs")] {
-        let listed = items(&status[list]).map(|entry| &entry["ip"]);
-        let all = listed.chain([&status[one]]);
-        let is_new =
-            |address: &&Value| !address.is_null() && **address != "" && **address != stored[one];
-        new.extend(all.filter(is_new).map(|address| (one, address)));
-    }
-    if new.is_empty() {
-        return new;
-    }
+    [old, new]: [&'a PodStatus; 2],
+) -> Option<(&'static str, &'a String)> {
     let is_own = may_give_pods(view, node);
-    new.retain(|(_, address)| !address.as_str().is_some_and(&is_own));
-    new
+    let is_foreign = |ip: &String, old: &Option<String>| {
+        !ip.is_empty() && Some(ip) != old.as_ref() && !is_own(ip)
+    };
+    let of_pod = new.pod_ips.iter().flatten().map(|it| &it.ip);
+    let of_host = new.host_ips.iter().flatten().map(|it| &it.ip);
+    let pod = of_pod
+        .chain(&new.pod_ip)
+        .find(|ip| is_foreign(ip, &old.pod_ip));
+    let host = of_host
+        .chain(&new.host_ip)
+        .find(|ip| is_foreign(ip, &old.host_ip));
+    Some("podIP").zip(pod).or(Some("hostIP").zip(host))
 }
 
 /// The test whether an address is a node's own, or in the range of its pods.

@@ -35,7 +35,19 @@ const USUAL: [Port; 2] = [Port::Tcp(80), Port::Tcp(443)];
 /// The addresses that a service got from Pontoon, with commas, or why it got none.
 #[must_use]
 pub fn given(service: &Value) -> Option<&str> {
-    let stated = condition(service).and_then(|it| it["message"].as_str());
+    #[derive(Default, serde::Deserialize)]
+    struct Status<'a> {
+        #[serde(borrow)]
+        conditions: outline::List<Condition<'a>>,
+    }
+    #[derive(Default, serde::Deserialize)]
+    struct Condition<'a> {
+        r#type: &'a str,
+        message: Option<&'a str>,
+    }
+    let all = outline::status::<Status<'_>>(service).conditions;
+    let own = all.iter().find(|it| it.r#type == CONDITION);
+    let stated = own.and_then(|it| it.message);
     stated.or_else(|| Metadata::of(service).annotations.text(GIVEN))
 }
 

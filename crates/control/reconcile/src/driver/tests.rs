@@ -447,6 +447,34 @@ async fn all_events_together_stay_below_their_ceiling_and_the_oldest_go_first() 
 }
 
 #[tokio::test]
+async fn an_event_that_a_client_changed_is_not_counted_up() {
+    let fixture = Fixture::start().await;
+    fixture.config_map("noisy").await;
+    let view = fixture.replica.view();
+    let about = view.find("configmaps", "default", "noisy").unwrap();
+    let events = Events::start(fixture.replica.clone(), World::real());
+    let note = EventNote {
+        about: about.clone(),
+        kind: EventType::Warning,
+        reason: "Trouble".into(),
+        message: "again".into(),
+        made: None,
+    };
+    events.note("tester", note.clone());
+    fixture.until(|view| view.count("events", None) == 1).await;
+    let view = fixture.replica.view();
+    let first = view.list("events", None).next().unwrap();
+    let mut marked = first.value().unwrap();
+    marked["metadata"] = json!({"annotations": {"pontoon/written-by": "client"}});
+    fixture
+        .put("events", "default", &first.key.name, marked)
+        .await;
+    events.note("tester", note);
+    fixture.until(|view| view.count("events", None) == 2).await;
+    fixture.finish().await;
+}
+
+#[tokio::test]
 async fn what_repeats_is_one_event_with_a_count_and_an_object_has_few() {
     let fixture = Fixture::start().await;
     fixture.config_map("noisy").await;

@@ -27,7 +27,7 @@ const KINDS: [&str; 10] = [
 ];
 
 #[derive(Clone, Copy)]
-enum Who {
+pub(in crate::admission) enum Who {
     Administrator,
     Ann,
     Controller,
@@ -35,10 +35,10 @@ enum Who {
 
 use Who::{Administrator, Ann, Controller};
 
-struct Cluster(Arc<Solo>);
+pub(in crate::admission) struct Cluster(pub(in crate::admission) Arc<Solo>);
 
 impl Cluster {
-    fn new() -> Self {
+    pub(in crate::admission) fn new() -> Self {
         Self::with_defaults(&cluster_defaults::first_labels(&Solo::new().view()))
     }
 
@@ -81,7 +81,7 @@ impl Cluster {
         Ok(done.unwrap())
     }
 
-    fn create(&self, who: Who, object: &Value) -> Result<Drafted, String> {
+    pub(in crate::admission) fn create(&self, who: Who, object: &Value) -> Result<Drafted, String> {
         self.write(who, |draft| draft.create(&target(object), object.clone()))
     }
 
@@ -101,7 +101,7 @@ impl Cluster {
         })
     }
 
-    fn change(
+    pub(in crate::admission) fn change(
         &self,
         who: Who,
         object: &Value,
@@ -162,12 +162,12 @@ fn namespace(name: &str, labels: &Value) -> Value {
     object("Namespace", name, json!({"metadata": {"labels": labels}}))
 }
 
-fn running(image: &str) -> Value {
+pub(in crate::admission) fn running(image: &str) -> Value {
     json!({"containers": [{"name": "main", "image": image}]})
 }
 
 /// An object of a kind that holds a pod with this spec.
-fn holder(kind: &str, name: &str, mut spec: Value) -> Value {
+pub(in crate::admission) fn holder(kind: &str, name: &str, mut spec: Value) -> Value {
     if kind.ends_with("Job") {
         spec["restartPolicy"] = "Never".into();
     }
@@ -203,7 +203,7 @@ fn owned(mut object: Value, owner: &Value) -> Value {
 }
 
 #[track_caller]
-fn refused<T: std::fmt::Debug>(result: Result<T, String>, words: &str) {
+pub(in crate::admission) fn refused<T: std::fmt::Debug>(result: Result<T, String>, words: &str) {
     let error = result.unwrap_err();
     assert!(error.contains(words), "{error}");
 }
