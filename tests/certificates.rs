@@ -41,6 +41,14 @@ fn kubectl(servers: &Servers, kubeconfig: &Path, words: &[&str]) -> Output {
     with(servers, &client_program("kubectl"), kubeconfig, words)
 }
 
+/// What kubectl says when its certificate is refused. Go's HTTP/2 client drops the TLS alert if
+/// that arrives before the first request is sent, so this uses HTTP/1.
+fn refusal_of_kubectl(servers: &Servers, kubeconfig: &Path) -> String {
+    let kubectl = client_program("kubectl");
+    let words = ["DISABLE_HTTP2=1", kubectl.to_str().unwrap(), "get", "pods"];
+    with(servers, Path::new("/usr/bin/env"), kubeconfig, &words).failed()
+}
+
 /// Waits until a server's log has a line with all of these words.
 #[track_caller]
 fn logged(servers: &Servers, number: u8, words: &[&str]) {
@@ -109,7 +117,7 @@ fn a_certificate_that_opens_no_door_is_refused_with_words_on_both_sides() {
             );
         }
         assert!(!said.contains("is the cluster running"), "{said}");
-        let said = kubectl(&servers, &file, &["get", "pods"]).failed();
+        let said = refusal_of_kubectl(&servers, &file);
         assert!(said.contains(kubectls), "{name}: {said}");
         logged(
             &servers,
@@ -353,7 +361,7 @@ fn whoever_is_revoked_loses_every_connection_to_every_server_at_once() {
             said.contains("it was revoked: ask an administrator"),
             "{said}"
         );
-        let said = with(&servers, &kubectl, file, &["get", "pods"]).failed();
+        let said = refusal_of_kubectl(&servers, file);
         assert!(said.contains("revoked certificate"), "{said}");
         logged(
             &servers,
