@@ -155,3 +155,11 @@ pub struct Written {
     /// Whether it is new.
     pub created: bool,
 }
+
+/// The namespace that a request means.
+pub(crate) fn or_default(namespace: &str) -> &str {
+    match namespace {
+        "" => "default",
+        named => named,
+    }
+}

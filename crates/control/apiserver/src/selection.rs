@@ -1,5 +1,7 @@
 //! Which objects a list or watch is about: label and field selectors, and the view's index that answers them.
 
+mod compat;
+
 use crate::error::VerbError;
 use crate::limits::SELECTOR_BYTES;
 use crate::request::Target;
@@ -9,7 +11,8 @@ use pontoon_api::selector::{FieldSelector, LabelSelector, SelectorError};
 use pontoon_custom::CustomKind;
 use pontoon_state::{DecodeError, Key, Lister, Meta, Object, Stored, View};
 use serde_json::Value;
-use std::sync::Arc;
+
+pub use compat::metadata;
 
 const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
@@ -143,22 +146,6 @@ impl Selection {
         self.fields.equality(NODE)
     }
 
-    /// Objects of a view that may be selected, behind `after`, in the order of keys: from the narrowest
-    /// index there is. They stay unpacked for a while.
-    pub fn candidates<'a>(
-        &self,
-        view: &'a View,
-        target: &Target,
-        after: Option<&Key>,
-    ) -> Box<dyn Iterator<Item = &'a Arc<Object>> + Send + 'a> {
-        // The name of the resource must live as long as the view, so it comes from an object.
-        let start = Key::new(&target.kind.storage(), "", "");
-        let first = view.stored_after(Some(&start)).next().map(Stored::key);
-        let first = first.filter(|key| key.resource == start.resource);
-        let found = first.map(|key| self.indexed(view.of_resource(&key.resource), target, after));
-        Box::new(found.into_iter().flatten().map(Stored::as_object))
-    }
-
     fn indexed<'a>(
         &self,
         all: Lister<'a>,
@@ -197,10 +184,4 @@ impl Selection {
         }
         Box::new(all.list_after(namespace.as_deref(), after))
     }
-}
-
-/// The `metadata` member of an object.
-#[must_use]
-pub fn metadata(object: &Value) -> &Value {
-    &object["metadata"]
 }

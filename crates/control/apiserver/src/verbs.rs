@@ -28,7 +28,7 @@ mod watch;
 
 use crate::admit::{Admission, Plugin};
 use crate::authorize::Authorizer;
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::fanout::Fanout;
 use crate::limits::{FORECASTS, REVISION_WAIT};
 use crate::planner::Planner;
@@ -249,9 +249,8 @@ pub(crate) fn fit_namespace(target: &Target, body: &mut Value) -> Result<(), Ver
     } else if sent.is_empty() {
         metadata.insert("namespace".into(), target.namespace.clone().into());
     } else if sent != target.namespace {
-        return Err(VerbError::BadRequest(
-            "the namespace of the provided object does not match the namespace sent on the request"
-                .into(),
+        return Err(bad_request(
+            "the namespace of the provided object does not match the namespace sent on the request",
         ));
     }
     Ok(())
@@ -306,7 +305,7 @@ fn report_fields(
             .map(|path| format!("duplicate field \"{path}\"")),
     );
     if validation == FieldValidation::Strict && !problems.is_empty() {
-        return Err(VerbError::BadRequest(format!(
+        return Err(bad_request(format!(
             "{} in version \"{}\" cannot be handled as a {}: strict decoding error: {}",
             resource.kind,
             resource.version,

@@ -1,7 +1,7 @@
 //! Messages to requests, and objects to messages.
 
 use crate::authenticate::Identity;
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::request::{Caller, FieldValidation, REQUEST_ID, Target, WriteOptions, request_id};
 use crate::verbs::{Purpose, Verbs};
 use bytes::Bytes;
@@ -43,7 +43,7 @@ pub(super) async fn target(
     purpose: Purpose,
     sent: Option<wire::Target>,
 ) -> Result<Target, VerbError> {
-    let sent = sent.ok_or_else(|| VerbError::BadRequest("the request needs a target".into()))?;
+    let sent = sent.ok_or_else(|| bad_request("the request needs a target"))?;
     let kind = verbs
         .resolve(purpose, |kinds| {
             kinds
@@ -53,18 +53,15 @@ pub(super) async fn target(
         .await?;
     for part in [&sent.namespace, &sent.name, &sent.subresource] {
         if part.contains(['/', '\0', '%']) {
-            return Err(VerbError::BadRequest(format!("{part:?} is not a name")));
+            return Err(bad_request(format!("{part:?} is not a name")));
         }
     }
     let namespaced = kind.descriptor().scope == Scope::Namespaced;
     if !namespaced && !sent.namespace.is_empty() {
-        return Err(VerbError::BadRequest(format!(
-            "{} have no namespace",
-            sent.resource
-        )));
+        return Err(bad_request(format!("{} have no namespace", sent.resource)));
     }
     if namespaced && sent.namespace.is_empty() && !sent.name.is_empty() {
-        return Err(VerbError::BadRequest(format!(
+        return Err(bad_request(format!(
             "an object of {} needs a namespace",
             sent.resource
         )));
@@ -91,36 +88,32 @@ pub(super) async fn named(
 ) -> Result<Target, VerbError> {
     let target = target(verbs, purpose, sent).await?;
     if target.name.is_empty() {
-        return Err(VerbError::BadRequest(
-            "the request needs the name of an object".into(),
-        ));
+        return Err(bad_request("the request needs the name of an object"));
     }
     Ok(target)
 }
 
 /// Options of a write; fields are checked strictly unless it says otherwise.
-pub(super) fn options(sent: Option<wire::WriteOptions>) -> Result<WriteOptions, VerbError> {
+/// Returns the field manager beside the options.
+pub(super) fn options(
+    sent: Option<wire::WriteOptions>,
+) -> Result<(String, WriteOptions), VerbError> {
     let sent = sent.unwrap_or_default();
     let validation = match sent.field_validation.as_str() {
         "" | "Strict" => FieldValidation::Strict,
         "Warn" => FieldValidation::Warn,
         "Ignore" => FieldValidation::Ignore,
         other => {
-            return Err(VerbError::BadRequest(format!(
+            return Err(bad_request(format!(
                 "field_validation {other:?} is none of \"Strict\", \"Warn\", \"Ignore\""
             )));
         }
     };
-    Ok(WriteOptions {
+    let options = WriteOptions {
         dry_run: sent.dry_run,
         validation,
-    })
-}
-
-/// The field manager of a write; may be empty.
-pub(super) fn manager(sent: Option<&wire::WriteOptions>) -> String {
-    sent.map(|sent| sent.field_manager.clone())
-        .unwrap_or_default()
+    };
+    Ok((sent.field_manager, options))
 }
 
 /// An object that was sent.
@@ -133,8 +126,7 @@ pub(super) fn document(json: &[u8]) -> Result<Document, VerbError> {
             "Request entity too large: limit is {BODY_BYTES}"
         )));
     }
-    decode::json(json)
-        .map_err(|error| VerbError::BadRequest(format!("the object cannot be read: {error}")))
+    decode::json(json).map_err(|error| bad_request(format!("the object cannot be read: {error}")))
 }
 
 /// A kind as a message.

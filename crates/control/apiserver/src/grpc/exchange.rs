@@ -12,7 +12,7 @@ use super::convert;
 use super::door::Shown;
 use crate::audit;
 use crate::authenticate::Identity;
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::gates::Ticket;
 use crate::limits::{EXCHANGE_BYTES, EXCHANGE_CALLS};
 use crate::respond::STATUS_TRAILER;
@@ -144,8 +144,7 @@ fn start(
         }
         .boxed(),
         (Ok(_), None) => {
-            let unknown =
-                VerbError::BadRequest("the call has no verb that this server knows".into());
+            let unknown = bad_request("the call has no verb that this server knows");
             futures::future::ready(Err(unknown.into())).boxed()
         }
     };

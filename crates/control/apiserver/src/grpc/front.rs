@@ -6,6 +6,7 @@ use crate::metrics::Finished;
 use crate::request::Caller;
 use crate::respond;
 use crate::server::ApiServer;
+use crate::verbs::Verbs;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
@@ -14,12 +15,13 @@ pub(super) type Answer<T> = Result<Response<T>, Status>;
 /// Implements each service.
 pub(super) struct Front {
     pub(super) server: Arc<ApiServer>,
+    pub(super) verbs: Arc<Verbs>,
 }
 
 impl Front {
     pub(super) fn of(server: &Arc<ApiServer>) -> Self {
-        let server = server.clone();
-        Self { server }
+        let (server, verbs) = (server.clone(), server.verbs.clone());
+        Self { server, verbs }
     }
 
     /// Runs one request within the limits, and counts it.

@@ -60,11 +60,8 @@ impl ImageTransfers for Front {
         request: Request<Streaming<wire::ImagesRequest>>,
     ) -> Answer<Self::FollowStream> {
         let identity = caller(&request)?.identity;
-        self.server
-            .permit_administration(&identity, "images")
-            .await?;
+        let mut input = self.permitted(request, "images").await?;
         let permit = self.server.gates.watch(&identity)?;
-        let mut input = request.into_inner();
         let first = tokio::time::timeout(TUNNEL_OPEN, input.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no order came"))??;
         let Some(Part::Order(order)) = first.and_then(|first| first.part) else {
@@ -73,12 +70,8 @@ impl ImageTransfers for Front {
             ));
         };
         let node = order.node.clone();
-        let tunnel = self
-            .server
-            .nodes
-            .used_by(&identity)
-            .images(&node, for_node(order)?)
-            .await?;
+        let nodes = self.server.nodes.used_by(&identity);
+        let tunnel = nodes.images(&node, for_node(order)?).await?;
         let updates = async_stream::try_stream! {
             let _permit = permit;
             let (send, mut receive, _open) = tunnel.split();

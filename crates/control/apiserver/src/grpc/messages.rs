@@ -4,7 +4,7 @@
 //! decides: a large message needs an account that has some right, and room in its team's budget.
 
 use crate::authenticate::Identity;
-use crate::error::VerbError;
+use crate::error::{VerbError, status_error};
 use crate::gates::Ticket;
 use crate::limits::{
     BODY_TIMEOUT, MESSAGE_FIELDS, OPEN_MESSAGE_BYTES, OPEN_MESSAGE_TIMEOUT, SMALL_BODY_BYTES,
@@ -143,15 +143,14 @@ impl Guard {
             && !verbs.has_any_right(&verbs.replica.view(), identity)
             && !verbs.has_any_right(&*verbs.replica.read().await?, identity)
         {
-            return Err(VerbError::Status {
-                code: 403,
-                reason: "Forbidden".into(),
-                message: format!(
+            return Err(status_error(
+                403,
+                "Forbidden",
+                format!(
                     "User {:?} has no right to any resource, and cannot send more than {SMALL_BODY_BYTES} bytes",
                     identity.user
                 ),
-                causes: Vec::new(),
-            });
+            ));
         }
         self.ticket.expect_body(self.left).await?;
         self.deadline = Some(Instant::now() + BODY_TIMEOUT);

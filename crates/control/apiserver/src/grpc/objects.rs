@@ -1,12 +1,10 @@
 //! `pontoon.v1.Objects`.
 
-use super::convert::{
-    caller, document, from_json, kind_info, manager, named, object, options, target,
-};
+use super::convert::{caller, document, from_json, kind_info, named, object, options, target};
 use super::demand::{Call, Demand};
 use super::{Answer, Front};
 use super::{exchange, listeners, sets};
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::gates::Holder;
 use crate::gates::Take as _;
 use crate::planner::{Fate, PodForecast};
@@ -30,6 +28,7 @@ use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::objects_server::Objects;
 use std::pin::Pin;
 use tonic::{Code, Request, Response, Status, Streaming};
+use wire::patch_request::Type as PatchType;
 use wire::watch_event::Type;
 
 /// Bytes of one list's answer: the rest is on the next page, whatever limit was asked for.
@@ -74,7 +73,7 @@ impl Front {
         target: &Target,
         json: &[u8],
     ) -> Result<Document, VerbError> {
-        self.server.verbs.permit_verb(caller, verb, target).await?;
+        self.verbs.permit_verb(caller, verb, target).await?;
         document(json)
     }
 
@@ -86,11 +85,10 @@ impl Front {
         if let Some(target) = request.target.take_if(|it| listeners::is_asked(it)) {
             return Box::pin(listeners::get(&self.server, caller, target)).await;
         }
-        let target = named(&self.server.verbs, Purpose::Read, request.target).await?;
+        let target = named(&self.verbs, Purpose::Read, request.target).await?;
         let freshness = freshness(request.at_revision);
         if target.subresource == "scale" {
             return self
-                .server
                 .verbs
                 .get_scale(caller, &target, freshness)
                 .await
@@ -99,12 +97,11 @@ impl Front {
         // The right to a stream, such as `log`, does not open its object.
         let mut parts = target.descriptor().subresources.iter();
         if parts.any(|part| part.name == target.subresource && part.verbs != Verb::STATUS) {
-            self.server
-                .verbs
+            self.verbs
                 .permit_verb(caller, Verb::Get, &target.clone().part(""))
                 .await?;
         }
-        let found = self.server.verbs.get(caller, &target, freshness).await?;
+        let found = self.verbs.get(caller, &target, freshness).await?;
         Ok(object(target.descriptor(), &found))
     }
 
@@ -114,7 +111,7 @@ impl Front {
         request: wire::ListRequest,
     ) -> Result<wire::ListResponse, VerbError> {
         let _turn = self.server.gates.turn_to_list(&caller.identity).await;
-        let target = target(&self.server.verbs, Purpose::Read, request.target).await?;
+        let target = target(&self.verbs, Purpose::Read, request.target).await?;
         let options = ListOptions {
             freshness: freshness(request.at_revision),
             selection: selection(&target, &request.label_selector, &request.field_selector)?,
@@ -123,7 +120,7 @@ impl Front {
             token: Some(request.continue_token).filter(|token| !token.is_empty()),
             bytes: LIST_BYTES,
         };
-        let listed = self.server.verbs.list(caller, &target, &options).await?;
+        let listed = self.verbs.list(caller, &target, &options).await?;
         Ok(wire::ListResponse {
             items: listed
                 .objects
@@ -141,31 +138,25 @@ impl Front {
         caller: &Caller,
         request: wire::PatchRequest,
     ) -> Result<wire::WriteResponse, VerbError> {
-        let target = named(&self.server.verbs, Purpose::Write, request.target).await?;
-        let manager = manager(request.options.as_ref());
-        let options = options(request.options)?;
+        let target = named(&self.verbs, Purpose::Write, request.target).await?;
+        let (manager, options) = options(request.options)?;
         let sent = self
             .decode(caller, Verb::Patch, &target, &request.patch)
             .await?;
-        let patch = match wire::patch_request::Type::try_from(request.r#type) {
-            Ok(wire::patch_request::Type::Json) => PatchBody::Json(sent.value),
-            Ok(wire::patch_request::Type::Merge) => PatchBody::Merge(sent.value),
-            Ok(wire::patch_request::Type::Strategic) => PatchBody::Strategic(sent.value),
-            Ok(
-                how @ (wire::patch_request::Type::Apply | wire::patch_request::Type::ForcedApply),
-            ) => {
+        let patch = match PatchType::try_from(request.r#type) {
+            Ok(PatchType::Json) => PatchBody::Json(sent.value),
+            Ok(PatchType::Merge) => PatchBody::Merge(sent.value),
+            Ok(PatchType::Strategic) => PatchBody::Strategic(sent.value),
+            Ok(how @ (PatchType::Apply | PatchType::ForcedApply)) => {
                 if manager.is_empty() {
-                    return Err(VerbError::BadRequest(
-                        "an apply needs options.field_manager".into(),
-                    ));
+                    return Err(bad_request("an apply needs options.field_manager"));
                 }
-                let mode = if how == wire::patch_request::Type::Apply {
+                let mode = if how == PatchType::Apply {
                     Mode::Careful
                 } else {
                     Mode::Force
                 };
                 let work = self
-                    .server
                     .verbs
                     .apply_patch(caller, &target, sent, mode, &options);
                 return managed_by(manager, work).await.map(written);
@@ -176,14 +167,10 @@ impl Front {
                 ));
             }
         };
-        managed_by(
-            manager,
-            self.server
-                .verbs
-                .patch(caller, &target, patch, sent.duplicates, &options),
-        )
-        .await
-        .map(written)
+        let work = self
+            .verbs
+            .patch(caller, &target, patch, sent.duplicates, &options);
+        managed_by(manager, work).await.map(written)
     }
 
     pub(super) async fn write_over(
@@ -191,18 +178,13 @@ impl Front {
         caller: &Caller,
         request: wire::UpdateRequest,
     ) -> Result<wire::WriteResponse, VerbError> {
-        let target = named(&self.server.verbs, Purpose::Write, request.target).await?;
-        let manager = manager(request.options.as_ref());
-        let options = options(request.options)?;
+        let target = named(&self.verbs, Purpose::Write, request.target).await?;
+        let (manager, options) = options(request.options)?;
         let body = self
             .decode(caller, Verb::Update, &target, &request.json)
             .await?;
-        managed_by(
-            manager,
-            self.server.verbs.update(caller, &target, body, &options),
-        )
-        .await
-        .map(written)
+        let work = self.verbs.update(caller, &target, body, &options);
+        managed_by(manager, work).await.map(written)
     }
 
     pub(super) async fn write_new(
@@ -235,19 +217,17 @@ impl Front {
                 warnings: Vec::new(),
             });
         }
-        let mut target = target(&self.server.verbs, Purpose::Write, request.target).await?;
+        let mut target = target(&self.verbs, Purpose::Write, request.target).await?;
         if target.subresource.is_empty() {
             target.name.clear();
         }
-        let manager = manager(request.options.as_ref());
-        let options = options(request.options)?;
+        let (manager, options) = options(request.options)?;
         let body = self
             .decode(caller, Verb::Create, &target, &request.json)
             .await?;
         match target.subresource.as_str() {
             "binding" => {
-                self.server
-                    .verbs
+                self.verbs
                     .bind(caller, &target, &body.value, &options)
                     .await?;
                 return Ok(wire::WriteResponse::default());
@@ -259,7 +239,6 @@ impl Front {
                     ..DeleteOptions::default()
                 };
                 let evicted = self
-                    .server
                     .verbs
                     .evict(caller, &target, &body.value, delete)
                     .await?;
@@ -272,17 +251,13 @@ impl Front {
             _ => return Err(VerbError::MethodNotAllowed),
         }
         if target.is_namespaced() && target.namespace.is_empty() {
-            return Err(VerbError::BadRequest(format!(
+            return Err(bad_request(format!(
                 "an object of {} needs a namespace",
                 target.resource()
             )));
         }
-        managed_by(
-            manager,
-            self.server.verbs.create(caller, &target, body, &options),
-        )
-        .await
-        .map(written)
+        let work = self.verbs.create(caller, &target, body, &options);
+        managed_by(manager, work).await.map(written)
     }
 
     pub(super) async fn remove(
@@ -290,7 +265,7 @@ impl Front {
         caller: &Caller,
         request: wire::DeleteRequest,
     ) -> Result<wire::DeleteResponse, VerbError> {
-        let target = target(&self.server.verbs, Purpose::Write, request.target).await?;
+        let target = target(&self.verbs, Purpose::Write, request.target).await?;
         if !target.subresource.is_empty() {
             return Err(VerbError::MethodNotAllowed);
         }
@@ -302,7 +277,7 @@ impl Front {
                 "Foreground" => Some(Propagation::Foreground),
                 "Orphan" => Some(Propagation::Orphan),
                 other => {
-                    return Err(VerbError::BadRequest(format!(
+                    return Err(bad_request(format!(
                         "propagation_policy {other:?} is none of \"Background\", \"Foreground\", \"Orphan\""
                     )));
                 }
@@ -312,15 +287,13 @@ impl Front {
             dry_run: request.dry_run,
         };
         if !target.name.is_empty() {
-            let deleted = self.server.verbs.delete(caller, &target, &options).await?;
+            let deleted = self.verbs.delete(caller, &target, &options).await?;
             return Ok(wire::DeleteResponse {
                 objects: vec![from_json(deleted.json)],
             });
         }
         if target.is_namespaced() && target.namespace.is_empty() {
-            return Err(VerbError::BadRequest(
-                "deleting a collection needs a namespace".into(),
-            ));
+            return Err(bad_request("deleting a collection needs a namespace"));
         }
         let selected = ListOptions {
             freshness: Freshness::Newest,
@@ -330,7 +303,6 @@ impl Front {
             bytes: usize::MAX,
         };
         let deleted = self
-            .server
             .verbs
             .delete_collection(caller, &target, &selected, &options)
             .await?;
@@ -347,9 +319,8 @@ impl Front {
         caller: &Caller,
         request: wire::ApplyRequest,
     ) -> Result<wire::PlanResponse, VerbError> {
-        let manager = manager(request.options.as_ref());
-        let options = options(request.options)?;
-        let verbs = &self.server.verbs;
+        let (manager, options) = options(request.options)?;
+        let verbs = &self.verbs;
         let _turn = verbs.turn_to_apply(&request.objects).await;
         let documents = documents(&request.objects)?;
         let work = verbs.plan(caller, documents, &request.default_namespace, &options);
@@ -363,9 +334,8 @@ impl Front {
         caller: &Caller,
         request: wire::ApplyRequest,
     ) -> Result<wire::ApplyResponse, VerbError> {
-        let manager = manager(request.options.as_ref());
-        let options = options(request.options)?;
-        let verbs = &self.server.verbs;
+        let (manager, options) = options(request.options)?;
+        let verbs = &self.verbs;
         let _turn = verbs.turn_to_apply(&request.objects).await;
         let documents = documents(&request.objects)?;
         let work = verbs.apply(caller, documents, &request.default_namespace, &options);
@@ -500,7 +470,7 @@ impl Objects for Front {
     async fn watch(&self, request: Request<wire::WatchRequest>) -> Answer<Self::WatchStream> {
         let caller = caller(&request)?;
         let request = request.into_inner();
-        let mut target = target(&self.server.verbs, Purpose::Read, request.target).await?;
+        let mut target = target(&self.verbs, Purpose::Read, request.target).await?;
         let present = request.from_revision == 0;
         let options = WatchOptions {
             start: match request.from_revision {
@@ -514,7 +484,7 @@ impl Objects for Front {
         };
         target.name.clear();
         let permit = self.server.gates.watch(&caller.identity)?;
-        let mut events = self.server.verbs.watch(&caller, &target, options).await?;
+        let mut events = self.verbs.watch(&caller, &target, options).await?;
         let stopping = self.server.stopping.clone();
         let stream = async_stream::stream! {
             let _permit = permit;
@@ -591,7 +561,7 @@ impl Objects for Front {
         request: Request<Streaming<wire::Calls>>,
     ) -> Answer<Self::ExchangeStream> {
         let identity = caller(&request)?.identity;
-        let (gates, verbs) = (&self.server.gates, &self.server.verbs);
+        let (gates, verbs) = (&self.server.gates, &self.verbs);
         let places = if verbs.has_any_right(&verbs.replica.view(), &identity) {
             (Some(gates.watch(&identity)?), None)
         } else {
@@ -608,11 +578,10 @@ impl Objects for Front {
 
     async fn kinds(&self, request: Request<wire::KindsRequest>) -> Answer<wire::KindsResponse> {
         let identity = caller(&request)?.identity;
-        self.server
-            .verbs
+        self.verbs
             .permit(&identity, &crate::authorize::reading("/apis"))
             .await?;
-        let catalogue = self.server.verbs.catalogue().await;
+        let catalogue = self.verbs.catalogue().await;
         let kinds = catalogue.kinds().map(|kind| kind_info(&*kind)).collect();
         Ok(Response::new(wire::KindsResponse { kinds }))
     }

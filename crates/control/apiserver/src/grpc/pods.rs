@@ -5,7 +5,7 @@ use super::{Answer, Front};
 use crate::error::VerbError;
 use crate::gates::WatchPermit;
 use crate::limits::{ABORT_DELAY, TUNNEL_FRAMES, TUNNEL_OPEN};
-use crate::request::{Caller, Freshness, Target, Verb};
+use crate::request::{Caller, Freshness, Target, Verb, or_default};
 use futures::{Stream, StreamExt as _};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::{Resource as _, kinds};
@@ -42,12 +42,7 @@ impl Front {
             )));
         };
         let (pod, target) = self
-            .pod(
-                &caller,
-                (&start.namespace, &start.pod),
-                Verb::Create,
-                subresource,
-            )
+            .pod(&caller, (&start.namespace, &start.pod), subresource)
             .await?;
         let options = ExecOptions {
             container: start.container,
@@ -55,11 +50,7 @@ impl Front {
             stdin: start.stdin,
             tty: start.tty,
         };
-        let options = self
-            .server
-            .verbs
-            .admit_exec(&caller, &target, options)
-            .await?;
+        let options = self.verbs.admit_exec(&caller, &target, options).await?;
         let nodes = self.server.nodes.used_by(&caller.identity);
         let tunnel = match subresource {
             "attach" => nodes.attach(&pod, options).await?,
@@ -75,23 +66,16 @@ impl Front {
         &self,
         caller: &Caller,
         (namespace, name): (&str, &str),
-        verb: Verb,
         subresource: &str,
     ) -> Result<(Arc<Object>, Target), VerbError> {
         let kind = kinds::by_plural("", "v1", Pod::RESOURCE).ok_or(VerbError::NoSuchResource)?;
-        let namespace = if namespace.is_empty() {
-            "default"
-        } else {
-            namespace
+        let target = Target::new(kind, or_default(namespace), name).part(subresource);
+        let verb = match subresource {
+            "log" => Verb::Get,
+            _ => Verb::Create,
         };
-        let mut target = Target::new(kind, namespace, name);
-        target.subresource = subresource.to_owned();
-        self.server.verbs.permit_verb(caller, verb, &target).await?;
-        let pod = self
-            .server
-            .verbs
-            .get_unchecked(&target, Freshness::Newest)
-            .await?;
+        self.verbs.permit_verb(caller, verb, &target).await?;
+        let pod = self.verbs.get_unchecked(&target, Freshness::Newest).await?;
         Ok((pod, target))
     }
 }
@@ -131,7 +115,7 @@ impl Pods for Front {
         let sent = request.into_inner();
         let permit = self.server.gates.watch(&caller.identity)?;
         let (pod, _) = self
-            .pod(&caller, (&sent.namespace, &sent.pod), Verb::Get, "log")
+            .pod(&caller, (&sent.namespace, &sent.pod), "log")
             .await?;
         let options = LogOptions {
             container: sent.container,
@@ -143,12 +127,8 @@ impl Pods for Front {
             since_time: Some(sent.since_time).filter(|time| !time.is_empty()),
             timestamps: sent.timestamps,
         };
-        let mut chunks = self
-            .server
-            .nodes
-            .used_by(&caller.identity)
-            .logs(&pod, options)
-            .await?;
+        let nodes = self.server.nodes.used_by(&caller.identity);
+        let mut chunks = nodes.logs(&pod, options).await?;
         let stopping = self.server.stopping.clone();
         Ok(Response::new(Box::pin(async_stream::stream! {
             let _permit = permit;
@@ -193,24 +173,14 @@ impl Pods for Front {
             ));
         };
         let (pod, target) = self
-            .pod(
-                &caller,
-                (&start.namespace, &start.pod),
-                Verb::Create,
-                "portforward",
-            )
+            .pod(&caller, (&start.namespace, &start.pod), "portforward")
             .await?;
         let options = serde_json::json!({"ports": [start.port]});
-        self.server
-            .verbs
+        self.verbs
             .admit_connection(&caller, &target, options)
             .await?;
-        let tunnel = self
-            .server
-            .nodes
-            .used_by(&caller.identity)
-            .forward(&pod, start.port)
-            .await?;
+        let nodes = self.server.nodes.used_by(&caller.identity);
+        let tunnel = nodes.forward(&pod, start.port).await?;
         let (sender, receiver) = mpsc::channel(TUNNEL_FRAMES);
         tokio::spawn(forward(tunnel, input, sender, permit));
         Ok(Response::new(ReceiverStream::new(receiver)))

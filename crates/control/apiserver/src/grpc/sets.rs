@@ -1,9 +1,9 @@
 //! `pontoon.v1.Sets`.
 
-use super::convert::{caller, manager, options};
+use super::convert::{caller, options};
 use super::objects::{documents, outcome};
 use super::{Answer, Front};
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::request::Caller;
 use crate::verbs::apply::culprit;
 use crate::verbs::apply::set::{Leftover, Pruning, Set};
@@ -32,9 +32,7 @@ impl Front {
         request: wire::ApplySetRequest,
     ) -> Result<wire::ApplySetResponse, VerbError> {
         if request.objects.is_empty() {
-            return Err(VerbError::BadRequest(
-                "a set needs at least one object".into(),
-            ));
+            return Err(bad_request("a set needs at least one object"));
         }
         let pruning = if request.prune {
             Pruning::All
@@ -42,9 +40,8 @@ impl Front {
             Pruning::Parts
         };
         let set = Set::new(&request.namespace, &request.name, pruning)?;
-        let manager = manager(request.options.as_ref());
-        let options = options(request.options)?;
-        let (verbs, namespace) = (&self.server.verbs, &request.namespace);
+        let (manager, options) = options(request.options)?;
+        let (verbs, namespace) = (&self.verbs, &request.namespace);
         let _turn = verbs.turn_to_apply(&request.objects).await;
         let documents = documents(&request.objects)?;
         let (mut planned, leftovers) = if request.plan {

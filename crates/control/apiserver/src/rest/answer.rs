@@ -2,7 +2,7 @@
 
 use super::counted::Terminated;
 use super::negotiate::Encoding;
-use crate::error::VerbError;
+use crate::error::{VerbError, internal_error};
 use crate::limits::{WARNINGS_SENT, WARNINGS_SENT_BYTES};
 use crate::outage::Unavailable;
 use crate::respond;
@@ -86,8 +86,7 @@ impl Answer {
         match encoding {
             Encoding::Json => Ok(Self::new(JSON, json)),
             Encoding::Yaml => {
-                let value: Value = serde_json::from_slice(&json)
-                    .map_err(|error| VerbError::Internal(error.to_string()))?;
+                let value: Value = serde_json::from_slice(&json).map_err(internal_error)?;
                 Self::value(&value, encoding)
             }
         }
@@ -102,7 +101,7 @@ impl Answer {
             Encoding::Json => Ok(Self::new(JSON, value.to_string())),
             Encoding::Yaml => serde_saphyr::to_string(value)
                 .map(|text| Self::new(YAML, text))
-                .map_err(|error| VerbError::Internal(error.to_string())),
+                .map_err(internal_error),
         }
     }
 

@@ -1,7 +1,7 @@
 //! Request bodies: bounded in size, time and depth before anything looks at them.
 
 use super::Asked;
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::gates::memory_of_json;
 use crate::limits::{BODY_TIMEOUT, DECODED_PER_BYTE, DISCARD_TIMEOUT, SMALL_BODY_BYTES};
 use axum::body::Body;
@@ -37,8 +37,7 @@ async fn read_up_to(asked: &mut Asked, most: usize) -> Result<Bytes, VerbError> 
     let (mut bytes, mut deadline) = (Vec::new(), Instant::now() + BODY_TIMEOUT);
     let late = |_| VerbError::Timeout("the body did not arrive in time".into());
     while let Some(frame) = timeout_at(deadline, body.frame()).await.map_err(late)? {
-        let frame =
-            frame.map_err(|error| VerbError::BadRequest(format!("the body broke off: {error}")))?;
+        let frame = frame.map_err(|error| bad_request(format!("the body broke off: {error}")))?;
         let data = frame.into_data().unwrap_or_default();
         let length = bytes.len() + data.len();
         if length > most {
@@ -113,7 +112,7 @@ impl Drop for Discarded {
 pub(super) fn check_encoding(text: &[u8]) -> Result<(), VerbError> {
     std::str::from_utf8(text).map(drop).map_err(|error| {
         let place = error.valid_up_to();
-        VerbError::BadRequest(format!(
+        bad_request(format!(
             "the body of the request is not UTF-8: byte {place} is 0x{:02x}",
             text[place]
         ))
@@ -153,7 +152,7 @@ pub(super) async fn document(asked: &mut Asked) -> Result<Document, VerbError> {
 /// As [`document`], with a limit of its own.
 pub(super) async fn document_up_to(asked: &mut Asked, most: usize) -> Result<Document, VerbError> {
     let found = optional(asked, most).await?;
-    found.ok_or_else(|| VerbError::BadRequest("the body of the request is empty".into()))
+    found.ok_or_else(|| bad_request("the body of the request is empty"))
 }
 
 /// As [`document_up_to`], `None` when the body is empty.
@@ -182,7 +181,7 @@ pub(super) async fn optional(
             )));
         }
     };
-    parsed.map(Some).map_err(|error| {
-        VerbError::BadRequest(format!("the body of the request cannot be read: {error}"))
-    })
+    parsed
+        .map(Some)
+        .map_err(|error| bad_request(format!("the body of the request cannot be read: {error}")))
 }

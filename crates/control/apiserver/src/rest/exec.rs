@@ -12,7 +12,7 @@ use super::answer::Answer;
 use super::query::Query;
 use super::upgrade::Handshake;
 use super::websocket::{self, End, Socket, channelled};
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::gates::WatchPermit;
 use crate::request::{Freshness, Target, Verb};
 use crate::respond;
@@ -86,21 +86,13 @@ pub(super) async fn enter(
     mut asked: Asked,
     target: &Target,
 ) -> Result<Entered, VerbError> {
-    let permit = server.gates.watch(&asked.caller.identity)?;
+    let (verbs, caller) = (&server.verbs, &asked.caller);
+    let permit = server.gates.watch(&caller.identity)?;
     // What the method is does not matter: it changes what runs in the pod.
-    server
-        .verbs
-        .permit_verb(&asked.caller, Verb::Create, target)
-        .await?;
-    let pod = server
-        .verbs
-        .get_unchecked(target, Freshness::Newest)
-        .await?;
+    verbs.permit_verb(caller, Verb::Create, target).await?;
+    let pod = verbs.get_unchecked(target, Freshness::Newest).await?;
     if target.subresource == "portforward" {
-        server
-            .verbs
-            .admit_connection(&asked.caller, target, json!({}))
-            .await?;
+        verbs.admit_connection(caller, target, json!({})).await?;
     }
     Ok(Entered {
         permit,
@@ -164,8 +156,8 @@ pub(super) async fn answer(
     }
     let handshake = handshake?;
     if !(wanted.stdin || wanted.stdout || wanted.stderr) {
-        return Err(VerbError::BadRequest(
-            "you must specify at least 1 of stdin, stdout, stderr".into(),
+        return Err(bad_request(
+            "you must specify at least 1 of stdin, stdout, stderr",
         ));
     }
     let attaches = target.subresource == "attach";

@@ -2,8 +2,9 @@
 
 use super::query::Query;
 use axum::body::Body;
-use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE};
-use http::{HeaderValue, Method, Response, StatusCode};
+use axum::response::IntoResponse as _;
+use http::header::{ALLOW, CACHE_CONTROL};
+use http::{Method, Response, StatusCode};
 use pontoon_telemetry::Health;
 use pontoon_telemetry::health::{Probe, Report};
 
@@ -15,9 +16,7 @@ pub(super) fn answer(
     query: &str,
 ) -> Option<Response<Body>> {
     let inner = path.strip_prefix('/')?;
-    let (probe, check) = inner
-        .split_once('/')
-        .map_or((inner, ""), |(probe, check)| (probe, check));
+    let (probe, check) = inner.split_once('/').unwrap_or((inner, ""));
     let probe = match probe {
         "livez" => Probe::Live,
         // healthz is what readyz was called before the two were told apart.
@@ -25,12 +24,7 @@ pub(super) fn answer(
         _ => return None,
     };
     if *method != Method::GET {
-        let mut response = Response::new(Body::empty());
-        *response.status_mut() = StatusCode::METHOD_NOT_ALLOWED;
-        response
-            .headers_mut()
-            .insert(ALLOW, HeaderValue::from_static("GET, HEAD"));
-        return Some(response);
+        return Some((StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "GET, HEAD")]).into_response());
     }
     let query = Query::parse(query).unwrap_or_default();
     let report = if check.is_empty() {
@@ -54,13 +48,5 @@ fn response(report: Option<Report>) -> Response<Body> {
         Some(Report { text, .. }) => (StatusCode::INTERNAL_SERVER_ERROR, text),
         None => (StatusCode::NOT_FOUND, "404 page not found\n".to_owned()),
     };
-    let mut response = Response::new(Body::from(text));
-    *response.status_mut() = code;
-    let headers = response.headers_mut();
-    headers.insert(
-        CONTENT_TYPE,
-        HeaderValue::from_static("text/plain; charset=utf-8"),
-    );
-    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response
+    (code, [(CACHE_CONTROL, "no-store")], text).into_response()
 }

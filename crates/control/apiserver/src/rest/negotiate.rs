@@ -45,6 +45,10 @@ struct Range<'a> {
 }
 
 impl Range<'_> {
+    fn takes_json(&self) -> bool {
+        matches!(&*self.media, "application/json" | "application/*" | "*/*")
+    }
+
     fn parameter(&self, name: &str) -> Option<&str> {
         self.parameters
             .iter()
@@ -153,18 +157,10 @@ fn form_of(range: &Range<'_>) -> Option<Form> {
 /// The version of aggregated discovery asked for, if it is asked for before plain JSON.
 pub(super) fn aggregated(headers: &HeaderMap) -> Option<&'static str> {
     ranges(&accept(headers)).iter().find_map(|range| {
-        let json = matches!(
-            range.media.as_str(),
-            "application/json" | "application/*" | "*/*"
-        );
+        let (json, is_shaped) = (range.takes_json(), range.parameter("as").is_some());
         let discovery = range.parameter("g") == Some("apidiscovery.k8s.io")
             && range.parameter("as") == Some("APIGroupDiscoveryList");
-        match (
-            json,
-            range.parameter("as").is_some(),
-            discovery,
-            range.parameter("v"),
-        ) {
+        match (json, is_shaped, discovery, range.parameter("v")) {
             (true, _, true, Some("v2")) => Some(Some("v2")),
             (true, _, true, Some("v2beta1")) => Some(Some("v2beta1")),
             (true, false, ..) => Some(None),
@@ -175,12 +171,7 @@ pub(super) fn aggregated(headers: &HeaderMap) -> Option<&'static str> {
 
 /// Whether JSON is acceptable at all.
 pub(super) fn takes_json(headers: &HeaderMap) -> bool {
-    ranges(&accept(headers)).iter().any(|range| {
-        matches!(
-            range.media.as_str(),
-            "application/json" | "application/*" | "*/*"
-        )
-    })
+    ranges(&accept(headers)).iter().any(Range::takes_json)
 }
 
 /// How a Swagger 2.0 document is written.

@@ -7,7 +7,7 @@ use super::options;
 use super::query::Query;
 use super::table::{Maker, partial, partial_list};
 use super::{exec, forward, stream};
-use crate::error::VerbError;
+use crate::error::{VerbError, internal_error};
 use crate::limits::LIST_CHUNK_BYTES;
 use crate::request::Target;
 use crate::server::ApiServer;
@@ -45,12 +45,8 @@ pub(super) async fn answer(
     }
     let form = negotiate::form(&asked.parts.headers)?;
     let include = query.get("includeObject");
-    let maker = Maker::new(
-        target.kind.clone(),
-        form.shape,
-        include,
-        server.verbs.world.now(),
-    )?;
+    let verbs = &server.verbs;
+    let maker = Maker::new(target.kind.clone(), form.shape, include, verbs.world.now())?;
     if query.flag("watch") && target.subresource.is_empty() {
         return stream::watch(server, asked, target, &query, form, maker).await;
     }
@@ -58,30 +54,23 @@ pub(super) async fn answer(
     if target.name.is_empty() {
         let options = options::list(&query, &target)?;
         let _turn = server.gates.turn_to_list(&asked.caller.identity).await;
-        let listed = server
-            .verbs
-            .listing(&asked.caller, &target, &options)
-            .await?;
+        let listed = verbs.listing(&asked.caller, &target, &options).await?;
         return list(target.kind.clone(), listed, form, &maker);
     }
     let freshness = options::get(&query)?;
     if target.subresource == "scale" {
-        let json = server
-            .verbs
-            .get_scale(&asked.caller, &target, freshness)
-            .await?;
+        let json = verbs.get_scale(&asked.caller, &target, freshness).await?;
         if form.shape == Shape::Object {
             return Answer::encoded(json, form.encoding);
         }
-        let scale: Value = serde_json::from_slice(&json)
-            .map_err(|error| VerbError::Internal(error.to_string()))?;
+        let scale: Value = serde_json::from_slice(&json).map_err(internal_error)?;
         let document = match form.shape {
             Shape::Partial(version) => partial(&scale, version),
             _ => maker.scale(&scale),
         };
         return Answer::value(&document, form.encoding);
     }
-    let object = server.verbs.get(&asked.caller, &target, freshness).await?;
+    let object = verbs.get(&asked.caller, &target, freshness).await?;
     one(&object, form, &maker)
 }
 
@@ -290,8 +279,7 @@ pub(super) fn written(json: Bytes, form: Form, maker: &Maker) -> Result<Answer, 
     if form.shape == Shape::Object {
         return Answer::encoded(json, form.encoding);
     }
-    let value: Value =
-        serde_json::from_slice(&json).map_err(|error| VerbError::Internal(error.to_string()))?;
+    let value: Value = serde_json::from_slice(&json).map_err(internal_error)?;
     let document = match form.shape {
         Shape::Partial(version) => partial(&value, version),
         _ => {

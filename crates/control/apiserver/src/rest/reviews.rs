@@ -3,7 +3,7 @@
 
 use super::answer::Answer;
 use super::{Asked, body, negotiate};
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::limits::SMALL_BODY_BYTES;
 use crate::request::{Target, Verb};
 use crate::reviews::Question;
@@ -76,15 +76,14 @@ pub(super) async fn issue(
     for (member, own) in [("name", &target.name), ("namespace", &target.namespace)] {
         let given = sent["metadata"][member].as_str().unwrap_or("");
         if !given.is_empty() && given != own {
-            return Err(VerbError::BadRequest(format!(
+            return Err(bad_request(format!(
                 "metadata.{member} is {given:?}, and the request is for the service account {}/{}: leave it out",
                 target.namespace, target.name
             )));
         }
     }
-    let wanted: Option<Wanted> = serde_json::from_value(sent["spec"].clone()).map_err(|error| {
-        VerbError::BadRequest(format!("the spec is not that of a TokenRequest: {error}"))
-    })?;
+    let wanted: Option<Wanted> = serde_json::from_value(sent["spec"].clone())
+        .map_err(|error| bad_request(format!("the spec is not that of a TokenRequest: {error}")))?;
     let wanted = wanted.unwrap_or_default();
     let (namespace, name) = (&target.namespace, &target.name);
     if let Some(node) = asked.caller.identity.node()

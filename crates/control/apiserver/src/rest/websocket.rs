@@ -3,7 +3,7 @@
 //! What messages mean is each stream's own matter. Frames, masks and pings are `tungstenite`'s.
 
 use super::answer::Answer;
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::limits::{WEBSOCKET_CLOSE_TIMEOUT, WEBSOCKET_MESSAGE_BYTES};
 use futures::{SinkExt as _, StreamExt as _};
 use http::header::{
@@ -58,8 +58,7 @@ impl Handshake {
     /// # Errors
     /// 400 when they are not those of a WebSocket client, or the connection cannot switch.
     pub(super) fn read(parts: &mut Parts) -> Result<Self, VerbError> {
-        let bad =
-            |why: &str| VerbError::BadRequest(format!("unable to upgrade to WebSocket: {why}"));
+        let bad = |why: &str| bad_request(format!("unable to upgrade to WebSocket: {why}"));
         let version = parts.headers.get(SEC_WEBSOCKET_VERSION);
         if version.is_none_or(|version| version != "13") {
             return Err(bad("Sec-WebSocket-Version must be 13"));
@@ -106,7 +105,7 @@ impl Handshake {
 
     /// The refusal of a client that offers none of the subprotocols that are known here.
     pub(super) fn unknown(&self, known: &[&str]) -> VerbError {
-        VerbError::BadRequest(format!(
+        bad_request(format!(
             "unable to upgrade to WebSocket: it offers the subprotocols [{}], and one of [{}] is needed",
             self.offered.join(", "),
             known.join(", ")

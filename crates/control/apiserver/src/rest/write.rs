@@ -6,7 +6,7 @@ use super::query::Query;
 use super::read::{as_item, written};
 use super::table::Maker;
 use super::{Asked, body, exec, forward, options, reviews};
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::request::{DeleteOptions, FieldValidation, PatchBody, Target, Verb, Written};
 use crate::respond;
 use crate::server::ApiServer;
@@ -118,7 +118,7 @@ impl Work<'_> {
             .unwrap_or("")
             .is_empty()
         {
-            return Err(VerbError::BadRequest(format!(
+            return Err(bad_request(format!(
                 "the name of the object ({} based on URL) was undeterminable: name must be provided",
                 self.target.name
             )));
@@ -148,7 +148,7 @@ impl Work<'_> {
         let bytes = body::read(&mut self.asked).await?;
         body::check_encoding(&bytes)?;
         let Document { value, duplicates } = decode::json(&bytes)
-            .map_err(|error| VerbError::BadRequest(format!("the patch cannot be read: {error}")))?;
+            .map_err(|error| bad_request(format!("the patch cannot be read: {error}")))?;
         let caller = &self.asked.caller;
         let written = self
             .server
@@ -164,15 +164,12 @@ impl Work<'_> {
         body::check_encoding(&bytes)?;
         // Most clients send JSON, which its own parser reads much faster.
         let sent = decode::json(&bytes).or_else(|_| decode::yaml(&bytes));
-        let sent =
-            sent.map_err(|error| VerbError::BadRequest(format!("error decoding YAML: {error}")))?;
+        let sent = sent.map_err(|error| bad_request(format!("error decoding YAML: {error}")))?;
         if options.validation == FieldValidation::Strict
             && !sent.duplicates.is_empty()
             && let Some(place) = decode::repeated_key(&bytes)
         {
-            return Err(VerbError::BadRequest(format!(
-                "error strict decoding YAML: {place}"
-            )));
+            return Err(bad_request(format!("error strict decoding YAML: {place}")));
         }
         let verbs = &self.server.verbs;
         let written = verbs

@@ -2,7 +2,7 @@
 
 use super::Question;
 use crate::authenticate::Identity;
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::request::user_of;
 use crate::verbs::Verbs;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec as Spec;
@@ -23,7 +23,7 @@ pub(super) fn decision(
 ) -> Result<Value, VerbError> {
     let kind = question.kind;
     let spec = Spec::deserialize(question.spec).map_err(|error| {
-        VerbError::BadRequest(format!("the spec is not that of a {}: {error}", kind.kind))
+        bad_request(format!("the spec is not that of a {}: {error}", kind.kind))
     })?;
     let errors = mistakes(&spec, question);
     if !errors.is_empty() {
@@ -61,8 +61,7 @@ pub(super) fn rules(view: &View, question: &Question<'_>) -> Result<Value, VerbE
     let namespace = question.spec["namespace"]
         .as_str()
         .filter(|name| !name.is_empty());
-    let namespace =
-        namespace.ok_or_else(|| VerbError::BadRequest("spec.namespace is required".into()))?;
+    let namespace = namespace.ok_or_else(|| bad_request("spec.namespace is required"))?;
     let (access, user) = (Access::of(view), user_of(question.asker));
     let listed = |namespace, wanted: fn(&&Rule) -> bool| {
         let roles = access.roles(&user, namespace);

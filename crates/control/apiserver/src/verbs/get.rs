@@ -2,7 +2,7 @@
 
 use super::Verbs;
 use crate::audit;
-use crate::error::VerbError;
+use crate::error::{VerbError, internal_error, too_old};
 use crate::request::{Caller, Freshness, Target, Verb};
 use pontoon_api::Revision;
 use pontoon_state::apply::PastError;
@@ -69,16 +69,15 @@ pub(super) async fn blocking<T: Send + 'static>(
     }
     tokio::task::spawn_blocking(read)
         .await
-        .map_err(|error| VerbError::Internal(error.to_string()))
+        .map_err(internal_error)
 }
 
 /// What a failed read of the past means to a client.
 pub(super) fn past(error: PastError) -> VerbError {
     match error {
-        PastError::Compacted(_) => VerbError::Expired {
-            message: "The resourceVersion for the provided list is too old.".into(),
-            token: None,
-        },
+        PastError::Compacted(_) => {
+            too_old("The resourceVersion for the provided list is too old.".into())
+        }
         PastError::Kv(error) => {
             tracing::error!(%error, "the store cannot be read");
             VerbError::Internal(error.to_string())

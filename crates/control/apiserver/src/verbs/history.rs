@@ -10,7 +10,7 @@ pub(crate) use keeper::{expire, keep};
 
 use super::Verbs;
 use super::get::{blocking, past};
-use crate::error::VerbError;
+use crate::error::{VerbError, status_error};
 use crate::limits::{
     HISTORY_CHANGES, HISTORY_CHANGES_USUAL, HISTORY_OBJECTS, HISTORY_OBJECTS_LISTED,
     HISTORY_READERS,
@@ -111,12 +111,7 @@ fn unreadable(error: KvError) -> VerbError {
 }
 
 fn not_found(message: String) -> VerbError {
-    VerbError::Status {
-        code: 404,
-        reason: "NotFound".into(),
-        message,
-        causes: Vec::new(),
-    }
+    status_error(404, "NotFound", message)
 }
 
 fn is_asked(asked: &wire::HistoryRequest, author: &Author, key: &Key) -> bool {

@@ -6,7 +6,7 @@
 use super::Verbs;
 use super::get::{blocking, past};
 use super::items::{Deferred, Items, most_held};
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::limits::HISTORY_PAGE;
 use crate::request::{Caller, Freshness, ListOptions, Target, Verb};
 use crate::selection::Selection;
@@ -59,8 +59,7 @@ impl Token {
     }
 
     fn decode(text: &str) -> Result<Self, VerbError> {
-        let invalid =
-            |error: String| VerbError::BadRequest(format!("continue key is not valid: {error}"));
+        let invalid = |error: String| bad_request(format!("continue key is not valid: {error}"));
         let bytes = URL_SAFE_NO_PAD
             .decode(text)
             .map_err(|error| invalid(error.to_string()))?;
@@ -161,8 +160,8 @@ impl Verbs {
             .zip(target.scope())
             .is_some_and(|(token, own)| token.ns != own)
         {
-            return Err(VerbError::BadRequest(
-                "the continue token is from a list of another namespace".into(),
+            return Err(bad_request(
+                "the continue token is from a list of another namespace",
             ));
         }
         let source = self.source(token.as_ref(), options.freshness).await?;

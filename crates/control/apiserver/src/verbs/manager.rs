@@ -1,6 +1,6 @@
 //! The name under which a request's writes appear in managed fields.
 
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::limits::MANAGER_BYTES;
 use pontoon_api::FieldError;
 use pontoon_api::validation::{Errors, Path};
@@ -18,10 +18,7 @@ pub async fn managed_by<T>(
     work: impl Future<Output = Result<T, VerbError>>,
 ) -> Result<T, VerbError> {
     if let Some(error) = mistakes(&manager).first() {
-        return Err(VerbError::BadRequest(format!(
-            "{}: {}",
-            error.field, error.message
-        )));
+        return Err(bad_request(format!("{}: {}", error.field, error.message)));
     }
     MANAGER.scope(manager, Box::pin(work)).await
 }

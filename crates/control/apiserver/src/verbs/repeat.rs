@@ -8,7 +8,7 @@
 
 use super::get::{blocking, past};
 use super::{Deleted, Verbs};
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request, too_old};
 use crate::metrics;
 use crate::request::{Caller, Target, Verb, Written};
 use pontoon_api::Revision;
@@ -125,8 +125,8 @@ impl Verbs {
             return Ok(None);
         };
         if done.what != tag.what {
-            return Err(VerbError::BadRequest(
-                "pontoon-request-id was used for another request before: every request needs an id of its own".into(),
+            return Err(bad_request(
+                "pontoon-request-id was used for another request before: every request needs an id of its own",
             ));
         }
         metrics::repeated();
@@ -145,12 +145,9 @@ impl Verbs {
 }
 
 fn forgotten(revision: Revision) -> VerbError {
-    VerbError::Expired {
-        message: format!(
-            "the request was done at revision {revision}; that revision is compacted: read the object"
-        ),
-        token: None,
-    }
+    too_old(format!(
+        "the request was done at revision {revision}; that revision is compacted: read the object"
+    ))
 }
 
 impl Repeat {

@@ -2,7 +2,7 @@
 
 use super::update::{Edit, Manner, plain_json};
 use super::{Verbs, meta_text};
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request, internal_error};
 use crate::request::{Caller, Freshness, PatchBody, Target, Verb, WriteOptions, Written};
 use bytes::Bytes;
 use pontoon_api::Part;
@@ -94,13 +94,8 @@ impl Verbs {
                 let mut body = stored.clone();
                 scale::apply(target, &mut body, &scale)?;
                 for member in ["resourceVersion", "uid"] {
-                    match scale["metadata"]
-                        .get(member)
-                        .filter(|value| !value.is_null())
-                    {
-                        Some(value) => body["metadata"][member] = value.clone(),
-                        None => body["metadata"][member] = json!(""),
-                    }
+                    let sent = scale["metadata"].get(member).filter(|it| !it.is_null());
+                    body["metadata"][member] = sent.cloned().unwrap_or_else(|| json!(""));
                 }
                 if body["metadata"]["uid"] == "" {
                     body["metadata"]["uid"] = stored["metadata"]["uid"].clone();
@@ -117,8 +112,7 @@ impl Verbs {
 
 /// The Scale of an object that was written.
 pub(super) fn answer(target: &Target, written: Written) -> Result<Written, VerbError> {
-    let object: Value = serde_json::from_slice(&written.json)
-        .map_err(|error| VerbError::Internal(error.to_string()))?;
+    let object: Value = serde_json::from_slice(&written.json).map_err(internal_error)?;
     Ok(Written {
         json: plain_json(&scale::of(target, &object))?,
         ..written
@@ -134,9 +128,7 @@ pub(super) fn configuration(target: &Target, scale: &Value) -> Result<Value, Ver
         }
     }
     if scale["spec"]["replicas"].is_null() {
-        return Err(VerbError::BadRequest(
-            "an applied Scale needs spec.replicas".into(),
-        ));
+        return Err(bad_request("an applied Scale needs spec.replicas"));
     }
     scale::apply(target, &mut object, scale)?;
     Ok(object)

@@ -2,7 +2,7 @@
 
 use super::{Verbs, check_body, fit_to_target, meta_mut, meta_text};
 use crate::audit;
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request, internal_error};
 use crate::request::{Caller, Target, Verb, WriteOptions, Written};
 use pontoon_api::decode::Document;
 use pontoon_api::kind::Refusal;
@@ -42,21 +42,10 @@ impl Verbs {
     ) -> Result<Written, VerbError> {
         self.permit_verb(caller, Verb::Update, target).await?;
         audit::sent(Verb::Update, target, &body.value);
-        let written = self.update_unchecked(caller, target, body, options).await?;
-        audit::answered(Verb::Update, target, &written.json);
-        Ok(written)
-    }
-
-    async fn update_unchecked(
-        &self,
-        caller: &Caller,
-        target: &Target,
-        body: Document,
-        options: &WriteOptions,
-    ) -> Result<Written, VerbError> {
+        let answered = |written: &Written| audit::answered(Verb::Update, target, &written.json);
         let mut object = body.value;
         if target.subresource == "scale" {
-            return self.update_scale(caller, target, &object, options).await;
+            return (self.update_scale(caller, target, &object, options).await).inspect(answered);
         }
         fit_to_target(target, &mut object)?;
         match meta_text(&object, "name") {
@@ -87,7 +76,7 @@ impl Verbs {
         });
         let mut written = written.await?;
         written.warnings.splice(0..0, warnings);
-        self.answer(target, written).await
+        self.answer(target, written).await.inspect(answered)
     }
 
     /// Changes an object by what `edit` makes of the current one; again on a lost race, unless the
@@ -138,7 +127,7 @@ fn finalize(draft: &mut Draft<'_>, target: &Target, sent: &Value) -> Result<Draf
 
 /// 400 for a body that names another object.
 pub(super) fn wrong_name(target: &Target, name: &str) -> VerbError {
-    VerbError::BadRequest(format!(
+    bad_request(format!(
         "the name of the object ({name}) does not match the name on the URL ({})",
         target.name
     ))
@@ -202,7 +191,7 @@ pub(super) fn check_revision(
     let version = meta_text(body, "resourceVersion");
     if !version.is_empty() && version != "0" {
         let wanted: u64 = version.parse().map_err(|_| {
-            VerbError::BadRequest(format!(
+            bad_request(format!(
                 "metadata.resourceVersion: Invalid value: \"{version}\": must be a number"
             ))
         })?;
@@ -226,7 +215,5 @@ fn check_uid(target: &Target, body: &Value, current: &Object) -> Result<(), Verb
 
 /// An object that is not stored, as bytes.
 pub(super) fn plain_json(object: &Value) -> Result<bytes::Bytes, VerbError> {
-    serde_json::to_vec(object)
-        .map(Into::into)
-        .map_err(|error| VerbError::Internal(error.to_string()))
+    Ok(serde_json::to_vec(object).map_err(internal_error)?.into())
 }

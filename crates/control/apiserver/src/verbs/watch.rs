@@ -1,7 +1,7 @@
 //! watch: changes of a collection, from any retained revision, in order, none twice, none missing.
 
 use super::Verbs;
-use crate::error::VerbError;
+use crate::error::{VerbError, too_old};
 use crate::fanout::{Ended, Frames, Subscription, line};
 use crate::limits::{BOOKMARK_PERIOD, DEFINITION_POLL, WATCH_LIFETIME};
 use crate::request::{Caller, Target, Verb, WatchOptions, WatchStart};
@@ -323,10 +323,9 @@ impl Watcher {
 
 fn ended(end: &WatchEnd, current: Revision) -> VerbError {
     match end {
-        WatchEnd::Expired(revision) => VerbError::Expired {
-            message: format!("too old resource version: {revision} ({current})"),
-            token: None,
-        },
+        WatchEnd::Expired(revision) => {
+            too_old(format!("too old resource version: {revision} ({current})"))
+        }
         WatchEnd::Closed => VerbError::Unavailable("the server is stopping".into()),
         WatchEnd::Store(error) => {
             tracing::error!(%error, "the store cannot be read");

@@ -1,9 +1,9 @@
 //! The documents of an apply, each with its kind and with its fields checked.
 
 use super::culprit;
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::limits::{APPLY_OBJECTS, APPLY_STRETCH};
-use crate::request::{Caller, Target, Verb, WriteOptions};
+use crate::request::{Caller, Target, Verb, WriteOptions, or_default};
 use crate::verbs::{Verbs, check_fields, fit_to_target, meta_text};
 use pontoon_api::decode::Document;
 use pontoon_objects::Foreseen;
@@ -41,12 +41,12 @@ pub(super) async fn items(
             .inspect_err(|_| culprit::note(index))
             .map_err(|error| match error {
                 // Others name their object themselves.
-                VerbError::BadRequest(why) => VerbError::BadRequest(format!("{name}: {why}")),
+                VerbError::BadRequest(why) => bad_request(format!("{name}: {why}")),
                 error => error,
             })?;
         if !seen.insert(item.target.key()) {
             culprit::note(index);
-            return Err(VerbError::BadRequest(format!(
+            return Err(bad_request(format!(
                 "{} is in the file twice",
                 item.target.key()
             )));
@@ -116,26 +116,18 @@ fn item(
     let text = |name: &str| sent[name].as_str().unwrap_or("").to_owned();
     let (version, name) = (text("apiVersion"), text("kind"));
     let kind = catalogue.by_kind(&version, &name).ok_or_else(|| {
-        VerbError::BadRequest(format!(
+        bad_request(format!(
             "no matches for kind \"{name}\" in version \"{version}\""
         ))
     })?;
     let mut target = Target::new(kind, "", meta_text(&sent, "name"));
     if target.is_namespaced() {
         let own = meta_text(&sent, "namespace");
-        let default = if default_namespace.is_empty() {
-            "default"
-        } else {
-            default_namespace
-        };
-        target.namespace = if own.is_empty() {
-            default.to_owned()
-        } else {
-            own.to_owned()
-        };
+        let default = or_default(default_namespace);
+        target.namespace = String::from(if own.is_empty() { default } else { own });
     }
     if target.name.is_empty() {
-        return Err(VerbError::BadRequest(format!(
+        return Err(bad_request(format!(
             "an applied object needs metadata.name (generateName cannot be used with apply): {name}"
         )));
     }

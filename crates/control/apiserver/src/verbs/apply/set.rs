@@ -3,9 +3,9 @@
 //! A member has a label, by which it is found, and an annotation with the set and its own key.
 //! Controllers and people copy labels and annotations. A copy has another key, so it is no member.
 
-use crate::error::VerbError;
+use crate::error::{VerbError, bad_request};
 use crate::limits::{APPLY_OBJECTS, SET_NAME_BYTES};
-use crate::request::{Caller, Target, Verb};
+use crate::request::{Caller, Target, Verb, or_default};
 use crate::verbs::{Verbs, meta_mut};
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec};
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod};
@@ -65,11 +65,7 @@ pub(crate) struct Leftover {
 
 impl Set {
     pub(crate) fn new(namespace: &str, name: &str, pruning: Pruning) -> Result<Self, VerbError> {
-        let namespace = if namespace.is_empty() {
-            "default"
-        } else {
-            namespace
-        };
+        let namespace = or_default(namespace);
         let is_name = |text: &str| {
             text.len() <= SET_NAME_BYTES
                 && text.starts_with(char::is_alphanumeric)
@@ -78,7 +74,7 @@ impl Set {
                     .all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it))
         };
         if !is_name(namespace) || !is_name(name) {
-            return Err(VerbError::BadRequest(format!(
+            return Err(bad_request(format!(
                 "the name of a set begins with a letter or digit, and has at most {SET_NAME_BYTES} letters, digits, '-', '_' and '.'"
             )));
         }

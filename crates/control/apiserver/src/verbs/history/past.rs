@@ -3,7 +3,7 @@
 
 use super::reader::Reader;
 use super::{Verbs, unreadable};
-use crate::error::VerbError;
+use crate::error::{VerbError, too_old};
 use crate::limits::{HISTORY_ANSWER_BYTES, HISTORY_SKEW_MILLISECONDS};
 use crate::request::{Caller, Freshness, Target, Verb};
 use crate::selection::Selection;
@@ -114,10 +114,7 @@ impl Verbs {
             if let Some(key) = lost.first() {
                 let message =
                     format!("{key} was too large for the history to keep its version of that time");
-                return Err(VerbError::Expired {
-                    message,
-                    token: None,
-                });
+                return Err(too_old(message));
             }
             let mut bytes = 0;
             let objects = objects.filter(|it| selected.matches(&*asked.kind, it));
@@ -154,12 +151,9 @@ fn complete_since(reader: &Reader) -> Result<Option<i64>, VerbError> {
 fn too_early(time: i64, since: i64, now: i64) -> VerbError {
     // Rounded up, so that the time in the message can be asked for.
     let (time, age, since) = (shown(time), human((now - since) / 1000), shown(since + 999));
-    VerbError::Expired {
-        message: format!(
-            "the objects of {time} are not known: the history reaches back to {since} ({age} ago)"
-        ),
-        token: None,
-    }
+    too_old(format!(
+        "the objects of {time} are not known: the history reaches back to {since} ({age} ago)"
+    ))
 }
 
 fn shown(time: i64) -> String {

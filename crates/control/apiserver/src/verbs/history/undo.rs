@@ -5,7 +5,7 @@
 
 use super::reader::{Reader, namespace_of};
 use super::{Verbs, change, named, not_found, object, unreadable};
-use crate::error::VerbError;
+use crate::error::{VerbError, status_error};
 use crate::limits::{HISTORY_ANSWER_BYTES, HISTORY_OBJECTS_LISTED, UNDO_ATTEMPTS, UNDO_WAIT};
 use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb};
@@ -177,12 +177,11 @@ fn conflicts(asked: &wire::UndoRequest) -> Result<Conflicts, VerbError> {
 }
 
 fn conflict(why: &str) -> VerbError {
-    VerbError::Status {
-        code: 409,
-        reason: "Conflict".into(),
-        message: format!("{why}, and nothing was written; try again"),
-        causes: Vec::new(),
-    }
+    status_error(
+        409,
+        "Conflict",
+        format!("{why}, and nothing was written; try again"),
+    )
 }
 
 /// The change that is asked for. The caller must be able to read all of it.
@@ -207,14 +206,11 @@ fn find(reader: &Reader, asked: &wire::UndoRequest) -> Result<Undo, VerbError> {
         reader.sees(&item.key, author.time)
     })?;
     if !is_whole {
-        return Err(VerbError::Status {
-            code: 403,
-            reason: "Forbidden".into(),
-            message: format!(
-                "change {revision} has objects that you may not read, so you may not undo it"
-            ),
-            causes: Vec::new(),
-        });
+        return Err(status_error(
+            403,
+            "Forbidden",
+            format!("change {revision} has objects that you may not read, so you may not undo it"),
+        ));
     }
     Undo::read(&reader.journal, run).map_err(unreadable)
 }
