@@ -300,7 +300,7 @@ impl Registrar {
     }
 }
 
-fn present(view: &View) -> impl Iterator<Item = (u64, Member)> + use<> {
+pub(crate) fn present(view: &View) -> impl Iterator<Item = (u64, Member)> + use<> {
     let members = records::members(view).into_iter();
     members.filter(|(_, member)| member.wish != Wish::Removed)
 }

@@ -125,15 +125,11 @@ impl Backup {
             let object = &stored.object();
             looked += 1;
             self.digest.add(object);
-            if let Some(piece) = writer.add(record(object)) {
+            let piece = writer.add(record(object));
+            if piece.is_some() || looked == STRIDE {
                 self.last = Some(object.key.clone());
                 self.writer = Some(writer);
-                return Ok(Some(piece));
-            }
-            if looked == STRIDE {
-                self.last = Some(object.key.clone());
-                self.writer = Some(writer);
-                return Ok(None);
+                return Ok(piece);
             }
         }
         if self.digest != view.objects_digest() {

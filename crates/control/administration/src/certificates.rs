@@ -3,13 +3,11 @@
 use super::succession::is_precaution;
 use super::{ATTEMPTS, Registrar, RegistrarError, busy};
 use crate::limits::{REVOCATION_TTL, REVOCATIONS};
-use jiff::{SignedDuration, Timestamp};
-use pontoon_api::Revision;
+use jiff::Timestamp;
 use pontoon_identity::Identity;
 use pontoon_identity::Target;
-use pontoon_objects::VerbError;
 use pontoon_state::records::{Record as _, Revocation, Token};
-use pontoon_state::{Precondition, Transaction, View};
+use pontoon_state::{Transaction, View};
 use std::time::Duration;
 
 /// Revocations that one transaction forgets, at most.
@@ -56,18 +54,14 @@ impl Registrar {
                 until: kept_until(now, wanted.expires)?.to_string(),
                 by: by.user.clone(),
             };
-            let key = Revocation::key(&name);
-            let unchanged = crate::unchanged(&view, key.clone());
-            let mut transaction = Transaction::default().require(unchanged);
+
             if listed(&view, now).count() >= REVOCATIONS {
                 return Err(RegistrarError::Refused(format!(
                     "there are {REVOCATIONS} revocations that have not run out: see `pontoon cluster certificates list`"
                 )));
             }
-            transaction = transaction.put(key, record.encoded(&name));
-            for (over, revision) in over(&view, now).filter(|(over, _)| *over != name) {
-                transaction = forget(transaction, &over, revision);
-            }
+            let put = crate::put(Transaction::default(), &view, &name, &record);
+            let mut transaction = forget_expired(put, &view, &name, now);
             if let Target::Node(node) = &wanted.target {
                 for (token, _) in tokens_of(&view, node) {
                     transaction = transaction.delete(Token::key(&token));
@@ -110,10 +104,7 @@ pub(super) fn kept_until(
     now: Timestamp,
     expires: Option<Timestamp>,
 ) -> Result<Timestamp, RegistrarError> {
-    let at_most = SignedDuration::try_from(REVOCATION_TTL)
-        .ok()
-        .and_then(|ttl| now.checked_add(ttl).ok())
-        .ok_or_else(|| VerbError::Internal("the clock's time is out of range".into()))?;
+    let at_most = crate::later(now, REVOCATION_TTL)?;
     let day = Duration::from_secs(24 * 3_600);
     let expires = expires.and_then(|expires| expires.checked_add(day).ok());
     Ok(expires.map_or(at_most, |expires| expires.min(at_most)))
@@ -128,23 +119,21 @@ fn listed(view: &View, now: Timestamp) -> impl Iterator<Item = (String, Revocati
     Revocation::all(view).filter(move |(_, record)| !is_over(record, now) && !is_precaution(record))
 }
 
-/// Deletes a revocation, unless somebody has written it anew.
-pub(super) fn forget(transaction: Transaction, name: &str, revision: Revision) -> Transaction {
-    let key = Revocation::key(name);
-    transaction
-        .require(Precondition::Revision(key.clone(), revision))
-        .delete(key)
-}
-
-/// Revocations of what has expired by itself: nobody is let in with it.
-pub(super) fn over(view: &View, now: Timestamp) -> impl Iterator<Item = (String, Revision)> {
+/// Deletes some revocations that have run out, other than `kept`, unless they are renewed meanwhile.
+pub(super) fn forget_expired(
+    all: Transaction,
+    view: &View,
+    kept: &str,
+    now: Timestamp,
+) -> Transaction {
     Revocation::all(view)
-        .filter(move |(_, record)| is_over(record, now))
-        .filter_map(move |(name, _)| {
-            let revision = view.get(&Revocation::key(&name))?.revision;
-            Some((name, revision))
-        })
+        .filter(|(_, record)| is_over(record, now))
         .take(FORGOTTEN_AT_ONCE)
+        .filter(|(name, _)| name != kept)
+        .map(|(name, _)| Revocation::key(&name))
+        .fold(all, |all, key| {
+            all.require(crate::unchanged(view, key.clone())).delete(key)
+        })
 }
 
 /// Tokens that a node used, or that are for it.

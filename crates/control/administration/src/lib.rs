@@ -18,9 +18,9 @@ mod servers;
 mod succession;
 mod tokens;
 
-use pontoon_identity::Authorities;
-use pontoon_identity::Identity;
+use jiff::Timestamp;
 use pontoon_identity::authority::ADMINISTRATORS;
+use pontoon_identity::{Authorities, Identity};
 use pontoon_objects::User;
 use pontoon_objects::VerbError;
 use pontoon_state::level::TooOld;
@@ -208,6 +208,11 @@ fn unchanged(view: &View, key: Key) -> Precondition {
 fn put<R: Record>(transaction: Transaction, view: &View, name: &str, record: &R) -> Transaction {
     let guarded = transaction.require(unchanged(view, R::key(name)));
     guarded.put(R::key(name), record.encoded(name))
+}
+
+fn later(time: Timestamp, by: std::time::Duration) -> Result<Timestamp, VerbError> {
+    time.checked_add(by)
+        .map_err(|_| VerbError::Internal("the clock's time is out of range".into()))
 }
 
 fn busy() -> RegistrarError {

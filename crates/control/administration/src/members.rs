@@ -35,40 +35,35 @@ impl Registrar {
             Ok(known) => known.into_iter().map(|known| (known.id, known)).collect(),
             Err(_) => BTreeMap::new(),
         };
+        let blank = |id, address| MemberView {
+            id,
+            address,
+            api_address: String::new(),
+            version: String::new(),
+            progress: Progress {
+                id,
+                ..Progress::default()
+            },
+            digest: None,
+            replaces: None,
+        };
         let mut members: BTreeMap<u64, MemberView> = records::members(&self.replica.view())
             .into_iter()
             .filter(|(id, member)| member.wish != Wish::Removed || known.contains_key(id))
             .map(|(id, member)| {
-                let progress = Progress {
-                    id,
-                    ..Progress::default()
-                };
                 let view = MemberView {
-                    id,
-                    address: member.peer_address,
                     api_address: member.api_address,
                     version: member.version,
-                    progress,
-                    digest: None,
-                    replaces: None,
+                    ..blank(id, member.peer_address)
                 };
                 (id, view)
             })
             .collect();
         for present in self.replica.members() {
             let id = present.id;
-            let member = members.entry(id).or_insert_with(|| MemberView {
-                id,
-                address: present.address,
-                api_address: String::new(),
-                version: String::new(),
-                progress: Progress {
-                    id,
-                    ..Progress::default()
-                },
-                digest: None,
-                replaces: None,
-            });
+            let member = members
+                .entry(id)
+                .or_insert_with(|| blank(id, present.address));
             member.digest = present.digest;
             member.progress.voter = present.voter;
             if let Some(known) = known.get(&id) {
@@ -201,9 +196,7 @@ impl Registrar {
                 wish: Wish::Removed,
                 ..member
             };
-            let mut put = Transaction::default()
-                .require(unchanged(&view, id))
-                .put(Member::key(&name), removed.encoded(&name));
+            let mut put = crate::put(Transaction::default(), &view, &name, &removed);
             put.preconditions.extend(still(&view, &staying));
             if self.commit(put).await?.is_some() {
                 tracing::info!(member = id, "a member is to go");
@@ -246,9 +239,7 @@ impl Registrar {
                 wish: Wish::Voter,
                 ..member
             };
-            let put = Transaction::default()
-                .require(unchanged(&view, id))
-                .put(Member::key(&name), voter.encoded(&name));
+            let put = crate::put(Transaction::default(), &view, &name, &voter);
             if self.commit(put).await?.is_some() {
                 tracing::info!(member = id, "a member is to vote");
                 return Ok(());

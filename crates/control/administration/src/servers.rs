@@ -1,6 +1,6 @@
 //! How a server gets its place.
 
-use super::authorities::not_while_replacing;
+use super::authorities::{not_while_replacing, present};
 use super::{ATTEMPTS, Registrar, RegistrarError, Settings, busy};
 use crate::limits::MEMBERS;
 use pontoon_identity::Role;
@@ -135,15 +135,12 @@ impl Registrar {
     pub(super) fn place(&self, view: &View, member: u64) -> Result<ServerPlace, RegistrarError> {
         not_while_replacing(view, "no server joins")?;
         let (cluster_authority, peer_authority) = self.authorities()?.hand_over();
-        let members = records::members(view)
-            .into_iter()
-            .filter(|(_, member)| member.wish != Wish::Removed);
         Ok(ServerPlace {
             cluster: self.cluster.clone(),
             member,
             cluster_authority,
             peer_authority,
-            members: members.collect(),
+            members: present(view).collect(),
             settings: self.settings.clone(),
         })
     }

@@ -4,13 +4,12 @@
 //! machine is known, because a deleted Node leaves no trace, and its machine may only be off. Such a
 //! precaution is not listed, and does not count against the limit of revocations.
 
-use super::RegistrarError;
-use super::certificates::{FORGOTTEN_AT_ONCE, forget, issue_time, kept_until, over, tokens_of};
+use super::certificates::{FORGOTTEN_AT_ONCE, forget_expired, issue_time, kept_until, tokens_of};
+use super::{RegistrarError, later};
 use crate::limits::REPLACEMENT_MARGIN;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
 use pontoon_identity::{Revoked, Target};
-use pontoon_objects::VerbError;
 use pontoon_state::records::{Record as _, Revocation, Token};
 use pontoon_state::{Transaction, View};
 use std::time::Duration;
@@ -36,10 +35,6 @@ pub(super) fn take_name(
     node: &str,
     now: Timestamp,
 ) -> Result<(Transaction, Timestamp), RegistrarError> {
-    let later = |time: Timestamp, by: Duration| {
-        time.checked_add(by)
-            .map_err(|_| VerbError::Internal("the clock's time is out of range".into()))
-    };
     let target = Target::Node(node.to_owned());
     let name = target.to_string();
     let (key, earlier) = (Revocation::key(&name), Revocation::find(view, &name));
@@ -68,9 +63,7 @@ pub(super) fn take_name(
         .is_multiple_of(FORGOTTEN_AT_ONCE / 2)
     {
         // Looking at all records costs too much for every join.
-        for (over, revision) in over(view, now).filter(|(over, _)| *over != name) {
-            transaction = forget(transaction, &over, revision);
-        }
+        transaction = forget_expired(transaction, view, &name, now);
     }
     let record = Revocation {
         before: before.to_string(),

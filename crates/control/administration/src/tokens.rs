@@ -3,7 +3,7 @@
 use super::authorities::not_while_replacing;
 use super::{Registrar, RegistrarError, busy};
 use crate::limits::{TOKEN_TTL, TOKEN_TTL_MAX, TOKENS};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use pontoon_identity::token::{self, JoinToken, Role};
 use pontoon_objects::VerbError;
 use pontoon_state::records::{Record as _, Token};
@@ -64,10 +64,7 @@ impl Registrar {
             super::agents::check_name(&wanted.node_name)?;
         }
         let now = self.world.now();
-        let expires = SignedDuration::try_from(ttl)
-            .ok()
-            .and_then(|ttl| now.checked_add(ttl).ok())
-            .ok_or_else(|| VerbError::Internal("the clock's time is out of range".into()))?;
+        let expires = crate::later(now, ttl)?;
         let token = JoinToken::generate(wanted.role, self.authorities()?.cluster.pin())
             .map_err(|error| VerbError::Internal(error.to_string()))?;
         let record = Token {
@@ -213,10 +210,7 @@ fn is_over(record: &Token, now: Timestamp) -> bool {
 
 /// Tokens that expired longer ago than any token lasts: nobody asks for them any more.
 fn stale(view: &View, now: Timestamp) -> Vec<String> {
-    let long_ago = SignedDuration::try_from(TOKEN_TTL_MAX)
-        .ok()
-        .and_then(|ttl| now.checked_sub(ttl).ok());
-    let Some(long_ago) = long_ago else {
+    let Ok(long_ago) = now.checked_sub(TOKEN_TTL_MAX) else {
         return Vec::new();
     };
     Token::all(view)

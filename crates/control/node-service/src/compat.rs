@@ -84,6 +84,12 @@ pub(crate) fn relayed_paths(request: &wire::PathsRequest) -> Result<wire::PathRe
 }
 
 impl NodeService {
+    /// Nodes that have a session with this server.
+    #[must_use]
+    pub fn connected(&self) -> Vec<String> {
+        self.inner.sessions.lock().keys().cloned().collect()
+    }
+
     /// As [`released::nodes_server::Nodes::session`], with boxed messages.
     ///
     /// # Errors

@@ -253,16 +253,12 @@ fn name_of(node: &str, event: &Value, is_combined: bool) -> String {
         hash.update([0]);
     }
     hash.update(node.as_bytes());
-    let hash = hash.finalize();
-    let hex: String = hash
-        .iter()
-        .take(8)
-        .fold(String::new(), |text, byte| text + &format!("{byte:02x}"));
+    let hex = format!("{:x}", hash.finalize());
     let stem: String = involved["name"]
         .as_str()
         .unwrap_or("event")
         .chars()
         .take(200)
         .collect();
-    format!("{stem}.{hex}")
+    format!("{stem}.{hex:.16}")
 }

@@ -228,12 +228,6 @@ impl NodeService {
         let many = sessions.saturating_sub(limits::SESSIONS_ACKED_AT_ONCE);
         limits::ACK_DELAY.min(limits::ROUND_PAUSE_PER_SESSION * many)
     }
-
-    /// Nodes that have a session with this server.
-    #[must_use]
-    pub fn connected(&self) -> Vec<String> {
-        self.inner.sessions.lock().keys().cloned().collect()
-    }
 }
 
 fn down(message: wire::down::Message) -> wire::Down {

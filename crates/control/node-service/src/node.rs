@@ -8,7 +8,7 @@ use pontoon_api::Resource as _;
 use pontoon_api::{Part, admission};
 use pontoon_objects::Target;
 use pontoon_objects::VerbError;
-use pontoon_objects::json::timestamp;
+use pontoon_objects::json::{items, timestamp};
 use pontoon_objects::summaries::NodeSummary;
 use pontoon_objects::{Draft, Drafted, Stop};
 use pontoon_state::Key;
@@ -152,11 +152,8 @@ pub(super) fn checked(target: &Target, node: Value, stored: &Value) -> Result<Va
 }
 
 fn is_ready(node: &Value) -> bool {
-    let mut conditions = node["status"]["conditions"]
-        .as_array()
-        .into_iter()
-        .flatten();
-    conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+    items(&node["status"]["conditions"])
+        .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }
 
 /// Takes back the taint that a new node gets: this one is ready from the start.
@@ -189,10 +186,7 @@ fn refresh(node: &mut Value, sent: &Value) {
             node["status"][member] = with_extended(member, value, &node["status"][member]);
         }
     }
-    let conditions: Vec<Value> = sent["status"]["conditions"]
-        .as_array()
-        .cloned()
-        .unwrap_or_default();
+    let conditions: Vec<Value> = items(&sent["status"]["conditions"]).cloned().collect();
     if !conditions.is_empty() {
         merge_node_conditions(node, &conditions);
     }

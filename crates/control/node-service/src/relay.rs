@@ -6,6 +6,7 @@
 
 use super::tunnels::{TunnelPermit, lost};
 use super::{Inner, NodeService, Tunnel};
+use crate::front::Answer;
 use crate::limits::{LOCATE_DEADLINE, TUNNEL_FRAMES, TUNNEL_OPEN};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -39,10 +40,7 @@ impl NodeService {
 
 #[tonic::async_trait]
 impl Witnesses for RelayFront {
-    async fn paths(
-        &self,
-        request: Request<wire::PathsRequest>,
-    ) -> Result<Response<wire::PathsResponse>, Status> {
+    async fn paths(&self, request: Request<wire::PathsRequest>) -> Answer<wire::PathsResponse> {
         self.0.take_relayed_paths(request.get_ref())?;
         Ok(Response::new(wire::PathsResponse {}))
     }
@@ -52,28 +50,19 @@ impl Witnesses for RelayFront {
 impl Relay for RelayFront {
     type TunnelStream = ReceiverStream<Result<wire::TunnelFrame, Status>>;
 
-    async fn heard(
-        &self,
-        request: Request<wire::HeardRequest>,
-    ) -> Result<Response<wire::HeardResponse>, Status> {
+    async fn heard(&self, request: Request<wire::HeardRequest>) -> Answer<wire::HeardResponse> {
         self.0.take_signs(&request.into_inner().signs)?;
         Ok(Response::new(wire::HeardResponse {}))
     }
 
-    async fn usage(
-        &self,
-        request: Request<wire::UsageRequest>,
-    ) -> Result<Response<wire::UsageResponse>, Status> {
+    async fn usage(&self, request: Request<wire::UsageRequest>) -> Answer<wire::UsageResponse> {
         for usage in request.into_inner().nodes {
             self.0.keep_usage(&usage.node, &usage.report);
         }
         Ok(Response::new(wire::UsageResponse {}))
     }
 
-    async fn locate(
-        &self,
-        request: Request<wire::LocateRequest>,
-    ) -> Result<Response<wire::LocateResponse>, Status> {
+    async fn locate(&self, request: Request<wire::LocateRequest>) -> Answer<wire::LocateResponse> {
         let here = self.0.has_session(&request.into_inner().node);
         Ok(Response::new(wire::LocateResponse {
             here,
@@ -84,7 +73,7 @@ impl Relay for RelayFront {
     async fn nodes_settled(
         &self,
         request: Request<wire::NodesSettledRequest>,
-    ) -> Result<Response<wire::NodesSettledResponse>, Status> {
+    ) -> Answer<wire::NodesSettledResponse> {
         self.0.nodes_here(request.into_inner().revision).await;
         Ok(Response::new(wire::NodesSettledResponse {}))
     }
@@ -92,7 +81,7 @@ impl Relay for RelayFront {
     async fn tunnel(
         &self,
         request: Request<Streaming<wire::RelayFrame>>,
-    ) -> Result<Response<Self::TunnelStream>, Status> {
+    ) -> Answer<Self::TunnelStream> {
         let (metadata, _, mut frames) = request.into_parts();
         let first = tokio::time::timeout(TUNNEL_OPEN, frames.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no first frame came"))??;

@@ -305,13 +305,10 @@ fn bind(view: &View, binding: &mut Binding, reference: &Reference) -> Result<(),
             binding.pod = bound;
             binding.node = object.meta.node.as_deref().map(|node| {
                 let known = view.get(&Key::of::<Node>("", node));
-                known.map_or_else(
-                    || Named {
-                        name: node.to_owned(),
-                        uid: String::new(),
-                    },
-                    |node| named(node),
-                )
+                Named {
+                    name: node.to_owned(),
+                    uid: known.map(|it| it.meta.uid.to_string()).unwrap_or_default(),
+                }
             });
         }
         Secret::RESOURCE => binding.secret = bound,

@@ -7,7 +7,7 @@ use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume;
 use pontoon_csi::notes::{Expansion, PodVolume};
-use pontoon_objects::{Start, VerbError};
+use pontoon_objects::VerbError;
 use serde_json::{Value, json};
 
 const FAILED: &str = "NodeResizeError";
@@ -20,8 +20,8 @@ impl Inner {
         asked: &PodVolume,
         outcome: &Expansion,
     ) -> Result<(), VerbError> {
-        let (writer, now) = (self.host.writer(), self.timestamp());
-        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+        let now = self.timestamp();
+        let written = self.write(|draft| {
             let Some((claim, volume)) = Used::find(draft.view, node, asked)?.bound else {
                 return Ok(());
             };
