@@ -1,6 +1,6 @@
 //! The answers to challenges: in Secrets that reach the nodes, or in DNS.
 
-use crate::dns::Update;
+use crate::dns::{Dns, Update};
 use crate::driver::Context;
 use crate::failure::Failure;
 use crate::limits::{PAUSE, PROBE_TIMEOUT, PROBED_NODES_COUNT};
@@ -36,13 +36,7 @@ pub(crate) async fn publish(
         match &wish.authority.dns {
             _ if !proof.is_needed => {}
             Some(dns) if proof.kind == ChallengeType::Dns01 => {
-                dns.update(
-                    Update::Add,
-                    &proof.host,
-                    &proof.answer.dns_value(),
-                    context.world.now(),
-                )
-                .await?;
+                update_dns(context, dns, Update::Add, proof).await?;
                 dns_wait = Some(dns.wait);
             }
             _ => {
@@ -70,14 +64,7 @@ pub(crate) async fn withdraw(context: &Context, wish: &Wish, proofs: &[Proof]) {
     for proof in proofs {
         if let Some(dns) = &wish.authority.dns
             && proof.kind == ChallengeType::Dns01
-            && let Err(failure) = dns
-                .update(
-                    Update::Remove,
-                    &proof.host,
-                    &proof.answer.dns_value(),
-                    context.world.now(),
-                )
-                .await
+            && let Err(failure) = update_dns(context, dns, Update::Remove, proof).await
         {
             tracing::warn!(
                 error = failure.0,
@@ -112,4 +99,9 @@ async fn serves(request: reqwest::RequestBuilder, proof: &Proof) -> bool {
         return false;
     };
     matches!(answer.chunk().await, Ok(Some(body)) if body == proof.answer.as_str())
+}
+
+async fn update_dns(context: &Context, dns: &Dns, how: Update, of: &Proof) -> Result<(), Failure> {
+    let value = of.answer.dns_value();
+    dns.update(how, &of.host, &value, context.world.now()).await
 }

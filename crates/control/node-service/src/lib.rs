@@ -260,3 +260,7 @@ fn core_target(plural: &str, namespace: &str, name: &str) -> Target {
     let kind = kinds::by_plural("", "v1", plural).expect("nodes write only built-in kinds");
     Target::new(kind, namespace, name)
 }
+
+fn key_target(key: &pontoon_state::Key) -> Target {
+    core_target(&key.resource, &key.namespace, &key.name)
+}

@@ -55,6 +55,10 @@ pub struct ExecOptions {
 }
 
 impl NodeService {
+    async fn open(&self, node: &str, request: Request) -> Result<Tunnel, VerbError> {
+        self.inner.open_tunnel(node, request, self.holder).await
+    }
+
     /// A container's log.
     ///
     /// # Errors
@@ -83,10 +87,7 @@ impl NodeService {
             since_time: self.since(&options)?,
             timestamps: options.timestamps,
         };
-        let tunnel = self
-            .inner
-            .open_tunnel(&node, Request::Logs(request), self.holder)
-            .await?;
+        let tunnel = self.open(&node, Request::Logs(request)).await?;
         let (send, mut receive, permit) = tunnel.split();
         let first = match tokio::time::timeout(FIRST_FRAME, receive.recv()).await {
             Ok(Some(frame)) => match bytes_of(frame) {
@@ -142,9 +143,7 @@ impl NodeService {
     /// # Errors
     /// 503 when the node is not connected.
     pub async fn images(&self, node: &str, order: wire::ImagesTunnel) -> Result<Tunnel, VerbError> {
-        self.inner
-            .open_tunnel(node, Request::Images(order), self.holder)
-            .await
+        self.open(node, Request::Images(order)).await
     }
 
     /// Runs a command in a container.
@@ -184,9 +183,7 @@ impl NodeService {
             tty: options.tty,
             attach,
         };
-        self.inner
-            .open_tunnel(&node, Request::Exec(request), self.holder)
-            .await
+        self.open(&node, Request::Exec(request)).await
     }
 
     /// The error that [`NodeService::exec`] would give for the sake of the pod, its node, or a
@@ -219,9 +216,7 @@ impl NodeService {
             pod_uid: String::new(),
             port,
         };
-        self.inner
-            .open_tunnel(node, Request::Forward(request), self.holder)
-            .await
+        self.open(node, Request::Forward(request)).await
     }
 
     /// Connects to a port of a pod.
@@ -240,9 +235,7 @@ impl NodeService {
             pod_uid: pod.meta.uid.to_string(),
             port,
         };
-        self.inner
-            .open_tunnel(&node, Request::Forward(request), self.holder)
-            .await
+        self.open(&node, Request::Forward(request)).await
     }
 }
 

@@ -70,10 +70,7 @@ impl NodeService {
                     .await;
             }
         };
-        tokio::select! {
-            () = inner.stopping.cancelled() => {}
-            () = sharing => {}
-        }
+        inner.stopping.run_until_cancelled(sharing).await;
     }
 }
 

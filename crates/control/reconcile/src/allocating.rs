@@ -6,7 +6,7 @@ use pontoon_api::Term;
 use pontoon_controllers::scheduling::Scheduling;
 use pontoon_controllers::{EventNote, Intent};
 use pontoon_state::limits::TRANSACTION_BYTES;
-use pontoon_state::{Transaction, View, Write};
+use pontoon_state::{Transaction, View};
 use pontoon_world::World;
 
 /// Ends a round, and gives its transaction with the events. [`Scheduling::allocation_ended`] must
@@ -24,12 +24,9 @@ pub(crate) fn build(
         });
         let notes = notes.collect();
         let built = transaction::build(writes, term, view, world).map_err(|it| it.to_string())?;
-        let sizes = built.writes.iter().map(|write| match write {
-            Write::Put(_, object) => object.json.len(),
-            Write::Delete(_) | Write::Add(..) => 0,
-        });
+
         // The other half is for keys and preconditions.
-        if sizes.sum::<usize>() > TRANSACTION_BYTES / 2 {
+        if transaction::bytes(&built) > TRANSACTION_BYTES / 2 {
             return Err("the pod and its claims are too large".into());
         }
         Ok((built, notes))

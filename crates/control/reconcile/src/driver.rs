@@ -27,7 +27,7 @@ use pontoon_controllers::{Context, Controller, EventNote, Liveness};
 use pontoon_leader::internal::{self as leader, Runner, StepError, Task};
 use pontoon_objects::{NoWebhooks, Webhooks, Writer};
 use pontoon_state::{
-    Command, Object, Outcome, ProposeError, Refusal, Replica, Transaction, View, Watch, Write,
+    Command, Object, Outcome, ProposeError, Refusal, Replica, Transaction, View, Watch,
 };
 use pontoon_telemetry::trace;
 use pontoon_world::World;
@@ -603,11 +603,8 @@ impl<'a> Leading<'a> {
 
     fn propose(&mut self, purpose: Purpose, mut transaction: Transaction) {
         transaction.trace = trace::current().unwrap_or_default();
-        let sizes = transaction.writes.iter().map(|write| match write {
-            Write::Put(_, object) => object.json.len(),
-            Write::Delete(_) | Write::Add(..) => 0,
-        });
-        let (bytes, in_flight) = (sizes.sum(), self.bytes_in_flight.clone());
+        let bytes = crate::transaction::bytes(&transaction);
+        let in_flight = self.bytes_in_flight.clone();
         in_flight.fetch_add(bytes, Ordering::Relaxed);
         let replica = self.owner.replica.clone();
         self.proposals.spawn(async move {
@@ -635,9 +632,7 @@ impl<'a> Leading<'a> {
                 self.allocation_ended(*transaction, events, &result)
             }
             Purpose::Preempt(pod, events) => match result {
-                Ok(Outcome::Committed { .. }) => events
-                    .into_iter()
-                    .for_each(|note| self.events.note(SCHEDULER, note)),
+                Ok(Outcome::Committed { .. }) => self.events.note_all(SCHEDULER, events),
                 _ => self.scheduling.preemption_failed(&pod),
             },
             Purpose::Refusal(work) => self.turn(work, Turn::Refused, None, "failed"),
@@ -648,9 +643,7 @@ impl<'a> Leading<'a> {
             Purpose::Key(work, look_again, events, prebound) => {
                 if matches!(result, Ok(Outcome::Committed { .. })) {
                     let name = self.owner.controllers[work.0].name();
-                    events
-                        .into_iter()
-                        .for_each(|note| self.events.note(name, note));
+                    self.events.note_all(name, events);
                 }
                 self.prebound_ended(prebound, &result);
                 self.key_ended(work, look_again, result);

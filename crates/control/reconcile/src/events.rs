@@ -47,6 +47,10 @@ impl Events {
             metrics::event_dropped();
         }
     }
+
+    pub(crate) fn note_all(&self, component: &'static str, notes: Vec<EventNote>) {
+        notes.into_iter().for_each(|it| self.note(component, it));
+    }
 }
 
 /// What is told as one event: the object, who tells, the reason, and the message unless events are

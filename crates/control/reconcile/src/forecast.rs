@@ -176,9 +176,7 @@ impl<'a> Trial<'a> {
             && !work.1.resource.ends_with(".batch")
             && !self.awaits_only_sleep(&work.1)
         {
-            let due = jiff::SignedDuration::try_from(wait)
-                .ok()
-                .and_then(|wait| now.checked_add(wait).ok());
+            let due = now.checked_add(wait).ok();
             self.due.extend(due.map(|due| (due, work.clone())));
         }
         if plan.writes.is_empty() {
@@ -268,9 +266,7 @@ impl<'a> Trial<'a> {
         let Some((due, work)) = self.due.pop_first() else {
             return false;
         };
-        let horizon = jiff::SignedDuration::try_from(FORECAST_HORIZON)
-            .ok()
-            .and_then(|horizon| self.given.now.checked_add(horizon).ok());
+        let horizon = self.given.now.checked_add(FORECAST_HORIZON).ok();
         if horizon.is_none_or(|horizon| due > horizon) {
             return false;
         }

@@ -174,11 +174,7 @@ fn is_heartbeat(before: Option<&Object>, after: &Object) -> bool {
         return true;
     };
     let (before, after) = (ready(before), ready(after));
-    let beat = |condition: &Option<Condition>| {
-        condition
-            .as_ref()
-            .and_then(|condition| condition.last_heartbeat_time.clone())
-    };
+    let beat = |it: &Option<Condition>| it.as_ref()?.last_heartbeat_time.clone();
     let is_unknown = after
         .as_ref()
         .is_none_or(|condition| condition.status == "Unknown");

@@ -8,7 +8,7 @@ use pontoon_objects::json::{meta_text, timestamp};
 use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError, traffic};
-use pontoon_state::{Key, Object, ObjectRef, Transaction, View};
+use pontoon_state::{Key, Object, ObjectRef, Transaction, View, Write};
 use pontoon_world::World;
 use serde_json::Value;
 
@@ -180,4 +180,13 @@ pub(crate) fn is_closed(error: &VerbError) -> bool {
 /// The present time as `metadata` has it: whole seconds, UTC.
 pub(crate) fn seconds(world: &World) -> String {
     timestamp(world.now())
+}
+
+/// The size of the objects that it puts.
+pub(crate) fn bytes(transaction: &Transaction) -> usize {
+    let sizes = transaction.writes.iter().map(|write| match write {
+        Write::Put(_, object) => object.json.len(),
+        Write::Delete(_) | Write::Add(..) => 0,
+    });
+    sizes.sum()
 }

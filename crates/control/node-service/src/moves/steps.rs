@@ -1,8 +1,8 @@
 //! The transactions of a move. Each is a pure function of a view, and can be repeated.
 
 use super::{Move, Part, Stage, choice, find, volume_key};
-use crate::core_target;
 use crate::unreadable::readable;
+use crate::{core_target, key_target};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
@@ -146,12 +146,7 @@ fn show(
                 *node = json!(moving.to);
             }
         }
-        let target = core_target(
-            PersistentVolumeClaim::RESOURCE,
-            &moving.namespace,
-            &part.claim,
-        );
-        draft.amend(&target, &current, claim)?;
+        draft.amend(&key_target(&current.object.key), &current, claim)?;
     }
     Ok(())
 }
@@ -314,7 +309,7 @@ fn evict(draft: &mut Draft<'_>, moving: &Move) -> Result<(), Stop> {
         propagation: None,
     };
     for pod in holders(draft.view, moving) {
-        let target = core_target(Pod::RESOURCE, &pod.key.namespace, &pod.key.name);
+        let target = key_target(&pod.key);
         draft.delete(&target, &Current::of(pod)?, options, Some(&condition))?;
     }
     Ok(())

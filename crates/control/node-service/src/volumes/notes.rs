@@ -3,9 +3,9 @@
 
 use super::is_on;
 use crate::unreadable::readable;
-use crate::{Inner, core_target};
+use crate::{Inner, core_target, key_target};
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_api::quantity::Quantity;
@@ -81,12 +81,7 @@ impl Inner {
             }
             let written = self.write(|draft| {
                 if let Some((claim, object)) = changed(draft.view) {
-                    let target = core_target(
-                        PersistentVolumeClaim::RESOURCE,
-                        &claim.namespace,
-                        &claim.name,
-                    )
-                    .part("status");
+                    let target = key_target(&claim).part("status");
                     let current = draft.current(&target)?;
                     draft.amend(&target, &current, object)?;
                 }

@@ -40,9 +40,7 @@ impl Leading<'_> {
             Requeue::After(wait) => Some(wait),
         };
         if writes.is_empty() {
-            events
-                .into_iter()
-                .for_each(|note| self.events.note(name, note));
+            self.events.note_all(name, events);
             return self.turn(work, Turn::Unchanged, look_again, "unchanged");
         }
         if swept {
@@ -114,9 +112,7 @@ impl Leading<'_> {
                 transaction,
             ),
             Ok(Outcome::Committed { .. }) => {
-                events
-                    .into_iter()
-                    .for_each(|note| self.events.note(SCHEDULER, note));
+                self.events.note_all(SCHEDULER, events);
                 self.scheduling.allocation_ended(true);
             }
             _ => self.scheduling.allocation_ended(false),
@@ -175,9 +171,7 @@ impl Leading<'_> {
         };
         let told = catch_unwind(AssertUnwindSafe(|| {
             let plan = controller.refused(&view, &work.1, &context, &error.to_string());
-            plan.events
-                .into_iter()
-                .for_each(|note| self.events.note(name, note));
+            self.events.note_all(name, plan.events);
             transaction::draft(
                 &plan.writes,
                 &transaction::request(name, self.term, world),
