@@ -228,12 +228,6 @@ impl NodeService {
         let many = sessions.saturating_sub(limits::SESSIONS_ACKED_AT_ONCE);
         limits::ACK_DELAY.min(limits::ROUND_PAUSE_PER_SESSION * many)
     }
-
-    /// Nodes that have a session with this server.
-    #[must_use]
-    pub fn connected(&self) -> Vec<String> {
-        self.inner.sessions.lock().keys().cloned().collect()
-    }
 }
 
 fn down(message: wire::down::Message) -> wire::Down {
@@ -265,4 +259,8 @@ impl Inner {
 fn core_target(plural: &str, namespace: &str, name: &str) -> Target {
     let kind = kinds::by_plural("", "v1", plural).expect("nodes write only built-in kinds");
     Target::new(kind, namespace, name)
+}
+
+fn key_target(key: &pontoon_state::Key) -> Target {
+    core_target(&key.resource, &key.namespace, &key.name)
 }
