@@ -3,7 +3,11 @@
 
 use crate::{error::CliError, limits};
 use pontoon_api::text;
-use std::{borrow::Cow, io, path::Path};
+use std::{
+    borrow::Cow,
+    io,
+    path::{Path, PathBuf},
+};
 
 /// The bytes of a file, at most [`limits::MANIFEST_BYTES`].
 pub fn bytes(path: &Path) -> Result<Vec<u8>, CliError> {
@@ -17,10 +21,7 @@ pub fn up_to(path: &Path, left: usize) -> Result<Vec<u8>, CliError> {
             "the path {:?} does not exist",
             path.display().to_string()
         )),
-        _ => CliError::File {
-            path: path.to_owned(),
-            error,
-        },
+        _ => CliError::file(path)(error),
     };
     let size = std::fs::metadata(path).map_err(wrong)?.len();
     if usize::try_from(size).unwrap_or(usize::MAX) > left {
@@ -36,4 +37,19 @@ pub fn up_to(path: &Path, left: usize) -> Result<Vec<u8>, CliError> {
 /// The text of a file. `source` names the file in errors.
 pub fn text<'b>(source: &str, bytes: &'b [u8]) -> Result<Cow<'b, str>, CliError> {
     text::read(bytes).map_err(|error| CliError::usage(format!("error parsing {source}: {error}")))
+}
+
+/// The text of a file.
+pub fn read_text(path: &Path) -> Result<String, CliError> {
+    Ok(text(&path.to_string_lossy(), &bytes(path)?)?.into_owned())
+}
+
+/// The entries of a directory, sorted.
+pub fn entries(directory: &Path) -> Result<Vec<PathBuf>, CliError> {
+    let (wrong, mut paths) = (CliError::file(directory), Vec::new());
+    for entry in std::fs::read_dir(directory).map_err(wrong)? {
+        paths.push(entry.map_err(wrong)?.path());
+    }
+    paths.sort();
+    Ok(paths)
 }

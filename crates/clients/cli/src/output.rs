@@ -183,6 +183,16 @@ pub(crate) fn hide_managed_fields(object: &mut Value) {
     }
 }
 
+/// `text`, or `<none>` if it is empty.
+pub(crate) fn or_none(text: &str) -> &str {
+    if text.is_empty() { "<none>" } else { text }
+}
+
+/// The format, unless it asks for a table.
+pub(crate) fn unless_table(format: Option<&Format>) -> Option<&Format> {
+    format.filter(|format| !matches!(format, Format::Table | Format::Wide))
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]

@@ -1,6 +1,7 @@
 //! Which pods a person means: `pod/x`, `x`, or those behind a workload or Service.
 
 use crate::{
+    console::Console,
     error::CliError,
     fields,
     resources::Resource,
@@ -103,4 +104,28 @@ pub fn container_names(pod: &Value) -> Vec<&str> {
     .flat_map(|pointer| fields::list(pod, pointer))
     .map(|container| fields::text(container, "/name"))
     .collect()
+}
+
+/// The container that was asked for, or the default. A choice among several is noted on `console`.
+pub fn container<'a>(
+    pod: &'a Value,
+    asked: Option<&'a str>,
+    console: Option<&mut Console>,
+) -> Result<&'a str, CliError> {
+    let names = container_names(pod);
+    let (name, all) = (fields::name(pod), names.join(", "));
+    match asked {
+        Some(asked) if names.contains(&asked) => Ok(asked),
+        Some(asked) => Err(CliError::hinted(
+            format!("container {asked} is not valid for pod {name}"),
+            format!("its containers are {all}"),
+        )),
+        None => {
+            let chosen = default_container(pod);
+            if let Some(console) = console.filter(|_| names.len() > 1) {
+                console.note(&format!("Defaulted container {chosen:?} out of: {all}"));
+            }
+            Ok(chosen)
+        }
+    }
 }

@@ -101,16 +101,7 @@ pub(super) fn collect(
     depth: usize,
     paths: &mut Vec<PathBuf>,
 ) -> Result<(), CliError> {
-    let wrong = CliError::file(directory);
-    let mut found: Vec<PathBuf> = std::fs::read_dir(directory)
-        .and_then(|entries| {
-            entries
-                .map(|entry| entry.map(|entry| entry.path()))
-                .collect()
-        })
-        .map_err(wrong)?;
-    found.sort();
-    for path in found {
+    for path in files::entries(directory)? {
         let extension = path.extension().and_then(OsStr::to_str);
         if path.is_dir() {
             if recursive && depth < limits::DIRECTORY_DEPTH {

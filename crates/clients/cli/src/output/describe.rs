@@ -9,7 +9,7 @@ mod service;
 mod sets_and_jobs;
 mod workload;
 
-use super::sheet::Sheet;
+use super::{or_none, sheet::Sheet};
 use crate::fields;
 use jiff::Timestamp;
 use pontoon_diagnosis::events::{age, last_seen};
@@ -105,11 +105,6 @@ fn lines(sheet: &mut Sheet, level: usize, label: &str, values: &[String]) {
     }
 }
 
-/// `text`, or what stands for nothing.
-fn or_none(text: &str) -> &str {
-    if text.is_empty() { "<none>" } else { text }
-}
-
 /// A time as RFC 1123 with a zone in numbers, as kubectl prints it.
 fn moment(object: &Value, pointer: &str) -> String {
     fields::time(object, pointer)
@@ -166,6 +161,35 @@ fn events(sheet: &mut Sheet, events: &[Value], now: Timestamp) {
                 age(event, now)
             ),
         );
+    }
+}
+
+/// A field for each label whose pointer leads to a text that is not empty.
+fn texts(sheet: &mut Sheet, level: usize, object: &Value, labelled: &[(&str, &str)]) {
+    for (label, pointer) in labelled {
+        match fields::text(object, pointer) {
+            "" => {}
+            text => sheet.field(level, label, text),
+        }
+    }
+}
+
+/// The items of the list at `pointer`, with `between` between them.
+fn joined(object: &Value, pointer: &str, between: &str) -> String {
+    Vec::from_iter(fields::list(object, pointer).iter().map(fields::plain)).join(between)
+}
+
+/// The table of conditions, if there are any. Each heading names a field.
+fn condition_table(sheet: &mut Sheet, object: &Value, headings: &[&str]) {
+    let conditions = fields::list(object, "/status/conditions");
+    if !conditions.is_empty() {
+        sheet.line(0, "Conditions:");
+        sheet.headings(&headings.join("\t"));
+    }
+    for condition in conditions {
+        let cell =
+            |heading: &&str| fields::text(condition, &format!("/{}", heading.to_lowercase()));
+        sheet.line(1, &Vec::from_iter(headings.iter().map(cell)).join("\t"));
     }
 }
 

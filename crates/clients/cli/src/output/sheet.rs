@@ -68,6 +68,12 @@ impl Sheet {
         self.line(level, &format!("{label}:\t{value}"));
     }
 
+    /// The headings of an indented table, underlined.
+    pub(super) fn headings(&mut self, text: &str) {
+        self.line(1, text);
+        self.line(1, &text.replace(|c: char| c != '\t', "-"));
+    }
+
     /// Everything, aligned.
     #[must_use]
     pub fn finish(self) -> String {

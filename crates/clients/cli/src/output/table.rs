@@ -129,11 +129,7 @@ impl Table {
                 .iter()
                 .map(|(key, value)| format!("{key}={}", fields::plain(value)))
                 .collect();
-            row.push(if all.is_empty() {
-                "<none>".to_owned()
-            } else {
-                all.join(",")
-            });
+            row.push(super::or_none(&all.join(",")).to_owned());
         }
         row
     }

@@ -9,7 +9,7 @@ use crate::{
     pods,
     resources::Resource,
     session::{Found, Session, Wanted},
-    subjects::{self, SelectArgs},
+    subjects::{self, SelectArgs, Subject},
 };
 use pontoon_client::Selection;
 use serde_json::Value;
@@ -59,11 +59,7 @@ impl DescribeArgs {
         let mut objects = Vec::new();
         if !self.files.is_empty() {
             for manifest in self.files.read(session, console).await? {
-                objects.push(
-                    session
-                        .get_in(&manifest.resource, manifest.namespace(), manifest.name())
-                        .await?,
-                );
+                objects.push(Subject::from(manifest).read(session).await?);
             }
             return Ok(objects);
         }

@@ -15,7 +15,7 @@ use difference::difference;
 use pontoon_api::text::lines;
 use pontoon_client::{ClientError, api::Patch};
 use serde_json::Value;
-use std::{io::Write as _, path::Path};
+use std::path::Path;
 
 const HEADER: &str = "\
 # Please edit the object below. Lines beginning with a '#' will be ignored,
@@ -58,7 +58,7 @@ async fn edit(session: &Session, console: &mut Console, subject: &Subject) -> Re
     let mut before = subject.get(session).await?;
     hide_managed_fields(&mut before.value);
     let original = yaml::block(&before.value);
-    let mut file = tempfile::Builder::new()
+    let file = tempfile::Builder::new()
         .prefix("pontoon-edit-")
         .suffix(".yaml")
         .tempfile()
@@ -66,10 +66,11 @@ async fn edit(session: &Session, console: &mut Console, subject: &Subject) -> Re
     let mut refused = String::new();
     let mut text = original.clone();
     loop {
-        write(&mut file, &format!("{HEADER}{refused}{text}"))?;
+        let shown = format!("{HEADER}{refused}{text}");
+        // By its path: an editor may have replaced the file.
+        std::fs::write(file.path(), shown).map_err(CliError::file(file.path()))?;
         open_editor(session, file.path()).await?;
-        let edited = files::bytes(file.path())?;
-        let edited = files::text(&file.path().display().to_string(), &edited)?;
+        let edited = files::read_text(file.path())?;
         let body: String = lines(&edited)
             .filter(|line| !line.starts_with('#'))
             .map(|line| format!("{line}\n"))
@@ -108,14 +109,6 @@ async fn edit(session: &Session, console: &mut Console, subject: &Subject) -> Re
             }
         }
     }
-}
-
-fn write(file: &mut tempfile::NamedTempFile, text: &str) -> Result<(), CliError> {
-    let path = file.path().to_owned();
-    let wrong = CliError::file(&path);
-    // Editors replace files as often as they write into them: go by the name.
-    let mut opened = std::fs::File::create(&path).map_err(wrong)?;
-    opened.write_all(text.as_bytes()).map_err(wrong)
 }
 
 async fn open_editor(session: &Session, path: &Path) -> Result<(), CliError> {

@@ -128,11 +128,7 @@ impl EventsArgs {
         events: &[Found],
         headings: bool,
     ) -> Result<(), CliError> {
-        match self
-            .output
-            .as_ref()
-            .filter(|format| !matches!(format, Format::Table | Format::Wide))
-        {
+        match output::unless_table(self.output.as_ref()) {
             None => console.print(&table.rows(events, headings, session.now()))?,
             Some(format) => console.print(&output::documents(format, events, false)?)?,
         }

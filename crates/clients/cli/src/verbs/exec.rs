@@ -125,29 +125,8 @@ impl ExecArgs {
                 "cannot exec into a container in a completed pod; current phase is {phase}"
             )));
         }
-        let names = pods::container_names(pod);
-        let container = match self.container.as_deref() {
-            Some(asked) if names.contains(&asked) => asked,
-            Some(asked) => {
-                return Err(CliError::hinted(
-                    format!(
-                        "container {asked} is not valid for pod {}",
-                        fields::name(pod)
-                    ),
-                    format!("its containers are {}", names.join(", ")),
-                ));
-            }
-            None => {
-                let chosen = pods::default_container(pod);
-                if names.len() > 1 && !self.quiet {
-                    console.note(&format!(
-                        "Defaulted container {chosen:?} out of: {}",
-                        names.join(", ")
-                    ));
-                }
-                chosen
-            }
-        };
+        let notes = (!self.quiet).then_some(&mut *console);
+        let container = pods::container(pod, self.container.as_deref(), notes)?;
         let mut tty = self.tty;
         if tty && !console.terminal().input {
             console.note("Unable to use a TTY - input is not a terminal or the right kind of file");

@@ -16,7 +16,7 @@ use crate::{
     },
     resources::Resource,
     session::{Found, Session, Wanted, found},
-    subjects::{self, SelectArgs},
+    subjects::{self, SelectArgs, Subject},
 };
 use past::Source;
 
@@ -78,14 +78,7 @@ pub struct GetArgs {
 /// What is to be shown.
 enum Shown {
     Collections(Vec<Resource>),
-    Objects(Vec<Named>),
-}
-
-/// One object by its name.
-struct Named {
-    resource: Resource,
-    namespace: String,
-    name: String,
+    Objects(Vec<Subject>),
 }
 
 /// What was found of one kind, and at which revision.
@@ -121,11 +114,7 @@ impl GetArgs {
             return Ok(code);
         }
         let code = if failed { exit::ERROR } else { exit::OK };
-        match self
-            .output
-            .as_ref()
-            .filter(|format| !matches!(format, Format::Table | Format::Wide))
-        {
+        match output::unless_table(self.output.as_ref()) {
             Some(format) => self.print_documents(console, format, groups, single)?,
             None => self.print_tables(session, console, &groups, failed)?,
         }
@@ -135,21 +124,15 @@ impl GetArgs {
     async fn wanted(&self, session: &Session, console: &mut Console) -> Result<Shown, CliError> {
         if !self.files.is_empty() {
             let manifests = self.files.read(session, console).await?;
-            let named = manifests.into_iter().map(|manifest| Named {
-                namespace: manifest.namespace().to_owned(),
-                name: manifest.name().to_owned(),
-                resource: manifest.resource,
-            });
+            let named = manifests.into_iter().map(Subject::from);
             return Ok(Shown::Objects(named.collect()));
         }
         Ok(match session.asked(&self.resources).await? {
             Wanted::Collections(kinds) => Shown::Collections(kinds),
             Wanted::Objects(objects) => {
-                let named = objects.into_iter().map(|(resource, name)| Named {
-                    resource,
-                    namespace: session.namespace.clone(),
-                    name,
-                });
+                let named = objects
+                    .into_iter()
+                    .map(|(resource, name)| Subject::new(&resource, &session.namespace, &name));
                 Shown::Objects(named.collect())
             }
         })
@@ -195,8 +178,7 @@ impl GetArgs {
                 }
                 for named in objects {
                     let kind = &named.resource;
-                    let target = kind.target(&named.namespace, &named.name);
-                    let object = match source.get(session, target).await {
+                    let object = match source.get(session, named.target()).await {
                         Ok(object) => found(kind, &object)?,
                         Err(error) if error.is_not_found() && self.ignore_not_found => continue,
                         Err(error) if error.reason().is_some() && objects.len() > 1 => {

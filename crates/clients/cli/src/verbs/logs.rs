@@ -214,19 +214,11 @@ impl LogsArgs {
                     "only a selector (-l) or a POD name is allowed",
                 ));
             }
-            let select = SelectArgs {
-                labels: Some(labels.clone()),
-                ..SelectArgs::default()
-            };
-            let (pods, _) = session
-                .list(
-                    &session.builtin("pods"),
-                    &session.namespace,
-                    &select.selection(),
-                )
+            let pods = session
+                .select("pods", &session.namespace, labels, "")
                 .await?;
             if pods.is_empty() {
-                crate::subjects::nothing_found(console, session, &select, true);
+                crate::subjects::nothing_found(console, session, &SelectArgs::default(), true);
             }
             return Ok(pods);
         }
@@ -271,26 +263,8 @@ impl LogsArgs {
             .container
             .as_deref()
             .or(self.target.get(1).map(String::as_str));
-        match asked {
-            Some(asked) if names.contains(&asked) => Ok(vec![asked.to_owned()]),
-            Some(asked) => Err(CliError::hinted(
-                format!(
-                    "container {asked} is not valid for pod {}",
-                    fields::name(&pod.value)
-                ),
-                format!("its containers are {}", names.join(", ")),
-            )),
-            None => {
-                let chosen = pods::default_container(&pod.value);
-                if names.len() > 1 && self.labels.is_none() {
-                    console.note(&format!(
-                        "Defaulted container {chosen:?} out of: {}",
-                        names.join(", ")
-                    ));
-                }
-                Ok(vec![chosen.to_owned()])
-            }
-        }
+        let notes = self.labels.is_none().then_some(console);
+        Ok(vec![pods::container(&pod.value, asked, notes)?.to_owned()])
     }
 }
 

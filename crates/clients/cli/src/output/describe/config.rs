@@ -1,6 +1,6 @@
 //! Namespaces, ConfigMaps and Secrets.
 
-use super::{Sheet, annotations, header, map};
+use super::{Sheet, annotations, condition_table, header, map};
 use crate::fields;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
@@ -10,25 +10,7 @@ pub(super) fn namespace(sheet: &mut Sheet, namespace: &Value) {
     map(sheet, 0, "Labels", namespace, "/metadata/labels", "=");
     annotations(sheet, namespace);
     sheet.field(0, "Status", fields::text(namespace, "/status/phase"));
-    let conditions = fields::list(namespace, "/status/conditions");
-    if !conditions.is_empty() {
-        sheet.line(0, "Conditions:");
-        sheet.line(1, "Type\tStatus\tReason\tMessage");
-        sheet.line(1, "----\t------\t------\t-------");
-    }
-    for condition in conditions {
-        let text = |field: &str| fields::text(condition, field);
-        sheet.line(
-            1,
-            &format!(
-                "{}\t{}\t{}\t{}",
-                text("/type"),
-                text("/status"),
-                text("/reason"),
-                text("/message")
-            ),
-        );
-    }
+    condition_table(sheet, namespace, &["Type", "Status", "Reason", "Message"]);
 }
 
 pub(super) fn config_map(sheet: &mut Sheet, object: &Value) {

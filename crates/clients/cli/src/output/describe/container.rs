@@ -1,6 +1,6 @@
 //! Containers: what they are made of and how they do.
 
-use super::{Sheet, moment};
+use super::{Sheet, moment, texts};
 use crate::fields;
 use serde_json::Value;
 
@@ -102,11 +102,7 @@ fn ports(sheet: &mut Sheet, level: usize, ports: &[Value]) {
                 }
             })
             .collect();
-        if shown.is_empty() {
-            "<none>".to_owned()
-        } else {
-            shown.join(", ")
-        }
+        super::or_none(&shown.join(", ")).to_owned()
     };
     let plural = if ports.len() > 1 { "s" } else { "" };
     sheet.field(level, &format!("Port{plural}"), &joined("/containerPort"));
@@ -119,11 +115,8 @@ fn state(sheet: &mut Sheet, level: usize, label: &str, state: Option<&Value>) {
         return;
     };
     let reason = |sheet: &mut Sheet, part: &Value| {
-        for (label, pointer) in [("Reason", "/reason"), ("Message", "/message")] {
-            if !fields::text(part, pointer).is_empty() {
-                sheet.field(level + 1, label, fields::text(part, pointer));
-            }
-        }
+        let optional = [("Reason", "/reason"), ("Message", "/message")];
+        texts(sheet, level + 1, part, &optional);
     };
     if let Some(running) = state.get("running") {
         sheet.field(level, label, "Running");
@@ -155,11 +148,7 @@ fn probe(probe: &Value) -> String {
             .unwrap_or_default()
     };
     let action = if probe.get("exec").is_some() {
-        let words: Vec<String> = fields::list(probe, "/exec/command")
-            .iter()
-            .map(fields::plain)
-            .collect();
-        format!("exec [{}]", words.join(" "))
+        format!("exec [{}]", super::joined(probe, "/exec/command", " "))
     } else if let Some(http) = probe.get("httpGet") {
         let scheme = match fields::text(http, "/scheme") {
             "" => "http".to_owned(),

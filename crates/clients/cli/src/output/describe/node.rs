@@ -61,14 +61,7 @@ pub(super) fn describe(sheet: &mut Sheet, node: &Value, related: &Related, now: 
 
 fn conditions(sheet: &mut Sheet, node: &Value) {
     sheet.line(0, "Conditions:");
-    sheet.line(
-        1,
-        "Type\tStatus\tLastHeartbeatTime\tLastTransitionTime\tReason\tMessage",
-    );
-    sheet.line(
-        1,
-        "----\t------\t-----------------\t------------------\t------\t-------",
-    );
+    sheet.headings("Type\tStatus\tLastHeartbeatTime\tLastTransitionTime\tReason\tMessage");
     for condition in fields::list(node, "/status/conditions") {
         sheet.line(
             1,
@@ -91,11 +84,7 @@ fn roles(node: &Value) -> String {
         .filter_map(|(key, _)| key.strip_prefix("node-role.kubernetes.io/"))
         .filter(|role| !role.is_empty())
         .collect();
-    if roles.is_empty() {
-        "<none>".to_owned()
-    } else {
-        roles.join(",")
-    }
+    super::or_none(&roles.join(",")).to_owned()
 }
 
 fn taint(taint: &Value) -> String {
@@ -138,13 +127,8 @@ fn pods(sheet: &mut Sheet, node: &Value, pods: &[Value], now: Timestamp) {
         0,
         &format!("Non-terminated Pods:\t({} in total)", live(pods).count()),
     );
-    sheet.line(
-        1,
+    sheet.headings(
         "Namespace\tName\t\tCPU Requests\tCPU Limits\tMemory Requests\tMemory Limits\tAge",
-    );
-    sheet.line(
-        1,
-        "---------\t----\t\t------------\t----------\t---------------\t-------------\t---",
     );
     for pod in live(pods) {
         let share =
@@ -198,8 +182,7 @@ fn allocated(sheet: &mut Sheet, node: &Value, pods: &[Value]) {
         1,
         "(Total limits may be over 100 percent, i.e., overcommitted.)",
     );
-    sheet.line(1, "Resource\tRequests\tLimits");
-    sheet.line(1, "--------\t--------\t------");
+    sheet.headings("Resource\tRequests\tLimits");
     for resource in ["cpu", "memory", "ephemeral-storage"] {
         let column = |part: &str| share(node, total(live(pods), part, resource), resource);
         sheet.line(

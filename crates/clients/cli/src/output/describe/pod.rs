@@ -1,6 +1,8 @@
 //! Pods.
 
-use super::{Sheet, annotations, container, controlled_by, identity, lines, map, moment, or_none};
+use super::{
+    Sheet, annotations, container, controlled_by, identity, lines, map, moment, or_none, texts,
+};
 use crate::fields;
 use serde_json::Value;
 
@@ -10,15 +12,12 @@ pub(super) fn describe(sheet: &mut Sheet, pod: &Value) {
     if let Some(priority) = fields::integer(pod, "/spec/priority") {
         sheet.field(0, "Priority", &priority.to_string());
     }
-    for (label, pointer) in [
+    let optional = [
         ("Priority Class Name", "/spec/priorityClassName"),
         ("Runtime Class Name", "/spec/runtimeClassName"),
         ("Service Account", "/spec/serviceAccountName"),
-    ] {
-        if !text(pointer).is_empty() {
-            sheet.field(0, label, text(pointer));
-        }
-    }
+    ];
+    texts(sheet, 0, pod, &optional);
     let node = match text("/spec/nodeName") {
         "" => "<none>".to_owned(),
         node => format!("{node}/{}", text("/status/hostIP")),
@@ -89,11 +88,8 @@ fn state(sheet: &mut Sheet, pod: &Value) {
         let grace = fields::integer(pod, "/metadata/deletionGracePeriodSeconds").unwrap_or(0);
         sheet.field(0, "Termination Grace Period", &format!("{grace}s"));
     }
-    for (label, pointer) in [("Reason", "/status/reason"), ("Message", "/status/message")] {
-        if !text(pointer).is_empty() {
-            sheet.field(0, label, text(pointer));
-        }
-    }
+    let optional = [("Reason", "/status/reason"), ("Message", "/status/message")];
+    texts(sheet, 0, pod, &optional);
     sheet.field(0, "IP", text("/status/podIP"));
     let addresses = fields::list(pod, "/status/podIPs");
     if addresses.is_empty() {

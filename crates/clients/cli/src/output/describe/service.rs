@@ -1,6 +1,6 @@
 //! Services.
 
-use super::{Related, Sheet, header, or_none};
+use super::{Related, Sheet, header, or_none, texts};
 use crate::fields;
 use serde_json::Value;
 
@@ -13,21 +13,12 @@ pub(super) fn describe(sheet: &mut Sheet, service: &Value, related: &Related) {
         .collect();
     sheet.field(0, "Selector", or_none(&selector.join(",")));
     sheet.field(0, "Type", text("/spec/type"));
-    for (label, pointer) in [
+    let optional = [
         ("IP Family Policy", "/spec/ipFamilyPolicy"),
         ("External Name", "/spec/externalName"),
-    ] {
-        if !text(pointer).is_empty() {
-            sheet.field(0, label, text(pointer));
-        }
-    }
-    let joined = |pointer: &str| {
-        let words: Vec<String> = fields::list(service, pointer)
-            .iter()
-            .map(fields::plain)
-            .collect();
-        words.join(",")
-    };
+    ];
+    texts(sheet, 0, service, &optional);
+    let joined = |pointer: &str| super::joined(service, pointer, ",");
     sheet.field(0, "IP Families", or_none(&joined("/spec/ipFamilies")));
     sheet.field(0, "IP", or_none(text("/spec/clusterIP")));
     sheet.field(0, "IPs", or_none(&joined("/spec/clusterIPs")));
@@ -50,13 +41,8 @@ pub(super) fn describe(sheet: &mut Sheet, service: &Value, related: &Related) {
         sheet.field(0, "Endpoints", &endpoints(&related.slices, port));
     }
     sheet.field(0, "Session Affinity", text("/spec/sessionAffinity"));
-    if !text("/spec/internalTrafficPolicy").is_empty() {
-        sheet.field(
-            0,
-            "Internal Traffic Policy",
-            text("/spec/internalTrafficPolicy"),
-        );
-    }
+    let optional = [("Internal Traffic Policy", "/spec/internalTrafficPolicy")];
+    texts(sheet, 0, service, &optional);
 }
 
 /// The addresses that are ready behind a port: three of them, and how many more.

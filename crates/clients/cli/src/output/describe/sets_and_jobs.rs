@@ -38,11 +38,8 @@ pub(super) fn stateful_set(sheet: &mut Sheet, set: &Value, related: &Related) {
                 ("Capacity", "/spec/resources/requests/storage"),
             ],
         );
-        let modes: Vec<String> = fields::list(claim, "/spec/accessModes")
-            .iter()
-            .map(fields::plain)
-            .collect();
-        sheet.field(1, "Access Modes", &format!("[{}]", modes.join(" ")));
+        let modes = super::joined(claim, "/spec/accessModes", " ");
+        sheet.field(1, "Access Modes", &format!("[{modes}]"));
     }
 }
 

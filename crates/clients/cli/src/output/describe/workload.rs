@@ -1,8 +1,8 @@
 //! Deployments and ReplicaSets, and the pods they make.
 
 use super::{
-    Related, Sheet, annotations, container, controlled_by, identity, map, moment, or_none, pod,
-    selector,
+    Related, Sheet, annotations, condition_table, container, controlled_by, identity, map, moment,
+    or_none, pod, selector, texts,
 };
 use crate::fields;
 use serde_json::Value;
@@ -146,14 +146,11 @@ pub(crate) fn template(sheet: &mut Sheet, level: usize, template: &Value) {
             ": ",
         );
     }
-    for (label, pointer) in [
+    let optional = [
         ("Service Account", "/spec/serviceAccountName"),
         ("Runtime Class Name", "/spec/runtimeClassName"),
-    ] {
-        if !fields::text(template, pointer).is_empty() {
-            sheet.field(level, label, fields::text(template, pointer));
-        }
-    }
+    ];
+    texts(sheet, level, template, &optional);
     for (heading, pointer) in [
         ("Init Containers", "/spec/initContainers"),
         ("Containers", "/spec/containers"),
@@ -173,22 +170,5 @@ pub(crate) fn template(sheet: &mut Sheet, level: usize, template: &Value) {
 }
 
 pub(super) fn conditions(sheet: &mut Sheet, object: &Value) {
-    let conditions = fields::list(object, "/status/conditions");
-    if conditions.is_empty() {
-        return;
-    }
-    sheet.line(0, "Conditions:");
-    sheet.line(1, "Type\tStatus\tReason");
-    sheet.line(1, "----\t------\t------");
-    for condition in conditions {
-        sheet.line(
-            1,
-            &format!(
-                "{}\t{}\t{}",
-                fields::text(condition, "/type"),
-                fields::text(condition, "/status"),
-                fields::text(condition, "/reason")
-            ),
-        );
-    }
+    condition_table(sheet, object, &["Type", "Status", "Reason"]);
 }

@@ -1,6 +1,6 @@
 //! What opens a target: its passphrase, and for S3 the keys.
 
-use crate::{error::CliError, files};
+use crate::files;
 use pontoon_client::messages::S3Credentials;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -84,10 +84,7 @@ impl AccessArgs {
 }
 
 fn text(path: &Path) -> Result<String, String> {
-    let read = || -> Result<String, CliError> {
-        Ok(files::text(&path.display().to_string(), &files::bytes(path)?)?.into_owned())
-    };
-    read().map_err(|error| error.to_string())
+    files::read_text(path).map_err(|error| error.to_string())
 }
 
 /// The `NAME = VALUE` lines outside of sections and in the profile's. Names are in upper case,

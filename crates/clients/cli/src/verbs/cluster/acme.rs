@@ -103,9 +103,7 @@ impl AcmeArgs {
     }
 
     fn settings(self) -> Result<Settings, CliError> {
-        let read = |path: PathBuf| -> Result<String, CliError> {
-            Ok(files::text(&path.to_string_lossy(), &files::bytes(&path)?)?.into_owned())
-        };
+        let read = |path: PathBuf| files::read_text(&path);
         let all = [
             ("directory", Some(self.directory)),
             ("email", self.email),

@@ -65,7 +65,7 @@ impl BackupArgs {
         let Some(path) = &self.passphrase_file else {
             return Ok(None);
         };
-        let content = fs::read(path).map_err(|error| file(path, error))?;
+        let content = fs::read(path).map_err(CliError::file(path))?;
         let Some(passphrase) = seal::passphrase(&content) else {
             return Err(CliError::usage(format!(
                 "{} is empty: write a passphrase on its first line",
@@ -76,16 +76,9 @@ impl BackupArgs {
     }
 }
 
-fn file(path: &Path, error: io::Error) -> CliError {
-    CliError::File {
-        path: path.to_owned(),
-        error,
-    }
-}
-
 /// Reads a backup to its end. An error names the file as `shown`.
 fn read(path: &Path, passphrase: Option<&[u8]>, shown: &Path) -> Result<Summary, CliError> {
-    let from = File::open(path).map_err(|error| file(shown, error))?;
+    let from = File::open(path).map_err(CliError::file(shown))?;
     let checked = Reader::open(BufReader::new(from), passphrase).and_then(Reader::check);
     checked.map_err(|error| CliError::Archive {
         path: shown.to_owned(),
@@ -100,7 +93,7 @@ async fn make(
     passphrase: Option<&[u8]>,
     console: &mut Console,
 ) -> Result<Summary, CliError> {
-    let failed = |error| file(output, error);
+    let failed = CliError::file(output);
     let directory = match output.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
         _ => Path::new("."),
@@ -155,7 +148,7 @@ async fn receive(
     output: &Path,
     passphrase: Option<&[u8]>,
 ) -> Result<(), CliError> {
-    let failed = |error| file(output, error);
+    let failed = CliError::file(output);
     let mut sealer = None;
     if let Some(passphrase) = passphrase {
         let begun = seal::Sealer::new(passphrase);

@@ -4,7 +4,7 @@ use crate::{
     console::Console,
     error::CliError,
     exit, files,
-    output::{json, table},
+    output::{json, or_none, table},
     session::Session,
 };
 use pontoon_client::messages::{AuthorityInfo, Revocation, RevokeCertificatesRequest};
@@ -161,10 +161,7 @@ async fn list(
     }
     console.line("")?;
     let row = |revocation: &Revocation| {
-        let reason = match revocation.reason.as_str() {
-            "" => "<none>",
-            reason => reason,
-        };
+        let reason = or_none(&revocation.reason);
         vec![
             revocation.target.clone(),
             revocation.revoked.clone(),

@@ -1,7 +1,8 @@
 //! How members are shown.
 
 use super::conditions::Fault;
-use crate::{console::Console, error::CliError, output::json, output::table};
+use crate::output::{json, or_none, table};
+use crate::{console::Console, error::CliError};
 use pontoon_client::messages::{Member, StatusResponse};
 use serde_json::{Value, json};
 
@@ -76,9 +77,9 @@ impl<'a> Shown<'a> {
                 self.role(member).to_owned(),
                 self.state(member).to_owned(),
                 lag,
-                or_none(&member.api),
-                or_none(&member.address),
-                or_none(&member.version),
+                or_none(&member.api).to_owned(),
+                or_none(&member.address).to_owned(),
+                or_none(&member.version).to_owned(),
             ]
         });
         let rows: Vec<Vec<String>> = rows.collect();
@@ -167,14 +168,6 @@ impl<'a> Shown<'a> {
             shown["problems"] = json!(self.faults);
         }
         Ok(console.print(&json::pretty(&shown))?)
-    }
-}
-
-fn or_none(text: &str) -> String {
-    if text.is_empty() {
-        "<none>".to_owned()
-    } else {
-        text.to_owned()
     }
 }
 

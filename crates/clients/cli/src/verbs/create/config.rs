@@ -195,18 +195,10 @@ fn of_files(source: &str, data: &mut Data) -> Result<(), CliError> {
         return Ok(());
     }
     let path = Path::new(source);
-    let wrong = CliError::file(path);
     let mut paths = vec![path.to_owned()];
     if path.is_dir() {
-        paths = std::fs::read_dir(path)
-            .and_then(|entries| {
-                entries
-                    .map(|entry| entry.map(|entry| entry.path()))
-                    .collect()
-            })
-            .map_err(wrong)?;
+        paths = files::entries(path)?;
         paths.retain(|path| path.is_file());
-        paths.sort();
     }
     for path in paths {
         let name = path

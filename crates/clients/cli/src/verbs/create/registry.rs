@@ -71,8 +71,7 @@ impl RegistrySecretArgs {
 }
 
 fn of_file(path: &str) -> Result<Vec<u8>, CliError> {
-    let bytes = files::bytes(Path::new(path))?;
-    let text = files::text(path, &bytes)?;
+    let text = files::read_text(Path::new(path))?;
     let config: Value = serde_json::from_str(&text)
         .map_err(|error| CliError::usage(format!("error parsing {path}: {error}")))?;
     let entries = crate::fields::entries(&config, "/auths");
@@ -82,5 +81,5 @@ fn of_file(path: &str) -> Result<Vec<u8>, CliError> {
             "Docker may keep them in a credential store: use --docker-username and --docker-password",
         ));
     }
-    Ok(text.into_owned().into_bytes())
+    Ok(text.into_bytes())
 }

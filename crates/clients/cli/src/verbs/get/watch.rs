@@ -69,11 +69,7 @@ impl GetArgs {
         items: &[Found],
         headings: bool,
     ) -> Result<(), CliError> {
-        match self
-            .output
-            .as_ref()
-            .filter(|format| !matches!(format, Format::Table | Format::Wide))
-        {
+        match output::unless_table(self.output.as_ref()) {
             None => console.print(&table.rows(items, headings, session.now()))?,
             Some(format) => {
                 let rows = format.clone().without_headings();
