@@ -9,7 +9,7 @@ use crate::{
 };
 use jiff::Timestamp;
 use pontoon_client::{
-    Client, ClientError, Selection, Transport,
+    Client, Selection, Transport,
     history::agent_of_one_run,
     messages::{Object, WriteOptions},
     sign_in::SignIn,
@@ -311,12 +311,7 @@ pub enum Wanted {
 
 /// An object as it travels, read.
 pub fn found(resource: &Resource, object: &Object) -> Result<Found, CliError> {
-    let mut value: Value = serde_json::from_slice(&object.json).map_err(|error| {
-        CliError::Server(ClientError::Malformed(format!(
-            "{} {}/{}: {error}",
-            object.kind, object.namespace, object.name
-        )))
-    })?;
+    let mut value: Value = pontoon_client::typed::decode(object)?;
     // Items of lists may come without: what is printed and piped on needs them.
     if let Some(map) = value.as_object_mut() {
         map.entry("apiVersion")

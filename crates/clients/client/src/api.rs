@@ -17,7 +17,7 @@ use pontoon_wire::{
         KindsRequest, ListRequest, ListResponse, Object, PatchRequest, PlanResponse, StatusRequest,
         StatusResponse, Target, UpdateRequest, WatchEvent, WatchRequest, WriteOptions,
         WriteResponse, answer::Said, call::Verb, cluster_client::ClusterClient,
-        objects_client::ObjectsClient, patch_request, pods_client::PodsClient,
+        objects_client::ObjectsClient, patch_request,
     },
 };
 use std::time::Duration;
@@ -132,10 +132,8 @@ impl Client {
             continue_token: continue_token.to_owned(),
             at_revision: selection.at_revision,
         };
-        self.objects(Call::Read, request, |mut objects, request| async move {
-            objects.list(request).await
-        })
-        .await
+        let send = |to, it| async move { objects(to).list(it).await };
+        self.call(Call::Read, request, send).await
     }
 
     /// A whole collection. It is read in pages of one revision; when that revision is compacted on
@@ -199,13 +197,8 @@ impl Client {
             from_revision,
             bookmarks: true,
         };
-        let events = self
-            .objects(
-                Call::ReadStream,
-                request,
-                |mut objects, request| async move { objects.watch(request).await },
-            )
-            .await?;
+        let send = |to, it| async move { objects(to).watch(it).await };
+        let events = self.call(Call::ReadStream, request, send).await?;
         Ok(events.map(|event| event.map_err(ClientError::from)))
     }
 
@@ -285,10 +278,8 @@ impl Client {
             default_namespace,
             options: Some(options),
         };
-        self.objects(Call::Once, request, |mut objects, request| async move {
-            objects.apply(request).await
-        })
-        .await
+        let send = |to, it| async move { objects(to).apply(it).await };
+        self.call(Call::Once, request, send).await
     }
 
     /// Shows what [`Client::apply`] would do, and what would happen to pods. It writes nothing.
@@ -307,10 +298,9 @@ impl Client {
             default_namespace,
             options: Some(options),
         };
-        let send =
-            |mut objects: ObjectsClient<_>, request| async move { objects.plan(request).await };
+        let send = |to, it| async move { objects(to).plan(it).await };
         // It may take long, and another server would take as long again.
-        self.objects(Call::ReadStream, request, send).await
+        self.call(Call::ReadStream, request, send).await
     }
 
     /// Deletes one object, or what is selected of a collection. Gives them as they were when
@@ -351,12 +341,8 @@ impl Client {
     /// See [`ClientError`].
     pub async fn kinds(&self) -> Result<Vec<KindInfo>, ClientError> {
         let request = KindsRequest {};
-        Ok(self
-            .objects(Call::Read, request, |mut objects, request| async move {
-                objects.kinds(request).await
-            })
-            .await?
-            .kinds)
+        let send = |to, it| async move { objects(to).kinds(it).await };
+        Ok(self.call(Call::Read, request, send).await?.kinds)
     }
 
     /// How the control plane itself is doing.
@@ -412,36 +398,6 @@ impl Client {
         .await
     }
 
-    async fn objects<M, T, F, Fut>(&self, call: Call, message: M, send: F) -> Result<T, ClientError>
-    where
-        M: Clone,
-        F: Fn(ObjectsClient<Signed>, Request<M>) -> Fut,
-        Fut: Future<Output = Result<Response<T>, tonic::Status>>,
-    {
-        let send = |connection, request| {
-            let client = ObjectsClient::new(connection)
-                .max_decoding_message_size(MAX_MESSAGE_BYTES)
-                .max_encoding_message_size(MAX_MESSAGE_BYTES);
-            send(client, request)
-        };
-        self.call(call, message, send).await
-    }
-
-    pub(crate) async fn pods<M, T, F, Fut>(
-        &self,
-        call: Call,
-        message: M,
-        send: F,
-    ) -> Result<T, ClientError>
-    where
-        M: Clone,
-        F: Fn(PodsClient<Signed>, Request<M>) -> Fut,
-        Fut: Future<Output = Result<Response<T>, tonic::Status>>,
-    {
-        let send = |connection, request| send(PodsClient::new(connection), request);
-        self.call(call, message, send).await
-    }
-
     pub(crate) async fn call<M, T, F, Fut>(
         &self,
         call: Call,
@@ -468,9 +424,7 @@ fn another_answer() -> ClientError {
 
 /// Makes a call of its own.
 async fn alone(attempt: &Attempt, verb: Verb) -> Result<Said, tonic::Status> {
-    let mut objects = ObjectsClient::new(attempt.line.signed.clone())
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
-        .max_encoding_message_size(MAX_MESSAGE_BYTES);
+    let mut objects = objects(attempt.line.signed.clone());
     Ok(match verb {
         Verb::Get(request) => {
             Said::Object(objects.get(attempt.request(request)).await?.into_inner())
@@ -488,4 +442,11 @@ async fn alone(attempt: &Attempt, verb: Verb) -> Result<Said, tonic::Status> {
             Said::Deleted(objects.delete(attempt.request(request)).await?.into_inner())
         }
     })
+}
+
+/// The objects service, for messages of the largest size.
+pub(crate) fn objects(connection: Signed) -> ObjectsClient<Signed> {
+    ObjectsClient::new(connection)
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES)
 }

@@ -12,11 +12,8 @@ use crate::{error::STATUS_TRAILER, limits::EXCHANGE_BYTES, sign_in::Signed};
 use futures::{Stream, stream};
 use parking_lot::Mutex;
 use pontoon_telemetry::trace;
-use pontoon_wire::{
-    MAX_MESSAGE_BYTES,
-    pontoon::v1::{
-        Answers, Call, Calls, Failure, answer::Said, call::Verb, objects_client::ObjectsClient,
-    },
+use pontoon_wire::pontoon::v1::{
+    Answers, Call, Calls, Failure, answer::Said, call::Verb, objects_client::ObjectsClient,
 };
 use prost::Message as _;
 use std::{
@@ -117,9 +114,7 @@ impl Exchange {
         }
         let talk = Arc::new(Talk::default());
         *current = Some(talk.clone());
-        let client = ObjectsClient::new(self.connection.clone())
-            .max_decoding_message_size(MAX_MESSAGE_BYTES)
-            .max_encoding_message_size(MAX_MESSAGE_BYTES);
+        let client = crate::api::objects(self.connection.clone());
         tokio::spawn(run(talk.clone(), client, self.unknown.clone()));
         talk
     }

@@ -1,6 +1,6 @@
 //! The images that nodes keep.
 
-use crate::{Client, ClientError, failover::Call, limits};
+use crate::{Client, ClientError, failover::Call, streams::begin};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::pontoon::v1::{
@@ -9,20 +9,10 @@ use pontoon_wire::pontoon::v1::{
 };
 use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response};
 
 fn part(part: Part) -> ImagesRequest {
     ImagesRequest { part: Some(part) }
-}
-
-/// The messages of a call, which begin with its order, and the way to add more.
-fn begin(order: ImagesOrder) -> (mpsc::Sender<ImagesRequest>, ReceiverStream<ImagesRequest>) {
-    let (sender, receiver) = mpsc::channel(limits::INPUT_MESSAGES);
-    sender
-        .try_send(part(Part::Order(order)))
-        .expect("the channel is new and has room");
-    (sender, ReceiverStream::new(receiver))
 }
 
 /// Sends an archive while it waits for the answer.
@@ -77,7 +67,7 @@ impl Client {
         let send = |connection, request: Request<ImagesOrder>| {
             let archive = archive.lock().ok().and_then(|mut archive| archive.take());
             async move {
-                let (sender, messages) = begin(request.into_inner());
+                let (sender, messages) = begin(part(Part::Order(request.into_inner())));
                 let mut client = ImagesClient::new(connection);
                 feeding(sender, archive, client.manage(messages)).await
             }
@@ -101,7 +91,7 @@ impl Client {
         S: Stream<Item = std::io::Result<Bytes>> + Send + Unpin + 'static,
     {
         let send = |connection, request: Request<ImagesOrder>| async move {
-            let (sender, messages) = begin(request.into_inner());
+            let (sender, messages) = begin(part(Part::Order(request.into_inner())));
             match ImageTransfersClient::new(connection).follow(messages).await {
                 Ok(answer) => Ok(answer.map(|updates| Some((sender, updates)))),
                 Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),

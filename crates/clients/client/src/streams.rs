@@ -1,6 +1,6 @@
 //! Reaching into pods: logs, commands, ports.
 
-use crate::{Client, ClientError, failover::Call, limits};
+use crate::{Client, ClientError, failover::Call, limits, sign_in::Signed};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::pontoon::v1::{
@@ -77,8 +77,8 @@ impl Client {
         request: LogsRequest,
     ) -> Result<impl Stream<Item = Result<Bytes, ClientError>> + Send + Unpin + use<>, ClientError>
     {
-        let send = |mut pods: PodsClient<_>, request| async move { pods.logs(request).await };
-        let chunks = self.pods(Call::ReadStream, request, send).await?;
+        let send = |to, request| async move { PodsClient::new(to).logs(request).await };
+        let chunks = self.call(Call::ReadStream, request, send).await?;
         Ok(chunks.map(|chunk| chunk.map(|chunk| chunk.data).map_err(ClientError::from)))
     }
 
@@ -99,15 +99,12 @@ impl Client {
     }
 
     async fn enter(&self, start: ExecStart, attach: bool) -> Result<Exec, ClientError> {
-        let send = |mut pods: PodsClient<_>, request: Request<ExecStart>| async move {
-            let (sender, receiver) = mpsc::channel(limits::INPUT_MESSAGES);
+        let send = |to: Signed, request: Request<ExecStart>| async move {
+            let mut pods = PodsClient::new(to);
             let first = ExecInput {
                 input: Some(exec_input::Input::Start(request.into_inner())),
             };
-            sender
-                .try_send(first)
-                .expect("the channel is new and has room");
-            let input = ReceiverStream::new(receiver);
+            let (sender, input) = begin(first);
             let output = if attach {
                 pods.attach(input).await?
             } else {
@@ -118,7 +115,7 @@ impl Client {
                 output: ExecStdout(output),
             }))
         };
-        self.pods(Call::WriteStream, start, send).await
+        self.call(Call::WriteStream, start, send).await
     }
 
     /// Connects to a port of a pod.
@@ -136,21 +133,19 @@ impl Client {
             pod: pod.to_owned(),
             port: port.into(),
         };
-        let send = |mut pods: PodsClient<_>, request: Request<ForwardStart>| async move {
-            let (sender, receiver) = mpsc::channel(limits::INPUT_MESSAGES);
+        let send = |to: Signed, request: Request<ForwardStart>| async move {
+            let mut pods = PodsClient::new(to);
             let first = ForwardData {
                 data: Some(forward_data::Data::Start(request.into_inner())),
             };
-            sender
-                .try_send(first)
-                .expect("the channel is new and has room");
-            let output = pods.port_forward(ReceiverStream::new(receiver)).await?;
+            let (sender, input) = begin(first);
+            let output = pods.port_forward(input).await?;
             Ok(output.map(|output| Forward {
                 input: sender,
                 output,
             }))
         };
-        self.pods(Call::WriteStream, start, send).await
+        self.call(Call::WriteStream, start, send).await
     }
 }
 
@@ -266,4 +261,13 @@ async fn carry_inward(
         }
     }
     writer.shutdown().await.map_err(ForwardError::Local)
+}
+
+/// The messages of a streaming call, with `first` already queued.
+pub(crate) fn begin<M>(first: M) -> (mpsc::Sender<M>, ReceiverStream<M>) {
+    let (sender, receiver) = mpsc::channel(limits::INPUT_MESSAGES);
+    sender
+        .try_send(first)
+        .expect("the channel is new and has room");
+    (sender, ReceiverStream::new(receiver))
 }

@@ -80,8 +80,8 @@ impl ExecArgs {
         let code = loop {
             let said = tokio::select! {
                 said = output.next() => said,
-                () = &mut feeding => unreachable_after_input(),
-                () = &mut resizing => unreachable_after_input(),
+                () = &mut feeding => unreachable!("sending never completes"),
+                () = &mut resizing => unreachable!("sending never completes"),
             };
             match said? {
                 Some(Said::Stdout(bytes)) => console.bytes(&bytes)?,
@@ -144,11 +144,6 @@ impl ExecArgs {
             stderr: !tty,
         })
     }
-}
-
-/// Both sides that send go on forever: only the command's end ends the loop.
-fn unreachable_after_input<T>() -> T {
-    unreachable!("sending never completes")
 }
 
 /// Passes input on, and its end. Completes never: the command decides when it is over.

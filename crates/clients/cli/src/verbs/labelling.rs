@@ -102,11 +102,7 @@ impl Labelling {
         console: &mut Console,
     ) -> Result<(), CliError> {
         let old = subject.get(session).await?;
-        let present = old
-            .value
-            .pointer(&format!("/metadata/{}", what.field()))
-            .cloned()
-            .unwrap_or(json!({}));
+        let present = &old.value["metadata"][what.field()];
         let mut patch = Map::new();
         for (key, value) in changes {
             let before = present.get(key).and_then(Value::as_str);
@@ -127,10 +123,7 @@ impl Labelling {
                 }
                 (Some(new), old) if Some(new.as_str()) == old => {}
                 (value, _) => {
-                    patch.insert(
-                        key.clone(),
-                        value.clone().map_or(Value::Null, Value::String),
-                    );
+                    patch.insert(key.clone(), json!(value));
                 }
             }
         }

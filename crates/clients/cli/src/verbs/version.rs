@@ -50,12 +50,7 @@ impl VersionArgs {
             None => {
                 console.line(&format!("Client Version: v{version}"))?;
                 if let Some(server) = shown.get("serverVersion") {
-                    let text = |field: &str| {
-                        server
-                            .get(field)
-                            .and_then(|text| text.as_str())
-                            .unwrap_or("")
-                    };
+                    let text = |field: &str| server[field].as_str().unwrap_or("");
                     console.line(&format!(
                         "Server Version: {} (pontoon {})",
                         text("gitVersion"),

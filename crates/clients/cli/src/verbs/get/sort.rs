@@ -6,20 +6,18 @@ use std::cmp::Ordering;
 
 /// Sorts by what a path finds. What has nothing there comes first, as in kubectl.
 pub fn by(path: &Template, items: &mut [Found]) -> Result<(), CliError> {
-    let mut keys: Vec<Option<Value>> = Vec::with_capacity(items.len());
+    let mut paired: Vec<(Option<Value>, Found)> = Vec::with_capacity(items.len());
     for item in items.iter() {
         let found = path
             .find(&item.value)
             .map_err(|error| CliError::usage(error.to_string()))?;
-        keys.push(found.first().map(|value| (*value).clone()));
+        paired.push((found.first().map(|value| (*value).clone()), item.clone()));
     }
-    if !items.is_empty() && keys.iter().all(Option::is_none) {
+    if !items.is_empty() && paired.iter().all(|(key, _)| key.is_none()) {
         return Err(CliError::usage(
             "couldn't find any field with the path given to --sort-by in the list of objects",
         ));
     }
-    let mut paired: Vec<(Option<Value>, Found)> =
-        keys.into_iter().zip(items.iter().cloned()).collect();
     paired.sort_by(|(left, _), (right, _)| order(left.as_ref(), right.as_ref()));
     for (slot, (_, item)) in items.iter_mut().zip(paired) {
         *slot = item;

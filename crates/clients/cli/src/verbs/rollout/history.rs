@@ -6,12 +6,12 @@ use crate::{
     exit, fields,
     output::{
         describe::template,
+        or_none,
         sheet::{Sheet, align},
     },
     session::{Found, Session},
     subjects::SubjectArgs,
 };
-use pontoon_client::Selection;
 use serde_json::Value;
 
 /// Where a ReplicaSet says which revision it is.
@@ -61,10 +61,7 @@ impl HistoryArgs {
             }
             let mut table = "REVISION\tCHANGE-CAUSE\n".to_owned();
             for (number, set) in &revisions {
-                let cause = match fields::text(&set.value, CHANGE_CAUSE) {
-                    "" => "<none>",
-                    cause => cause,
-                };
+                let cause = or_none(fields::text(&set.value, CHANGE_CAUSE));
                 table.push_str(&format!("{number}\t{cause}\n"));
             }
             console.line(&format!("{shown} "))?;
@@ -85,14 +82,12 @@ pub(super) fn template_of(revision: &Value) -> Value {
 
 /// A workload's ReplicaSets or ControllerRevisions by revision, the first one first.
 pub async fn of(session: &Session, deployment: &Value) -> Result<Vec<(i64, Found)>, CliError> {
-    let sets = session.builtin(if deployment["kind"] == "Deployment" {
+    let sets = if deployment["kind"] == "Deployment" {
         "replicasets"
     } else {
         "controllerrevisions"
-    });
-    let (found, _) = session
-        .list(&sets, fields::namespace(deployment), &Selection::default())
-        .await?;
+    };
+    let found = session.all(sets, fields::namespace(deployment)).await?;
     Ok(revisions(deployment, found))
 }
 
