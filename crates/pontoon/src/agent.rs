@@ -33,7 +33,7 @@ use pontoon_telemetry::health::{Health, Probe};
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -204,30 +204,26 @@ async fn nodes(
         };
         applicants.push((node.clone(), directory, kept, token));
     }
-    let start = |(node, directory, kept, token): (
-        NodeName,
-        PathBuf,
-        Option<Enrolment>,
-        Option<String>,
-    )| async move {
-        let member = enrol(&directory, &node, options, world, kept, token).await?;
-        let running = Box::pin(start(
-            &directory,
-            &node,
-            config.node_ip,
-            options,
-            world,
-            &member,
-            moved,
-        ))
-        .await?;
-        Ok::<_, anyhow::Error>((member, running))
-    };
-    let started: Vec<(Arc<Member>, Running)> =
-        futures::stream::iter(applicants.into_iter().map(start))
-            .buffered(HOLLOW_STARTING)
-            .try_collect()
+    let starts = applicants
+        .into_iter()
+        .map(|(node, directory, kept, token)| async move {
+            let member = enrol(&directory, &node, options, world, kept, token).await?;
+            let running = Box::pin(start(
+                &directory,
+                &node,
+                config.node_ip,
+                options,
+                world,
+                &member,
+                moved,
+            ))
             .await?;
+            Ok::<_, anyhow::Error>((member, running))
+        });
+    let started: Vec<(Arc<Member>, Running)> = futures::stream::iter(starts)
+        .buffered(HOLLOW_STARTING)
+        .try_collect()
+        .await?;
     let mut running = Vec::new();
     for (member, node) in started {
         tasks.spawn(Arc::clone(&member).stay_fresh());

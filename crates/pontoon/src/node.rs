@@ -137,17 +137,11 @@ impl Network {
         let instance = instance(data_dir);
         let directory = data_dir.join("network");
         let dns_address = ground.dns_address()?;
-        let lacks = match &place {
-            NetworkHome::Inside(inside) => {
-                let ids = inside.id_shortage.clone();
-                ids.into_iter()
-                    .chain(inside.entered.outbound.lacks())
-                    .collect()
-            }
-            NetworkHome::Machine | NetworkHome::Shared(_) | NetworkHome::Unavailable(_) => {
-                Vec::new()
-            }
-        };
+        let mut lacks = Vec::new();
+        if let NetworkHome::Inside(inside) = &place {
+            lacks.extend(inside.id_shortage.clone());
+            lacks.extend(inside.entered.outbound.lacks());
+        }
         let linux = linux::Config {
             instance: instance.clone(),
             state_dir: directory.clone(),

@@ -210,8 +210,13 @@ async fn start(
     if let Some(repair) = place.repair()? {
         place = replaced(config, process, place, &repair, &reached).await?;
     }
-    let opened = open(config, process, data_dir, &place, &reached).await;
-    let error = match opened {
+    let open = |place| {
+        let (data_dir, reached) = (data_dir.to_owned(), reached.clone());
+        Box::pin(ControlPlane::start(
+            config, process, data_dir, place, reached,
+        ))
+    };
+    let error = match open(place.clone()).await {
         Ok(control) => return Ok(control),
         Err(error) => error,
     };
@@ -230,19 +235,7 @@ async fn start(
     let repair = place.begin_repair(&damage, &process.world)?;
     place = replaced(config, process, place, &repair, &reached).await?;
     // Once: a disk that damages at once what is written anew is no place for a server.
-    open(config, process, data_dir, &place, &reached).await
-}
-
-async fn open(
-    config: &Config,
-    process: &Process,
-    data_dir: &Path,
-    place: &ServerRecord,
-    reached: &Reached,
-) -> anyhow::Result<ControlPlane> {
-    let (place, reached) = (place.clone(), reached.clone());
-    let control = ControlPlane::start(config, process, data_dir.to_owned(), place, reached);
-    Box::pin(control).await
+    open(place).await
 }
 
 /// The place that a damaged server gets in exchange for its own.

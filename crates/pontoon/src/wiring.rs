@@ -639,43 +639,28 @@ fn catching_up(view: &View, members: &[MemberStatus], me: u64) -> Option<String>
 
 fn health(replica: &Arc<Consensus>, me: u64) -> Health {
     let health = Health::with_ping();
-    let weak = || Arc::downgrade(replica);
-    let (leader, store, state, vote, disk) = (weak(), weak(), weak(), weak(), weak());
-    let gone = || "the store is closed".to_owned();
-    health.add(Probe::Ready, "leader", move || {
-        let replica = leader.upgrade().ok_or_else(gone)?;
+    let add = |probe, name: &'static str, fault: fn(&Arc<Consensus>, u64) -> Option<String>| {
+        let replica = Arc::downgrade(replica);
+        health.add(probe, name, move || match replica.upgrade() {
+            Some(replica) => fault(&replica, me).map_or(Ok(()), Err),
+            None => Err("the store is closed".to_owned()),
+        });
+    };
+    add(Probe::Ready, "leader", |replica, _| {
         let leadership = replica.leadership();
-        if let Some(lost) = replica.no_majority() {
-            Err(lost.to_string())
-        } else if leadership.leader.is_some() {
-            Ok(())
-        } else {
-            Err(format!("no leader in term {}", leadership.term))
+        match (replica.no_majority(), leadership.leader) {
+            (Some(lost), _) => Some(lost.to_string()),
+            (None, Some(_)) => None,
+            (None, None) => Some(format!("no leader in term {}", leadership.term)),
         }
     });
-    health.add(Probe::Ready, "state", move || {
-        match state.upgrade().ok_or_else(gone)?.trouble() {
-            None => Ok(()),
-            Some(trouble) => Err(trouble.detail),
-        }
-    });
+    add(Probe::Ready, "state", |it, _| Some(it.trouble()?.detail));
     // A server that joins or is repaired has a place, and not all that the others have.
-    health.add(Probe::Ready, "vote", move || {
-        let replica = vote.upgrade().ok_or_else(gone)?;
-        match catching_up(&replica.view(), &replica.members(), me) {
-            None => Ok(()),
-            Some(why) => Err(why),
-        }
+    add(Probe::Ready, "vote", |replica, me| {
+        catching_up(&replica.view(), &replica.members(), me)
     });
-    health.add(Probe::Live, "store", move || {
-        store.upgrade().map(|_| ()).ok_or_else(gone)
-    });
-    health.add(Probe::Ready, "disk", move || {
-        match disk.upgrade().ok_or_else(gone)?.disk_trouble() {
-            None => Ok(()),
-            Some(trouble) => Err(trouble),
-        }
-    });
+    add(Probe::Live, "store", |_, _| None);
+    add(Probe::Ready, "disk", |replica, _| replica.disk_trouble());
     health
 }
 

@@ -5,7 +5,7 @@
 //! ```text
 //! pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
 //!     if review.new_as::<Pod>()?.is_some_and(is_bad) {
-//!         return Err(review.target.forbidden("the reason, and what to do").into());
+//!         return review.forbid("the reason, and what to do");
 //!     }
 //!     Ok(())
 //! }
@@ -39,7 +39,8 @@ use crate::typed::Lazy;
 use crate::{Answer, Origin, Question, Request, Stop, Target, User};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
-use pontoon_api::Body;
+use pontoon_api::kind::Refusal;
+use pontoon_api::{Body, FieldError};
 use pontoon_state::{Key, View};
 use serde_json::Value;
 use std::cell::RefCell;
@@ -230,6 +231,23 @@ impl<'a> Review<'a> {
     #[must_use]
     pub fn into_warnings(self) -> Vec<String> {
         self.warnings.into_inner()
+    }
+
+    /// Refuses the write with 403.
+    pub(crate) fn forbid<T>(&self, why: impl Into<String>) -> Result<T, Stop> {
+        Err(self.target.forbidden(why).into())
+    }
+
+    /// Refuses the write with 422, unless there are no errors.
+    pub(crate) fn refuse_if_any(
+        &self,
+        errors: impl IntoIterator<Item = FieldError>,
+    ) -> Result<(), Stop> {
+        let errors = Vec::from_iter(errors);
+        if errors.is_empty() {
+            return Ok(());
+        }
+        Err(self.target.refused(Refusal::Invalid(errors)).into())
     }
 
     pub(crate) fn mutate(&self, object: &mut Body) -> Result<(), Stop> {

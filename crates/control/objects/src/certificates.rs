@@ -86,7 +86,7 @@ fn check_subject(review: &Review<'_>, spec: &CertificateSigningRequestSpec) -> R
     } else {
         None
     };
-    why.map_or(Ok(()), |why| Err(review.target.forbidden(why).into()))
+    why.map_or(Ok(()), |why| review.forbid(why))
 }
 
 /// Writes the requester into a new request, and the time into conditions that have none.

@@ -3,6 +3,7 @@
 use crate::Target;
 use crate::error::VerbError;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pontoon_api::kind::Refusal;
 use pontoon_api::limits::OBJECT_BYTES;
 use pontoon_api::validation::{FieldError, Path};
 use pontoon_state::encoding::Encoded;
@@ -104,11 +105,7 @@ pub fn config_sources(spec: &Value) -> BTreeSet<(&'static str, &str)> {
 }
 
 fn sources<'a>(value: &'a Value, found: &mut BTreeSet<(&'static str, &'a str)>) {
-    value
-        .as_array()
-        .into_iter()
-        .flatten()
-        .for_each(|item| sources(item, found));
+    items(value).for_each(|item| sources(item, found));
     for (member, value) in value.as_object().into_iter().flatten() {
         let name = || value["name"].as_str().or(value["secretName"].as_str());
         match member.as_str() {
@@ -143,11 +140,10 @@ pub fn bind(pod: &mut Value, node: &str, now: jiff::Timestamp) {
 pub fn fit_type(target: &Target, body: &mut Value) -> Result<(), VerbError> {
     let descriptor = target.descriptor();
     let version = descriptor.api_version();
+    let malformed =
+        |why: &str| VerbError::refused(Refusal::Malformed(why.into()), &target.resource(), "");
     let Some(object) = body.as_object_mut() else {
-        return Err(VerbError::BadRequest(format!(
-            "{} in version \"{}\" cannot be handled as a {}: the body must be an object",
-            descriptor.kind, descriptor.version, descriptor.kind
-        )));
+        return Err(malformed("the body must be an object"));
     };
     let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or("").to_owned();
     let (sent_version, sent_kind) = (text(object.get("apiVersion")), text(object.get("kind")));
@@ -164,7 +160,7 @@ pub fn fit_type(target: &Target, body: &mut Value) -> Result<(), VerbError> {
                 sent_kind,
                 format!("must be {}", descriptor.kind),
             );
-            return Err(target.refused(pontoon_api::kind::Refusal::Invalid(vec![error])));
+            return Err(target.refused(Refusal::Invalid(vec![error])));
         }
         return Err(VerbError::BadRequest(format!(
             "{sent_kind} in version \"{}\" cannot be handled as a {}: the kind in the data ({sent_kind}) does not match \
@@ -178,10 +174,7 @@ pub fn fit_type(target: &Target, body: &mut Value) -> Result<(), VerbError> {
         .get("metadata")
         .is_some_and(|metadata| !metadata.is_object() && !metadata.is_null())
     {
-        return Err(VerbError::BadRequest(format!(
-            "{} in version \"{}\" cannot be handled as a {}: json: cannot unmarshal metadata into an object",
-            descriptor.kind, descriptor.version, descriptor.kind
-        )));
+        return Err(malformed("json: cannot unmarshal metadata into an object"));
     }
     Ok(())
 }

@@ -14,7 +14,6 @@ use k8s_openapi::Resource as _;
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{Pod, PodTemplate};
 use pontoon_api::FieldError;
-use pontoon_api::kind::Refusal;
 use pontoon_api::sleep::{self, SLEEP_AFTER};
 use pontoon_api::start_order::{self, START_AFTER};
 use pontoon_api::validation::Path;
@@ -90,10 +89,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
             Err(why) => errors.push(FieldError::invalid(&Path::new(&field()), text, why)),
         }
     }
-    if errors.is_empty() {
-        return Ok(());
-    }
-    Err(review.target.refused(Refusal::Invalid(errors)).into())
+    review.refuse_if_any(errors)
 }
 
 /// Why an annotation has no effect, if it was meant to have one.

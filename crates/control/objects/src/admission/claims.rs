@@ -62,5 +62,5 @@ pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
     let why = format!(
         "a claim can grow only if its storage class ({name:?}) has allowVolumeExpansion: true"
     );
-    Err(review.target.forbidden(why).into())
+    review.forbid(why)
 }

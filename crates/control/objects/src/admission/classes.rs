@@ -80,20 +80,16 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     }
     let target = review.target;
     if object.is_none() && target.name.starts_with("system-") {
-        return Err(target
-            .forbidden("a built-in priority class cannot be deleted")
-            .into());
+        return review.forbid("a built-in priority class cannot be deleted");
     }
     if let Some(class) = review.new_as::<PriorityClass>()?
         && class.global_default == Some(true)
         && let Some(other) = default_priority(review.view)?
         && *other != *target.name
     {
-        return Err(target
-            .forbidden(format!(
-                "PriorityClass {other} is the default; take its globalDefault away first"
-            ))
-            .into());
+        return review.forbid(format!(
+            "PriorityClass {other} is the default; take its globalDefault away first"
+        ));
     }
     Ok(())
 }

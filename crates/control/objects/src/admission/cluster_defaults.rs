@@ -8,7 +8,6 @@ use super::host_image;
 use crate::outline::Metadata;
 use crate::{Review, Stop, notes};
 use k8s_openapi::api::core::v1::Namespace;
-use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
 use pontoon_api::{Body, FieldError};
 use pontoon_state::View;
@@ -102,16 +101,12 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         && !host_image::is_administrator(review)
     {
         let why = format!("only a cluster administrator may change the label {key}");
-        return Err(review.target.forbidden(why).into());
+        return review.forbid(why);
     }
-    let errors: Vec<_> = changed
+    let errors = changed
         .into_iter()
-        .filter_map(|key| mistake(&review.target.name, key, new.text(key)?))
-        .collect();
-    if errors.is_empty() {
-        return Ok(());
-    }
-    Err(review.target.refused(Refusal::Invalid(errors)).into())
+        .filter_map(|key| mistake(&review.target.name, key, new.text(key)?));
+    review.refuse_if_any(errors)
 }
 
 fn mistake(namespace: &str, key: &str, value: &str) -> Option<FieldError> {

@@ -40,7 +40,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let why = format!(
         "a pod of the class {class} evicts those of other namespaces: choose another priorityClassName, or have an administrator add a ResourceQuota whose scopeSelector names this class"
     );
-    Err(review.target.forbidden(why).into())
+    review.forbid(why)
 }
 
 fn names(quota: ResourceQuota, class: &str) -> bool {

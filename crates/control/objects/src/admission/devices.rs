@@ -65,10 +65,7 @@ pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
     } else if let (Some(it), None) = (review.new_as::<ResourceClaimTemplate>()?, review.old) {
         spec(review, &it.spec.spec, TEMPLATE_REQUESTS, &mut errors);
     }
-    if errors.is_empty() {
-        return Ok(());
-    }
-    Err(review.target.refused(Refusal::Invalid(errors)).into())
+    review.refuse_if_any(errors)
 }
 
 /// Runs the kind's validation. Its refusal also names the selectors that do not compile, because

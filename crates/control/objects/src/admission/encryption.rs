@@ -5,7 +5,6 @@ use super::host_image;
 use crate::outline::Metadata;
 use crate::{Review, Stop};
 use k8s_openapi::api::core::v1::{Namespace, Node};
-use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
 use pontoon_api::{Body, FieldError};
 use pontoon_policy::encryption::{self, ENDPOINT, LABEL, OFF, ON};
@@ -38,15 +37,13 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     } else if review.target.is_kind::<Namespace>() && setting(old) != setting(new) {
         if !host_image::is_administrator(review) {
             let why = format!("only a cluster administrator may change the label {LABEL}");
-            return Err(review.target.forbidden(why).into());
+            return review.forbid(why);
         }
         setting(new).and_then(|it| wrong_value(review, it))
     } else {
         None
     };
-    mistake.map_or(Ok(()), |error| {
-        Err(review.target.refused(Refusal::Invalid(vec![error])).into())
-    })
+    review.refuse_if_any(mistake)
 }
 
 fn setting(namespace: &Value) -> Option<&str> {

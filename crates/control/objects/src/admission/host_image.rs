@@ -83,7 +83,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         "{objection}. That image is root on the node, so only cluster administrators may use it in this namespace. \
          An administrator allows it with `kubectl label namespace {namespace} {LABEL}={ALLOWED} --overwrite`"
     );
-    Err(review.target.forbidden(why).into())
+    review.forbid(why)
 }
 
 /// Whether the writer has the right in the whole cluster. A RoleBinding does not give it.

@@ -11,7 +11,6 @@ use crate::outline::Metadata;
 use crate::{Review, Stop};
 use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
 use pontoon_api::FieldError;
-use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
 use pontoon_state::View;
 use serde_json::Value;
@@ -87,20 +86,12 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 }
 
 fn namespace(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
-    let (new, old) = (
-        Labels::of(object),
-        Labels::of(review.old.unwrap_or(&Value::Null)),
-    );
+    let [new, old] = [object, review.old.unwrap_or(&Value::Null)].map(Labels::of);
     let changed = new
         .0
         .iter()
         .filter(|(key, value)| old.0.get(*key) != Some(value));
-    let errors: Vec<_> = changed
-        .filter_map(|(key, value)| mistake(key, value))
-        .collect();
-    if !errors.is_empty() {
-        return Err(review.target.refused(Refusal::Invalid(errors)).into());
-    }
+    review.refuse_if_any(changed.filter_map(|(key, value)| mistake(key, value)))?;
     let [new, old] = [new, old].map(|labels| {
         let labels = labels.with_defaults(review.view, &review.target.name);
         labels.standard("enforce")

@@ -14,7 +14,6 @@ use crate::traffic::{self, ports};
 use crate::{Operation, Origin, Review, Stop};
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use pontoon_api::FieldError;
-use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
 use pontoon_routes::tenancy::{EXTERNAL_NAMES_LABEL, GRANT_ANNOTATION, is_grant};
 use serde_json::Value;
@@ -33,7 +32,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         warn_of_ports(review, object);
     }
     match host_port(review, object).or(addresses::objection(review)?) {
-        Some(why) if traffic::is_enforced(review.view) => Err(review.target.forbidden(why).into()),
+        Some(why) if traffic::is_enforced(review.view) => review.forbid(why),
         _ => Ok(()),
     }
 }
@@ -59,7 +58,7 @@ fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
         }
         if !ports::is_administrator(review.view, review.user) {
             let why = format!("only a cluster administrator may change {key}");
-            return Err(review.target.forbidden(why).into());
+            return review.forbid(why);
         }
         let fits = |value: &&str| match key {
             GRANT_ANNOTATION => is_grant(value),
@@ -70,7 +69,7 @@ fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
             let path = format!("metadata.{map}[{key}]");
             let error =
                 FieldError::invalid(&Path::new(&path), wrong, format!("must be {expected}"));
-            return Err(review.target.refused(Refusal::Invalid(vec![error])).into());
+            return review.refuse_if_any([error]);
         }
     }
     Ok(())

@@ -7,7 +7,6 @@ use crate::limits::{
     SCHEMA_NODES_TYPE_CHECKED,
 };
 use crate::{Catalogue, Review, Stop, outline};
-use pontoon_api::kind::Refusal;
 use pontoon_api::schema::{Scalar, Schema};
 use pontoon_api::validation::Path;
 use pontoon_api::{FieldError, KindRef};
@@ -112,11 +111,7 @@ pub(super) fn validate(review: &Review<'_>, object: &Value) -> Result<(), Stop> 
         let known: BTreeSet<_> = mistakes(&old).into_iter().map(|it| it.message).collect();
         errors.retain(|it| !known.contains(&it.message));
     }
-    if errors.is_empty() {
-        Ok(())
-    } else {
-        Err(review.target.refused(Refusal::Invalid(errors)).into())
-    }
+    review.refuse_if_any(errors)
 }
 
 /// An expression sees the variables before it. Match conditions come before all of them.

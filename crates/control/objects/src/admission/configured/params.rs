@@ -81,7 +81,7 @@ pub(super) fn authorize(review: &Review<'_>, object: &Value) -> Result<(), Stop>
         "to use them as parameters, user {:?} must be allowed to {} {:?}",
         review.user.name, request.verb, request.resource
     );
-    Err(review.target.forbidden(detail).into())
+    review.forbid(detail)
 }
 
 fn kind(review: &Review<'_>, named: &ParamKind) -> Option<KindRef> {

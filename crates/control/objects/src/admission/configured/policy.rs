@@ -64,43 +64,31 @@ pub(super) struct Bound {
 impl Policy {
     pub(super) fn new(object: &Object) -> Result<Self, DecodeError> {
         let spec: PolicySpec = spec_of(object)?;
-        let lists = [
-            Expression::each(&spec.match_conditions, |it| &it.expression),
-            Expression::each(&spec.variables, |it| &it.expression),
-            Expression::each(&spec.validations, |it| &it.expression),
-            Expression::each(&spec.validations, |it| {
-                it.message_expression.as_deref().unwrap_or("")
-            }),
-            Expression::each(&spec.audit_annotations, |it| &it.value_expression),
-            Expression::each(&spec.mutations, |it| expression_of(it).unwrap_or("")),
-        ];
-        let is_used = |name: &&str| {
-            lists
-                .iter()
-                .flatten()
-                .any(|expression| expression.uses(name))
-        };
-        let used = VARIABLES.into_iter().filter(is_used).collect();
-        let [
-            conditions,
-            variables,
-            validations,
-            messages,
-            annotations,
-            mutations,
-        ] = lists;
-        Ok(Self {
+        let mut policy = Self {
             name: object.key.name.to_string(),
             matching: Matching::of_resources(spec.match_constraints.clone().unwrap_or_default()),
+            conditions: Expression::each(&spec.match_conditions, |it| &it.expression),
+            variables: Expression::each(&spec.variables, |it| &it.expression),
+            validations: Expression::each(&spec.validations, |it| &it.expression),
+            messages: Expression::each(&spec.validations, |it| {
+                it.message_expression.as_deref().unwrap_or("")
+            }),
+            annotations: Expression::each(&spec.audit_annotations, |it| &it.value_expression),
+            mutations: Expression::each(&spec.mutations, |it| expression_of(it).unwrap_or("")),
+            used: VARIABLES.into(),
             spec,
-            conditions,
-            variables,
-            validations,
-            messages,
-            annotations,
-            mutations,
-            used,
-        })
+        };
+        let lists = [
+            &policy.conditions,
+            &policy.variables,
+            &policy.validations,
+            &policy.messages,
+            &policy.annotations,
+            &policy.mutations,
+        ];
+        let is_used = |name: &&str| lists.into_iter().flatten().any(|it| it.uses(name));
+        policy.used.retain(is_used);
+        Ok(policy)
     }
 
     fn bind<T>(

@@ -116,12 +116,9 @@ impl Webhook {
         match subject.bind(uses, |bindings| hold(&self.conditions, &bindings)) {
             Ok(true) => {}
             Err(error) if !ignores_errors => {
-                return Err(review
-                    .target
-                    .forbidden(format!(
-                        "a match condition of webhook {name:?} failed: {error}"
-                    ))
-                    .into());
+                return review.forbid(format!(
+                    "a match condition of webhook {name:?} failed: {error}"
+                ));
             }
             _ => return Ok(Mutated::Skipped),
         }

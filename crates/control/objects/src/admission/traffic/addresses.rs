@@ -23,7 +23,6 @@ use std::net::IpAddr;
 struct Inside(Vec<IpNet>);
 
 /// The addresses and the ports of Endpoints or of an EndpointSlice.
-#[derive(Default)]
 struct Backends {
     addresses: BTreeSet<IpAddr>,
     ports: BTreeSet<i32>,
@@ -130,10 +129,7 @@ fn address(text: &str) -> Option<IpAddr> {
 
 impl Backends {
     fn of(object: &Lazy<'_>, target: &Target) -> Result<Self, VerbError> {
-        let Self {
-            mut addresses,
-            mut ports,
-        } = Self::default();
+        let (mut addresses, mut ports) = (BTreeSet::<IpAddr>::new(), BTreeSet::<i32>::new());
         if let Some(endpoints) = object.get::<Endpoints>(target)? {
             for subset in endpoints.subsets.iter().flatten() {
                 let lists = subset.addresses.iter().chain(&subset.not_ready_addresses);
