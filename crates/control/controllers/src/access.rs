@@ -5,7 +5,7 @@ mod built_in;
 mod certificates;
 mod token_secrets;
 
-use crate::controller::{Controller, Intent, Plan};
+use crate::controller::Controller;
 use pontoon_objects::access::Issuer;
 use serde_json::Value;
 use std::sync::Arc;
@@ -26,13 +26,6 @@ pub(crate) fn controllers(
             root_certificate,
         }),
     ]
-}
-
-fn only(write: Intent) -> Plan {
-    Plan {
-        writes: vec![write],
-        ..Plan::default()
-    }
 }
 
 /// Adds an item to a list that may be absent.

@@ -1,6 +1,6 @@
 //! An APIService for each group and version that the cluster serves itself.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label};
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use pontoon_api::{Resource as _, reviews};
 use pontoon_custom::definitions;
@@ -62,11 +62,7 @@ impl Controller for LocalApiServices {
         // The chart of metrics-server could not be installed if its APIService existed.
         missing.retain(|_, (kind, _)| kind.group != pontoon_api::usage::GROUP);
         for object in view.of::<APIService>().list(None) {
-            let is_ours = object
-                .meta()
-                .labels
-                .get(MANAGED)
-                .is_some_and(|how| &**how == "true");
+            let is_ours = has_label(object.meta(), MANAGED, "true");
             if missing.remove(&*object.key().name).is_none() && is_ours && !object.meta().deleting {
                 plan.writes.push(Intent::delete(&object.object()));
             }

@@ -4,10 +4,11 @@ use crate::limits::LONGEST_TIMER;
 use crate::node_health::{Reach, Survey, Timing};
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
-use pontoon_api::deletion::Options;
+use pontoon_api::deletion::{Options, Propagation};
 use pontoon_objects::internal::memory;
 use pontoon_objects::notes::Topic;
-use pontoon_state::{Change, DecodeError, Key, Object, View};
+use pontoon_state::{Change, DecodeError, Key, Meta, Object, View};
+use serde::Serialize;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,6 +80,15 @@ pub(crate) fn keys_of(view: &View, resource: &str) -> Vec<Key> {
     all.map(|it| it.key().clone()).collect()
 }
 
+/// Whether the object exists and is not being deleted.
+pub(crate) fn is_live(view: &View, key: &Key) -> bool {
+    view.get(key).is_some_and(|it| !it.meta.deleting)
+}
+
+pub(crate) fn has_label(meta: &Meta, label: &str, value: &str) -> bool {
+    meta.labels.get(label).is_some_and(|it| &**it == value)
+}
+
 /// What a plan may know beside the view.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
@@ -135,6 +145,46 @@ pub struct Plan {
 }
 
 impl Plan {
+    pub(crate) fn of(writes: impl IntoIterator<Item = Intent>) -> Self {
+        Self {
+            writes: writes.into_iter().collect(),
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn create(&mut self, object: impl Serialize) -> Result<(), PlanError> {
+        let object = serde_json::to_value(object)?;
+        self.writes.push(Intent::Create(object));
+        Ok(())
+    }
+
+    /// Replaces the whole status of an object.
+    pub(crate) fn set_status(
+        &mut self,
+        base: &Arc<Object>,
+        status: impl Serialize,
+    ) -> Result<(), PlanError> {
+        let mut object = base.value()?;
+        object["status"] = serde_json::to_value(status)?;
+        self.writes.push(Intent::update_status(base, object));
+        Ok(())
+    }
+
+    pub(crate) fn set_condition(&mut self, base: &Arc<Object>, condition: Value) {
+        let base = base.clone();
+        self.writes.push(Intent::Condition { base, condition });
+    }
+
+    /// Deletes an object, and says what becomes of its dependents.
+    pub(crate) fn delete_with(&mut self, base: &Arc<Object>, propagation: Propagation) {
+        let options = Options {
+            grace_seconds: None,
+            propagation: Some(propagation),
+        };
+        let base = base.clone();
+        self.writes.push(Intent::Delete { base, options });
+    }
+
     /// Looks again after `wait`, or sooner if that is asked already.
     pub(crate) fn look_again(&mut self, wait: Duration) {
         self.requeue = match self.requeue {

@@ -16,7 +16,7 @@ use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_api::Resource as _;
 use pontoon_api::batch::{self, Schedule};
-use pontoon_api::deletion::{Options, Propagation};
+use pontoon_api::deletion::Propagation;
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 
@@ -288,22 +288,13 @@ fn create(
         spec: spec.job_template.spec.clone(),
         status: None,
     };
-    step.plan
-        .writes
-        .push(Intent::Create(serde_json::to_value(job)?));
+    step.plan.create(job)?;
     Ok(())
 }
 
 fn delete(step: &mut Step<'_>, job: &Arc<Object>) {
     if !job.meta.deleting && step.has_room_for(job) {
-        let options = Options {
-            grace_seconds: None,
-            propagation: Some(Propagation::Background),
-        };
-        step.plan.writes.push(Intent::Delete {
-            base: job.clone(),
-            options,
-        });
+        step.plan.delete_with(job, Propagation::Background);
         step.tell("SuccessfulDelete", format!("Deleted job {}", job.key.name));
     }
 }

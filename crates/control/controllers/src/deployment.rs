@@ -22,6 +22,7 @@ use crate::replica_set;
 use crate::summaries::{RolloutAnnotations, may};
 use history::Revisions;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet, ReplicaSetStatus};
+use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::Resource as _;
 use pontoon_api::rollout::STANDING;
 use pontoon_state::{Change, Key, Object, View};
@@ -95,11 +96,7 @@ impl Controller for DeploymentController {
             |_| true,
         )?;
         if !claimed.writes.is_empty() {
-            let plan = Plan {
-                writes: claimed.writes,
-                ..Plan::default()
-            };
-            return Ok(plan.only_while(object));
+            return Ok(Plan::of(claimed.writes).only_while(object));
         }
         let mut sets = Vec::with_capacity(claimed.owned.len());
         for set in &claimed.owned {
@@ -132,6 +129,15 @@ pub(crate) struct Set {
 }
 
 impl Set {
+    fn template(&self) -> Option<&PodTemplateSpec> {
+        self.set.spec.as_ref()?.template.as_ref()
+    }
+
+    /// The number that an annotation holds.
+    fn number<T: std::str::FromStr>(&self, name: &str) -> Option<T> {
+        self.annotation(name)?.parse().ok()
+    }
+
     /// `spec.replicas`.
     pub(crate) fn desired(&self) -> i32 {
         self.set
@@ -181,9 +187,7 @@ impl Set {
 
     /// Its revision in the Deployment's history; 0 when it has none.
     pub(crate) fn revision(&self) -> i64 {
-        self.annotation(REVISION)
-            .and_then(|revision| revision.parse().ok())
-            .unwrap_or(0)
+        self.number(REVISION).unwrap_or(0)
     }
 
     /// Seconds since the epoch of its creation: what "older" means.

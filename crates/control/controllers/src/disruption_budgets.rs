@@ -1,6 +1,6 @@
 //! The status of a PodDisruptionBudget. It is for people and tools: evictions count by themselves.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
+use crate::controller::{Context, Controller, Plan, PlanError, keys_of};
 use crate::workload::time;
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Pod;
@@ -97,9 +97,7 @@ impl Controller for DisruptionController {
             disrupted_pods: (!disrupted.is_empty()).then_some(disrupted),
         };
         if status != before {
-            let mut object = base.value()?;
-            object["status"] = serde_json::to_value(status)?;
-            plan.writes.push(Intent::update_status(base, object));
+            plan.set_status(base, status)?;
         }
         Ok(plan)
     }

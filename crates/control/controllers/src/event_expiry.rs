@@ -3,7 +3,7 @@
 //! A namespace is looked at when the oldest event it had would be due, not whenever one comes.
 //! The Event of a note stays as long as its object.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, is_live, keys_of};
 use crate::limits::PLAN_BYTES;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Event, Namespace};
@@ -67,10 +67,7 @@ impl Controller for EventExpiry {
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        if view
-            .get(key)
-            .is_none_or(|namespace| namespace.meta.deleting)
-        {
+        if !is_live(view, key) {
             return Ok(plan);
         }
         let (mut next, mut bytes) = (KEPT, 0);

@@ -3,6 +3,7 @@
 //! Follows Kubernetes' pod garbage collector (`--terminated-pod-gc-threshold`). All pods are one key, looked at from time to time.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::pod::created;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
 use pontoon_objects::summaries::PodSummary;
@@ -51,13 +52,7 @@ impl Controller for FinishedPods {
             .filter(|pod| !pod.meta().deleting)
         {
             if pod.summary::<PodSummary>()?.is_terminal() {
-                ended.push((
-                    pod.content()?
-                        .metadata
-                        .creation_timestamp
-                        .map(|time| time.0),
-                    pod,
-                ));
+                ended.push((created(&pod.content()?), pod));
             }
         }
         ended.sort_by_key(|(created, pod)| (*created, pod.key()));

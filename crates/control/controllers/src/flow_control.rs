@@ -52,10 +52,7 @@ impl Controller for FlowControl {
             writes = conditions(view, context)?;
         }
         writes.truncate(WRITES);
-        Ok(Plan {
-            writes,
-            ..Plan::default()
-        })
+        Ok(Plan::of(writes))
     }
 }
 

@@ -9,8 +9,8 @@
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::{OWNERS_FOLLOWED, PLAN_BYTES};
-use crate::ownership::drop_references;
-use pontoon_api::deletion::{FOREGROUND, ORPHAN, Options, Propagation};
+use crate::ownership::without_owners;
+use pontoon_api::deletion::{FOREGROUND, ORPHAN, Propagation};
 use pontoon_api::kind::Scope;
 use pontoon_objects::Catalogue;
 use pontoon_state::{Change, Key, Meta, Object, Owner, View};
@@ -202,14 +202,7 @@ fn delete_dependents(plan: &mut Plan, view: &View, owner: &Arc<Object>) -> Resul
         } else {
             Propagation::Background
         };
-        let options = Options {
-            grace_seconds: None,
-            propagation: Some(propagation),
-        };
-        plan.writes.push(Intent::Delete {
-            base: dependent.clone(),
-            options,
-        });
+        plan.delete_with(dependent, propagation);
     }
     if plan.writes.is_empty() && !blocked {
         plan.writes.push(without_finalizer(owner, FOREGROUND)?);
@@ -259,12 +252,6 @@ fn waits_for(view: &View, dependent: &Object, owner: &Arc<Object>) -> bool {
     false
 }
 
-fn without_owners(object: &Arc<Object>, drops: impl Fn(&str) -> bool) -> Result<Intent, PlanError> {
-    let mut value = object.value()?;
-    drop_references(&mut value, drops);
-    Ok(Intent::update(object, value))
-}
-
 /// Deletes a dependent whose owners are all gone; drops the references to gone ones if some are
 /// left.
 fn judge(plan: &mut Plan, view: &View, object: &Arc<Object>) -> Result<(), PlanError> {
@@ -275,13 +262,7 @@ fn judge(plan: &mut Plan, view: &View, object: &Arc<Object>) -> Result<(), PlanE
         return Ok(());
     }
     if gone.len() == object.meta.owners.len() {
-        plan.writes.push(Intent::Delete {
-            base: object.clone(),
-            options: Options {
-                grace_seconds: None,
-                propagation: Some(Propagation::Background),
-            },
-        });
+        plan.delete_with(object, Propagation::Background);
         return Ok(());
     }
     plan.writes

@@ -20,7 +20,7 @@ use k8s_openapi::api::batch::v1::{Job, JobCondition, JobSpec, JobStatus};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
 use pontoon_api::batch::{self, Indexes};
-use pontoon_api::deletion::{Options, Propagation};
+use pontoon_api::deletion::Propagation;
 use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{Change, Key, Meta, Object, Stored, View};
 use serde_json::json;
@@ -215,14 +215,7 @@ fn clean_up(step: &mut Step<'_>, spec: &JobSpec, end: &JobCondition) -> Result<(
     if let (Some(seconds), Some(end)) = (spec.ttl_seconds_after_finished, &end.last_transition_time)
         && step.plan.has_waited(end.0, seconds.into(), step.now)
     {
-        let options = Options {
-            grace_seconds: None,
-            propagation: Some(Propagation::Foreground),
-        };
-        step.plan.writes.push(Intent::Delete {
-            base: step.object.clone(),
-            options,
-        });
+        step.plan.delete_with(step.object, Propagation::Foreground);
     }
     Ok(())
 }

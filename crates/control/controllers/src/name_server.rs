@@ -4,7 +4,7 @@
 //! A service of this name that a user made is left alone. While another service has the address,
 //! this one is headless, and its name still leads there.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label};
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
@@ -64,15 +64,11 @@ impl Controller for NameServerService {
             return Ok(plan);
         };
         let spec = base.content::<Service>()?.spec.unwrap_or_default();
-        let manager = base.meta.labels.get(MANAGED_BY);
         // A manifest of another name server may have been applied over it.
-        let is_ours = manager.is_some_and(|it| &**it == MANAGER) && spec.selector.is_none();
+        let is_ours = has_label(&base.meta, MANAGED_BY, MANAGER) && spec.selector.is_none();
         let present = view.get(&Key::of::<EndpointSlice>(NAMESPACE, SLICE));
         if !is_ours || base.meta.deleting {
-            let is_ours = |it: &&Arc<Object>| {
-                let manager = it.meta.labels.get(SLICE_MANAGED_BY);
-                manager.is_some_and(|it| &**it == MANAGER)
-            };
+            let is_ours = |it: &&Arc<Object>| has_label(&it.meta, SLICE_MANAGED_BY, MANAGER);
             plan.writes.extend(present.filter(is_ours).and_then(delete));
         } else if is_free && spec.cluster_ip.as_deref() == Some("None") {
             // The address of a service cannot be changed.

@@ -6,11 +6,11 @@
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::PLAN_BYTES;
+use crate::workload::time;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceCondition, Pod};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Resource as _;
-use pontoon_api::deletion::{Options, Propagation};
+use pontoon_api::deletion::Propagation;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -91,13 +91,9 @@ impl Controller for NamespaceController {
             if object.meta().deleting {
                 continue;
             }
-            let options = Options {
-                grace_seconds: None,
-                propagation: Some(Propagation::Background),
-            };
             let base = object.object();
             bytes += base.json.len();
-            plan.writes.push(Intent::Delete { base, options });
+            plan.delete_with(&base, Propagation::Background);
             if plan.writes.len() == CONTENT || bytes > PLAN_BYTES {
                 break;
             }
@@ -139,9 +135,7 @@ fn tell(
     if is_told {
         return Ok(());
     }
-    let mut value = object.value()?;
-    value["status"] = serde_json::to_value(status)?;
-    plan.writes.push(Intent::update_status(object, value));
+    plan.set_status(object, status)?;
     Ok(())
 }
 
@@ -172,8 +166,7 @@ fn set(
     }
     // Also where only the message is new: it says when the namespace was last looked at, and the
     // next look waits from then on.
-    condition.last_transition_time =
-        Some(Time(Timestamp::from_second(now.as_second()).unwrap_or(now)));
+    condition.last_transition_time = Some(time(now));
     match found {
         Some(found) => *found = condition,
         None => conditions.push(condition),

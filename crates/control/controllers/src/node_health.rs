@@ -23,9 +23,9 @@ use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::limits::PLAN_BYTES;
 use crate::pod;
 use crate::summaries::may;
+use crate::workload::time;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition, Pod};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
@@ -161,12 +161,7 @@ fn silence(name: &str, context: &Context<'_>) -> Duration {
         .liveness
         .last_heard(name)
         .unwrap_or_else(|| context.liveness.leading_since());
-    let silent = context.now.duration_since(since);
-    if silent.is_negative() {
-        Duration::ZERO
-    } else {
-        silent.unsigned_abs()
-    }
+    Duration::try_from(context.now.duration_since(since)).unwrap_or_default()
 }
 
 fn ready(node: &Node) -> Option<&NodeCondition> {
@@ -186,7 +181,7 @@ fn mark_unknown(
 ) -> Result<(), PlanError> {
     let mut status = node.status.clone().unwrap_or_default();
     let conditions = status.conditions.get_or_insert_default();
-    let at = Time(Timestamp::from_second(now.as_second()).unwrap_or(now));
+    let at = time(now);
     for kind in OWN_CONDITIONS {
         let found = conditions
             .iter_mut()
@@ -217,9 +212,7 @@ fn mark_unknown(
             None => conditions.push(unknown),
         }
     }
-    let mut value = object.value()?;
-    value["status"] = serde_json::to_value(status)?;
-    plan.writes.push(Intent::update_status(object, value));
+    plan.set_status(object, status)?;
     plan.warn(
         object,
         "NodeNotReady",
@@ -241,13 +234,11 @@ fn unready_pods(
         if !pod::is_ready(&object.decode()?) {
             continue;
         }
-        plan.writes.push(Intent::Condition {
-            base: object.clone(),
-            condition: json!({
-                "type": "Ready", "status": "False", "reason": "NodeNotReady", "message": "The pod's node is out of reach.",
-                "lastProbeTime": null, "lastTransitionTime": now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-            }),
+        let condition = json!({
+            "type": "Ready", "status": "False", "reason": "NodeNotReady", "message": "The pod's node is out of reach.",
+            "lastProbeTime": null, "lastTransitionTime": now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
         });
+        plan.set_condition(object, condition);
         plan.warn(object, "NodeNotReady", "Node is not ready".into());
         bytes += object.json.len();
         if bytes > PLAN_BYTES {

@@ -4,7 +4,7 @@
 //! renews the Leases that are due, and in a large cluster each Lease lasts longer. It runs out only
 //! when its node is silent, and `renewTime` is always a time at which the node was heard.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, is_live};
 use crate::limits::{LEASE_PERIOD, LEASES_PER_PERIOD, LEASES_PER_PLAN};
 use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
@@ -58,7 +58,7 @@ impl Controller for NodeLeases {
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        if view.get(key).is_none_or(|it| it.meta.deleting) {
+        if !is_live(view, key) {
             return Ok(plan);
         }
         plan.look_again(LEASE_PERIOD);

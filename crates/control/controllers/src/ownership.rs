@@ -190,7 +190,7 @@ pub(crate) fn claim_among<'a, K: 'a>(
             && let object = stored.object()
             && has_room(&object)
         {
-            writes.push(release(&object, &meta.uid)?);
+            writes.push(without_owners(&object, |uid| uid == &*meta.uid)?);
         }
     }
     if !meta.deleting && !selector.is_empty() {
@@ -228,9 +228,13 @@ fn adopt(object: &Arc<Object>, owner: &OwnerOf<'_>) -> Result<Intent, PlanError>
     Ok(Intent::update(object, value))
 }
 
-fn release(object: &Arc<Object>, owner: &str) -> Result<Intent, PlanError> {
+/// The write that takes the references to some owners out of an object.
+pub(crate) fn without_owners(
+    object: &Arc<Object>,
+    drops: impl Fn(&str) -> bool,
+) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
-    drop_references(&mut value, |uid| uid == owner);
+    drop_references(&mut value, drops);
     Ok(Intent::update(object, value))
 }
 

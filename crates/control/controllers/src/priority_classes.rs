@@ -43,9 +43,6 @@ impl Controller for BuiltInPriorities {
                 "metadata": {"name": name}, "value": value,
             }))
         });
-        Ok(Plan {
-            writes: writes.collect(),
-            ..Plan::default()
-        })
+        Ok(Plan::of(writes))
     }
 }

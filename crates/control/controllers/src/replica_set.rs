@@ -12,7 +12,7 @@ use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS, HEAD_START};
 use crate::node_health::suspicion;
 use crate::ownership::{OwnerKind, claim_among, selector};
 use crate::pod::{self, Availability, Summarized};
-use crate::workload::{self, PODS};
+use crate::workload::{self, PODS, time};
 use jiff::Timestamp;
 use k8s_openapi::api::admissionregistration::v1::{
     MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
@@ -20,7 +20,6 @@ use k8s_openapi::api::admissionregistration::v1::{
 use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetCondition, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::{Pod, ServiceAccount};
 use k8s_openapi::api::node::v1::RuntimeClass;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Part;
 use pontoon_api::Resource as _;
 use pontoon_api::internal::admission;
@@ -368,9 +367,7 @@ fn rank(pod: &Pod, on_node: &BTreeMap<Arc<str>, usize>, now: Timestamp) -> Rank 
         ),
         Reverse(seconds(ready_since)),
         Reverse(restarts.unwrap_or(0)),
-        Reverse(seconds(
-            pod.metadata.creation_timestamp.as_ref().map(|time| time.0),
-        )),
+        Reverse(seconds(pod::created(pod))),
     )
 }
 
@@ -467,9 +464,7 @@ fn tell_failure(status: &mut ReplicaSetStatus, set: &str, failure: Option<&str>,
             status: "True".into(),
             reason: Some(FAILED_CREATE.into()),
             message: Some(why.to_owned()),
-            last_transition_time: Some(Time(
-                Timestamp::from_second(now.as_second()).unwrap_or(now),
-            )),
+            last_transition_time: Some(time(now)),
         }));
     }
     status.conditions = Some(conditions).filter(|conditions| !conditions.is_empty());

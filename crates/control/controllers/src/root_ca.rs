@@ -3,7 +3,7 @@
 //!
 //! Follows Kubernetes' root-ca-cert-publisher: what somebody deletes or changes is put back.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, is_live, keys_of};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
 use pontoon_api::Resource as _;
 use pontoon_objects::access::trust_bundle::TrustBundle;
@@ -61,10 +61,7 @@ impl Controller for RootCaPublisher {
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let is_live = view
-            .get(key)
-            .is_some_and(|namespace| !namespace.meta.deleting);
-        if !is_live {
+        if !is_live(view, key) {
             return Ok(plan);
         }
         let Some(object) = view.get(&Key::of::<ConfigMap>(&key.name, NAME)) else {

@@ -1,6 +1,6 @@
 //! Every namespace has a ServiceAccount named `default`.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, is_live, keys_of};
 use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
 use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, View};
@@ -34,10 +34,7 @@ impl Controller for ServiceAccountController {
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let live = view
-            .get(key)
-            .is_some_and(|namespace| !namespace.meta.deleting);
-        if live && view.of::<ServiceAccount>().find(&key.name, NAME).is_none() {
+        if is_live(view, key) && view.of::<ServiceAccount>().find(&key.name, NAME).is_none() {
             plan.writes.push(Intent::Create(json!({
                 "apiVersion": "v1",
                 "kind": "ServiceAccount",

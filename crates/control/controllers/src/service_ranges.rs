@@ -106,10 +106,7 @@ impl Controller for ServiceRanges {
                 "type": "Ready", "status": status, "reason": reason, "message": message,
                 "lastTransitionTime": timestamp(context.now),
             });
-            plan.writes.push(Intent::Condition {
-                base: cidr.clone(),
-                condition,
-            });
+            plan.set_condition(cidr, condition);
         }
         Ok(plan)
     }

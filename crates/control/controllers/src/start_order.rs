@@ -6,7 +6,7 @@
 
 mod dependency;
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Plan, PlanError};
 use crate::limits::{BURST_REPLICAS, CYCLE_SEARCH_OBJECTS, PLAN_BYTES};
 use crate::summaries::may;
 use dependency::Unmet;
@@ -72,10 +72,7 @@ impl Controller for StartOrder {
             };
             let (object, writes) = (pod.object(), plan.writes.len());
             match next_condition(&object, wait.as_ref())? {
-                Some(condition) => plan.writes.push(Intent::Condition {
-                    base: object.clone(),
-                    condition: serde_json::to_value(condition)?,
-                }),
+                Some(condition) => plan.set_condition(&object, serde_json::to_value(condition)?),
                 None if wait.is_none() => plan.edit(&object, remove_gate)?,
                 None => {}
             }

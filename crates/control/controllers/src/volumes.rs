@@ -72,10 +72,7 @@ impl<T: Resource + Serialize> Editable<T> {
 
     /// The plan that writes a part of the copy.
     fn write(&self, part: Part) -> Result<Plan, PlanError> {
-        Ok(Plan {
-            writes: vec![self.update(part)?],
-            ..Plan::default()
-        })
+        Ok(Plan::of([self.update(part)?]))
     }
 
     /// The plan that only tells of the object.

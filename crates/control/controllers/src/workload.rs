@@ -162,12 +162,7 @@ impl<'a> Step<'a> {
 
     /// Deletes a pod that has ended and must run again. One that ended at once stays for a moment.
     pub(crate) fn replace(&mut self, member: &Member, reason: &str) {
-        let created = member
-            .pod
-            .metadata
-            .creation_timestamp
-            .as_ref()
-            .map_or(Timestamp::MIN, |time| time.0);
+        let created = pod::created(&member.pod).unwrap_or(Timestamp::MIN);
         let waited = created > self.now
             || self
                 .plan
@@ -196,11 +191,7 @@ impl<'a> Step<'a> {
         before: &S,
     ) -> Result<(), PlanError> {
         if status != before {
-            let mut object = self.object.value()?;
-            object["status"] = serde_json::to_value(status)?;
-            self.plan
-                .writes
-                .push(Intent::update_status(self.object, object));
+            self.plan.set_status(self.object, status)?;
         }
         Ok(())
     }

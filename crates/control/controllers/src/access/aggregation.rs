@@ -1,6 +1,5 @@
 //! A ClusterRole with an `aggregationRule` has the rules of the roles that it selects.
 
-use super::only;
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::rbac::v1::ClusterRole;
 use pontoon_objects::access::Roles;
@@ -36,6 +35,6 @@ impl Controller for RoleAggregation {
         }
         let mut object = base.value()?;
         object["rules"] = serde_json::to_value(wanted)?;
-        Ok(only(Intent::update(base, object)))
+        Ok(Plan::of([Intent::update(base, object)]))
     }
 }

@@ -1,7 +1,7 @@
 //! Signs approved requests for client certificates, approves those of nodes that a role entitles,
 //! and removes old requests.
 
-use super::{only, push};
+use super::push;
 use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::{SignedDuration, Timestamp};
@@ -62,7 +62,7 @@ impl Controller for CertificateSigner {
         if !settled {
             let (mut object, approved) = (base.value()?, has("Approved"));
             if self.advance(view, &request.spec, approved, &mut object, context.now) {
-                return Ok(only(Intent::update_status(base, object)));
+                return Ok(Plan::of([Intent::update_status(base, object)]));
             }
         }
         let times = conditions.iter().map(|it| &it.last_update_time);
@@ -71,7 +71,7 @@ impl Controller for CertificateSigner {
         let kept = if settled { KEPT_SETTLED } else { KEPT_OPEN };
         let left = kept - context.now.duration_since(last.unwrap_or(context.now));
         if !left.is_positive() {
-            return Ok(only(Intent::delete(base)));
+            return Ok(Plan::of([Intent::delete(base)]));
         }
         let mut plan = Plan::default();
         plan.look_again(left.min(kept).unsigned_abs());

@@ -2,7 +2,6 @@
 //! Secret. It waits for its account, and once it is filled it is deleted with that account. It
 //! follows a replacement of the cluster's authorities.
 
-use super::only;
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::summaries::{May as _, SecretType, may};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -82,7 +81,7 @@ impl Controller for TokenSecrets {
             // A Secret that was copied from another cluster is its user's data.
             let is_ours = !uid.is_empty() && (trusts(&bundle.certificates) || age.is_some());
             return Ok(if is_ours {
-                only(Intent::delete(base))
+                Plan::of([Intent::delete(base)])
             } else {
                 Plan::default()
             });
@@ -102,6 +101,6 @@ impl Controller for TokenSecrets {
         object["metadata"]["annotations"][ACCOUNT_UID] = (*account.meta().uid).into();
         object["data"]["ca.crt"] = BASE64_STANDARD.encode(&bundle.certificates).into();
         object["data"]["namespace"] = BASE64_STANDARD.encode(&*key.namespace).into();
-        Ok(only(Intent::update(base, object)))
+        Ok(Plan::of([Intent::update(base, object)]))
     }
 }

@@ -6,7 +6,7 @@ use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::rollout::{CONFIG, PROMOTE, ROLLED_BACK, STANDING};
 use pontoon_api::schema::Schema;
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{Object, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -46,11 +46,7 @@ impl<'a> Revisions<'a> {
         let template = without_hash(&rollout.spec.template);
         let find = |same: &dyn Fn(PodTemplateSpec) -> bool| {
             rollout.sets.iter().find(|set| {
-                let found = set
-                    .set
-                    .spec
-                    .as_ref()
-                    .and_then(|spec| spec.template.as_ref());
+                let found = set.template();
                 found.is_some_and(|found| same(without_hash(found)))
             })
         };
@@ -228,15 +224,8 @@ impl Rollout<'_> {
             .and_then(|status| status.collision_count);
         let hash = template_hash(&self.spec.template, collisions)?;
         let name = format!("{}-{hash}", self.owner.object.key.name);
-        if self
-            .view
-            .get(&Key::new(
-                crate::replica_set::RESOURCE,
-                &self.owner.object.key.namespace,
-                &name,
-            ))
-            .is_some()
-        {
+        let sets = self.view.of::<ReplicaSet>();
+        if sets.find(&self.owner.object.key.namespace, &name).is_some() {
             return self.count_collision(plan, collisions);
         }
         let with_hash = |value: &mut Value| value[TEMPLATE_HASH] = hash.as_str().into();

@@ -4,9 +4,9 @@ use super::trial::Stage;
 use super::{REVISION, Revisions, Rollout, Set, annotate};
 use crate::controller::{Intent, Plan, PlanError};
 use crate::replica_set::REPLICA_FAILURE;
+use crate::workload::time;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::{DeploymentCondition, DeploymentStatus};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
 
 const PROGRESSING: &str = "Progressing";
@@ -26,58 +26,39 @@ impl Rollout<'_> {
     ) -> Result<(), PlanError> {
         let before = self.deployment.status.clone().unwrap_or_default();
         let mut status = self.counts(revisions, &before);
-        let mut conditions = before.conditions.clone().unwrap_or_default();
+        let all = before.conditions.clone().unwrap_or_default();
         let now = self.context.now;
-        if let Some(new) = revisions.new.filter(|_| conditions.is_empty()) {
+        let mut conditions = Conditions { all, now };
+        if let Some(new) = revisions.new.filter(|_| conditions.all.is_empty()) {
             let message = format!("Created new replica set \"{}\"", new.object.key.name);
-            set(
-                &mut conditions,
-                PROGRESSING,
-                "True",
-                CREATED,
-                message,
-                now,
-                true,
-            );
+            conditions.set((PROGRESSING, "True", CREATED), message, true);
         }
         self.set_available(&mut conditions, &status);
         if stage.is_some_and(Stage::is_holding) && !self.is_paused() {
             let message = "The deadline does not run while the canary is available.".to_owned();
-            set(
-                &mut conditions,
-                PROGRESSING,
-                "True",
-                HELD,
-                message,
-                now,
-                false,
-            );
+            conditions.set((PROGRESSING, "True", HELD), message, false);
         } else {
             self.set_progressing(plan, &mut conditions, &status, &before, revisions);
         }
         match stage {
-            None => conditions.retain(|condition| condition.type_ != TRIAL),
+            None => conditions.remove(TRIAL),
             Some(Stage {
                 reason, message, ..
             }) => {
                 let told = self
                     .condition(TRIAL)
                     .and_then(|trial| trial.message.as_ref());
-                set(
-                    &mut conditions,
-                    TRIAL,
-                    "True",
-                    reason,
+                conditions.set(
+                    (TRIAL, "True", reason),
                     message.clone(),
-                    now,
                     told != Some(message),
                 );
             }
         }
         self.set_failure(&mut conditions, revisions);
         let is_settled = stage.is_none() && self.is_complete(revisions);
-        self.set_sleeping(plan, &mut conditions, revisions, is_settled)?;
-        status.conditions = Some(conditions);
+        self.set_sleeping(plan, &mut conditions.all, revisions, is_settled)?;
+        status.conditions = Some(conditions.all);
         let revision = self.unwritten_revision(revisions);
         if status != before || revision.is_some() {
             let mut value: serde_json::Value = self.owner.object.content()?;
@@ -117,12 +98,10 @@ impl Rollout<'_> {
     /// Progressing is always about that revision.
     pub(super) fn restart_deadline(&self, plan: &mut Plan, name: &str) -> Result<(), PlanError> {
         if let Some(before) = self.condition(PROGRESSING).filter(|_| !self.is_paused()) {
-            let mut conditions = vec![before.clone()];
-            set_updated(&mut conditions, name, self.context.now);
-            plan.writes.push(Intent::Condition {
-                base: self.owner.object.clone(),
-                condition: serde_json::to_value(&conditions[0])?,
-            });
+            let (all, now) = (vec![before.clone()], self.context.now);
+            let mut conditions = Conditions { all, now };
+            set_updated(&mut conditions, name);
+            plan.set_condition(self.owner.object, serde_json::to_value(&conditions.all[0])?);
         }
         Ok(())
     }
@@ -144,7 +123,7 @@ impl Rollout<'_> {
         }
     }
 
-    fn set_available(&self, conditions: &mut Vec<DeploymentCondition>, status: &DeploymentStatus) {
+    fn set_available(&self, conditions: &mut Conditions, status: &DeploymentStatus) {
         let enough =
             status.available_replicas.unwrap_or(0) >= self.replicas() - self.max_unavailable();
         let (truth, reason, message) = if enough {
@@ -160,19 +139,11 @@ impl Rollout<'_> {
                 "Deployment does not have minimum availability.",
             )
         };
-        set(
-            conditions,
-            AVAILABLE,
-            truth,
-            reason,
-            message.to_owned(),
-            self.context.now,
-            false,
-        );
+        conditions.set((AVAILABLE, truth, reason), message.to_owned(), false);
     }
 
     /// Hands on why a ReplicaSet can make no pods: the new one's reason first.
-    fn set_failure(&self, conditions: &mut Vec<DeploymentCondition>, revisions: &Revisions<'_>) {
+    fn set_failure(&self, conditions: &mut Conditions, revisions: &Revisions<'_>) {
         let sets = revisions
             .new
             .into_iter()
@@ -182,54 +153,35 @@ impl Rollout<'_> {
             .flatten()
             .find(|condition| condition.type_ == REPLICA_FAILURE);
         let Some(failure) = failure else {
-            conditions.retain(|condition| condition.type_ != REPLICA_FAILURE);
+            conditions.remove(REPLICA_FAILURE);
             return;
         };
         let message = failure.message.clone().unwrap_or_default();
-        let told = conditions
-            .iter()
-            .find(|condition| condition.type_ == REPLICA_FAILURE);
+        let told = conditions.get(REPLICA_FAILURE);
         if told.and_then(|condition| condition.message.as_ref()) != Some(&message) {
             let reason = failure.reason.clone().unwrap_or_default();
-            let now = self.context.now;
-            set(
-                conditions,
-                REPLICA_FAILURE,
-                &failure.status,
-                &reason,
-                message,
-                now,
-                true,
-            );
+            conditions.set((REPLICA_FAILURE, &failure.status, &reason), message, true);
         }
     }
 
     fn set_progressing(
         &self,
         plan: &mut Plan,
-        conditions: &mut Vec<DeploymentCondition>,
+        conditions: &mut Conditions,
         status: &DeploymentStatus,
         before: &DeploymentStatus,
         revisions: &Revisions<'_>,
     ) {
-        let now = self.context.now;
-        let found = conditions
-            .iter()
-            .find(|condition| condition.type_ == PROGRESSING)
-            .cloned();
+        let found = conditions.get(PROGRESSING).cloned();
         if self.is_paused() {
             if found
                 .as_ref()
                 .and_then(|condition| condition.reason.as_deref())
                 != Some("DeploymentPaused")
             {
-                set(
-                    conditions,
-                    PROGRESSING,
-                    "Unknown",
-                    "DeploymentPaused",
+                conditions.set(
+                    (PROGRESSING, "Unknown", "DeploymentPaused"),
                     "Deployment is paused".into(),
-                    now,
                     true,
                 );
             }
@@ -240,7 +192,7 @@ impl Rollout<'_> {
             .progress_deadline_seconds
             .filter(|deadline| *deadline < i32::MAX)
         else {
-            conditions.retain(|condition| condition.type_ != PROGRESSING);
+            conditions.remove(PROGRESSING);
             return;
         };
         let name = revisions.new.map_or_else(
@@ -254,13 +206,9 @@ impl Rollout<'_> {
         if self.is_complete(revisions) {
             if was != "NewReplicaSetAvailable" || self.unwritten_revision(revisions).is_some() {
                 let message = format!("ReplicaSet \"{name}\" has successfully progressed.");
-                set(
-                    conditions,
-                    PROGRESSING,
-                    "True",
-                    "NewReplicaSetAvailable",
+                conditions.set(
+                    (PROGRESSING, "True", "NewReplicaSetAvailable"),
                     message,
-                    now,
                     true,
                 );
             }
@@ -271,7 +219,7 @@ impl Rollout<'_> {
             || matches!(was, "DeploymentPaused" | HELD)
             || (was == TIMED_OUT && revisions.new.is_some_and(|it| !self.has_timed_out(it)));
         if progressed || (was == "NewReplicaSetAvailable" && updated(status) < self.replicas()) {
-            set_updated(conditions, &name, now);
+            set_updated(conditions, &name);
             plan.look_again(SignedDuration::from_secs(i64::from(deadline)).unsigned_abs());
             return;
         }
@@ -281,7 +229,7 @@ impl Rollout<'_> {
     fn judge_deadline(
         &self,
         plan: &mut Plan,
-        conditions: &mut Vec<DeploymentCondition>,
+        conditions: &mut Conditions,
         found: Option<&DeploymentCondition>,
         name: &str,
         deadline: i32,
@@ -303,15 +251,7 @@ impl Rollout<'_> {
         }
         let message = format!("ReplicaSet \"{name}\" has timed out progressing.");
         plan.warn(self.owner.object, TIMED_OUT, message.clone());
-        set(
-            conditions,
-            PROGRESSING,
-            "False",
-            TIMED_OUT,
-            message,
-            now,
-            true,
-        );
+        conditions.set((PROGRESSING, "False", TIMED_OUT), message, true);
     }
 }
 
@@ -319,12 +259,12 @@ fn updated(status: &DeploymentStatus) -> i32 {
     status.updated_replicas.unwrap_or(0)
 }
 
-fn set_updated(conditions: &mut Vec<DeploymentCondition>, name: &str, now: Timestamp) {
+fn set_updated(conditions: &mut Conditions, name: &str) {
     let (reason, message) = (
         "ReplicaSetUpdated",
         format!("ReplicaSet \"{name}\" is progressing."),
     );
-    set(conditions, PROGRESSING, "True", reason, message, now, true);
+    conditions.set((PROGRESSING, "True", reason), message, true);
 }
 
 /// Whether more replicas are updated, ready or available than before, or fewer old ones are left.
@@ -336,42 +276,50 @@ fn has_progressed(status: &DeploymentStatus, before: &DeploymentStatus) -> bool 
         || status.available_replicas.unwrap_or(0) > before.available_replicas.unwrap_or(0)
 }
 
-/// Sets a condition. `touch` renews the update time though truth and reason stay.
-fn set(
-    conditions: &mut Vec<DeploymentCondition>,
-    kind: &str,
-    truth: &str,
-    reason: &str,
-    message: String,
+/// The conditions of a Deployment, and the time that changes to them get.
+struct Conditions {
+    all: Vec<DeploymentCondition>,
     now: Timestamp,
-    touch: bool,
-) {
-    let now = Time(Timestamp::from_second(now.as_second()).unwrap_or(now));
-    let found = conditions
-        .iter()
-        .position(|condition| condition.type_ == kind);
-    let before = found.map(|at| conditions[at].clone());
-    let same = before.as_ref().filter(|before| before.status == truth);
-    if !touch && same.is_some_and(|before| before.reason.as_deref() == Some(reason)) {
-        return;
+}
+
+impl Conditions {
+    fn get(&self, kind: &str) -> Option<&DeploymentCondition> {
+        self.all.iter().find(|it| it.type_ == kind)
     }
-    let condition = DeploymentCondition {
-        type_: kind.to_owned(),
-        status: truth.to_owned(),
-        reason: Some(reason.to_owned()),
-        message: Some(message),
-        last_transition_time: same
-            .and_then(|before| before.last_transition_time.clone())
-            .or_else(|| Some(now.clone())),
-        last_update_time: Some(now),
-    };
-    match found {
-        // Kubernetes lists Progressing first only until it first changes.
-        Some(at) if conditions[at].reason.as_deref() == Some(CREATED) => {
-            conditions.remove(at);
-            conditions.push(condition);
+
+    fn remove(&mut self, kind: &str) {
+        self.all.retain(|it| it.type_ != kind);
+    }
+
+    /// Sets a condition. `touch` renews the update time though truth and reason stay.
+    fn set(&mut self, (kind, truth, reason): (&str, &str, &str), message: String, touch: bool) {
+        let (conditions, now) = (&mut self.all, time(self.now));
+        let found = conditions
+            .iter()
+            .position(|condition| condition.type_ == kind);
+        let before = found.map(|at| conditions[at].clone());
+        let same = before.as_ref().filter(|before| before.status == truth);
+        if !touch && same.is_some_and(|before| before.reason.as_deref() == Some(reason)) {
+            return;
         }
-        Some(at) => conditions[at] = condition,
-        None => conditions.push(condition),
+        let condition = DeploymentCondition {
+            type_: kind.to_owned(),
+            status: truth.to_owned(),
+            reason: Some(reason.to_owned()),
+            message: Some(message),
+            last_transition_time: same
+                .and_then(|before| before.last_transition_time.clone())
+                .or_else(|| Some(now.clone())),
+            last_update_time: Some(now),
+        };
+        match found {
+            // Kubernetes lists Progressing first only until it first changes.
+            Some(at) if conditions[at].reason.as_deref() == Some(CREATED) => {
+                conditions.remove(at);
+                conditions.push(condition);
+            }
+            Some(at) => conditions[at] = condition,
+            None => conditions.push(condition),
+        }
     }
 }

@@ -6,10 +6,7 @@ use crate::controller::{Plan, PlanError};
 impl Rollout<'_> {
     /// Whether the Deployment's size changed since its active sets were sized.
     pub(crate) fn is_scaling(&self) -> bool {
-        let sized_for = |set: &Set| {
-            set.annotation(DESIRED)
-                .and_then(|size| size.parse::<i32>().ok())
-        };
+        let sized_for = |set: &Set| set.number::<i32>(DESIRED);
         self.sets
             .iter()
             .filter(|set| set.desired() > 0)
@@ -47,9 +44,7 @@ impl Rollout<'_> {
 
     /// Whether the new set alone carries the whole Deployment.
     fn is_saturated(&self, new: &Set) -> bool {
-        let sized_for = new
-            .annotation(DESIRED)
-            .and_then(|size| size.parse::<i32>().ok());
+        let sized_for = new.number::<i32>(DESIRED);
         new.desired() == self.replicas()
             && sized_for == Some(self.replicas())
             && new.available() == self.replicas()
@@ -98,10 +93,7 @@ impl Rollout<'_> {
 
     /// A set's share of `to_add`, never beyond what is left of it.
     fn fraction(&self, set: &Set, allowed: i32, to_add: i32, added: i32) -> i32 {
-        let before = set
-            .annotation(MAX)
-            .and_then(|size| size.parse::<i64>().ok())
-            .filter(|size| *size > 0);
+        let before = set.number::<i64>(MAX).filter(|size| *size > 0);
         let before = before.unwrap_or_else(|| {
             i64::from(
                 self.deployment

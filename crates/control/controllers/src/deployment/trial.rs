@@ -237,11 +237,7 @@ impl Rollout<'_> {
     }
 
     fn roll_back(&self, plan: &mut Plan, good: &Set, message: String) -> Result<(), PlanError> {
-        let template = good
-            .set
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.template.as_ref());
+        let template = good.template();
         let template = serde_json::to_value(template.map(without_hash))?;
         plan.edit(self.owner.object, |deployment| {
             deployment["spec"]["template"] = template;

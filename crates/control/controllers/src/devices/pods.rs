@@ -174,8 +174,7 @@ fn make(
         spec: template.spec,
         status: None,
     };
-    plan.writes
-        .push(Intent::Create(serde_json::to_value(claim)?));
+    plan.create(claim)?;
     Ok(Some(status))
 }
 

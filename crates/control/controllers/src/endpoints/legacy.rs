@@ -2,7 +2,7 @@
 
 use super::members::{Member, MemberPort, members};
 use super::{selector, wake_services, wake_services_of_node};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label};
 use k8s_openapi::api::core::v1::{Endpoints, Node, Service};
 use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, View};
@@ -65,13 +65,7 @@ impl Controller for EndpointsController {
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
         let existing = view.get(&Key::of::<Endpoints>(&key.namespace, &key.name));
-        let ours = existing.filter(|object| {
-            object
-                .meta
-                .labels
-                .get(MANAGED_BY)
-                .is_some_and(|manager| &**manager == MANAGER)
-        });
+        let ours = existing.filter(|object| has_label(&object.meta, MANAGED_BY, MANAGER));
         let Some(object) = view.get(key) else {
             plan.writes.extend(ours.map(Intent::delete));
             return Ok(plan);

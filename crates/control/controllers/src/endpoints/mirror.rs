@@ -6,7 +6,7 @@
 
 use super::slices::{MANAGED_BY, RESOURCE, SERVICE_NAME};
 use super::{SERVICES, selector};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointSubset, Endpoints, Service};
 use pontoon_api::Resource as _;
@@ -90,11 +90,7 @@ impl Controller for MirrorController {
 }
 
 fn is_ours(slice: &Object) -> bool {
-    slice
-        .meta
-        .labels
-        .get(MANAGED_BY)
-        .is_some_and(|manager| &**manager == MANAGER)
+    has_label(&slice.meta, MANAGED_BY, MANAGER)
 }
 
 /// The slices that Endpoints are to have: none unless somebody wrote them for a service that has no
@@ -103,11 +99,7 @@ fn wanted(view: &View, object: &Arc<Object>) -> Result<Vec<Value>, PlanError> {
     let endpoints: Endpoints = object.decode()?;
     let annotations = endpoints.metadata.annotations.as_ref();
     let service = view.get(&Key::new(SERVICES, &object.key.namespace, &object.key.name));
-    let is_skipped = object
-        .meta
-        .labels
-        .get(SKIP)
-        .is_some_and(|skip| &**skip == "true")
+    let is_skipped = has_label(&object.meta, SKIP, "true")
         || annotations.is_some_and(|annotations| annotations.contains_key(LEADER));
     let Some(service) = service.filter(|service| !service.meta.deleting && !is_skipped) else {
         return Ok(Vec::new());

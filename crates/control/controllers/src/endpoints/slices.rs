@@ -2,7 +2,7 @@
 
 use super::members::{Member, MemberPort, members};
 use super::{hints, selector, wake_services, wake_services_of_node};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::discovery::v1::{EndpointPort, EndpointSlice};
@@ -79,13 +79,7 @@ impl Controller for EndpointSliceController {
         members.retain(|member| publishes_all || !member.is_stranded);
         let (mut existing, mut plan) = (Vec::new(), Plan::default());
         for slice in view.labelled(RESOURCE, Some(&key.namespace), SERVICE_NAME, &key.name) {
-            if slice
-                .meta
-                .labels
-                .get(MANAGED_BY)
-                .is_some_and(|manager| &**manager == MANAGER)
-                && !slice.meta.deleting
-            {
+            if has_label(&slice.meta, MANAGED_BY, MANAGER) && !slice.meta.deleting {
                 if slice
                     .controller()
                     .is_some_and(|owner| owner.uid == object.meta.uid)

@@ -2,7 +2,7 @@
 //! here. The retention policy only says who owns a claim, and the garbage collector does the rest.
 
 use super::{KIND, Set};
-use crate::controller::{Intent, PlanError};
+use crate::controller::PlanError;
 use crate::ownership::{OwnerOf, add_reference, drop_references};
 use crate::summaries::{Requested, may};
 use crate::workload::Step;
@@ -118,9 +118,7 @@ impl Set<'_> {
         if !owners.iter().any(|owner| owner.controller == Some(true)) {
             owners.extend(self.taker(step).map(|set| set.reference()));
         }
-        step.plan
-            .writes
-            .push(Intent::Create(serde_json::to_value(claim)?));
+        step.plan.create(claim)?;
         step.tell("SuccessfulCreate", format!("Created claim: {name}"));
         Ok(())
     }
