@@ -112,3 +112,10 @@ fn selector(service: &Service) -> Option<LabelSelector> {
         .filter(|selector| !selector.is_empty())?;
     Some(LabelSelector::from_map(selector))
 }
+
+/// Sets a member of a JSON object, if there is a text for it.
+fn set_text(object: &mut serde_json::Value, member: &str, text: Option<&str>) {
+    if let Some(text) = text {
+        object[member] = text.into();
+    }
+}

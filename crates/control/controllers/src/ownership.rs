@@ -119,7 +119,16 @@ pub(crate) struct OwnerOf<'a> {
     pub(crate) kind: &'a str,
 }
 
-impl OwnerOf<'_> {
+impl<'a> OwnerOf<'a> {
+    /// An owner of a kind in the core API group.
+    pub(crate) const fn core(kind: &'a str, object: &'a Arc<Object>) -> Self {
+        Self {
+            object,
+            api_version: "v1",
+            kind,
+        }
+    }
+
     /// The reference that dependents carry.
     pub(crate) fn reference(&self) -> OwnerReference {
         OwnerReference {

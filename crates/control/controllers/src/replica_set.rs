@@ -207,7 +207,7 @@ fn plan(
             if failure.is_none() {
                 let count = missing.min(workload::allowance(view, object, context));
                 std::iter::repeat_n(serde_json::to_value(pod)?, count)
-                    .for_each(|it| workload::create_encoded(&mut plan, object, it));
+                    .for_each(|it| workload::create(&mut plan, object, it));
             }
         }
         (None, None) => {

@@ -25,6 +25,7 @@ pub use claims::ClaimController;
 pub use classes::{AttributesProtection, LocalClass};
 pub use ephemeral::EphemeralClaims;
 pub use phases::VolumeController;
+pub(crate) use provision::only_node;
 
 use crate::controller::{EventType, Intent, Plan, PlanError};
 use crate::summaries::May as _;
@@ -95,6 +96,12 @@ impl Claim {
     fn volume_key(&self) -> Option<Key> {
         let name = self.object.spec.as_ref()?.volume_name.as_ref()?;
         Some(Key::of::<PersistentVolume>("", name))
+    }
+
+    /// The volume that it names, or else the one that would be made for it.
+    fn expected_volume_key(&self) -> Key {
+        self.volume_key()
+            .unwrap_or_else(|| provision::volume_key(self))
     }
 
     fn selected_node(&self) -> Option<&str> {

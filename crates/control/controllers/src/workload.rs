@@ -150,7 +150,8 @@ impl<'a> Step<'a> {
     /// Creates a pod. The caller has seen that the allowance is not used up.
     pub(crate) fn create(&mut self, pod: &Pod) -> Result<(), PlanError> {
         self.allowance -= 1;
-        create(&mut self.plan, self.object, pod)
+        create(&mut self.plan, self.object, serde_json::to_value(pod)?);
+        Ok(())
     }
 
     /// Deletes a pod, unless it is being deleted or the plan is full.
@@ -215,12 +216,8 @@ pub(crate) fn pod_of(owner: &OwnerOf<'_>, template: &PodTemplateSpec) -> Pod {
     }
 }
 
-pub(crate) fn create(plan: &mut Plan, owner: &Arc<Object>, pod: &Pod) -> Result<(), PlanError> {
-    create_encoded(plan, owner, serde_json::to_value(pod)?);
-    Ok(())
-}
-
-pub(crate) fn create_encoded(plan: &mut Plan, owner: &Arc<Object>, pod: serde_json::Value) {
+/// Plans a new pod, with its event.
+pub(crate) fn create(plan: &mut Plan, owner: &Arc<Object>, pod: serde_json::Value) {
     plan.events.push(EventNote {
         about: owner.clone(),
         kind: EventType::Normal,

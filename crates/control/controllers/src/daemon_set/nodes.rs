@@ -4,10 +4,9 @@ use crate::controller::PlanError;
 use crate::node_health::NodeHealth;
 use crate::pod;
 use crate::summaries::may;
+use crate::volumes::only_node;
 use crate::workload::Member;
-use k8s_openapi::api::core::v1::{
-    Node, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec, Taint, Toleration,
-};
+use k8s_openapi::api::core::v1::{Node, NodeSelector, Pod, PodSpec, Taint, Toleration};
 use pontoon_scheduler::suitability::{NodeRules, Suitability};
 use pontoon_state::{Change, Object, View};
 use std::collections::BTreeMap;
@@ -137,15 +136,6 @@ pub(super) fn tolerate_troubles(spec: &mut PodSpec) {
 
 /// The pod that only this node can take.
 pub(super) fn tied(pod: &Pod, node: &str) -> Pod {
-    let name = NodeSelectorRequirement {
-        key: "metadata.name".into(),
-        operator: "In".into(),
-        values: Some(vec![node.into()]),
-    };
-    let term = NodeSelectorTerm {
-        match_fields: Some(vec![name]),
-        match_expressions: None,
-    };
     let mut pod = pod.clone();
     let affinity = pod
         .spec
@@ -156,7 +146,7 @@ pub(super) fn tied(pod: &Pod, node: &str) -> Pod {
         .node_affinity
         .get_or_insert_default()
         .required_during_scheduling_ignored_during_execution = Some(NodeSelector {
-        node_selector_terms: vec![term],
+        node_selector_terms: vec![only_node(node)],
     });
     pod
 }

@@ -4,6 +4,7 @@ use super::{Revisions, Rollout, Set};
 use crate::controller::{Plan, PlanError};
 use crate::pod::{self, Availability, Summarized};
 use crate::replica_set;
+use crate::workload::count;
 use k8s_openapi::api::apps::v1::RollingUpdateDeployment;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -208,10 +209,7 @@ impl Rollout<'_> {
         let available = pods
             .iter()
             .filter(|pod| pod.availability(min_ready, self.context.now) == Availability::Available);
-        Count::new(
-            set.desired(),
-            i32::try_from(available.count()).unwrap_or(i32::MAX),
-        )
+        Count::new(set.desired(), count(available))
     }
 
     /// Takes up to `most` replicas from the old sets: first those that are not available anyway, then as many as may be missed.

@@ -3,7 +3,8 @@
 use super::Claim;
 use super::demand::{Alternative, is_meant};
 use super::search::Pick;
-use k8s_openapi::api::core::v1::{NodeSelector, NodeSelectorRequirement, NodeSelectorTerm};
+use crate::volumes::only_node;
+use k8s_openapi::api::core::v1::{NodeSelector, NodeSelectorTerm};
 use k8s_openapi::api::resource::v1::{
     AllocationResult, DeviceAllocationConfiguration, DeviceAllocationResult,
     DeviceRequestAllocationResult,
@@ -104,12 +105,7 @@ fn nodes(picks: &[&Pick<'_>], node: &str) -> Option<NodeSelectorTerm> {
     let mut joint = NodeSelectorTerm::default();
     let mut devices = picks.iter().map(|it| &it.offered.device);
     if devices.any(|it| it.node_name.is_some() || it.binds_to_node == Some(true)) {
-        joint.match_fields = Some(vec![NodeSelectorRequirement {
-            key: "metadata.name".into(),
-            operator: "In".into(),
-            values: Some(vec![node.into()]),
-        }]);
-        return Some(joint);
+        return Some(only_node(node));
     }
     let mut terms: Vec<_> = picks
         .iter()

@@ -157,11 +157,7 @@ fn make(
         return Ok(None);
     };
     let template = stored.content()?.spec;
-    let owner = OwnerOf {
-        object: pod,
-        api_version: "v1",
-        kind: "Pod",
-    };
+    let owner = OwnerOf::core("Pod", pod);
     let mut metadata = template.metadata.unwrap_or_default();
     (metadata.name, metadata.namespace) = (Some(name), Some(namespace.into()));
     metadata.owner_references = Some(vec![owner.reference()]);

@@ -1,7 +1,7 @@
 //! Endpoints, for clients that do not read slices.
 
 use super::members::{Member, MemberPort, members};
-use super::{selector, wake_services, wake_services_of_node};
+use super::{selector, set_text, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label};
 use k8s_openapi::api::core::v1::{Endpoints, Node, Service};
 use pontoon_api::Resource as _;
@@ -170,9 +170,7 @@ fn subset(ports: &[MemberPort], members: &[&Member], namespace: &str) -> Value {
         if !port.name.is_empty() {
             value["name"] = port.name.as_str().into();
         }
-        if let Some(protocol) = &port.app_protocol {
-            value["appProtocol"] = protocol.as_str().into();
-        }
+        set_text(&mut value, "appProtocol", port.app_protocol.as_deref());
         value
     };
     if !ports.is_empty() {
@@ -186,11 +184,7 @@ fn address(member: &Member, namespace: &str) -> Value {
         "ip": member.address,
         "targetRef": {"kind": "Pod", "namespace": namespace, "name": member.pod, "uid": member.uid},
     });
-    if let Some(node) = &member.node {
-        value["nodeName"] = node.as_str().into();
-    }
-    if let Some(hostname) = &member.hostname {
-        value["hostname"] = hostname.as_str().into();
-    }
+    set_text(&mut value, "nodeName", member.node.as_deref());
+    set_text(&mut value, "hostname", member.hostname.as_deref());
     value
 }

@@ -5,7 +5,7 @@
 //! family; Endpoints that say so, and those of leader elections, are left alone.
 
 use super::slices::{MANAGED_BY, RESOURCE, SERVICE_NAME};
-use super::{SERVICES, selector};
+use super::{SERVICES, selector, set_text};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointSubset, Endpoints, Service};
@@ -146,11 +146,7 @@ fn slice(
     name: &str,
     listed: &[(&EndpointAddress, bool)],
 ) -> Result<Value, PlanError> {
-    let owner = OwnerOf {
-        object,
-        api_version: "v1",
-        kind: "Endpoints",
-    };
+    let owner = OwnerOf::core("Endpoints", object);
     let mut labels = endpoints.metadata.labels.clone().unwrap_or_default();
     labels.insert(SERVICE_NAME.into(), object.key.name.to_string());
     labels.insert(MANAGED_BY.into(), MANAGER.into());
@@ -159,21 +155,13 @@ fn slice(
             "name": port.name.as_deref().unwrap_or_default(), "port": port.port,
             "protocol": port.protocol.as_deref().unwrap_or("TCP"),
         });
-        if let Some(protocol) = &port.app_protocol {
-            value["appProtocol"] = protocol.as_str().into();
-        }
+        set_text(&mut value, "appProtocol", port.app_protocol.as_deref());
         value
     };
     let endpoint = |(address, ready): &(&EndpointAddress, bool)| {
         let mut value = json!({"addresses": [address.ip], "conditions": {"ready": ready}});
-        for (member, text) in [
-            ("hostname", &address.hostname),
-            ("nodeName", &address.node_name),
-        ] {
-            if let Some(text) = text {
-                value[member] = text.as_str().into();
-            }
-        }
+        set_text(&mut value, "hostname", address.hostname.as_deref());
+        set_text(&mut value, "nodeName", address.node_name.as_deref());
         value
     };
     Ok(json!({

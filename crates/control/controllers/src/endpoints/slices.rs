@@ -1,7 +1,7 @@
 //! EndpointSlices: a service's members in slices of at most a hundred.
 
 use super::members::{Member, MemberPort, members};
-use super::{hints, selector, wake_services, wake_services_of_node};
+use super::{hints, selector, set_text, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{Node, Service};
@@ -92,11 +92,7 @@ impl Controller for EndpointSliceController {
                 }
             }
         }
-        let owner = OwnerOf {
-            object,
-            api_version: "v1",
-            kind: "Service",
-        };
+        let owner = OwnerOf::core("Service", object);
         arrange(&mut plan, &owner, &service, members, existing)?;
         Ok(plan)
     }
@@ -271,9 +267,7 @@ fn body(
 
 fn port(port: &MemberPort) -> Value {
     let mut value = json!({"name": port.name, "port": port.number, "protocol": port.protocol});
-    if let Some(protocol) = &port.app_protocol {
-        value["appProtocol"] = protocol.as_str().into();
-    }
+    set_text(&mut value, "appProtocol", port.app_protocol.as_deref());
     value
 }
 
@@ -283,17 +277,11 @@ fn endpoint(service: &Service, member: &Member, namespace: &str) -> Value {
         "conditions": {"ready": member.ready, "serving": member.serving, "terminating": member.terminating},
         "targetRef": {"kind": "Pod", "namespace": namespace, "name": member.pod, "uid": member.uid},
     });
-    if let Some(node) = &member.node {
-        value["nodeName"] = node.as_str().into();
-    }
-    if let Some(zone) = &member.zone {
-        value["zone"] = (&**zone).into();
-    }
+    set_text(&mut value, "nodeName", member.node.as_deref());
+    set_text(&mut value, "zone", member.zone.as_deref());
     if let Some(hints) = hints::of(service, member) {
         value["hints"] = json!(hints);
     }
-    if let Some(hostname) = &member.hostname {
-        value["hostname"] = hostname.as_str().into();
-    }
+    set_text(&mut value, "hostname", member.hostname.as_deref());
     value
 }

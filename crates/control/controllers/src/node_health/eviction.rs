@@ -22,15 +22,8 @@ pub(super) fn evict(
     node: &Node,
     now: Timestamp,
 ) -> Result<(), PlanError> {
-    let taints = node
-        .spec
-        .as_ref()
-        .and_then(|spec| spec.taints.clone())
-        .unwrap_or_default();
-    let taints: Vec<Taint> = taints
-        .into_iter()
-        .filter(|taint| taint.effect == "NoExecute")
-        .collect();
+    let taints = node.spec.iter().flat_map(|it| it.taints.iter().flatten());
+    let taints = Vec::from_iter(taints.filter(|it| it.effect == "NoExecute").cloned());
     if taints.is_empty() {
         return Ok(());
     }
@@ -89,11 +82,7 @@ fn leaves_in(pod: &Pod, taints: &[Taint], now: Timestamp) -> Option<Duration> {
         let since = taint.time_added.as_ref().map_or(now, |time| time.0);
         let since = pod::arrived(pod).map_or(since, |arrived| arrived.max(since));
         let wait = SignedDuration::from_secs(seconds.max(0)) - now.duration_since(since);
-        let wait = if wait.is_negative() {
-            Duration::ZERO
-        } else {
-            wait.unsigned_abs()
-        };
+        let wait = Duration::try_from(wait).unwrap_or_default();
         leaves = Some(leaves.map_or(wait, |leaves| leaves.min(wait)));
     }
     leaves

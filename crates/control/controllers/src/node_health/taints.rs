@@ -3,9 +3,9 @@
 use super::suspicion::SUSPECTED;
 use super::{UNREACHABLE, ready};
 use crate::controller::{Intent, PlanError};
+use crate::workload::time;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Taint};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_state::Object;
 use std::sync::Arc;
 
@@ -81,7 +81,7 @@ fn is_ours(taint: &Taint) -> bool {
 /// A taint that drives pods away gets the time at which it was first seen, if nobody gave it one:
 /// that is when the time of pods that tolerate it for a while begins, whichever server leads.
 pub(super) fn changed(node: &Node, evicts: bool, now: Timestamp) -> Option<Changed> {
-    let time = Time(Timestamp::from_second(now.as_second()).unwrap_or(now));
+    let time = time(now);
     let wanted = wanted(node, evicts);
     let before = node.spec.as_ref().and_then(|spec| spec.taints.as_deref());
     let before = before.unwrap_or_default();

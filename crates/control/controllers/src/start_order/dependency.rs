@@ -77,13 +77,8 @@ fn asleep(view: &View, object: &Arc<Object>) -> Result<Option<Arc<Sleeper>>, Pla
 }
 
 fn job(view: &View, job: &Object, condition: Condition) -> Result<Option<Unmet>, PlanError> {
-    let conditions = job.content::<Job>()?.status.and_then(|it| it.conditions);
-    let holds = |name: &str| {
-        conditions
-            .iter()
-            .flatten()
-            .any(|it| it.type_ == name && it.status == "True")
-    };
+    let status = job.content::<Job>()?.status.unwrap_or_default();
+    let holds = |name: &str| pontoon_api::batch::holds(&status, name).is_some();
     if holds("Complete") {
         Ok(None)
     } else if holds("Failed") {

@@ -151,11 +151,7 @@ impl Set<'_> {
             let wanted = match pod {
                 _ if claim.controller().is_some_and(|owner| !is_ours(&owner.uid)) => None,
                 Some((ordinal, object)) if goes_with_pod && !self.wanted.contains(ordinal) => {
-                    Some(OwnerOf {
-                        object,
-                        api_version: "v1",
-                        kind: "Pod",
-                    })
+                    Some(OwnerOf::core("Pod", object))
                 }
                 _ => self.taker(step),
             };

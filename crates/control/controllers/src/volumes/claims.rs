@@ -262,9 +262,7 @@ fn release(view: &View, mut claim: Claim) -> Result<Plan, PlanError> {
         return Ok(Plan::default());
     }
     let mut plan = claim.write(Part::Main)?;
-    let key = claim
-        .volume_key()
-        .unwrap_or_else(|| provision::volume_key(&claim));
+    let key = claim.expected_volume_key();
     if let Some(volume) = Volume::get(view, &key)?
         && volume.claim_uid() == Some(&*claim.base.meta.uid)
         && local::takes_data_along(&volume.object)

@@ -58,11 +58,7 @@ impl Controller for EphemeralClaims {
         };
         let base = &stored.object();
         let pod: Pod = base.content()?;
-        let owner = OwnerOf {
-            object: base,
-            api_version: "v1",
-            kind: "Pod",
-        };
+        let owner = OwnerOf::core("Pod", base);
         for (source, name) in volume::claims_of(&pod) {
             let source = source.ephemeral.as_ref();
             let Some(template) = source.and_then(|it| it.volume_claim_template.as_ref()) else {

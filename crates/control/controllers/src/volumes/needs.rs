@@ -63,12 +63,7 @@ impl Wanted {
                 let free = offers.iter().filter(|it| it.free_volume.is_some());
                 let reaches = free.map(|it| it.reach.clone()).chain([reach]);
                 room.push(Need {
-                    offers: reaches
-                        .map(|reach| Offer {
-                            free_volume: None,
-                            reach,
-                        })
-                        .collect(),
+                    offers: reaches.map(offer_at).collect(),
                     refusal: "node(s) did not have enough free storage".to_owned(),
                 });
             }
@@ -167,25 +162,24 @@ fn unusable(claim: &str, why: &str) -> PlanError {
 
 fn offers(view: &View, claim: &Claim) -> Result<(Stage, Vec<Offer>), PlanError> {
     let name = &claim.base.key.name;
-    let at = |reach| Offer {
-        free_volume: None,
-        reach,
-    };
     if let Some(key) = claim.volume_key() {
         let volume = Volume::get(view, &key)?.filter(|volume| volume.is_for(claim));
         let volume =
             volume.ok_or_else(|| unusable(name, "is not bound to the volume that it names"))?;
         let stage = volume::bound_volume(&claim.object).map_or(Stage::Coming, |_| Stage::Bound);
-        return Ok((stage, vec![at(volume.reach())]));
+        return Ok((stage, vec![offer_at(volume.reach())]));
     }
     let class = claim.class(view)?.filter(provision::waits_for_pod);
     let class = class.ok_or_else(|| unusable(name, "is not bound yet"))?;
     if let Some(node) = claim.selected_node() {
-        return Ok((Stage::Coming, vec![at(Reach::of(&[provision::only(node)]))]));
+        return Ok((
+            Stage::Coming,
+            vec![offer_at(Reach::of(&[provision::only_node(node)]))],
+        ));
     }
     let stock = Stock::of(view);
     if let Some(volume) = stock.reserved_for(claim) {
-        return Ok((Stage::Coming, vec![at(volume.reach())]));
+        return Ok((Stage::Coming, vec![offer_at(volume.reach())]));
     }
     let free = stock.free_for(claim).into_iter().map(|volume| Offer {
         free_volume: Some(volume.base.key.name.clone()),
@@ -193,7 +187,15 @@ fn offers(view: &View, claim: &Claim) -> Result<(Stage, Vec<Offer>), PlanError> 
     });
     Ok((
         Stage::Open,
-        free.chain(provision::reach(&class, claim).map(at))
+        free.chain(provision::reach(&class, claim).map(offer_at))
             .collect(),
     ))
+}
+
+/// An offer that takes no free volume.
+pub(super) const fn offer_at(reach: Reach) -> Offer {
+    Offer {
+        free_volume: None,
+        reach,
+    }
 }

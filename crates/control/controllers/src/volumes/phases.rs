@@ -1,6 +1,6 @@
 //! The life of a volume: available, bound, released, gone.
 
-use super::{BOUND_BY_CONTROLLER, Claim, Volume, hold, kept, provision};
+use super::{BOUND_BY_CONTROLLER, Claim, Volume, hold, kept};
 use crate::controller::{Context, Controller, EventType, Plan, PlanError, keys_of};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
@@ -32,11 +32,7 @@ impl Controller for VolumeController {
                 // A restore gives a claim another volume, which releases the former one.
                 let versions = [&change.before, &change.after].into_iter().flatten();
                 for claim in versions.filter_map(|it| Claim::of(it).ok()) {
-                    wake(
-                        claim
-                            .volume_key()
-                            .unwrap_or_else(|| provision::volume_key(&claim)),
-                    );
+                    wake(claim.expected_volume_key());
                 }
             }
             _ => {}

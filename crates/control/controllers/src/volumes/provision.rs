@@ -56,7 +56,7 @@ pub(super) fn reach(class: &StorageClass, claim: &Claim) -> Option<Reach> {
 }
 
 /// The term that only this node matches.
-pub(super) fn only(node: &str) -> NodeSelectorTerm {
+pub(crate) fn only_node(node: &str) -> NodeSelectorTerm {
     NodeSelectorTerm {
         match_expressions: None,
         match_fields: Some(vec![among("metadata.name", vec![node.to_owned()])]),
@@ -187,7 +187,7 @@ fn local_volume(claim: &Claim, class: &StorageClass, node: &str) -> Value {
             "capacity": {"storage": volume::requested(&claim.object).to_string()},
             "claimRef": claim.reference(),
             "csi": {"driver": local::DRIVER, "volumeHandle": name, "volumeAttributes": class.parameters},
-            "nodeAffinity": {"required": {"nodeSelectorTerms": [only(node)]}},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [only_node(node)]}},
             "persistentVolumeReclaimPolicy": class.reclaim_policy,
             "storageClassName": claim.class_name(),
         },
