@@ -119,7 +119,16 @@ pub(crate) struct OwnerOf<'a> {
     pub(crate) kind: &'a str,
 }
 
-impl OwnerOf<'_> {
+impl<'a> OwnerOf<'a> {
+    /// An owner of a kind in the core API group.
+    pub(crate) const fn core(kind: &'a str, object: &'a Arc<Object>) -> Self {
+        Self {
+            object,
+            api_version: "v1",
+            kind,
+        }
+    }
+
     /// The reference that dependents carry.
     pub(crate) fn reference(&self) -> OwnerReference {
         OwnerReference {
@@ -190,7 +199,7 @@ pub(crate) fn claim_among<'a, K: 'a>(
             && let object = stored.object()
             && has_room(&object)
         {
-            writes.push(release(&object, &meta.uid)?);
+            writes.push(without_owners(&object, |uid| uid == &*meta.uid)?);
         }
     }
     if !meta.deleting && !selector.is_empty() {
@@ -228,9 +237,13 @@ fn adopt(object: &Arc<Object>, owner: &OwnerOf<'_>) -> Result<Intent, PlanError>
     Ok(Intent::update(object, value))
 }
 
-fn release(object: &Arc<Object>, owner: &str) -> Result<Intent, PlanError> {
+/// The write that takes the references to some owners out of an object.
+pub(crate) fn without_owners(
+    object: &Arc<Object>,
+    drops: impl Fn(&str) -> bool,
+) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
-    drop_references(&mut value, |uid| uid == owner);
+    drop_references(&mut value, drops);
     Ok(Intent::update(object, value))
 }
 

@@ -150,7 +150,8 @@ impl<'a> Step<'a> {
     /// Creates a pod. The caller has seen that the allowance is not used up.
     pub(crate) fn create(&mut self, pod: &Pod) -> Result<(), PlanError> {
         self.allowance -= 1;
-        create(&mut self.plan, self.object, pod)
+        create(&mut self.plan, self.object, serde_json::to_value(pod)?);
+        Ok(())
     }
 
     /// Deletes a pod, unless it is being deleted or the plan is full.
@@ -162,12 +163,7 @@ impl<'a> Step<'a> {
 
     /// Deletes a pod that has ended and must run again. One that ended at once stays for a moment.
     pub(crate) fn replace(&mut self, member: &Member, reason: &str) {
-        let created = member
-            .pod
-            .metadata
-            .creation_timestamp
-            .as_ref()
-            .map_or(Timestamp::MIN, |time| time.0);
+        let created = pod::created(&member.pod).unwrap_or(Timestamp::MIN);
         let waited = created > self.now
             || self
                 .plan
@@ -196,11 +192,7 @@ impl<'a> Step<'a> {
         before: &S,
     ) -> Result<(), PlanError> {
         if status != before {
-            let mut object = self.object.value()?;
-            object["status"] = serde_json::to_value(status)?;
-            self.plan
-                .writes
-                .push(Intent::update_status(self.object, object));
+            self.plan.set_status(self.object, status)?;
         }
         Ok(())
     }
@@ -224,12 +216,8 @@ pub(crate) fn pod_of(owner: &OwnerOf<'_>, template: &PodTemplateSpec) -> Pod {
     }
 }
 
-pub(crate) fn create(plan: &mut Plan, owner: &Arc<Object>, pod: &Pod) -> Result<(), PlanError> {
-    create_encoded(plan, owner, serde_json::to_value(pod)?);
-    Ok(())
-}
-
-pub(crate) fn create_encoded(plan: &mut Plan, owner: &Arc<Object>, pod: serde_json::Value) {
+/// Plans a new pod, with its event.
+pub(crate) fn create(plan: &mut Plan, owner: &Arc<Object>, pod: serde_json::Value) {
     plan.events.push(EventNote {
         about: owner.clone(),
         kind: EventType::Normal,

@@ -5,8 +5,8 @@
 //! family; Endpoints that say so, and those of leader elections, are left alone.
 
 use super::slices::{MANAGED_BY, RESOURCE, SERVICE_NAME};
-use super::{SERVICES, selector};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
+use super::{SERVICES, selector, set_text};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointSubset, Endpoints, Service};
 use pontoon_api::Resource as _;
@@ -90,11 +90,7 @@ impl Controller for MirrorController {
 }
 
 fn is_ours(slice: &Object) -> bool {
-    slice
-        .meta
-        .labels
-        .get(MANAGED_BY)
-        .is_some_and(|manager| &**manager == MANAGER)
+    has_label(&slice.meta, MANAGED_BY, MANAGER)
 }
 
 /// The slices that Endpoints are to have: none unless somebody wrote them for a service that has no
@@ -103,11 +99,7 @@ fn wanted(view: &View, object: &Arc<Object>) -> Result<Vec<Value>, PlanError> {
     let endpoints: Endpoints = object.decode()?;
     let annotations = endpoints.metadata.annotations.as_ref();
     let service = view.get(&Key::new(SERVICES, &object.key.namespace, &object.key.name));
-    let is_skipped = object
-        .meta
-        .labels
-        .get(SKIP)
-        .is_some_and(|skip| &**skip == "true")
+    let is_skipped = has_label(&object.meta, SKIP, "true")
         || annotations.is_some_and(|annotations| annotations.contains_key(LEADER));
     let Some(service) = service.filter(|service| !service.meta.deleting && !is_skipped) else {
         return Ok(Vec::new());
@@ -154,11 +146,7 @@ fn slice(
     name: &str,
     listed: &[(&EndpointAddress, bool)],
 ) -> Result<Value, PlanError> {
-    let owner = OwnerOf {
-        object,
-        api_version: "v1",
-        kind: "Endpoints",
-    };
+    let owner = OwnerOf::core("Endpoints", object);
     let mut labels = endpoints.metadata.labels.clone().unwrap_or_default();
     labels.insert(SERVICE_NAME.into(), object.key.name.to_string());
     labels.insert(MANAGED_BY.into(), MANAGER.into());
@@ -167,21 +155,13 @@ fn slice(
             "name": port.name.as_deref().unwrap_or_default(), "port": port.port,
             "protocol": port.protocol.as_deref().unwrap_or("TCP"),
         });
-        if let Some(protocol) = &port.app_protocol {
-            value["appProtocol"] = protocol.as_str().into();
-        }
+        set_text(&mut value, "appProtocol", port.app_protocol.as_deref());
         value
     };
     let endpoint = |(address, ready): &(&EndpointAddress, bool)| {
         let mut value = json!({"addresses": [address.ip], "conditions": {"ready": ready}});
-        for (member, text) in [
-            ("hostname", &address.hostname),
-            ("nodeName", &address.node_name),
-        ] {
-            if let Some(text) = text {
-                value[member] = text.as_str().into();
-            }
-        }
+        set_text(&mut value, "hostname", address.hostname.as_deref());
+        set_text(&mut value, "nodeName", address.node_name.as_deref());
         value
     };
     Ok(json!({
