@@ -2,6 +2,7 @@
 
 pub mod admission;
 pub mod body;
+pub mod checks;
 pub mod rollout;
 
 pub use crate::patch::json::apply_if_tests_hold;

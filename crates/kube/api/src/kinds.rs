@@ -10,7 +10,6 @@ pub mod admission;
 mod api_service;
 mod autoscaler;
 mod certificate_request;
-mod checks;
 mod conditions;
 mod config_map;
 mod controller_revision;

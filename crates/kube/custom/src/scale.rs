@@ -1,7 +1,8 @@
 //! Where the objects of a version keep what their subresource `scale` shows.
 
+use pontoon_api::internal::checks::Checks as _;
 use pontoon_api::limits::DOCUMENT_DEPTH;
-use pontoon_api::validation::{Errors, FieldError, Path};
+use pontoon_api::validation::{Errors, Path};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -51,16 +52,12 @@ impl ScalePaths {
                     .is_none_or(|count| i32::try_from(count).is_err())
             {
                 let detail = "should be a non-negative integer of at most 2147483647";
-                errors.push(FieldError::invalid(&Path::new(path), value, detail));
+                errors.invalid(&Path::new(path), value, detail);
             }
         }
         let path = &self.label_selector_path;
         if let Some(value) = changed(path).filter(|value| !path.is_empty() && !value.is_string()) {
-            errors.push(FieldError::invalid(
-                &Path::new(path),
-                value,
-                "should be a string",
-            ));
+            errors.invalid(&Path::new(path), value, "should be a string");
         }
     }
 }

@@ -1,10 +1,10 @@
 //! APIService: who serves a group and version, the cluster itself or a service in it.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::{
     APIService, APIServiceCondition, APIServiceSpec, APIServiceStatus,
@@ -79,27 +79,20 @@ impl Definition for ApiServices {
         );
         let name = format!("{version}.{group}");
         if let Some(prefix) = &object.metadata.generate_name {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &Path::new("metadata.generateName"),
                 prefix,
                 "the name follows from the spec",
-            ));
+            );
         }
         if object.metadata.name.as_ref() != Some(&name) {
             let detail = format!("must be spec.version and spec.group: {name:?}");
-            errors.push(FieldError::invalid(
-                &Path::new("metadata.name"),
-                &object.metadata.name,
-                detail,
-            ));
+            errors.invalid(&Path::new("metadata.name"), &object.metadata.name, detail);
         }
         if !group.is_empty() {
             errors.check_format(&path.child("group"), group, format::dns_subdomain);
         } else if version != "v1" {
-            errors.push(FieldError::required(
-                &path.child("group"),
-                "only v1 may have an empty group",
-            ));
+            errors.required(&path.child("group"), "only v1 may have an empty group");
         }
         errors.check_format(&path.child("version"), version, format::dns1035_label);
         for (member, priority, most) in [
@@ -107,11 +100,11 @@ impl Definition for ApiServices {
             ("versionPriority", spec.version_priority, 1000),
         ] {
             if !(1..=most).contains(&priority) {
-                errors.push(FieldError::invalid(
+                errors.invalid(
                     &path.child(member),
                     priority,
                     format!("must be between 1 and {most}"),
-                ));
+                );
             }
         }
         service(spec, &path, errors);
@@ -165,26 +158,22 @@ fn service(spec: &APIServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         .as_ref()
         .is_some_and(|bundle| !bundle.0.is_empty());
     if spec.insecure_skip_tls_verify == Some(true) && (has_bundle || spec.service.is_none()) {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &path.child("insecureSkipTLSVerify"),
             true,
             "needs a service and no caBundle",
-        ));
+        );
     }
     let Some(service) = &spec.service else {
         if has_bundle {
-            errors.push(FieldError::invalid(
-                &path.child("caBundle"),
-                "",
-                "needs a service",
-            ));
+            errors.invalid(&path.child("caBundle"), "", "needs a service");
         }
         return;
     };
     let path = path.child("service");
     for (member, value) in [("namespace", &service.namespace), ("name", &service.name)] {
         if value.as_deref().is_none_or(str::is_empty) {
-            errors.push(FieldError::required(&path.child(member), ""));
+            errors.required(&path.child(member), "");
         }
     }
     errors.check_port(&path.child("port"), service.port.unwrap_or(0));

@@ -3,11 +3,11 @@
 //! The subresources `approval` and `status` both write the status. Admission knows the user and the
 //! subresource, and decides which of them may write what. The signer reads the content of a request.
 
-use super::checks::Checks as _;
 use super::duration::{age, human};
 use super::typed::{Definition, selectable};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource, Verb};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
@@ -102,22 +102,18 @@ impl Definition for CertificateRequests {
         let mut seen = BTreeSet::new();
         for (index, usage) in spec.usages.iter().flatten().enumerate() {
             if !seen.insert(usage) {
-                errors.push(FieldError::duplicate(&field.index(index), usage));
+                errors.duplicate(&field.index(index), usage);
             } else if !USAGES.contains(&usage.as_str()) {
-                errors.push(FieldError::not_supported(
-                    &field.index(index),
-                    usage,
-                    USAGES,
-                ));
+                errors.not_supported(&field.index(index), usage, USAGES);
             }
         }
         if seen.is_empty() {
-            errors.push(FieldError::required(&field, "such as \"client auth\""));
+            errors.required(&field, "such as \"client auth\"");
         }
         signer(&spec.signer_name, &path.child("signerName"), errors);
         if let Some(seconds @ ..600) = spec.expiration_seconds {
             let field = path.child("expirationSeconds");
-            errors.push(FieldError::invalid(&field, seconds, "must be at least 600"));
+            errors.invalid(&field, seconds, "must be at least 600");
         }
     }
 
@@ -127,9 +123,9 @@ impl Definition for CertificateRequests {
         for (index, Condition { type_, status, .. }) in conditions(object).iter().enumerate() {
             let path = all.index(index);
             if type_.is_empty() {
-                errors.push(FieldError::required(&path.child("type"), ""));
+                errors.required(&path.child("type"), "");
             } else if !seen.insert(type_) {
-                errors.push(FieldError::duplicate(&path.child("type"), type_));
+                errors.duplicate(&path.child("type"), type_);
             }
             let choices: &[&str] = if FINAL.contains(&type_.as_str()) {
                 &["True"]
@@ -139,11 +135,7 @@ impl Definition for CertificateRequests {
             errors.require_choice(&path.child("status"), status, choices);
         }
         if has(object, "Approved") && has(object, "Denied") {
-            errors.push(FieldError::invalid(
-                &all,
-                "Approved",
-                "a request is either approved or denied",
-            ));
+            errors.invalid(&all, "Approved", "a request is either approved or denied");
         }
         if !certificate(object).is_empty() {
             pem(
@@ -159,12 +151,12 @@ impl Definition for CertificateRequests {
         for name in FINAL {
             if has(old, name) && !has(new, name) {
                 let why = format!("the condition {name} cannot be removed");
-                errors.push(FieldError::forbidden(&Path::new("status.conditions"), why));
+                errors.forbidden(&Path::new("status.conditions"), why);
             }
         }
         if !certificate(old).is_empty() && certificate(new) != certificate(old) {
             let why = "an issued certificate cannot be changed";
-            errors.push(FieldError::forbidden(&Path::new("status.certificate"), why));
+            errors.forbidden(&Path::new("status.certificate"), why);
         }
     }
 
@@ -223,7 +215,7 @@ fn pem(bytes: &[u8], label: &str, path: &Path<'_>, errors: &mut Errors) {
         });
     if content.is_none_or(|content| content.is_empty()) {
         let why = format!("must be the Base64 of a PEM file that begins with {begin}");
-        errors.push(FieldError::invalid(path, "<data>", why));
+        errors.invalid(path, "<data>", why);
     }
 }
 
@@ -233,10 +225,10 @@ fn signer(name: &str, path: &Path<'_>, errors: &mut Errors) {
         domain.contains('.') && is_name(domain) && rest.split('.').all(is_name)
     });
     if name.is_empty() {
-        errors.push(FieldError::required(path, ""));
+        errors.required(path, "");
     } else if !well_formed || name == "kubernetes.io/legacy-unknown" {
         let why =
             "must name a signer, such as kubernetes.io/kube-apiserver-client or example.com/signer";
-        errors.push(FieldError::invalid(path, name, why));
+        errors.invalid(path, name, why);
     }
 }

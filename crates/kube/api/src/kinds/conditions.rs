@@ -1,7 +1,7 @@
 //! The rules for conditions in Kubernetes' standard form (`metav1.Condition`).
 
-use super::checks::Checks as _;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub(super) fn validate_at(conditions: &[Condition], field: &Path<'_>, errors: &m
         let (path, name) = (field.index(index), &condition.type_);
         errors.check_format(&path.child("type"), name, format::qualified_name);
         if !seen.insert(name) {
-            errors.push(FieldError::duplicate(&path.child("type"), name));
+            errors.duplicate(&path.child("type"), name);
         }
         let known = ["False", "True", "Unknown"];
         errors.check_choice(&path.child("status"), &condition.status, &known);
@@ -29,7 +29,7 @@ pub(super) fn validate_at(conditions: &[Condition], field: &Path<'_>, errors: &m
         validation::non_negative(errors, &path.child("observedGeneration"), generation);
         // The reader gives Go's zero time, in the year 1, for one that is left out.
         if condition.last_transition_time.0.as_second() == ZERO_TIME_SECONDS {
-            errors.push(FieldError::required(&path.child("lastTransitionTime"), ""));
+            errors.required(&path.child("lastTransitionTime"), "");
         }
         reason(&condition.reason, &path.child("reason"), errors);
         errors.check_length(&path.child("message"), &condition.message, MESSAGE_BYTES);
@@ -44,11 +44,11 @@ fn reason(text: &str, field: &Path<'_>, errors: &mut Errors) {
             .chars()
             .all(|it| is_word(it) || matches!(it, ',' | ':'));
     if text.is_empty() {
-        errors.push(FieldError::required(field, ""));
+        errors.required(field, "");
     } else if text.len() > REASON_BYTES {
-        errors.push(FieldError::too_long(field, REASON_BYTES));
+        errors.too_long(field, REASON_BYTES);
     } else if !is_valid {
         let detail = "must start with a letter, have only letters, digits, '_', ',' and ':', and not end with ',' or ':'";
-        errors.push(FieldError::invalid(field, text, detail));
+        errors.invalid(field, text, detail);
     }
 }

@@ -1,11 +1,11 @@
 //! ConfigMap: named texts and bytes for pods.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::Value;
@@ -42,11 +42,11 @@ impl Definition for ConfigMaps {
         for (key, value) in object.data.iter().flatten() {
             errors.check_format(&path.key(key), key, format::data_key);
             if binary.contains_key(key) {
-                errors.push(FieldError::invalid(
+                errors.invalid(
                     &path.key(key),
                     key,
                     "duplicate of key present in binaryData",
-                ));
+                );
             }
             bytes += value.len();
         }
@@ -56,7 +56,7 @@ impl Definition for ConfigMaps {
             bytes += value.0.len();
         }
         if bytes > DATA_BYTES {
-            errors.push(FieldError::too_long(&Path::new(""), DATA_BYTES));
+            errors.too_long(&Path::new(""), DATA_BYTES);
         }
     }
 
@@ -70,7 +70,7 @@ impl Definition for ConfigMaps {
             ("binaryData", new.binary_data != old.binary_data),
         ] {
             if changed {
-                errors.push(FieldError::forbidden(&Path::new(field), SEALED));
+                errors.forbidden(&Path::new(field), SEALED);
             }
         }
     }

@@ -2,8 +2,9 @@
 
 use super::duration::age;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ControllerRevision;
 use serde_json::Value;
@@ -28,10 +29,7 @@ impl Definition for ControllerRevisions {
     fn validate(object: &ControllerRevision, errors: &mut Errors) {
         validation::non_negative(errors, &Path::new("revision"), object.revision);
         if !object.data.as_ref().is_some_and(|data| data.0.is_object()) {
-            errors.push(FieldError::required(
-                &Path::new("data"),
-                "data must be a JSON object",
-            ));
+            errors.required(&Path::new("data"), "data must be a JSON object");
         }
     }
 

@@ -5,9 +5,10 @@ use super::typed::{Definition, spec_and_status};
 use super::without_effect::Patterns;
 use super::{job, pod, workload};
 use crate::batch::{Schedule, time_zone};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Subresource};
 use crate::limits::CRON_JOB_NAME_BYTES;
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use k8s_openapi::api::batch::v1::{CronJob, JobSpec};
@@ -62,9 +63,9 @@ impl Definition for CronJobs {
         let (spec, path) = (&object.spec, Path::new("spec"));
         let field = path.child("schedule");
         if spec.schedule.is_empty() {
-            errors.push(FieldError::required(&field, ""));
+            errors.required(&field, "");
         } else if let Err(why) = Schedule::parse(&spec.schedule) {
-            errors.push(FieldError::invalid(&field, &spec.schedule, why));
+            errors.invalid(&field, &spec.schedule, why);
         }
         validation::non_negative(
             errors,
@@ -77,7 +78,7 @@ impl Definition for CronJobs {
             .filter(|zone| time_zone(zone).is_none())
         {
             let detail = "unknown time zone; use an IANA name such as Europe/Berlin";
-            errors.push(FieldError::invalid(&path.child("timeZone"), zone, detail));
+            errors.invalid(&path.child("timeZone"), zone, detail);
         }
         workload::choice(
             spec.concurrency_policy.as_deref(),
@@ -102,11 +103,7 @@ impl Definition for CronJobs {
         let name = object.metadata.name.as_deref().unwrap_or_default();
         if name.len() > CRON_JOB_NAME_BYTES {
             let detail = format!("must be no more than {CRON_JOB_NAME_BYTES} characters");
-            errors.push(FieldError::invalid(
-                &Path::new("metadata.name"),
-                name,
-                detail,
-            ));
+            errors.invalid(&Path::new("metadata.name"), name, detail);
         }
     }
 
@@ -155,17 +152,13 @@ impl Definition for CronJobs {
 fn template(job: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     job::spec::validate(job, path, errors);
     if let Some(selector) = &job.selector {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &path.child("selector"),
             selector,
             "`selector` will be auto-generated",
-        ));
+        );
     }
     if job.manual_selector == Some(true) {
-        errors.push(FieldError::not_supported(
-            &path.child("manualSelector"),
-            true,
-            &["nil", "false"],
-        ));
+        errors.not_supported(&path.child("manualSelector"), true, &["nil", "false"]);
     }
 }

@@ -1,12 +1,12 @@
 //! The records that CSI drivers keep: CSIDriver, CSINode, CSIStorageCapacity and VolumeAttachment.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::pod::{defaults::set_absent, resources};
 use super::typed::{Definition, spec_and_status};
 use super::{label_selector, persistent_volume, storage};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, VolumeAttachment};
 use serde_json::Value;
@@ -89,25 +89,18 @@ impl Definition for Drivers {
         for (index, request) in spec.token_requests.iter().flatten().enumerate() {
             let (path, seconds) = (field.index(index), request.expiration_seconds);
             if !audiences.insert(&request.audience) {
-                errors.push(FieldError::duplicate(
-                    &path.child("audience"),
-                    &request.audience,
-                ));
+                errors.duplicate(&path.child("audience"), &request.audience);
             } else if seconds.is_some_and(|seconds| !(600..=1 << 32).contains(&seconds)) {
                 let detail = "must be between 10 minutes and 2^32 seconds";
-                errors.push(FieldError::invalid(
-                    &path.child("expirationSeconds"),
-                    seconds,
-                    detail,
-                ));
+                errors.invalid(&path.child("expirationSeconds"), seconds, detail);
             }
         }
         if spec.service_account_token_in_secrets.is_some() && spec.token_requests.is_none() {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &path.child("serviceAccountTokenInSecrets"),
                 spec.service_account_token_in_secrets,
                 "needs tokenRequests",
-            ));
+            );
         }
         for mode in spec.volume_lifecycle_modes.iter().flatten() {
             let field = path.child("volumeLifecycleModes");
@@ -115,11 +108,7 @@ impl Definition for Drivers {
         }
         if let Some(seconds @ ..10) = spec.node_allocatable_update_period_seconds {
             let field = path.child("nodeAllocatableUpdatePeriodSeconds");
-            errors.push(FieldError::invalid(
-                &field,
-                seconds,
-                "must be at least 10 seconds",
-            ));
+            errors.invalid(&field, seconds, "must be at least 10 seconds");
         }
     }
 
@@ -179,20 +168,20 @@ impl Definition for DriverNodes {
             let path = field.index(index);
             storage::driver_name(&driver.name, &path.child("name"), errors);
             if driver.node_id.is_empty() {
-                errors.push(FieldError::required(&path.child("nodeID"), ""));
+                errors.required(&path.child("nodeID"), "");
             } else if driver.node_id.len() > NODE_ID_BYTES {
-                errors.push(FieldError::too_long(&path.child("nodeID"), NODE_ID_BYTES));
+                errors.too_long(&path.child("nodeID"), NODE_ID_BYTES);
             }
             if let Some(count) = driver.allocatable.as_ref().and_then(|most| most.count) {
                 validation::non_negative(errors, &path.child("allocatable.count"), count.into());
             }
             if !names.insert(&driver.name) {
-                errors.push(FieldError::duplicate(&path.child("name"), &driver.name));
+                errors.duplicate(&path.child("name"), &driver.name);
             }
             let mut keys = BTreeSet::new();
             for key in driver.topology_keys.iter().flatten() {
                 if !keys.insert(key) {
-                    errors.push(FieldError::duplicate(&path, key));
+                    errors.duplicate(&path, key);
                 }
                 errors.check_format(&path, key, format::qualified_name);
             }
@@ -210,11 +199,7 @@ impl Definition for DriverNodes {
             if let Some(old) = known.get(&new.name)
                 && (old.node_id != new.node_id || old.topology_keys != new.topology_keys)
             {
-                errors.push(FieldError::invalid(
-                    &Path::new("spec.drivers"),
-                    new,
-                    validation::IMMUTABLE,
-                ));
+                errors.invalid(&Path::new("spec.drivers"), new, validation::IMMUTABLE);
             }
         }
     }
@@ -311,10 +296,7 @@ impl Definition for Attachments {
             .sum::<usize>()
             > ATTACHMENT_BYTES
         {
-            errors.push(FieldError::too_long(
-                &Path::new("status.attachmentMetadata"),
-                ATTACHMENT_BYTES,
-            ));
+            errors.too_long(&Path::new("status.attachmentMetadata"), ATTACHMENT_BYTES);
         }
         for (name, error) in [
             ("status.attachError", &status.attach_error),
@@ -328,7 +310,7 @@ impl Definition for Attachments {
                 .as_ref()
                 .is_some_and(|it| it.len() > ERROR_BYTES)
             {
-                errors.push(FieldError::too_long(&path.child("message"), ERROR_BYTES));
+                errors.too_long(&path.child("message"), ERROR_BYTES);
             }
             validation::non_negative(
                 errors,
@@ -347,8 +329,8 @@ impl Definition for Attachments {
             &spec.source.persistent_volume_name,
             &spec.source.inline_volume_spec,
         ) {
-            (None, None) => errors.push(FieldError::required(&field, detail)),
-            (Some(_), Some(_)) => errors.push(FieldError::forbidden(&field, detail)),
+            (None, None) => errors.required(&field, detail),
+            (Some(_), Some(_)) => errors.forbidden(&field, detail),
             (Some(name), None) => {
                 let field = field.child("persistentVolumeName");
                 errors.check_format(&field, name, format::dns_subdomain);

@@ -4,9 +4,10 @@ use super::duration::age;
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::rollout;
-use crate::validation::{Errors, FieldError, Path};
+use crate::validation::{Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetUpdateStrategy};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -176,11 +177,7 @@ fn strategy(strategy: &DaemonSetUpdateStrategy, path: &Path<'_>, errors: &mut Er
         (Some("OnDelete"), _) => return,
         (Some("RollingUpdate"), Some(rolling)) => rolling,
         _ => {
-            return errors.push(FieldError::not_supported(
-                path,
-                strategy,
-                &["RollingUpdate", "OnDelete"],
-            ));
+            return errors.not_supported(path, strategy, &["RollingUpdate", "OnDelete"]);
         }
     };
     let (Some(unavailable), Some(surge)) = (&rolling.max_unavailable, &rolling.max_surge) else {
@@ -191,15 +188,12 @@ fn strategy(strategy: &DaemonSetUpdateStrategy, path: &Path<'_>, errors: &mut Er
     workload::portion(unavailable, &at_unavailable, errors);
     workload::portion(surge, &at_surge, errors);
     match (workload::is_zero(unavailable), workload::is_zero(surge)) {
-        (true, true) => errors.push(FieldError::required(
-            &at_unavailable,
-            "cannot be 0 when maxSurge is 0",
-        )),
-        (false, false) => errors.push(FieldError::invalid(
+        (true, true) => errors.required(&at_unavailable, "cannot be 0 when maxSurge is 0"),
+        (false, false) => errors.invalid(
             &at_surge,
             surge,
             "may not be set when maxUnavailable is non-zero",
-        )),
+        ),
         _ => {}
     }
 }

@@ -4,9 +4,10 @@ use super::duration::age;
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::rollout;
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{
     Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment,
@@ -98,11 +99,7 @@ impl Definition for Deployments {
             && kind == Some("Recreate")
         {
             let detail = "a canary runs beside the old pods, so it needs RollingUpdate";
-            errors.push(FieldError::invalid(
-                &path.child("strategy.type"),
-                kind,
-                detail,
-            ));
+            errors.invalid(&path.child("strategy.type"), kind, detail);
         }
     }
 
@@ -169,11 +166,7 @@ fn numbers(spec: &DeploymentSpec, path: &Path<'_>, errors: &mut Errors) {
         let field = path.child("progressDeadlineSeconds");
         validation::non_negative(errors, &field, deadline.into());
         if deadline <= ready {
-            errors.push(FieldError::invalid(
-                &field,
-                deadline,
-                "must be greater than minReadySeconds",
-            ));
+            errors.invalid(&field, deadline, "must be greater than minReadySeconds");
         }
     }
 }
@@ -186,17 +179,17 @@ fn strategy(strategy: &DeploymentStrategy, path: &Path<'_>, errors: &mut Errors)
     ) {
         ("Recreate", Some(_)) => {
             let detail = "may not be specified when strategy `type` is 'Recreate'";
-            errors.push(FieldError::forbidden(&rolling, detail));
+            errors.forbidden(&rolling, detail);
         }
         ("Recreate", None) => {}
         ("RollingUpdate", None) => {
             let detail = "this should be defaulted and never be nil";
-            errors.push(FieldError::required(&rolling, detail));
+            errors.required(&rolling, detail);
         }
         ("RollingUpdate", Some(update)) => rolling_update(update, &rolling, errors),
         _ => {
             let known = ["Recreate", "RollingUpdate"];
-            errors.push(FieldError::not_supported(path, strategy, &known));
+            errors.not_supported(path, strategy, &known);
         }
     }
 }
@@ -209,10 +202,6 @@ fn rolling_update(update: &RollingUpdateDeployment, path: &Path<'_>, errors: &mu
     workload::portion(unavailable, &field, errors);
     workload::amount(surge, &path.child("maxSurge"), errors);
     if workload::is_zero(unavailable) && workload::is_zero(surge) {
-        errors.push(FieldError::invalid(
-            &field,
-            unavailable,
-            "may not be 0 when `maxSurge` is 0",
-        ));
+        errors.invalid(&field, unavailable, "may not be 0 when `maxSurge` is 0");
     }
 }

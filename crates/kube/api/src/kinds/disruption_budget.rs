@@ -3,8 +3,9 @@
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use super::{conditions, label_selector, workload};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -72,11 +73,11 @@ impl Definition for DisruptionBudgets {
         let Some(spec) = &object.spec else { return };
         let path = Path::new("spec");
         if spec.min_available.is_some() && spec.max_unavailable.is_some() {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &path,
                 spec,
                 "minAvailable and maxUnavailable cannot be both set",
-            ));
+            );
         }
         for (name, value) in [
             ("minAvailable", &spec.min_available),

@@ -1,11 +1,11 @@
 //! EndpointSlice: some of the addresses behind a service.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, EndpointPort, EndpointSlice};
 use serde_json::Value;
@@ -124,7 +124,7 @@ fn endpoints(slice: &EndpointSlice, errors: &mut Errors) {
     let path = Path::new("endpoints");
     let all = slice.endpoints.as_deref().unwrap_or_default();
     if all.len() > ENDPOINTS {
-        errors.push(FieldError::too_many(&path, all.len(), ENDPOINTS));
+        errors.too_many(&path, all.len(), ENDPOINTS);
         return;
     }
     for (index, endpoint) in all.iter().enumerate() {
@@ -135,16 +135,9 @@ fn endpoints(slice: &EndpointSlice, errors: &mut Errors) {
 fn endpoint(endpoint: &Endpoint, family: &str, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("addresses");
     if endpoint.addresses.is_empty() {
-        errors.push(FieldError::required(
-            &field,
-            "must contain at least 1 address",
-        ));
+        errors.required(&field, "must contain at least 1 address");
     } else if endpoint.addresses.len() > ADDRESSES {
-        errors.push(FieldError::too_many(
-            &field,
-            endpoint.addresses.len(),
-            ADDRESSES,
-        ));
+        errors.too_many(&field, endpoint.addresses.len(), ADDRESSES);
     }
     for (index, address) in endpoint.addresses.iter().enumerate() {
         self::address(address, family, &field, &field.index(index), errors);
@@ -171,14 +164,14 @@ fn hints(hints: &EndpointHints, path: &Path<'_>, errors: &mut Errors) {
     for (list, names, rule) in lists {
         let field = path.child(list);
         if names.len() > HINTS {
-            errors.push(FieldError::too_many(&field, names.len(), HINTS));
+            errors.too_many(&field, names.len(), HINTS);
             return;
         }
         for (index, name) in names.iter().enumerate() {
             let path = field.index(index);
             let field = path.child("name");
             if names[..index].contains(name) {
-                errors.push(FieldError::duplicate(&field, name));
+                errors.duplicate(&field, name);
             }
             errors.check_format(&field, name, rule);
         }
@@ -210,7 +203,7 @@ fn address(text: &str, family: &str, list: &Path<'_>, item: &Path<'_>, errors: &
         .is_ok_and(|address| address.is_ipv4());
     if is_v4 != (family == "IPv4") {
         let detail = format!("must be an {family} address");
-        errors.push(FieldError::invalid(list, text, detail));
+        errors.invalid(list, text, detail);
     }
     errors.check_format(item, text, format::endpoint_address);
 }
@@ -225,7 +218,7 @@ fn ports(ports: &[EndpointPort], path: &Path<'_>, errors: &mut Errors) {
             errors.check_format(&path.child("name"), name, format::dns_label);
         }
         if !names.insert(name) {
-            errors.push(FieldError::duplicate(&path.child("name"), name));
+            errors.duplicate(&path.child("name"), name);
         }
         let protocol = port.protocol.as_deref().unwrap_or("");
         let known = ["SCTP", "TCP", "UDP"];

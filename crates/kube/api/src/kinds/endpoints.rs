@@ -1,10 +1,10 @@
 //! Endpoints: the addresses behind a service, in their older form.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints};
 use serde_json::Value;
@@ -78,10 +78,7 @@ fn subset(subset: &EndpointSubset, path: &Path<'_>, errors: &mut Errors) {
     let ready = subset.addresses.as_deref().unwrap_or_default();
     let others = subset.not_ready_addresses.as_deref().unwrap_or_default();
     if ready.is_empty() && others.is_empty() {
-        errors.push(FieldError::required(
-            path,
-            "must specify `addresses` or `notReadyAddresses`",
-        ));
+        errors.required(path, "must specify `addresses` or `notReadyAddresses`");
     }
     for (name, list) in [("addresses", ready), ("notReadyAddresses", others)] {
         let path = path.child(name);
@@ -111,7 +108,7 @@ fn address(address: &EndpointAddress, path: &Path<'_>, errors: &mut Errors) {
 fn port(port: &EndpointPort, named: bool, path: &Path<'_>, errors: &mut Errors) {
     let name = port.name.as_deref().unwrap_or("");
     if named && name.is_empty() {
-        errors.push(FieldError::required(&path.child("name"), ""));
+        errors.required(&path.child("name"), "");
     } else if !name.is_empty() {
         errors.check_format(&path.child("name"), name, format::dns_label);
     }

@@ -1,10 +1,10 @@
 //! Event: what happened to an object.
 
-use super::checks::Checks as _;
 use super::duration::since;
 use super::typed::{Definition, selectable};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
@@ -72,7 +72,7 @@ impl Definition for Events {
             let path = Path::new("involvedObject");
             let field = path.child("namespace");
             let detail = "does not match event.namespace";
-            errors.push(FieldError::invalid(&field, involved, detail));
+            errors.invalid(&field, involved, detail);
         }
         if object.event_time.is_none() {
             return;
@@ -80,7 +80,7 @@ impl Definition for Events {
         let controller = object.reporting_component.as_deref().unwrap_or("");
         let field = Path::new("reportingComponent");
         if controller.is_empty() {
-            errors.push(FieldError::required(&field, ""));
+            errors.required(&field, "");
         }
         errors.check_format(&field, controller, format::qualified_name);
         for (name, text) in [
@@ -90,7 +90,7 @@ impl Definition for Events {
         ] {
             let text = text.as_deref().unwrap_or("");
             if text.is_empty() {
-                errors.push(FieldError::required(&Path::new(name), ""));
+                errors.required(&Path::new(name), "");
             }
             length(text, name, WORD_BYTES, errors);
         }
@@ -145,7 +145,7 @@ pub(super) fn fits_namespace(involved: &str, own: &str, time: Option<&MicroTime>
 pub(super) fn length(text: &str, name: &str, most: usize, errors: &mut Errors) {
     if text.len() > most {
         let detail = format!("can have at most {most} characters");
-        errors.push(FieldError::invalid(&Path::new(name), "", detail));
+        errors.invalid(&Path::new(name), "", detail);
     }
 }
 

@@ -1,12 +1,12 @@
 //! Event of `events.k8s.io`: another form of the core group's Event, and one and the same object.
 //! Only some names of fields differ, and what is asked of new ones.
 
-use super::checks::Checks as _;
 use super::conditions::ZERO_TIME_SECONDS;
 use super::event::{self, Events, NOTE_BYTES, WORD_BYTES, length};
 use super::typed::{Definition, selectable};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor, Form, Part};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1 as core;
 use k8s_openapi::api::events::v1::Event;
@@ -111,11 +111,11 @@ impl Definition for EventsV1 {
             .unwrap_or("");
         let own = object.metadata.namespace.as_deref().unwrap_or("");
         if !event::fits_namespace(regarding, own, object.event_time.as_ref()) {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &Path::new("involvedObject").child("namespace"),
                 regarding,
                 "does not match event.namespace",
-            ));
+            );
         }
         // An event that was written through the core group need not have the rest.
         if object.event_time.is_none() {
@@ -124,7 +124,7 @@ impl Definition for EventsV1 {
         let controller = object.reporting_controller.as_deref().unwrap_or("");
         let path = Path::new("reportingController");
         if controller.is_empty() {
-            errors.push(FieldError::required(&path, ""));
+            errors.required(&path, "");
         }
         errors.check_format(&path, controller, format::qualified_name);
         for (name, text) in [
@@ -134,7 +134,7 @@ impl Definition for EventsV1 {
         ] {
             let text = text.as_deref().unwrap_or("");
             if text.is_empty() {
-                errors.push(FieldError::required(&Path::new(name), ""));
+                errors.required(&Path::new(name), "");
             }
             length(text, name, WORD_BYTES, errors);
         }
@@ -149,12 +149,12 @@ impl Definition for EventsV1 {
     fn validate_create(object: &Event, errors: &mut Errors) {
         series(object, errors);
         if object.event_time.is_none() {
-            errors.push(FieldError::required(&Path::new("eventTime"), ""));
+            errors.required(&Path::new("eventTime"), "");
         }
         let kind = object.type_.as_deref().unwrap_or("");
         if !matches!(kind, "Normal" | "Warning") {
             let detail = format!("has invalid value: {kind}");
-            errors.push(FieldError::invalid(&Path::new("type"), "", detail));
+            errors.invalid(&Path::new("type"), "", detail);
         }
         let source = object.deprecated_source.as_ref().is_some_and(|source| {
             let given = |text: &Option<String>| !text.as_deref().unwrap_or("").is_empty();
@@ -170,11 +170,7 @@ impl Definition for EventsV1 {
             ("source", source),
         ] {
             if given {
-                errors.push(FieldError::invalid(
-                    &Path::new(name),
-                    "",
-                    "needs to be unset",
-                ));
+                errors.invalid(&Path::new(name), "", "needs to be unset");
             }
         }
     }
@@ -226,17 +222,14 @@ impl Definition for EventsV1 {
 fn series(object: &Event, errors: &mut Errors) {
     let Some(series) = &object.series else { return };
     if series.count < 2 {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &Path::new("series").child("count"),
             "",
             "should be at least 2",
-        ));
+        );
     }
     if series.last_observed_time.0.as_second() == ZERO_TIME_SECONDS {
-        errors.push(FieldError::required(
-            &Path::new("series.lastObservedTime"),
-            "",
-        ));
+        errors.required(&Path::new("series.lastObservedTime"), "");
     }
 }
 

@@ -1,9 +1,9 @@
 //! FlowSchema: which requests belong to which priority level.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, BuiltIn, CATCH_ALL, EXEMPT};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
 use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
@@ -115,7 +115,7 @@ pub(super) fn instead_of_zero(number: &mut Option<i32>, default: i32) {
 pub(super) fn fixed(built_in: &BuiltIn, name: &str, spec: &Value, errors: &mut Errors) {
     if *spec != built_in[name]["spec"] {
         let detail = format!("spec of '{name}' must equal the fixed value");
-        errors.push(FieldError::invalid(&Path::new("spec"), spec, detail));
+        errors.invalid(&Path::new("spec"), spec, detail);
     }
 }
 
@@ -125,13 +125,10 @@ pub(super) fn conditions<'a>(types: impl Iterator<Item = Option<&'a str>>, error
     for (index, name) in types.map(Option::unwrap_or_default).enumerate() {
         let item = list.index(index);
         if !seen.insert(name) {
-            errors.push(FieldError::duplicate(&item.child("type"), name));
+            errors.duplicate(&item.child("type"), name);
         }
         if name.is_empty() {
-            errors.push(FieldError::required(
-                &item.child("type"),
-                "must not be empty",
-            ));
+            errors.required(&item.child("type"), "must not be empty");
         }
     }
 }
@@ -152,18 +149,11 @@ fn validate_spec(name: &str, spec: &FlowSchemaSpec, errors: &mut Errors) {
     if let Some(method) = &spec.distinguisher_method
         && !known.contains(&method.type_.as_str())
     {
-        errors.push(FieldError::not_supported(
-            &path.child("distinguisherMethod.type"),
-            method,
-            &known,
-        ));
+        errors.not_supported(&path.child("distinguisherMethod.type"), method, &known);
     }
     let field = path.child("priorityLevelConfiguration.name");
     match spec.priority_level_configuration.name.as_str() {
-        "" => errors.push(FieldError::required(
-            &field,
-            "must reference a priority level",
-        )),
+        "" => errors.required(&field, "must reference a priority level"),
         level => errors.check_format(&field, level, format::dns_subdomain),
     }
     for (index, one) in spec.rules.iter().flatten().enumerate() {
@@ -174,10 +164,7 @@ fn validate_spec(name: &str, spec: &FlowSchemaSpec, errors: &mut Errors) {
 fn rule(rule: &PolicyRulesWithSubjects, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("subjects");
     if rule.subjects.is_empty() {
-        errors.push(FieldError::required(
-            &field,
-            "subjects must contain at least one value",
-        ));
+        errors.required(&field, "subjects must contain at least one value");
     }
     for (index, one) in rule.subjects.iter().enumerate() {
         subject(one, &field.index(index), errors);
@@ -186,7 +173,7 @@ fn rule(rule: &PolicyRulesWithSubjects, path: &Path<'_>, errors: &mut Errors) {
     let others = rule.non_resource_rules.as_deref().unwrap_or_default();
     if resources.is_empty() && others.is_empty() {
         let detail = "at least one of resourceRules and nonResourceRules has to be non-empty";
-        errors.push(FieldError::required(path, detail));
+        errors.required(path, detail);
     }
     for (index, one) in resources.iter().enumerate() {
         resource_rule(one, &path.child("resourceRules").index(index), errors);
@@ -209,11 +196,7 @@ fn subject(subject: &Subject, path: &Path<'_>, errors: &mut Errors) {
     ];
     let kinds = members.map(|(kind, ..)| kind);
     if !kinds.contains(&subject.kind.as_str()) {
-        errors.push(FieldError::not_supported(
-            &path.child("kind"),
-            &subject.kind,
-            &kinds,
-        ));
+        errors.not_supported(&path.child("kind"), &subject.kind, &kinds);
         return;
     }
     for (kind, member, name) in members {
@@ -242,10 +225,7 @@ fn subject(subject: &Subject, path: &Path<'_>, errors: &mut Errors) {
     }
     let field = path.child("serviceAccount.namespace");
     match account.namespace.as_str() {
-        "" => errors.push(FieldError::required(
-            &field,
-            "must specify namespace for service account",
-        )),
+        "" => errors.required(&field, "must specify namespace for service account"),
         name => errors.check_format(&field, name, format::dns_label),
     }
 }
@@ -255,7 +235,7 @@ fn has_wildcard(list: &[String], what: &str, field: &Path<'_>, errors: &mut Erro
     let found = list.iter().any(|item| item == "*");
     if found && list.len() > 1 {
         let detail = format!("if '*' is present, must not specify other {what}");
-        errors.push(FieldError::invalid(field, list, detail));
+        errors.invalid(field, list, detail);
     }
     found
 }
@@ -263,14 +243,11 @@ fn has_wildcard(list: &[String], what: &str, field: &Path<'_>, errors: &mut Erro
 fn verbs(verbs: &[String], path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("verbs");
     if verbs.is_empty() {
-        errors.push(FieldError::required(
-            &field,
-            "verbs must contain at least one value",
-        ));
+        errors.required(&field, "verbs must contain at least one value");
     } else if !has_wildcard(verbs, "verbs", &field, errors)
         && !verbs.iter().all(|verb| VERBS.contains(&verb.as_str()))
     {
-        errors.push(FieldError::not_supported(&field, verbs, &VERBS));
+        errors.not_supported(&field, verbs, &VERBS);
     }
 }
 
@@ -283,7 +260,7 @@ fn resource_rule(rule: &ResourcePolicyRule, path: &Path<'_>, errors: &mut Errors
         let field = path.child(member);
         if list.is_empty() {
             let detail = format!("resource rules must supply at least one {what}");
-            errors.push(FieldError::required(&field, &detail));
+            errors.required(&field, &detail);
         }
         has_wildcard(list, &format!("{what}s"), &field, errors);
     }
@@ -292,7 +269,7 @@ fn resource_rule(rule: &ResourcePolicyRule, path: &Path<'_>, errors: &mut Errors
     if namespaces.is_empty() && rule.cluster_scope != Some(true) {
         let detail =
             "resource rules that are not cluster scoped must supply at least one namespace";
-        errors.push(FieldError::required(&field, detail));
+        errors.required(&field, detail);
     }
     if has_wildcard(namespaces, "namespaces", &field, errors) {
         return;
@@ -301,7 +278,7 @@ fn resource_rule(rule: &ResourcePolicyRule, path: &Path<'_>, errors: &mut Errors
         for problem in format::dns_label(name) {
             let detail =
                 format!("each member of this list must be '*' or a DNS-1123 label; {problem}");
-            errors.push(FieldError::invalid(&field.index(index), name, detail));
+            errors.invalid(&field.index(index), name, detail);
         }
     }
 }
@@ -310,10 +287,7 @@ fn path_rule(rule: &NonResourcePolicyRule, path: &Path<'_>, errors: &mut Errors)
     verbs(&rule.verbs, path, errors);
     let (field, urls) = (path.child("nonResourceURLs"), &rule.non_resource_urls);
     if urls.is_empty() {
-        errors.push(FieldError::required(
-            &field,
-            "nonResourceURLs must contain at least one value",
-        ));
+        errors.required(&field, "nonResourceURLs must contain at least one value");
     }
     if has_wildcard(urls, "non-resource URLs", &field, errors) {
         return;
@@ -330,7 +304,7 @@ fn path_rule(rule: &NonResourcePolicyRule, path: &Path<'_>, errors: &mut Errors)
             ),
         ];
         if let Some((_, why)) = problems.into_iter().find(|(is_so, _)| *is_so) {
-            errors.push(FieldError::invalid(&field.index(index), url, why));
+            errors.invalid(&field.index(index), url, why);
         }
     }
 }

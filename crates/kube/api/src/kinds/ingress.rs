@@ -1,10 +1,10 @@
 //! Ingress: which HTTP requests from outside go to which service.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Subresource};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::{HTTPIngressPath, Ingress, IngressBackend, IngressRule};
 use serde_json::Value;
@@ -51,11 +51,11 @@ impl Definition for Ingresses {
         let path = Path::new("spec");
         match &spec.default_backend {
             Some(default) => backend(default, &path.child("defaultBackend"), errors),
-            None if spec.rules.is_none() => errors.push(FieldError::invalid(
+            None if spec.rules.is_none() => errors.invalid(
                 &path,
                 &spec.rules,
                 "either `defaultBackend` or `rules` must be specified",
-            )),
+            ),
             None => {}
         }
         for (index, one) in spec.rules.iter().flatten().enumerate() {
@@ -114,11 +114,11 @@ impl Definition for Ingresses {
             .zip(named)
             .is_some_and(|(annotated, named)| annotated != named)
         {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &Path::new("annotations").child(CLASS_ANNOTATION),
                 annotated,
                 "must match `ingressClassName` when both are specified",
-            ));
+            );
         }
     }
 
@@ -166,18 +166,18 @@ fn host(name: &str, field: &Path<'_>, errors: &mut Errors) {
 fn rule(rule: &IngressRule, path: &Path<'_>, errors: &mut Errors) {
     if let Some(name) = &rule.host {
         if name.parse::<IpAddr>().is_ok() {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &path.child("host"),
                 name,
                 "must be a DNS name, not an IP address",
-            ));
+            );
         }
         host(name, &path.child("host"), errors);
     }
     let Some(http) = &rule.http else { return };
     let list = path.child("http.paths");
     if http.paths.is_empty() {
-        errors.push(FieldError::required(&list, ""));
+        errors.required(&list, "");
     }
     for (index, one) in http.paths.iter().enumerate() {
         route(one, &list.index(index), errors);
@@ -193,10 +193,7 @@ fn route(route: &HTTPIngressPath, path: &Path<'_>, errors: &mut Errors) {
     }
     match route.path_type.as_str() {
         "" => {
-            return errors.push(FieldError::required(
-                &path.child("pathType"),
-                "pathType must be specified",
-            ));
+            return errors.required(&path.child("pathType"), "pathType must be specified");
         }
         "Exact" | "Prefix" => {
             let inside = ["//", "/./", "/../", "%2f", "%2F"]
@@ -207,11 +204,11 @@ fn route(route: &HTTPIngressPath, path: &Path<'_>, errors: &mut Errors) {
             problems.extend(ends.map(|end| format!("cannot end with '{end}'")));
         }
         "ImplementationSpecific" => {}
-        other => errors.push(FieldError::not_supported(
+        other => errors.not_supported(
             &path.child("pathType"),
             other,
             &["Exact", "ImplementationSpecific", "Prefix"],
-        )),
+        ),
     }
     validation::each(errors, &path.child("path"), text, problems);
     backend(&route.backend, &path.child("backend"), errors);
@@ -230,16 +227,12 @@ fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
             );
         }
         _ => {
-            return errors.push(FieldError::invalid(
-                path,
-                "",
-                "set exactly one of `service` and `resource`",
-            ));
+            return errors.invalid(path, "", "set exactly one of `service` and `resource`");
         }
     };
     let field = path.child("service.name");
     match service.name.as_str() {
-        "" => errors.push(FieldError::required(&field, "")),
+        "" => errors.required(&field, ""),
         name => errors.check_format(&field, name, format::dns_label),
     }
     let port = service.port.clone().unwrap_or_default();
@@ -248,15 +241,8 @@ fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
             errors.check_format(&path.child("service.port.name"), &name, format::port_name)
         }
         (None, Some(number)) => errors.check_port(&path.child("service.port.number"), number),
-        (Some(_), Some(_)) => errors.push(FieldError::invalid(
-            path,
-            "",
-            "cannot set both port name & port number",
-        )),
-        (None, None) => errors.push(FieldError::required(
-            path,
-            "port name or number is required",
-        )),
+        (Some(_), Some(_)) => errors.invalid(path, "", "cannot set both port name & port number"),
+        (None, None) => errors.required(path, "port name or number is required"),
     }
 }
 
@@ -273,7 +259,7 @@ pub(super) fn reference(
     }
     for (field, text) in [("kind", kind), ("name", name)] {
         if text.is_empty() {
-            errors.push(FieldError::required(&path.child(field), ""));
+            errors.required(&path.child(field), "");
         }
         errors.check_format(&path.child(field), text, format::path_segment);
     }

@@ -1,11 +1,11 @@
 //! IngressClass: which controller serves an Ingress.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::ingress;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::IngressClass;
 use serde_json::Value;
@@ -46,11 +46,11 @@ impl Definition for IngressClasses {
         let field = Path::new("spec.controller");
         let controller = spec.controller.as_deref().unwrap_or_default();
         match controller.len() {
-            0 => errors.push(FieldError::required(&field, "")),
+            0 => errors.required(&field, ""),
             1..=CONTROLLER_BYTES => {
                 errors.check_format(&field, controller, pontoon_types::internal::domain_and_path)
             }
-            _ => errors.push(FieldError::too_long(&field, CONTROLLER_BYTES)),
+            _ => errors.too_long(&field, CONTROLLER_BYTES),
         }
         let Some(parameters) = &spec.parameters else {
             return;
@@ -69,18 +69,12 @@ impl Definition for IngressClasses {
             &parameters.namespace,
         ) {
             ("Cluster", None) => {}
-            ("Cluster", Some(_)) => {
-                errors.push(FieldError::forbidden(&field, "the scope is 'Cluster'"))
-            }
-            ("Namespace", None) => {
-                errors.push(FieldError::required(&field, "the scope is 'Namespace'"))
-            }
+            ("Cluster", Some(_)) => errors.forbidden(&field, "the scope is 'Cluster'"),
+            ("Namespace", None) => errors.required(&field, "the scope is 'Namespace'"),
             ("Namespace", Some(name)) => errors.check_format(&field, name, format::dns_label),
-            (other, _) => errors.push(FieldError::not_supported(
-                &path.child("scope"),
-                other,
-                &["Cluster", "Namespace"],
-            )),
+            (other, _) => {
+                errors.not_supported(&path.child("scope"), other, &["Cluster", "Namespace"])
+            }
         }
     }
 

@@ -1,9 +1,9 @@
 //! IPAddress: an address that is in use, and the object that has it.
 
-use super::checks::Checks as _;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::{IPAddress, ParentReference};
 use serde_json::Value;
@@ -38,7 +38,7 @@ impl Definition for IpAddresses {
     fn validate(object: &IPAddress, errors: &mut Errors) {
         let path = Path::new("spec.parentRef");
         let Some(parent) = parent(object) else {
-            return errors.push(FieldError::required(&path, ""));
+            return errors.required(&path, "");
         };
         if let Some(group) = parent.group.as_deref().filter(|group| !group.is_empty()) {
             errors.check_format(&path.child("group"), group, format::dns_subdomain);
@@ -50,7 +50,7 @@ impl Definition for IpAddresses {
             ("namespace", namespace),
         ] {
             if text.is_empty() && field != "namespace" {
-                errors.push(FieldError::required(&path.child(field), ""));
+                errors.required(&path.child(field), "");
             }
             errors.check_format(&path.child(field), text, format::path_segment);
         }

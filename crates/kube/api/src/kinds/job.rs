@@ -10,6 +10,7 @@ use super::typed::{Definition, selectable};
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
 use crate::batch;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
@@ -128,11 +129,7 @@ impl Definition for Jobs {
             let hostname = format!("{name}-{}", completions - 1);
             if !format::dns_label(&hostname).is_empty() {
                 let detail = format!("the hostname of its last pod is not a DNS label: {hostname}");
-                errors.push(FieldError::invalid(
-                    &Path::new("metadata.name"),
-                    name,
-                    detail,
-                ));
+                errors.invalid(&Path::new("metadata.name"), name, detail);
             }
         }
     }
@@ -241,19 +238,13 @@ fn generated_selector(job: &ObjectMeta, spec: &JobSpec, errors: &mut Errors) {
     for (label, value) in &own {
         let detail = format!("must be '{value}'");
         match workload::labels(&spec.template).and_then(|labels| labels.get(label)) {
-            None => errors.push(FieldError::required(&path.key(label), &detail)),
-            Some(found) if found != value => {
-                errors.push(FieldError::invalid(&path.key(label), found, detail))
-            }
+            None => errors.required(&path.key(label), &detail),
+            Some(found) if found != value => errors.invalid(&path.key(label), found, detail),
             Some(_) => {}
         }
     }
     if label_selector::matches(selector, &own) == Some(false) {
         let detail = "`selector` not auto-generated; remove it, or set manualSelector";
-        errors.push(FieldError::invalid(
-            &Path::new("spec.selector"),
-            selector,
-            detail,
-        ));
+        errors.invalid(&Path::new("spec.selector"), selector, detail);
     }
 }

@@ -1,8 +1,8 @@
 //! Checking and applying the label selectors that stand in objects.
 
-use super::checks::Checks as _;
 use super::metadata;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 use std::collections::BTreeMap;
 
@@ -30,20 +30,20 @@ fn requirement(requirement: &LabelSelectorRequirement, path: &Path<'_>, errors: 
 /// Checks that the operator of a requirement is known, and has values only if it takes any.
 pub(super) fn operator(operator: &str, values: &[String], path: &Path<'_>, errors: &mut Errors) {
     match operator {
-        "In" | "NotIn" if values.is_empty() => errors.push(FieldError::required(
+        "In" | "NotIn" if values.is_empty() => errors.required(
             &path.child("values"),
             "must be specified when `operator` is 'In' or 'NotIn'",
-        )),
-        "Exists" | "DoesNotExist" if !values.is_empty() => errors.push(FieldError::forbidden(
+        ),
+        "Exists" | "DoesNotExist" if !values.is_empty() => errors.forbidden(
             &path.child("values"),
             "may not be specified when `operator` is 'Exists' or 'DoesNotExist'",
-        )),
+        ),
         "In" | "NotIn" | "Exists" | "DoesNotExist" => {}
-        other => errors.push(FieldError::invalid(
+        other => errors.invalid(
             &path.child("operator"),
             other,
             "not a valid selector operator",
-        )),
+        ),
     }
 }
 

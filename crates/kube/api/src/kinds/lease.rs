@@ -1,10 +1,10 @@
 //! Lease: who holds a role, and until when.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
 use serde_json::Value;
@@ -42,11 +42,11 @@ impl Definition for Leases {
         let Some(spec) = &object.spec else { return };
         let path = Path::new("spec");
         if let Some(seconds) = spec.lease_duration_seconds.filter(|seconds| *seconds <= 0) {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &path.child("leaseDurationSeconds"),
                 seconds,
                 "must be greater than 0",
-            ));
+            );
         }
         let transitions = spec.lease_transitions.unwrap_or(0);
         validation::non_negative(errors, &path.child("leaseTransitions"), transitions.into());
@@ -57,10 +57,10 @@ impl Definition for Leases {
         }
         let preferred = spec.preferred_holder.as_deref().unwrap_or("");
         if !preferred.is_empty() && strategy.unwrap_or("").is_empty() {
-            errors.push(FieldError::forbidden(
+            errors.forbidden(
                 &path.child("preferredHolder"),
                 "may only be specified if `strategy` is defined",
-            ));
+            );
         }
     }
 
@@ -85,6 +85,6 @@ fn strategy(strategy: &str, path: &Path<'_>, errors: &mut Errors) {
     if strategy.contains('/') {
         errors.check_format(&field, strategy, format::qualified_name);
     } else if strategy != ELECTION {
-        errors.push(FieldError::not_supported(&field, strategy, &[ELECTION]));
+        errors.not_supported(&field, strategy, &[ELECTION]);
     }
 }

@@ -1,11 +1,11 @@
 //! LimitRange: defaults and bounds for the resources of containers, pods and claims.
 
-use super::checks::Checks as _;
 use super::pod::resources::{self, amount};
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::quantity::Quantity;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{LimitRange, LimitRangeItem};
 use serde_json::Value;
@@ -52,7 +52,7 @@ impl Definition for LimitRanges {
         for (index, item) in object.spec.iter().flat_map(|spec| &spec.limits).enumerate() {
             let path = path.index(index);
             if !seen.insert(&item.type_) {
-                errors.push(FieldError::duplicate(&path.child("type"), &item.type_));
+                errors.duplicate(&path.child("type"), &item.type_);
             }
             of_type(item, &path, errors);
             bounds(item, &path, errors);
@@ -77,10 +77,10 @@ fn of_type(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
                 ("defaultRequest", &item.default_request),
             ] {
                 if list.is_some() {
-                    errors.push(FieldError::forbidden(
+                    errors.forbidden(
                         &path.child(name),
                         "may not be specified when `type` is 'Pod'",
-                    ));
+                    );
                 }
             }
         }
@@ -91,20 +91,20 @@ fn of_type(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
                 .chain(&item.max)
                 .any(|list| list.contains_key("storage"))
             {
-                errors.push(FieldError::required(
+                errors.required(
                     &path.child("limits"),
                     "give min.storage, max.storage, or both",
-                ));
+                );
             }
         }
         other if other.contains('/') => {
             errors.check_format(&path.child("type"), other, format::qualified_name)
         }
-        other => errors.push(FieldError::invalid(
+        other => errors.invalid(
             &path.child("type"),
             other,
             "must be a standard limit type or fully qualified",
-        )),
+        ),
     }
 }
 
@@ -141,21 +141,13 @@ fn bounds(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
                     "{lower} value {} is greater than {upper} value {}",
                     low.0, high.0
                 );
-                errors.push(FieldError::invalid(
-                    &path.child(field).key(name),
-                    low,
-                    detail,
-                ));
+                errors.invalid(&path.child(field).key(name), low, detail);
             }
         }
     }
     for (name, given) in ratio.1.iter().flatten() {
         if amount(given) < Quantity::from_units(1) {
-            errors.push(FieldError::invalid(
-                &path.child(ratio.0).key(name),
-                given,
-                "must be at least 1",
-            ));
+            errors.invalid(&path.child(ratio.0).key(name), given, "must be at least 1");
         }
         let number = |it| amount(it).nanos() as f64;
         let [low, high] = [min, max].map(|(_, list)| Some(number(list.as_ref()?.get(name)?)));
@@ -163,11 +155,7 @@ fn bounds(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
             && number(given) / 1e9 > most
         {
             let detail = format!("ratio {} is greater than max/min = {most}", given.0);
-            errors.push(FieldError::invalid(
-                &path.child(ratio.0).key(name),
-                given,
-                detail,
-            ));
+            errors.invalid(&path.child(ratio.0).key(name), given, detail);
         }
     }
 }
@@ -176,11 +164,11 @@ fn exact_defaults(item: &LimitRangeItem, field: &Path<'_>, errors: &mut Errors) 
     for (name, request) in item.default_request.iter().flatten() {
         let limit = item.default.as_ref().and_then(|it| it.get(name));
         if resources::is_exact(name) && limit.is_some_and(|it| amount(it) != amount(request)) {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &field.key(name),
                 request,
                 "must equal the default limit for this resource",
-            ));
+            );
         }
     }
 }

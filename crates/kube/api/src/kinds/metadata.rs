@@ -1,10 +1,10 @@
 //! The rules for `metadata`, which are the same for every kind (apimachinery's `api/validation`).
 
-use super::checks::Checks as _;
 use crate::deletion::{FOREGROUND, ORPHAN};
+use crate::internal::checks::Checks as _;
 use crate::kind::Scope;
 use crate::limits::{ANNOTATIONS_BYTES, FIELDS_NAMED};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,10 +85,7 @@ pub(super) fn validate(
         validation::each(errors, &path.child("generateName"), prefix, name(&masked));
     }
     match metadata.name.as_deref() {
-        None | Some("") => errors.push(FieldError::required(
-            &path.child("name"),
-            "name or generateName is required",
-        )),
+        None | Some("") => errors.required(&path.child("name"), "name or generateName is required"),
         Some(text) => errors.check_format(&path.child("name"), text, name),
     }
     namespace(metadata, scope, &path, errors);
@@ -108,12 +105,10 @@ pub(super) fn validate(
 fn namespace(metadata: &ObjectMeta, scope: Scope, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("namespace");
     match (scope, metadata.namespace.as_deref().unwrap_or("")) {
-        (Scope::Namespaced, "") => errors.push(FieldError::required(&field, "")),
+        (Scope::Namespaced, "") => errors.required(&field, ""),
         (Scope::Namespaced, text) => errors.check_format(&field, text, format::dns_label),
         (Scope::Cluster, "") => {}
-        (Scope::Cluster, _) => {
-            errors.push(FieldError::forbidden(&field, "not allowed on this type"))
-        }
+        (Scope::Cluster, _) => errors.forbidden(&field, "not allowed on this type"),
     }
 }
 
@@ -137,7 +132,7 @@ pub(super) fn annotations(
         bytes += key.len() + value.len();
     }
     if bytes > ANNOTATIONS_BYTES {
-        errors.push(FieldError::too_long(field, ANNOTATIONS_BYTES));
+        errors.too_long(field, ANNOTATIONS_BYTES);
     }
 }
 
@@ -157,7 +152,7 @@ pub(super) fn of_claim_template(metadata: &ObjectMeta, path: &Path<'_>, errors: 
             "uid" => "uID",
             name => name,
         };
-        errors.push(FieldError::forbidden(&path.child(name), "cannot be set"));
+        errors.forbidden(&path.child(name), "cannot be set");
     }
 }
 
@@ -181,15 +176,15 @@ fn owner_references(owners: &[OwnerReference], field: &Path<'_>, errors: &mut Er
             ("uid", &owner.uid, "must not be empty"),
         ] {
             if text.is_empty() {
-                errors.push(FieldError::invalid(&field.child(name), "", detail));
+                errors.invalid(&field.child(name), "", detail);
             }
         }
         if owner.api_version == "v1" && owner.kind == "Event" {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 field,
                 owner,
                 "/v1, Kind=Event is disallowed from being an owner",
-            ));
+            );
         }
     }
     let named = |owner: &OwnerReference| format!("{}/{}", owner.kind, owner.name);
@@ -197,7 +192,7 @@ fn owner_references(owners: &[OwnerReference], field: &Path<'_>, errors: &mut Er
     // Each error quotes all owners.
     for owner in controllers.take(FIELDS_NAMED) {
         match controller {
-            Some(first) => errors.push(FieldError::invalid(
+            Some(first) => errors.invalid(
                 field,
                 owners,
                 format!(
@@ -205,7 +200,7 @@ fn owner_references(owners: &[OwnerReference], field: &Path<'_>, errors: &mut Er
                     named(first),
                     named(owner)
                 ),
-            )),
+            ),
             None => controller = Some(owner),
         }
     }
@@ -222,7 +217,7 @@ fn finalizers(names: &[String], field: &Path<'_>, errors: &mut Errors) {
     let has = |wanted: &str| names.iter().any(|name| name == wanted);
     if has(ORPHAN) && has(FOREGROUND) {
         let detail = format!("finalizer {ORPHAN} and {FOREGROUND} cannot be both set");
-        errors.push(FieldError::invalid(field, names, detail));
+        errors.invalid(field, names, detail);
     }
 }
 
@@ -238,7 +233,7 @@ pub(super) fn finalizer_domains(metadata: &ObjectMeta, errors: &mut Errors) {
 pub(super) fn finalizer_domain(name: &str, field: &Path<'_>, errors: &mut Errors) {
     if !name.contains('/') && !STANDARD_FINALIZERS.contains(&name) {
         let detail = "name is neither a standard finalizer name nor is it fully qualified";
-        errors.push(FieldError::invalid(field, name, detail));
+        errors.invalid(field, name, detail);
     }
 }
 
@@ -254,14 +249,14 @@ pub(super) fn validate_update(new: &ObjectMeta, old: &ObjectMeta, errors: &mut E
             .filter(|name| !known.contains(name))
             .collect();
         if !added.is_empty() {
-            errors.push(FieldError::forbidden(
+            errors.forbidden(
                 &path.child("finalizers"),
                 format!(
                     "no new finalizers can be added if the object is being deleted, found new finalizers []string{added:?}"
                 )
                 .replace("string[", "string{")
                 .replace("\"]", "\"}"),
-            ));
+            );
         }
     }
     validation::immutable(errors, &path.child("name"), &new.name, &old.name);

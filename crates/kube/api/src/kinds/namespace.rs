@@ -1,11 +1,11 @@
 //! Namespace: a set of names.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::metadata;
 use super::typed::{Definition, selectable};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource, Verb};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
 use serde_json::Value;
@@ -103,11 +103,7 @@ impl Definition for Namespaces {
         };
         if phase.unwrap_or("Active") != wanted {
             let detail = format!("may only be '{wanted}' if `deletionTimestamp` is {when}");
-            errors.push(FieldError::invalid(
-                &Path::new("status.Phase"),
-                phase,
-                detail,
-            ));
+            errors.invalid(&Path::new("status.Phase"), phase, detail);
         }
     }
 

@@ -1,11 +1,11 @@
 //! NetworkPolicy: which connections pods may take and make.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
 use super::{label_selector, workload};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use ipnet::IpNet;
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::{
@@ -85,11 +85,7 @@ impl Definition for NetworkPolicies {
         }
         if let Some(types) = spec.policy_types.as_ref().filter(|it| it.len() > 2) {
             let detail = "may not specify more than two policyTypes";
-            return errors.push(FieldError::invalid(
-                &path.child("policyTypes"),
-                types,
-                detail,
-            ));
+            return errors.invalid(&path.child("policyTypes"), types, detail);
         }
         for (index, name) in spec.policy_types.iter().flatten().enumerate() {
             workload::choice(
@@ -132,11 +128,9 @@ fn port(port: &NetworkPolicyPort, path: &Path<'_>, errors: &mut Errors) {
         (Some(IntOrString::Int(start)), Some(end)) if *start <= end => {
             errors.check_port(&last, end)
         }
-        (_, Some(end)) => errors.push(FieldError::invalid(
-            &last,
-            end,
-            "needs a number in `port` that is not greater",
-        )),
+        (_, Some(end)) => {
+            errors.invalid(&last, end, "needs a number in `port` that is not greater")
+        }
     }
 }
 
@@ -157,11 +151,8 @@ fn peer(peer: &NetworkPolicyPeer, path: &Path<'_>, errors: &mut Errors) {
         peer.pod_selector.is_some() || peer.namespace_selector.is_some(),
     ) {
         (None, true) | (Some(_), false) => {}
-        (None, false) => errors.push(FieldError::required(path, "must specify a peer")),
-        (Some(_), true) => errors.push(FieldError::forbidden(
-            path,
-            "may not specify both ipBlock and another peer",
-        )),
+        (None, false) => errors.required(path, "must specify a peer"),
+        (Some(_), true) => errors.forbidden(path, "may not specify both ipBlock and another peer"),
     }
 }
 

@@ -1,12 +1,12 @@
 //! Node: a machine that runs pods.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::pod::resources;
 use super::typed::{Definition, selectable};
+use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeSpec, NodeStatus, Taint};
 use serde_json::Value;
@@ -86,7 +86,7 @@ impl Definition for Nodes {
         let sixes = ranges.iter().filter(|range| range.contains(':')).count();
         if ranges.len() > 2 || (ranges.len() == 2 && sixes != 1) {
             let detail = "may specify no more than one CIDR for each IP family";
-            errors.push(FieldError::invalid(&field, ranges, detail));
+            errors.invalid(&field, ranges, detail);
         }
     }
 
@@ -103,7 +103,7 @@ impl Definition for Nodes {
         let mut seen = BTreeSet::new();
         for (index, address) in addresses.iter().enumerate() {
             if !seen.insert((&address.type_, &address.address)) {
-                errors.push(FieldError::duplicate(&field.index(index), address));
+                errors.duplicate(&field.index(index), address);
             }
         }
     }
@@ -115,17 +115,14 @@ impl Definition for Nodes {
         let path = Path::new("spec");
         if old.pod_cidrs.is_some() && new.pod_cidrs != old.pod_cidrs {
             let detail = "node updates may not change podCIDR except from \"\" to valid";
-            errors.push(FieldError::forbidden(&path.child("podCIDRs"), detail));
+            errors.forbidden(&path.child("podCIDRs"), detail);
         }
         if new.external_id != old.external_id {
-            errors.push(FieldError::forbidden(
-                &path.child("externalID"),
-                "may not be updated",
-            ));
+            errors.forbidden(&path.child("externalID"), "may not be updated");
         }
         if old.provider_id.is_some() && new.provider_id != old.provider_id {
             let detail = "node updates may not change providerID except from \"\" to valid";
-            errors.push(FieldError::forbidden(&path.child("providerID"), detail));
+            errors.forbidden(&path.child("providerID"), detail);
         }
     }
 
@@ -185,11 +182,7 @@ fn amounts(object: &Node, errors: &mut Errors) {
     if let Some(bytes @ ..=0) = info.and_then(|it| it.swap.as_ref()?.capacity) {
         // Kubernetes' path.
         let field = Path::new("metadata.nodeSwapStatus.capacity");
-        errors.push(FieldError::invalid(
-            &field,
-            bytes,
-            "must be greater than zero",
-        ));
+        errors.invalid(&field, bytes, "must be greater than zero");
     }
 }
 
@@ -207,11 +200,11 @@ fn features(object: &Node, errors: &mut Errors) {
             || !name.split('/').all(is_word)
         {
             let detail = "must have the form Feature or Feature/part, in letters and digits";
-            errors.push(FieldError::invalid(&field, name, detail));
+            errors.invalid(&field, name, detail);
         }
         if last.replace(name) >= Some(name) {
             let detail = "must sort after the name before it";
-            errors.push(FieldError::invalid(&field, name, detail));
+            errors.invalid(&field, name, detail);
         }
     }
 }
@@ -225,12 +218,12 @@ fn taints(taints: &[Taint], path: &Path<'_>, errors: &mut Errors) {
         let problems = format::label_value(value);
         if !problems.is_empty() {
             let field = path.child("value");
-            errors.push(FieldError::invalid(&field, value, problems.join(";")));
+            errors.invalid(&field, value, problems.join(";"));
         }
         let known = ["NoExecute", "NoSchedule", "PreferNoSchedule"];
         errors.require_choice(&path.child("effect"), &taint.effect, &known);
         if !seen.insert((&taint.key, &taint.effect)) {
-            errors.push(FieldError::duplicate(&path, taint));
+            errors.duplicate(&path, taint);
         }
     }
 }

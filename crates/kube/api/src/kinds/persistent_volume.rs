@@ -1,6 +1,5 @@
 //! PersistentVolume: a piece of storage that outlives pods.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::pod::{
     defaults::{set, set_absent},
@@ -9,9 +8,10 @@ use super::pod::{
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{in_tree, storage};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::quantity::Quantity;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use crate::volume;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
@@ -134,10 +134,7 @@ impl Definition for PersistentVolumes {
         {
             Some(Some(required)) => placement::required_nodes(required, &field, errors),
             Some(None) => {
-                errors.push(FieldError::required(
-                    &field,
-                    "must specify required node constraints",
-                ));
+                errors.required(&field, "must specify required node constraints");
             }
             None => {}
         }
@@ -149,14 +146,11 @@ impl Definition for PersistentVolumes {
         let class = spec.volume_attributes_class_name.as_deref();
         storage::optional_name(class, &path.child("volumeAttributesClassName"), errors);
         if class == Some("") {
-            errors.push(FieldError::required(
-                &path.child("volumeAttributesClassName"),
-                "may not be empty",
-            ));
+            errors.required(&path.child("volumeAttributesClassName"), "may not be empty");
         }
         if class.is_some() && spec.csi.is_none() {
             let detail = "has to be specified when using volumeAttributesClassName";
-            errors.push(FieldError::required(&path.child("csi"), detail));
+            errors.required(&path.child("csi"), detail);
         }
     }
 
@@ -197,10 +191,7 @@ impl Definition for PersistentVolumes {
         }
         if sources(new) != sources(&old) {
             let detail = "spec.persistentvolumesource is immutable after creation";
-            errors.push(FieldError::forbidden(
-                &Path::new("spec.persistentvolumesource"),
-                detail,
-            ));
+            errors.forbidden(&Path::new("spec.persistentvolumesource"), detail);
         }
         validation::immutable(
             errors,
@@ -215,10 +206,7 @@ impl Definition for PersistentVolumes {
         if old.volume_attributes_class_name.is_some() && new.volume_attributes_class_name.is_none()
         {
             let field = Path::new("spec.volumeAttributesClassName");
-            errors.push(FieldError::forbidden(
-                &field,
-                "update from non-nil value to nil is forbidden",
-            ));
+            errors.forbidden(&field, "update from non-nil value to nil is forbidden");
         }
     }
 
@@ -263,11 +251,11 @@ pub(super) fn validate_inline(spec: &Spec, path: &Path<'_>, errors: &mut Errors)
     ] {
         if is_set {
             let detail = "leave it out of an inline volume";
-            errors.push(FieldError::forbidden(&path.child(name), detail));
+            errors.forbidden(&path.child(name), detail);
         }
     }
     if spec.csi.is_none() {
-        errors.push(FieldError::required(&path.child("csi"), ""));
+        errors.required(&path.child("csi"), "");
     }
     let modes = spec.access_modes.as_deref().unwrap_or_default();
     storage::access_modes(modes, &path.child("accessModes"), errors);
@@ -285,29 +273,21 @@ fn sources(spec: &Spec) -> Vec<(&'static str, Value)> {
 fn capacity(spec: &Spec, field: &Path<'_>, errors: &mut Errors) {
     let capacity = spec.capacity.clone().unwrap_or_default();
     if capacity.is_empty() {
-        errors.push(FieldError::required(field, ""));
+        errors.required(field, "");
     }
     if capacity.len() > 1 || !capacity.contains_key("storage") {
-        errors.push(FieldError::not_supported(
-            field,
-            &spec.capacity,
-            &["storage"],
-        ));
+        errors.not_supported(field, &spec.capacity, &["storage"]);
     }
     for (name, size) in &capacity {
         if resources::amount(size) <= Quantity::ZERO {
-            errors.push(FieldError::invalid(
-                &field.key(name),
-                size,
-                "must be greater than zero",
-            ));
+            errors.invalid(&field.key(name), size, "must be greater than zero");
         }
     }
 }
 
 fn secret_reference(secret: &SecretReference, path: &Path<'_>, errors: &mut Errors) {
     let mut check = |field, text: Option<&str>, format: fn(&str) -> Vec<String>| match text {
-        None => errors.push(FieldError::required(&path.child(field), "")),
+        None => errors.required(&path.child(field), ""),
         Some(text) => errors.check_format(&path.child(field), text, format),
     };
     check("name", secret.name.as_deref(), format::dns_subdomain);
@@ -317,12 +297,12 @@ fn secret_reference(secret: &SecretReference, path: &Path<'_>, errors: &mut Erro
 fn source(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     let sources = sources(spec);
     if sources.is_empty() {
-        errors.push(FieldError::required(path, "must specify a volume type"));
+        errors.required(path, "must specify a volume type");
     }
     for (more, _) in sources.iter().skip(1) {
         let detail = "may not specify more than 1 volume type";
         let more = if *more == "cephfs" { "cephFS" } else { more };
-        errors.push(FieldError::forbidden(&path.child(more), detail));
+        errors.forbidden(&path.child(more), detail);
     }
     let Some((first, _)) = sources.first() else {
         return;
@@ -337,17 +317,17 @@ fn source(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     );
     if *first == "local" && spec.node_affinity.is_none() {
         let detail = "Local volume requires node affinity";
-        errors.push(FieldError::required(&path.child("nodeAffinity"), detail));
+        errors.required(&path.child("nodeAffinity"), detail);
     }
     let is_root =
         |text: &str| text.starts_with('/') && text.split('/').all(|it| matches!(it, "" | "."));
     if spec.host_path.as_ref().is_some_and(|it| is_root(&it.path))
         && spec.persistent_volume_reclaim_policy.as_deref() == Some("Recycle")
     {
-        errors.push(FieldError::forbidden(
+        errors.forbidden(
             &path.child("persistentVolumeReclaimPolicy"),
             "may not be Recycle for the hostPath /",
-        ));
+        );
     }
 }
 
@@ -366,7 +346,7 @@ fn inside_sources(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     if let Some(source) = &spec.csi {
         storage::driver_name(&source.driver, &path.child("csi.driver"), errors);
         if source.volume_handle.is_empty() {
-            errors.push(FieldError::required(&path.child("csi.volumeHandle"), ""));
+            errors.required(&path.child("csi.volumeHandle"), "");
         }
         for (field, secret) in [
             (

@@ -2,8 +2,9 @@
 
 use super::typed::{Definition, selectable};
 use super::without_effect::Patterns;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource, Verb};
-use crate::validation::{Errors, FieldError, Path};
+use crate::validation::{Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -170,11 +171,11 @@ impl Definition for Pods {
         let given = |list: Option<usize>| list.is_some_and(|length| length > 0);
         if given(spec.ephemeral_containers.as_ref().map(Vec::len)) {
             let field = path.child("ephemeralContainers");
-            errors.push(FieldError::forbidden(&field, "cannot be set on create"));
+            errors.forbidden(&field, "cannot be set on create");
         }
         if spec.node_name.is_some() && given(spec.scheduling_gates.as_ref().map(Vec::len)) {
             let detail = "cannot be set until all schedulingGates have been cleared";
-            errors.push(FieldError::forbidden(&path.child("nodeName"), detail));
+            errors.forbidden(&path.child("nodeName"), detail);
         }
     }
 

@@ -1,11 +1,11 @@
 //! PriorityClass: which pods are placed first, and which give way.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
 use crate::admission::{PREEMPTION, PRIORITIES};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::scheduling::v1::PriorityClass;
 use serde_json::Value;
@@ -48,16 +48,13 @@ impl Definition for PriorityClasses {
         let value = i64::from(object.value.unwrap_or(0));
         if name.starts_with("system-") {
             if !PRIORITIES.contains(&(name, value)) || object.global_default == Some(true) {
-                errors.push(FieldError::forbidden(
+                errors.forbidden(
                     &Path::new("metadata.name"),
                     "names that begin with 'system-' are reserved for the built-in classes",
-                ));
+                );
             }
         } else if value > HIGHEST {
-            errors.push(FieldError::forbidden(
-                &Path::new("value"),
-                format!("must be at most {HIGHEST}"),
-            ));
+            errors.forbidden(&Path::new("value"), format!("must be at most {HIGHEST}"));
         }
         let (policy, known) = (
             object.preemption_policy.as_deref().unwrap_or_default(),
@@ -68,10 +65,7 @@ impl Definition for PriorityClasses {
 
     fn validate_update(new: &PriorityClass, old: &PriorityClass, _: Part, errors: &mut Errors) {
         if new.value != old.value {
-            errors.push(FieldError::forbidden(
-                &Path::new("value"),
-                "cannot change; create another class",
-            ));
+            errors.forbidden(&Path::new("value"), "cannot change; create another class");
         }
         validation::immutable(
             errors,

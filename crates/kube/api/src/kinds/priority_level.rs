@@ -4,8 +4,9 @@ use super::duration::age;
 use super::flow_schema::{BEHAVIOUR, conditions, fixed, instead_of_zero};
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, CATCH_ALL, EXEMPT};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
-use crate::validation::{Errors, FieldError, Path};
+use crate::validation::{Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::flowcontrol::v1::{
     LimitedPriorityLevelConfiguration as Limited, PriorityLevelConfiguration as Level,
@@ -154,15 +155,12 @@ fn validate_spec(name: &str, spec: &Spec, errors: &mut Errors) {
     );
     if (name == EXEMPT) != (spec.type_ == "Exempt") {
         let detail = "must be 'Exempt' if and only if `name` is 'exempt'";
-        errors.push(FieldError::invalid(&of_type, &spec.type_, detail));
+        errors.invalid(&of_type, &spec.type_, detail);
     }
     match spec.type_.as_str() {
         "Exempt" => {
             if spec.limited.is_some() {
-                errors.push(FieldError::forbidden(
-                    &of_limited,
-                    "must be nil if the type is not Limited",
-                ));
+                errors.forbidden(&of_limited, "must be nil if the type is not Limited");
             }
             if let Some(exempt) = &spec.exempt {
                 shares(
@@ -175,43 +173,25 @@ fn validate_spec(name: &str, spec: &Spec, errors: &mut Errors) {
         }
         "Limited" => {
             if spec.exempt.is_some() {
-                errors.push(FieldError::forbidden(
-                    &of_exempt,
-                    "must be nil if the type is Limited",
-                ));
+                errors.forbidden(&of_exempt, "must be nil if the type is Limited");
             }
             match &spec.limited {
                 Some(limited) => validate_limited(limited, &of_limited, errors),
-                None => errors.push(FieldError::required(
-                    &of_limited,
-                    "must not be empty when type is Limited",
-                )),
+                None => errors.required(&of_limited, "must not be empty when type is Limited"),
             }
         }
-        other => errors.push(FieldError::not_supported(
-            &of_type,
-            other,
-            &["Exempt", "Limited"],
-        )),
+        other => errors.not_supported(&of_type, other, &["Exempt", "Limited"]),
     }
 }
 
 fn shares(nominal: Option<i32>, lendable: Option<i32>, path: &Path<'_>, errors: &mut Errors) {
     if nominal.is_some_and(i32::is_negative) {
         let field = path.child("nominalConcurrencyShares");
-        errors.push(FieldError::invalid(
-            &field,
-            nominal,
-            "must be a non-negative integer",
-        ));
+        errors.invalid(&field, nominal, "must be a non-negative integer");
     }
     if lendable.is_some_and(|percent| !(0..=100).contains(&percent)) {
         let field = path.child("lendablePercent");
-        errors.push(FieldError::invalid(
-            &field,
-            lendable,
-            "must be between 0 and 100, inclusive",
-        ));
+        errors.invalid(&field, lendable, "must be between 0 and 100, inclusive");
     }
 }
 
@@ -224,30 +204,26 @@ fn validate_limited(limited: &Limited, path: &Path<'_>, errors: &mut Errors) {
     );
     if let Some(percent @ ..0) = limited.borrowing_limit_percent {
         let detail = "if specified, must be a non-negative integer";
-        errors.push(FieldError::invalid(
-            &path.child("borrowingLimitPercent"),
-            percent,
-            detail,
-        ));
+        errors.invalid(&path.child("borrowingLimitPercent"), percent, detail);
     }
     let field = path.child("limitResponse.queuing");
     let response = limited.limit_response.as_ref();
     match (response.map_or("", |it| &it.type_), queuing(limited)) {
         ("Reject", None) => {}
-        ("Reject", Some(_)) => errors.push(FieldError::forbidden(
+        ("Reject", Some(_)) => errors.forbidden(
             &field,
             "must be nil if limited.limitResponse.type is not Queue",
-        )),
-        ("Queue", None) => errors.push(FieldError::required(
+        ),
+        ("Queue", None) => errors.required(
             &field,
             "must not be empty if limited.limitResponse.type is Queue",
-        )),
+        ),
         ("Queue", Some(queuing)) => validate_queuing(queuing, &field, errors),
-        (other, _) => errors.push(FieldError::not_supported(
+        (other, _) => errors.not_supported(
             &path.child("limitResponse.type"),
             other,
             &["Queue", "Reject"],
-        )),
+        ),
     }
 }
 
@@ -258,9 +234,8 @@ fn validate_queuing(queuing: &Queuing, path: &Path<'_>, errors: &mut Errors) {
         queuing.hand_size,
     ]
     .map(Option::unwrap_or_default);
-    let mut refuse = |field, number: i32, detail: &str| {
-        errors.push(FieldError::invalid(&path.child(field), number, detail))
-    };
+    let mut refuse =
+        |field, number: i32, detail: &str| errors.invalid(&path.child(field), number, detail);
     for (field, number) in [
         ("queueLengthLimit", length),
         ("queues", queues),

@@ -4,8 +4,9 @@ use super::duration::age;
 use super::typed::{Definition, selectable, spec_and_status};
 use super::without_effect::Patterns;
 use super::{pod, replica_set, workload};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor, Subresource};
-use crate::validation::{Errors, FieldError, Path};
+use crate::validation::{Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ReplicationController;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
@@ -68,7 +69,7 @@ impl Definition for ReplicationControllers {
             errors,
         );
         if spec.selector.is_none() {
-            errors.push(FieldError::required(&path.child("selector"), ""));
+            errors.required(&path.child("selector"), "");
         }
         // This selector is plain labels, which are valid if the template has them.
         if let (Some(selector), Some(template)) = (&spec.selector, &spec.template)

@@ -3,6 +3,7 @@
 use super::duration::age;
 use super::pod::resources;
 use super::typed::{Definition, spec_and_status};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, FieldError, Path};
 use jiff::Timestamp;
@@ -59,11 +60,7 @@ impl Definition for ResourceQuotas {
             .is_some_and(|it| it.contains_key("storage"))
         {
             let detail = "is no resource of quotas; use requests.storage";
-            errors.push(FieldError::invalid(
-                &Path::new("spec.hard[storage]"),
-                "storage",
-                detail,
-            ));
+            errors.invalid(&Path::new("spec.hard[storage]"), "storage", detail);
         }
         let plain: Vec<&str> = spec.scopes.iter().flatten().map(String::as_str).collect();
         scopes(spec, &plain, &Path::new("spec.scopes"), errors);
@@ -79,11 +76,7 @@ impl Definition for ResourceQuotas {
             if PLAIN_SCOPES.contains(&name) || CLASS_SCOPES.contains(&name) {
                 selected.push(name);
             } else {
-                errors.push(FieldError::invalid(
-                    &path.child("scopeName"),
-                    name,
-                    "unsupported scope",
-                ));
+                errors.invalid(&path.child("scopeName"), name, "unsupported scope");
             }
         }
         scopes(spec, &selected, &path, errors);
@@ -155,7 +148,7 @@ fn scopes(spec: &ResourceQuotaSpec, scopes: &[&str], path: &Path<'_>, errors: &m
         } else {
             continue;
         };
-        errors.push(FieldError::invalid(path, scope, detail));
+        errors.invalid(path, scope, detail);
     }
 }
 
@@ -172,11 +165,11 @@ fn can_limit(scope: &str, resource: &str) -> bool {
 fn requirement(selector: &ScopedResourceSelectorRequirement, path: &Path<'_>, errors: &mut Errors) {
     let (operator, values) = (path.child("operator"), path.child("values"));
     if PLAIN_SCOPES.contains(&selector.scope_name.as_str()) && selector.operator != "Exists" {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &operator,
             &selector.operator,
             "must be 'Exists' for this scope",
-        ));
+        );
     }
     errors.push(
         match (

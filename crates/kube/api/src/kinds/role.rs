@@ -2,6 +2,7 @@
 
 use super::label_selector;
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Scope};
 use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
@@ -74,20 +75,13 @@ impl Definition for ClusterRoles {
             .as_deref()
             .unwrap_or_default();
         if selectors.is_empty() {
-            errors.push(FieldError::required(
-                &path,
-                "an aggregationRule needs a selector",
-            ));
+            errors.required(&path, "an aggregationRule needs a selector");
         }
         for (index, selector) in selectors.iter().enumerate() {
             let (path, before) = (path.index(index), errors.len());
             label_selector::validate(selector, &path, errors);
             if errors.len() > before {
-                errors.push(FieldError::invalid(
-                    &path,
-                    selector,
-                    "invalid label selector",
-                ));
+                errors.invalid(&path, selector, "invalid label selector");
             }
         }
     }

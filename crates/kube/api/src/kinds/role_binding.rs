@@ -1,11 +1,11 @@
 //! RoleBinding and ClusterRoleBinding: who has a role.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::role::{BEHAVIOUR, ROLE};
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Scope};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::rbac::v1::{ClusterRoleBinding, RoleBinding, RoleRef, Subject};
 use serde_json::Value;
@@ -102,7 +102,7 @@ fn default_group(group: &mut Option<String>, default: Option<&str>) {
 fn one_of(value: &str, choices: &[&str], path: &Path<'_>, errors: &mut Errors) -> bool {
     let known = choices.contains(&value);
     if !known {
-        errors.push(FieldError::not_supported(path, value, choices));
+        errors.not_supported(path, value, choices);
     }
     known
 }
@@ -118,7 +118,7 @@ fn role(role: &RoleRef, scope: Scope, errors: &mut Errors) {
     one_of(&role.kind, kinds, &path.child("kind"), errors);
     let field = path.child("name");
     if role.name.is_empty() {
-        errors.push(FieldError::required(&field, ""));
+        errors.required(&field, "");
     }
     errors.check_format(&field, &role.name, format::path_segment);
 }
@@ -126,7 +126,7 @@ fn role(role: &RoleRef, scope: Scope, errors: &mut Errors) {
 fn subject(subject: &Subject, scope: Scope, path: &Path<'_>, errors: &mut Errors) {
     let Subject { kind, name, .. } = subject;
     if name.is_empty() {
-        errors.push(FieldError::required(&path.child("name"), ""));
+        errors.required(&path.child("name"), "");
     } else if kind == ACCOUNT {
         errors.check_format(&path.child("name"), name, format::dns_subdomain);
     }
@@ -145,7 +145,7 @@ fn subject(subject: &Subject, scope: Scope, path: &Path<'_>, errors: &mut Errors
         );
     }
     if kind == ACCOUNT && scope == Scope::Cluster && subject.namespace.is_none() {
-        errors.push(FieldError::required(&path.child("namespace"), ""));
+        errors.required(&path.child("namespace"), "");
     }
 }
 

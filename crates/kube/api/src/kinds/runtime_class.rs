@@ -1,13 +1,13 @@
 //! RuntimeClass: which runtime runs a pod.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::metadata;
 use super::pod::{placement, resources};
 use super::typed::Definition;
+use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::node::v1::RuntimeClass;
 use serde_json::Value;
@@ -54,7 +54,7 @@ impl Definition for RuntimeClasses {
             placement::tolerations(tolerations, &field, errors);
             for (index, it) in tolerations.iter().enumerate() {
                 if !seen.insert([&it.key, &it.operator, &it.value, &it.effect]) {
-                    errors.push(FieldError::duplicate(&field.index(index), it));
+                    errors.duplicate(&field.index(index), it);
                 }
             }
         }

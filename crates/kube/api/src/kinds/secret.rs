@@ -1,12 +1,12 @@
 //! Secret: named bytes that are not shown.
 
-use super::checks::Checks as _;
 use super::config_map::{DATA_BYTES, SEALED};
 use super::duration::age;
 use super::typed::{Definition, selectable};
+use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
@@ -57,7 +57,7 @@ impl Definition for Secrets {
             bytes += value.0.len();
         }
         if bytes > DATA_BYTES {
-            errors.push(FieldError::too_long(&path, DATA_BYTES));
+            errors.too_long(&path, DATA_BYTES);
         }
         by_type(object, &path, errors);
     }
@@ -72,7 +72,7 @@ impl Definition for Secrets {
             ("data", new.data != old.data),
         ] {
             if changed {
-                errors.push(FieldError::forbidden(&Path::new(field), SEALED));
+                errors.forbidden(&Path::new(field), SEALED);
             }
         }
     }
@@ -100,10 +100,7 @@ fn by_type(object: &Secret, path: &Path<'_>, errors: &mut Errors) {
                 .is_none_or(String::is_empty)
             {
                 let metadata = Path::new("metadata");
-                errors.push(FieldError::required(
-                    &metadata.child("annotations").key(name),
-                    "",
-                ));
+                errors.required(&metadata.child("annotations").key(name), "");
             }
         }
         "kubernetes.io/dockercfg" => json(get(".dockercfg"), &path.key(".dockercfg"), errors),
@@ -115,16 +112,16 @@ fn by_type(object: &Secret, path: &Path<'_>, errors: &mut Errors) {
             );
         }
         "kubernetes.io/basic-auth" if missing("username") && missing("password") => {
-            errors.push(FieldError::required(&path.key("username"), ""));
-            errors.push(FieldError::required(&path.key("password"), ""));
+            errors.required(&path.key("username"), "");
+            errors.required(&path.key("password"), "");
         }
         "kubernetes.io/ssh-auth" if get("ssh-privatekey").is_none_or(|key| key.0.is_empty()) => {
-            errors.push(FieldError::required(&path.key("ssh-privatekey"), ""));
+            errors.required(&path.key("ssh-privatekey"), "");
         }
         "kubernetes.io/tls" => {
             for key in ["tls.crt", "tls.key"] {
                 if missing(key) {
-                    errors.push(FieldError::required(&path.key(key), ""));
+                    errors.required(&path.key(key), "");
                 }
             }
         }
@@ -135,16 +132,16 @@ fn by_type(object: &Secret, path: &Path<'_>, errors: &mut Errors) {
 /// The value itself stays out of the message: it is a secret.
 fn json(value: Option<&ByteString>, field: &Path<'_>, errors: &mut Errors) {
     match value {
-        None => errors.push(FieldError::required(field, "")),
+        None => errors.required(field, ""),
         Some(bytes)
             if serde_json::from_slice::<Option<BTreeMap<String, IgnoredAny>>>(&bytes.0)
                 .is_err() =>
         {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 field,
                 "<secret contents redacted>",
                 "must be valid JSON, and an object",
-            ));
+            );
         }
         Some(_) => {}
     }

@@ -1,10 +1,10 @@
 //! ServiceCIDR: a range from which services get their cluster addresses.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use serde_json::Value;
@@ -36,18 +36,11 @@ impl Definition for ServiceCidrs {
     fn validate(object: &ServiceCIDR, errors: &mut Errors) {
         let (path, all) = (Path::new("spec.cidrs"), cidrs(object));
         match all {
-            [] => errors.push(FieldError::required(
-                &path,
-                "give a range such as 10.97.0.0/16",
-            )),
+            [] => errors.required(&path, "give a range such as 10.97.0.0/16"),
             [_] => {}
             [one, other] if one.contains(':') != other.contains(':') => {}
             _ => {
-                return errors.push(FieldError::invalid(
-                    &path,
-                    all,
-                    "may have one range of IPv4 and one of IPv6",
-                ));
+                return errors.invalid(&path, all, "may have one range of IPv4 and one of IPv6");
             }
         }
         for (index, cidr) in all.iter().enumerate() {

@@ -2,14 +2,14 @@
 //!
 //! Unlike Kubernetes, it lets a claim template ask for more storage than before.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use super::without_effect::Patterns;
 use super::{pod, volume_claim, workload};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::rollout;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy};
 use k8s_openapi::api::core::v1::{
@@ -110,11 +110,11 @@ impl Definition for StatefulSets {
         rollout::Policy::read(&object.metadata, errors);
         let policy = spec.pod_management_policy.as_deref();
         if !matches!(policy, Some("OrderedReady" | "Parallel")) {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &path.child("podManagementPolicy"),
                 policy,
                 "must be 'OrderedReady' or 'Parallel'",
-            ));
+            );
         }
         if let Some(strategy) = &spec.update_strategy {
             self::strategy(strategy, &path.child("updateStrategy"), errors);
@@ -209,7 +209,7 @@ impl Definition for StatefulSets {
                 'template', 'updateStrategy', 'revisionHistoryLimit', \
                 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden; \
                 'volumeClaimTemplates' may only request more storage";
-            errors.push(FieldError::forbidden(&Path::new("spec"), detail));
+            errors.forbidden(&Path::new("spec"), detail);
         }
     }
 
@@ -280,25 +280,21 @@ fn strategy(strategy: &StatefulSetUpdateStrategy, path: &Path<'_>, errors: &mut 
     let field = path.child("rollingUpdate");
     match (strategy.type_.as_deref(), &strategy.rolling_update) {
         (Some("OnDelete" | "RollingUpdate"), None) => {}
-        (Some("OnDelete"), Some(rolling)) => errors.push(FieldError::invalid(
+        (Some("OnDelete"), Some(rolling)) => errors.invalid(
             &field,
             rolling,
             "only allowed for updateStrategy 'RollingUpdate'",
-        )),
+        ),
         (Some("RollingUpdate"), Some(rolling)) => {
             workload::non_negative(&field, &[("partition", rolling.partition)], errors);
             if let Some(unavailable) = &rolling.max_unavailable {
                 let field = field.child("maxUnavailable");
                 workload::portion(unavailable, &field, errors);
                 if workload::is_zero(unavailable) {
-                    errors.push(FieldError::invalid(&field, unavailable, "cannot be 0"));
+                    errors.invalid(&field, unavailable, "cannot be 0");
                 }
             }
         }
-        _ => errors.push(FieldError::invalid(
-            path,
-            strategy,
-            "must be 'RollingUpdate' or 'OnDelete'",
-        )),
+        _ => errors.invalid(path, strategy, "must be 'RollingUpdate' or 'OnDelete'"),
     }
 }

@@ -1,8 +1,8 @@
 //! The rules that the kinds of storage share.
 
-use super::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kind::Behaviour;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
@@ -26,10 +26,7 @@ const DRIVER_NAME_BYTES: usize = 63;
 
 pub(super) fn access_modes(modes: &[String], field: &Path<'_>, errors: &mut Errors) {
     if modes.is_empty() {
-        errors.push(FieldError::required(
-            field,
-            "at least 1 access mode is required",
-        ));
+        errors.required(field, "at least 1 access mode is required");
     }
     let known = ACCESS_MODES.map(|(name, _)| name);
     for mode in modes {
@@ -38,7 +35,7 @@ pub(super) fn access_modes(modes: &[String], field: &Path<'_>, errors: &mut Erro
     let has = |name: &str| modes.iter().any(|mode| mode == name);
     if has("ReadWriteOncePod") && known.iter().filter(|name| has(name)).count() > 1 {
         let detail = "may not use ReadWriteOncePod with other access modes";
-        errors.push(FieldError::forbidden(field, detail));
+        errors.forbidden(field, detail);
     }
 }
 
@@ -51,7 +48,7 @@ pub(super) fn optional_name(name: Option<&str>, field: &Path<'_>, errors: &mut E
 
 pub(super) fn driver_name(name: &str, field: &Path<'_>, errors: &mut Errors) {
     if name.is_empty() {
-        return errors.push(FieldError::required(field, ""));
+        return errors.required(field, "");
     }
     errors.check_length(field, name, DRIVER_NAME_BYTES);
     validation::each(

@@ -1,13 +1,13 @@
 //! StorageClass and VolumeAttributesClass: who makes a volume, and with which parameters.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::pod::defaults::{set, set_absent};
 use super::storage;
 use super::typed::Definition;
 use super::without_effect::Patterns;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use crate::volume;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::TopologySelectorTerm;
@@ -69,10 +69,7 @@ impl Definition for StorageClasses {
             let requirements = term.match_label_expressions.iter().flatten();
             let meaning = requirements.map(|it| (&it.key, BTreeSet::from_iter(&it.values)));
             if !seen.insert(meaning.collect()) {
-                errors.push(FieldError::duplicate(
-                    &path.child("matchLabelExpressions"),
-                    "",
-                ));
+                errors.duplicate(&path.child("matchLabelExpressions"), "");
             }
         }
     }
@@ -142,7 +139,7 @@ impl Definition for AttributesClasses {
             parameters(given, errors);
         } else {
             let detail = "must contain at least one key/value pair";
-            errors.push(FieldError::required(&Path::new("parameters"), detail));
+            errors.required(&Path::new("parameters"), detail);
         }
     }
 
@@ -153,7 +150,7 @@ impl Definition for AttributesClasses {
         ] {
             if changed {
                 let detail = format!("updates to {name} are forbidden.");
-                errors.push(FieldError::forbidden(&Path::new(name), detail));
+                errors.forbidden(&Path::new(name), detail);
             }
         }
     }
@@ -175,14 +172,14 @@ fn parameters(parameters: &BTreeMap<String, String>, errors: &mut Errors) {
     let field = Path::new("parameters");
     errors.check_count(&field, parameters.len(), PARAMETERS);
     if parameters.contains_key("") {
-        errors.push(FieldError::invalid(&field, "", "field can not be empty."));
+        errors.invalid(&field, "", "field can not be empty.");
     }
     let bytes: usize = parameters
         .iter()
         .map(|(key, value)| key.len() + value.len())
         .sum();
     if bytes > PARAMETER_BYTES {
-        errors.push(FieldError::too_long(&field, PARAMETER_BYTES));
+        errors.too_long(&field, PARAMETER_BYTES);
     }
 }
 
@@ -192,17 +189,17 @@ fn topology(term: &TopologySelectorTerm, path: &Path<'_>, errors: &mut Errors) {
     for (index, requirement) in term.match_label_expressions.iter().flatten().enumerate() {
         let (path, key) = (field.index(index), &requirement.key);
         if requirement.values.is_empty() {
-            errors.push(FieldError::required(&path.child("values"), ""));
+            errors.required(&path.child("values"), "");
         }
         let (field, mut values) = (path.child("values"), BTreeSet::new());
         for (index, value) in requirement.values.iter().enumerate() {
             if !values.insert(value) {
-                errors.push(FieldError::duplicate(&field.index(index), value));
+                errors.duplicate(&field.index(index), value);
             }
         }
         errors.check_format(&path.child("key"), key, format::qualified_name);
         if !keys.insert(key) {
-            errors.push(FieldError::duplicate(&path.child("key"), key));
+            errors.duplicate(&path.child("key"), key);
         }
     }
 }

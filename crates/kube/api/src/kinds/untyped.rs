@@ -1,9 +1,10 @@
 //! What all kinds share, for kinds that work on JSON: metadata, generation, and who owns status.
 
 use super::{metadata, reader};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Descriptor, Part, Refusal};
 use crate::schema::Schema;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -61,7 +62,7 @@ pub fn label_errors(metadata: &Value, path: &str) -> Errors {
                 &mut errors,
             );
         }
-        Err(why) => errors.push(FieldError::invalid(&path, "", why)),
+        Err(why) => errors.invalid(&path, "", why),
     }
     errors
 }

@@ -1,12 +1,12 @@
 //! PersistentVolumeClaim: a request for storage.
 
-use super::checks::Checks as _;
 use super::duration::age;
 use super::typed::Definition;
 use super::{label_selector, pod, storage};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::quantity::Quantity;
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, Path};
 use crate::volume;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
@@ -46,7 +46,7 @@ const RESIZE_STATES: [&str; 5] = [
 fn is_resizable(name: &str, field: &Path<'_>, errors: &mut Errors) -> bool {
     let is_foreign = name.contains('/') && !name.contains("kubernetes.io/");
     if name != "storage" && !is_foreign {
-        errors.push(FieldError::not_supported(field, name, &["storage"]));
+        errors.not_supported(field, name, &["storage"]);
     }
     name == "storage" || is_foreign
 }
@@ -158,14 +158,11 @@ impl Definition for VolumeClaims {
         if allowed != *spec {
             let detail = "spec is immutable after creation except resources.requests and \
                           volumeAttributesClassName for bound claims";
-            errors.push(FieldError::forbidden(&Path::new("spec"), detail));
+            errors.forbidden(&Path::new("spec"), detail);
         }
         if size < old_size && size <= volume::granted(old) {
             let field = Path::new("spec.resources.requests.storage");
-            errors.push(FieldError::forbidden(
-                &field,
-                "field can not be less than status.capacity",
-            ));
+            errors.forbidden(&field, "field can not be less than status.capacity");
         }
         let class = &spec.volume_attributes_class_name;
         if *class != before.volume_attributes_class_name
@@ -175,10 +172,10 @@ impl Definition for VolumeClaims {
                 .as_ref()
                 .is_some_and(|it| it.current_volume_attributes_class_name.is_some())
         {
-            errors.push(FieldError::forbidden(
+            errors.forbidden(
                 &Path::new("spec.volumeAttributesClassName"),
                 "cannot be removed once the volume has such a class",
-            ));
+            );
         }
         let field = Path::new("volumeMode");
         validation::immutable(errors, &field, &spec.volume_mode, &before.volume_mode);
@@ -276,13 +273,9 @@ fn all_but_groups(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("resources[storage]");
     let resources = spec.resources.as_ref();
     match resources.and_then(|resources| resources.requests.as_ref()?.get("storage")) {
-        None => errors.push(FieldError::required(&field, "")),
+        None => errors.required(&field, ""),
         Some(size) if pod::resources::amount(size) <= Quantity::ZERO => {
-            errors.push(FieldError::invalid(
-                &field,
-                size,
-                "must be greater than zero",
-            ));
+            errors.invalid(&field, size, "must be greater than zero");
         }
         Some(_) => {}
     }
@@ -300,11 +293,7 @@ fn all_but_groups(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
         }
     }
     if spec.data_source.is_some() && reference.is_some() && spec.data_source != reference {
-        errors.push(FieldError::invalid(
-            path,
-            "dataSource",
-            "must match dataSourceRef",
-        ));
+        errors.invalid(path, "dataSource", "must match dataSourceRef");
     }
     let class = spec.volume_attributes_class_name.as_deref();
     storage::optional_name(class, &path.child("volumeAttributesClassName"), errors);
@@ -313,12 +302,12 @@ fn all_but_groups(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
 fn source(source: &TypedLocalObjectReference, path: &Path<'_>, errors: &mut Errors) {
     for (name, text) in [("name", &source.name), ("kind", &source.kind)] {
         if text.is_empty() {
-            errors.push(FieldError::required(&path.child(name), ""));
+            errors.required(&path.child(name), "");
         }
     }
     let group = source.api_group.as_deref();
     if group.unwrap_or("").is_empty() && source.kind != "PersistentVolumeClaim" {
         let detail = "must be 'PersistentVolumeClaim' when referencing the default apiGroup";
-        errors.push(FieldError::invalid(path, &source.kind, detail));
+        errors.invalid(path, &source.kind, detail);
     }
 }

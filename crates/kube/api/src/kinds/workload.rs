@@ -1,8 +1,8 @@
 //! What the kinds that make pods share: names, columns, a selector, a template, and their cells.
 
-use super::checks::Checks as _;
 use super::pod::{annotations, spec, warnings};
 use super::{label_selector, metadata};
+use crate::internal::checks::Checks as _;
 use crate::kind::Column;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
@@ -34,7 +34,7 @@ pub(super) fn selector(selector: &LabelSelector, what: &str, errors: &mut Errors
     label_selector::validate(selector, &field, errors);
     if label_selector::is_empty(selector) {
         let detail = format!("empty selector is invalid for {what}");
-        errors.push(FieldError::invalid(&field, selector, detail));
+        errors.invalid(&field, selector, detail);
     }
 }
 
@@ -68,15 +68,15 @@ pub(super) fn lasting_template(
 ) {
     // Of a DaemonSet, Kubernetes says only what is wrong inside the selector.
     if kind != "DaemonSet" && label_selector::matches(selector, &BTreeMap::new()).is_none() {
-        return errors.push(FieldError::invalid(
+        return errors.invalid(
             &Path::new("spec.selector"),
             selector,
             "invalid label selector",
-        ));
+        );
     }
     let path = Path::new("spec.template");
     let Some(template) = template else {
-        return errors.push(FieldError::required(&path, ""));
+        return errors.required(&path, "");
     };
     selects(selector, template, errors);
     self::template(template, &path, errors);
@@ -89,10 +89,7 @@ pub(super) fn lasting_template(
     );
     if pod.active_deadline_seconds.is_some() {
         let detail = format!("activeDeadlineSeconds in {kind} is not Supported");
-        errors.push(FieldError::forbidden(
-            &path.child("spec.activeDeadlineSeconds"),
-            detail,
-        ));
+        errors.forbidden(&path.child("spec.activeDeadlineSeconds"), detail);
     }
 }
 
@@ -123,7 +120,7 @@ pub(super) fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut
     if ephemeral.is_some_and(|list| !list.is_empty()) {
         let field = path.child("ephemeralContainers");
         let detail = "ephemeral containers not allowed in pod template";
-        errors.push(FieldError::forbidden(&field, detail));
+        errors.forbidden(&field, detail);
     }
 }
 
@@ -148,13 +145,13 @@ pub(super) fn counts(
         validation::non_negative(errors, &field, count.into());
         if count > replicas {
             let detail = "cannot be greater than status.replicas";
-            errors.push(FieldError::invalid(&field, count, detail));
+            errors.invalid(&field, count, detail);
         }
     }
     if available > ready {
         let field = path.child("availableReplicas");
         let detail = "cannot be greater than readyReplicas";
-        errors.push(FieldError::invalid(&field, available, detail));
+        errors.invalid(&field, available, detail);
     }
 }
 
@@ -176,11 +173,11 @@ pub(super) fn counters(
 /// The count goes into the names of revisions, so a lower one would repeat a collision.
 pub(super) fn collisions([new, old]: [Option<i32>; 2], errors: &mut Errors) {
     if new.unwrap_or(0) < old.unwrap_or(0) && old > Some(0) {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &Path::new("status.collisionCount"),
             new,
             "cannot be decremented",
-        ));
+        );
     }
 }
 
@@ -235,13 +232,8 @@ pub(super) fn non_negative(path: &Path<'_>, numbers: &[(&str, Option<i32>)], err
 /// Checks that a value, if there is one, is among the known ones.
 pub(super) fn choice(value: Option<&str>, field: &Path<'_>, known: &[&str], errors: &mut Errors) {
     match value {
-        Some("") => errors.push(FieldError::required(
-            field,
-            &format!("valid values: {known:?}"),
-        )),
-        Some(value) if !known.contains(&value) => {
-            errors.push(FieldError::not_supported(field, value, known))
-        }
+        Some("") => errors.required(field, &format!("valid values: {known:?}")),
+        Some(value) if !known.contains(&value) => errors.not_supported(field, value, known),
         _ => {}
     }
 }
@@ -266,11 +258,7 @@ pub(super) fn amount(value: &IntOrString, field: &Path<'_>, errors: &mut Errors)
 pub(super) fn portion(value: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
     amount(value, field, errors);
     if share(value) > Some(100) {
-        errors.push(FieldError::invalid(
-            field,
-            value,
-            "must not be greater than 100%",
-        ));
+        errors.invalid(field, value, "must not be greater than 100%");
     }
 }
 

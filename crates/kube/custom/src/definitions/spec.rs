@@ -7,8 +7,9 @@ use crate::intern;
 use crate::limits::LISTED;
 use crate::scale::at;
 use crate::schema::{list, text};
+use pontoon_api::internal::checks::Checks as _;
 use pontoon_api::kinds::admission::client_config;
-use pontoon_api::validation::{self, Errors, FieldError, Path, format};
+use pontoon_api::validation::{self, Errors, Path, format};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -56,22 +57,18 @@ pub(super) fn validate(object: &Value, old: Option<&Value>, errors: &mut Errors)
         text(&spec["names"]["plural"]),
         text(&spec["names"]["kind"]),
     ) {
-        errors.push(FieldError::forbidden(
+        errors.forbidden(
             &path,
             "the cluster itself uses this name; choose another group",
-        ));
+        );
     }
     if spec["preserveUnknownFields"] == true {
         let detail = "cannot be true; set x-kubernetes-preserve-unknown-fields in spec.versions[*].schema instead";
-        errors.push(FieldError::invalid(
-            &Path::new("spec.preserveUnknownFields"),
-            true,
-            detail,
-        ));
+        errors.invalid(&Path::new("spec.preserveUnknownFields"), true, detail);
     }
     if intern::is_full() {
         let detail = "this server has no room for further names and columns; restart it";
-        errors.push(FieldError::forbidden(&Path::new("spec"), detail));
+        errors.forbidden(&Path::new("spec"), detail);
     }
     let stored = old.map_or(&Value::Null, |old| &old["spec"]);
     if spec["conversion"] != stored["conversion"] {
@@ -91,7 +88,7 @@ pub(super) fn required<'a>(
     errors: &mut Errors,
 ) -> Option<&'a str> {
     if text(value).is_empty() {
-        errors.push(FieldError::required(path, ""));
+        errors.required(path, "");
         return None;
     }
     value.as_str()
@@ -100,14 +97,14 @@ pub(super) fn required<'a>(
 pub(super) fn is_short(items: &Value, path: &Path<'_>, errors: &mut Errors) -> bool {
     let count = list(items).len();
     if count > LISTED {
-        errors.push(FieldError::too_many(path, count, LISTED));
+        errors.too_many(path, count, LISTED);
     }
     count <= LISTED
 }
 
 fn choice(value: &Value, choices: &[&str], path: &Path<'_>, errors: &mut Errors) {
     if required(value, path, errors).is_some_and(|found| !choices.contains(&found)) {
-        errors.push(FieldError::not_supported(path, value, choices));
+        errors.not_supported(path, value, choices);
     }
 }
 
@@ -120,28 +117,24 @@ fn identity(object: &Value, errors: &mut Errors) {
             text(&spec["group"])
         )
     {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &Path::new("metadata.name"),
             name,
             "must be spec.names.plural+\".\"+spec.group",
-        ));
+        );
     }
     if let Some(prefix) = object["metadata"].get("generateName") {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &Path::new("metadata.generateName"),
             prefix,
             "the name follows from the spec",
-        ));
+        );
     }
     let path = Path::new("spec.group");
     if let Some(group) = required(&spec["group"], &path, errors) {
         validation::each(errors, &path, group, format::dns_subdomain(group));
         if !group.contains('.') {
-            errors.push(FieldError::invalid(
-                &path,
-                group,
-                "should be a domain with at least one dot",
-            ));
+            errors.invalid(&path, group, "should be a domain with at least one dot");
         }
     }
 }
@@ -177,11 +170,11 @@ fn names(names: &Value, path: &Path<'_>, errors: &mut Errors) {
         }
     }
     if names["listKind"].is_string() && names["listKind"] == names["kind"] {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &path.child("listKind"),
             &names["kind"],
             "kind and listKind may not be the same",
-        ));
+        );
     }
 }
 
@@ -193,13 +186,9 @@ fn approval(object: &Value, errors: &mut Errors) {
     let annotations = Path::new("metadata.annotations");
     let detail = "groups of Kubernetes need the URL of their approval here, or a text that starts with \"unapproved\"";
     match text(&object["metadata"]["annotations"][APPROVAL]) {
-        "" => errors.push(FieldError::required(&annotations.key(APPROVAL), detail)),
+        "" => errors.required(&annotations.key(APPROVAL), detail),
         given if given.starts_with("unapproved") || given.contains("://") => {}
-        given => errors.push(FieldError::invalid(
-            &annotations.key(APPROVAL),
-            given,
-            detail,
-        )),
+        given => errors.invalid(&annotations.key(APPROVAL), given, detail),
     }
 }
 
@@ -224,14 +213,11 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
             conversion["strategy"] == "Webhook",
             value.is_null() || value.as_array().is_some_and(Vec::is_empty),
         ) {
-            (true, true) => errors.push(FieldError::required(
-                path,
-                "required when strategy is set to Webhook",
-            )),
-            (false, false) => errors.push(FieldError::forbidden(
+            (true, true) => errors.required(path, "required when strategy is set to Webhook"),
+            (false, false) => errors.forbidden(
                 path,
                 "should not be set when strategy is not set to Webhook",
-            )),
+            ),
             _ => {}
         }
     }
@@ -243,11 +229,11 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
             .iter()
             .any(|version| REVIEW_VERSIONS.contains(&text(version)))
     {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &reviews.1,
             reviews.0,
             "must include at least one of v1, v1beta1",
-        ));
+        );
     }
     let mut seen = BTreeSet::new();
     for (index, version) in list(reviews.0).iter().map(text).enumerate().take(LISTED) {
@@ -263,11 +249,7 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
 fn stored_versions(object: &Value, errors: &mut Errors) {
     let path = Path::new("status.storedVersions");
     if list(&object["status"]["storedVersions"]).is_empty() {
-        errors.push(FieldError::invalid(
-            &path,
-            Value::Null,
-            "must have at least one stored version",
-        ));
+        errors.invalid(&path, Value::Null, "must have at least one stored version");
     }
     let stored = &object["status"]["storedVersions"];
     let mut left: BTreeSet<&str> = list(stored).iter().map(text).collect();
@@ -275,7 +257,7 @@ fn stored_versions(object: &Value, errors: &mut Errors) {
         let name = text(&version["name"]);
         if !left.remove(name) && version["storage"] == true {
             let detail = format!("must have the storage version {name}");
-            errors.push(FieldError::invalid(&path, stored, detail));
+            errors.invalid(&path, stored, detail);
         }
     }
     for (index, stored) in list(&object["status"]["storedVersions"]).iter().enumerate() {
@@ -285,7 +267,7 @@ fn stored_versions(object: &Value, errors: &mut Errors) {
         {
             let detail = "missing from spec.versions; objects may still be stored in this version: write them \
                           again, then remove it from status.storedVersions";
-            errors.push(FieldError::invalid(&path.index(index), stored, detail));
+            errors.invalid(&path.index(index), stored, detail);
         }
     }
 }

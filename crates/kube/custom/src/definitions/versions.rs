@@ -4,7 +4,8 @@ use super::spec::{is_short, required};
 use crate::limits::{PATH_BYTES, PATH_COMMAS, SELECTABLE_FIELDS, STEPS, WARNING_BYTES};
 use crate::schema::rules::resolve;
 use crate::schema::{Check, Programs, list, text};
-use pontoon_api::validation::{self, Errors, FieldError, Path, format};
+use pontoon_api::internal::checks::Checks as _;
+use pontoon_api::validation::{self, Errors, Path, format};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -27,11 +28,7 @@ pub(super) fn validate(versions: &[Value], errors: &mut Errors) {
         .map(|version| text(&version["name"]))
         .collect();
     if names.iter().collect::<BTreeSet<_>>().len() < names.len() {
-        errors.push(FieldError::invalid(
-            &path,
-            &names,
-            "must contain unique version names",
-        ));
+        errors.invalid(&path, &names, "must contain unique version names");
     }
     if versions
         .iter()
@@ -39,11 +36,11 @@ pub(super) fn validate(versions: &[Value], errors: &mut Errors) {
         .count()
         != 1
     {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &path,
             &names,
             "must have exactly one version marked as storage version",
-        ));
+        );
     }
     for (index, (version, name)) in versions.iter().zip(names).enumerate() {
         let path = path.index(index);
@@ -69,17 +66,10 @@ pub(super) fn validate(versions: &[Value], errors: &mut Errors) {
         {
             let detail =
                 format!("needs deprecated: true, and at most {WARNING_BYTES} printable characters");
-            errors.push(FieldError::invalid(
-                &path.child("deprecationWarning"),
-                warning,
-                detail,
-            ));
+            errors.invalid(&path.child("deprecationWarning"), warning, detail);
         }
         if schema(version).is_null() {
-            errors.push(FieldError::required(
-                &path.child("schema.openAPIV3Schema"),
-                "",
-            ));
+            errors.required(&path.child("schema.openAPIV3Schema"), "");
         }
     }
     schemas(versions, errors);
@@ -144,31 +134,29 @@ fn schemas(versions: &[Value], errors: &mut Errors) {
         let detail = format!(
             "checking the schemas takes more than {STEPS} steps; make their defaults smaller"
         );
-        errors.push(FieldError::forbidden(&Path::new("spec.versions"), detail));
+        errors.forbidden(&Path::new("spec.versions"), detail);
     }
     errors.append(&mut check.errors);
 }
 
 fn json_path(value: &Value, starts: &[&str], path: &Path<'_>, errors: &mut Errors) {
     match required(value, path, errors) {
-        Some(given) if given.len() > PATH_BYTES => {
-            errors.push(FieldError::too_long(path, PATH_BYTES))
-        }
+        Some(given) if given.len() > PATH_BYTES => errors.too_long(path, PATH_BYTES),
         Some(given)
             if given.matches("..").count() > 1 || given.matches(',').count() > PATH_COMMAS =>
         {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 path,
                 given,
                 format!("may have one '..' and {PATH_COMMAS} commas at most"),
-            ));
+            );
         }
         Some(given) if !starts.iter().any(|start| given.starts_with(start)) => {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 path,
                 given,
                 format!("must be a json path starting with {}", starts.join(" or ")),
-            ));
+            );
         }
         _ => {}
     }
@@ -205,11 +193,11 @@ fn columns(columns: &Value, path: &Path<'_>, errors: &mut Errors) {
                 .as_str()
                 .filter(|given| !given.is_empty() && !choices.contains(given))
             {
-                errors.push(FieldError::invalid(
+                errors.invalid(
                     &path.child(member),
                     given,
                     format!("must be one of {}", choices.join(",")),
-                ));
+                );
             }
         }
         json_path(&column["jsonPath"], &["."], &path.child("JSONPath"), errors);
@@ -219,10 +207,10 @@ fn columns(columns: &Value, path: &Path<'_>, errors: &mut Errors) {
 fn selectable(version: &Value, path: &Path<'_>, errors: &mut Errors) {
     let fields = list(&version["selectableFields"]);
     if fields.len() > SELECTABLE_FIELDS {
-        return errors.push(FieldError::too_many(path, fields.len(), SELECTABLE_FIELDS));
+        return errors.too_many(path, fields.len(), SELECTABLE_FIELDS);
     }
     if !fields.is_empty() && schema(version).is_null() {
-        return errors.push(FieldError::invalid(path, "", "needs a schema"));
+        return errors.invalid(path, "", "needs a schema");
     }
     for (index, field) in fields.iter().enumerate() {
         let item = path.index(index);
@@ -231,7 +219,7 @@ fn selectable(version: &Value, path: &Path<'_>, errors: &mut Errors) {
             continue;
         };
         if fields[..index].contains(field) {
-            errors.push(FieldError::duplicate(&path, given));
+            errors.duplicate(&path, given);
         }
         let detail = match resolve(schema(version), given).filter(|_| !given.contains('[')) {
             _ if given.starts_with(".metadata.") => "must not point to fields in metadata",
@@ -241,6 +229,6 @@ fn selectable(version: &Value, path: &Path<'_>, errors: &mut Errors) {
             }
             Some(_) => "must point to a field of type string, boolean or integer",
         };
-        errors.push(FieldError::invalid(&path, given, detail));
+        errors.invalid(&path, given, detail);
     }
 }

@@ -1,6 +1,6 @@
 //! A value of an object together with its path, and the checks that many fields share.
 
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -61,7 +61,7 @@ impl<'a> Cursor<'a> {
     /// Whether it is set. If not, that is an error.
     pub(super) fn require(&self, errors: &mut Errors) -> bool {
         if !self.is_set() {
-            errors.push(FieldError::required(&self.path(), ""));
+            errors.required(&self.path(), "");
         }
         self.is_set()
     }
@@ -75,9 +75,9 @@ impl<'a> Cursor<'a> {
     pub(super) fn require_one_of(&self, choices: &[&str], errors: &mut Errors) {
         if !self.is_set() {
             let detail = format!("must specify one of {}", choices.join(", "));
-            errors.push(FieldError::required(&self.path(), &detail));
+            errors.required(&self.path(), &detail);
         } else if !choices.contains(&self.text()) {
-            errors.push(FieldError::not_supported(&self.path(), self.value, choices));
+            errors.not_supported(&self.path(), self.value, choices);
         }
     }
 
@@ -92,7 +92,7 @@ impl<'a> Cursor<'a> {
         for item in self.items() {
             let item = key.map(|key| item.at(key)).unwrap_or(item);
             if item.is_set() && !seen.insert(item.text()) {
-                errors.push(FieldError::duplicate(&item.path(), item.value));
+                errors.duplicate(&item.path(), item.value);
             }
         }
     }

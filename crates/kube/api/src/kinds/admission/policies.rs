@@ -1,6 +1,7 @@
 //! The specs of admission policies and of their bindings.
 
 use super::{Cursor, Phase, fill, matching};
+use crate::internal::checks::Checks as _;
 use crate::jsonpath::Template;
 use crate::limits::AUDIT_ANNOTATIONS;
 use crate::validation::{Errors, FieldError, format};
@@ -96,10 +97,9 @@ pub(super) fn validate_binding(spec: &Cursor<'_>, phase: Phase, errors: &mut Err
     if params.is_set() {
         let (name, selector) = (params.at("name"), params.at("selector"));
         match (name.is_set(), selector.is_set()) {
-            (false, false) => errors.push(FieldError::required(
-                &params.path(),
-                "one of name or selector must be specified",
-            )),
+            (false, false) => {
+                errors.required(&params.path(), "one of name or selector must be specified")
+            }
             (true, true) => errors.extend([name, selector].map(|field| {
                 FieldError::forbidden(&field.path(), "name and selector are mutually exclusive")
             })),
@@ -185,7 +185,7 @@ fn validations(spec: &Cursor<'_>, errors: &mut Errors) {
         );
         let value = annotation.at("valueExpression");
         if value.require(errors) && value.text().trim().len() > AUDIT_EXPRESSION_BYTES {
-            errors.push(FieldError::too_long(&value.path(), AUDIT_EXPRESSION_BYTES));
+            errors.too_long(&value.path(), AUDIT_EXPRESSION_BYTES);
         }
     }
 }
@@ -199,11 +199,7 @@ fn no_deletions(matching: &Cursor<'_>, errors: &mut Errors) {
         .any(|rule| rule.at("operations").has("DELETE"))
     {
         let choices = ["*", "CONNECT", "CREATE", "UPDATE"];
-        errors.push(FieldError::not_supported(
-            &rules.at("operations").path(),
-            "DELETE",
-            &choices,
-        ));
+        errors.not_supported(&rules.at("operations").path(), "DELETE", &choices);
     }
 }
 

@@ -1,7 +1,8 @@
 //! The webhooks of a MutatingWebhookConfiguration or a ValidatingWebhookConfiguration.
 
 use super::{Cursor, Phase, fill, matching};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path, format};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -10,16 +11,13 @@ pub fn client_config(config: &Value, path: &Path<'_>, errors: &mut Errors) {
     let config = Cursor::new(config, path.to_string());
     let (url, service) = (config.at("url"), config.at("service"));
     if url.value.is_null() == service.value.is_null() {
-        errors.push(FieldError::required(
-            path,
-            "exactly one of url or service is required",
-        ));
+        errors.required(path, "exactly one of url or service is required");
     } else if service.is_set() {
         // Kubernetes swaps these two paths, so the detail names the right one.
         for (field, reported) in [("namespace", "name"), ("name", "namespace")] {
             if !service.at(field).is_set() {
                 let detail = format!("the service has no `{field}`");
-                errors.push(FieldError::required(&service.at(reported).path(), &detail));
+                errors.required(&service.at(reported).path(), &detail);
             }
         }
         let (port, path) = (service.at("port"), service.at("path"));

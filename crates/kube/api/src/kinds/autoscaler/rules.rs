@@ -1,6 +1,6 @@
 //! What an autoscaler may ask for.
 
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::pod::resources::{self, amount};
 use crate::quantity::Quantity;
 use crate::validation::{Errors, FieldError, Path, format};
@@ -35,15 +35,12 @@ pub(super) fn validate(spec: &HorizontalPodAutoscalerSpec, errors: &mut Errors) 
     );
     let field = path.child("maxReplicas");
     match most {
-        0 => errors.push(FieldError::required(
-            &field,
-            "must be set and greater than 0",
-        )),
+        0 => errors.required(&field, "must be set and greater than 0"),
         _ => within(most, POSITIVE, &field, errors),
     }
     if most < least {
         let detail = "must be greater than or equal to `minReplicas`";
-        errors.push(FieldError::invalid(&field, most, detail));
+        errors.invalid(&field, most, detail);
     }
     let (target, field) = (&spec.scale_target_ref, path.child("scaleTargetRef"));
     reference(target, &field, errors);
@@ -52,11 +49,7 @@ pub(super) fn validate(spec: &HorizontalPodAutoscalerSpec, errors: &mut Errors) 
         && target.kind != "ReplicationController"
     {
         let detail = "apiVersion must specify API group";
-        errors.push(FieldError::invalid(
-            &field.child("apiVersion"),
-            version,
-            detail,
-        ));
+        errors.invalid(&field.child("apiVersion"), version, detail);
     }
     let (metrics, field) = (
         spec.metrics.as_deref().unwrap_or_default(),
@@ -68,7 +61,7 @@ pub(super) fn validate(spec: &HorizontalPodAutoscalerSpec, errors: &mut Errors) 
     if least == 0 && needs_pods {
         let detail = "must specify at least one Object or External metric to support scaling to \
                       zero replicas";
-        errors.push(FieldError::forbidden(&field, detail));
+        errors.forbidden(&field, detail);
     }
     let Some(behavior) = &spec.behavior else {
         return;
@@ -89,7 +82,7 @@ fn within(value: i32, range: RangeInclusive<i32>, field: &Path<'_>, errors: &mut
         (_, most) if value > most => format!("must be less than or equal to {most}"),
         _ => return,
     };
-    errors.push(FieldError::invalid(field, value, detail));
+    errors.invalid(field, value, detail);
 }
 
 fn segment(text: &str, field: &Path<'_>, errors: &mut Errors) {
@@ -108,12 +101,12 @@ fn metric(metric: &MetricSpec, path: &Path<'_>, errors: &mut Errors) {
     };
     if super::sources(metric).all(|(field, ..)| field != expected) {
         let detail = "must populate information for the given metric source";
-        return errors.push(FieldError::required(&path.child(expected), detail));
+        return errors.required(&path.child(expected), detail);
     }
     let others = super::sources(metric).filter(|(field, ..)| *field != expected);
     for (field, ..) in others {
         let detail = "must populate the given metric source only";
-        errors.push(FieldError::forbidden(&path.child(field), detail));
+        errors.forbidden(&path.child(field), detail);
     }
     // Kubernetes checks the first source, whichever the type names.
     let Some((field, name, given)) = super::sources(metric).next() else {
@@ -139,7 +132,7 @@ fn metric(metric: &MetricSpec, path: &Path<'_>, errors: &mut Errors) {
         segment(name, &path.child("metric.name"), errors);
     } else if name.is_empty() {
         let detail = "must specify a resource name";
-        errors.push(FieldError::required(&path.child("name"), detail));
+        errors.required(&path.child("name"), detail);
     }
     target(given, field, &path.child("target"), errors);
 }
@@ -147,11 +140,7 @@ fn metric(metric: &MetricSpec, path: &Path<'_>, errors: &mut Errors) {
 fn target(target: &MetricTarget, source: &str, path: &Path<'_>, errors: &mut Errors) {
     if !["Utilization", "Value", "AverageValue"].contains(&target.type_.as_str()) {
         let detail = "must be either Utilization, Value, or AverageValue";
-        errors.push(FieldError::invalid(
-            &path.child("type"),
-            &target.type_,
-            detail,
-        ));
+        errors.invalid(&path.child("type"), &target.type_, detail);
     }
     for (name, value) in [
         ("value", &target.value),
@@ -161,11 +150,7 @@ fn target(target: &MetricTarget, source: &str, path: &Path<'_>, errors: &mut Err
             .as_ref()
             .is_some_and(|value| amount(value) <= Quantity::ZERO)
         {
-            errors.push(FieldError::invalid(
-                &path.child(name),
-                value,
-                "must be positive",
-            ));
+            errors.invalid(&path.child(name), value, "must be positive");
         }
     }
     let (average, utilization) = (path.child("averageValue"), path.child("averageUtilization"));
@@ -228,10 +213,6 @@ fn scaling(rules: &HPAScalingRules, path: &Path<'_>, errors: &mut Errors) {
         .filter(|it| amount(it).is_negative())
     {
         let detail = "must be greater than or equal to 0";
-        errors.push(FieldError::invalid(
-            &path.child("tolerance"),
-            tolerance,
-            detail,
-        ));
+        errors.invalid(&path.child("tolerance"), tolerance, detail);
     }
 }

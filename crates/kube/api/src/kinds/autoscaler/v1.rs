@@ -2,10 +2,11 @@
 //! utilisation of processors. Annotations carry the rest, so a client of `v1` loses nothing.
 
 use super::Autoscalers;
+use crate::internal::checks::Checks as _;
 use crate::kind::{Descriptor, Form, Part};
 use crate::kinds::reader;
 use crate::kinds::typed::Definition;
-use crate::validation::{Errors, FieldError, Path};
+use crate::validation::{Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v1::HorizontalPodAutoscaler as Autoscaler;
 use k8s_openapi::api::autoscaling::v2;
@@ -126,11 +127,7 @@ fn check(
 ) {
     match stored(object) {
         Ok(stored) => rule(&stored, errors),
-        Err(error) => errors.push(FieldError::invalid(
-            &Path::new("metadata.annotations"),
-            PREFIX,
-            error,
-        )),
+        Err(error) => errors.invalid(&Path::new("metadata.annotations"), PREFIX, error),
     }
 }
 

@@ -1,9 +1,10 @@
 //! The amounts of a slice: capacities with their request policies, and counters.
 
 use super::rules::{self, ENTRIES};
+use crate::internal::checks::Checks as _;
 use crate::kinds::pod::resources::amount;
 use crate::quantity::Quantity;
-use crate::validation::{Errors, FieldError, Path};
+use crate::validation::{Errors, Path};
 use k8s_openapi::api::resource::v1::{CapacityRequestPolicyRange, Counter, DeviceCapacity};
 use k8s_openapi::apimachinery::pkg::api::resource;
 use std::collections::BTreeMap;
@@ -21,11 +22,11 @@ pub(super) fn default(value: &mut resource::Quantity) {
 pub(super) fn counters(all: &BTreeMap<String, Counter>, parent: &Path<'_>, errors: &mut Errors) {
     let path = parent.child("counters");
     match all.len() {
-        0 => errors.push(FieldError::required(&path, "")),
+        0 => errors.required(&path, ""),
         1..=ENTRIES => all
             .keys()
             .for_each(|name| rules::label(name, &path, errors)),
-        count => errors.push(FieldError::too_many(&path, count, ENTRIES)),
+        count => errors.too_many(&path, count, ENTRIES),
     }
 }
 
@@ -41,16 +42,12 @@ pub(super) fn validate(
     let (path, whole) = (parent.child("requestPolicy"), amount(&capacity.value));
     let usual = policy.default.as_ref().map(amount);
     match (&policy.valid_values, &policy.valid_range, usual) {
-        _ if !is_shared => errors.push(FieldError::forbidden(
-            &path,
-            "needs allowMultipleAllocations",
-        )),
+        _ if !is_shared => errors.forbidden(&path, "needs allowMultipleAllocations"),
         (None, None, _) => {}
-        (Some(_), Some(_), _) => errors.push(FieldError::forbidden(
-            &path,
-            "set `validValues` or `validRange`, not both",
-        )),
-        (_, _, None) => errors.push(FieldError::required(&path.child("default"), "")),
+        (Some(_), Some(_), _) => {
+            errors.forbidden(&path, "set `validValues` or `validRange`, not both")
+        }
+        (_, _, None) => errors.required(&path.child("default"), ""),
         (Some(all), None, Some(usual)) => {
             values(all, usual, whole, &path.child("validValues"), errors)
         }
@@ -71,11 +68,11 @@ fn values(
         if last.replace(value.units()) >= Some(value.units()) || value > whole {
             let detail =
                 "must be above the value before it in whole units, and within the capacity";
-            errors.push(FieldError::invalid(path, it, detail));
+            errors.invalid(path, it, detail);
         }
     });
     if all.iter().all(|it| amount(it) != usual) {
-        errors.push(FieldError::invalid(path, all, "must include the default"));
+        errors.invalid(path, all, "must include the default");
     }
 }
 
@@ -87,14 +84,10 @@ fn range(
     errors: &mut Errors,
 ) {
     if range.min.0.is_empty() {
-        return errors.push(FieldError::required(&path.child("min"), ""));
+        return errors.required(&path.child("min"), "");
     }
     let mut refuse = |field: &str, value: Quantity, detail: &str| {
-        errors.push(FieldError::invalid(
-            &path.child(field),
-            value.to_string(),
-            detail,
-        ));
+        errors.invalid(&path.child(field), value.to_string(), detail);
     };
     let (min, max) = (amount(&range.min), range.max.as_ref().map(amount));
     if min > whole.min(usual) {

@@ -2,12 +2,12 @@
 
 use super::{requests, rules};
 use crate::device_claim::{allocation, consumers, results};
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::conditions;
 use crate::kinds::pod::placement::required_nodes;
 use crate::kinds::storage::driver_name;
 use crate::limits::{CLAIM_CONFIGS, CLAIM_CONSUMERS, CLAIM_DEVICES};
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, Path};
 use k8s_openapi::api::resource::v1::{
     AllocatedDeviceStatus, AllocationResult, NetworkDeviceData, ResourceClaim, ResourceClaimSpec,
 };
@@ -41,31 +41,27 @@ pub(super) fn validate(new: &ResourceClaim, old: &ResourceClaim, errors: &mut Er
                 ("uid", &it.uid),
             ] {
                 if value.is_empty() {
-                    errors.push(FieldError::required(&path.child(name), ""));
+                    errors.required(&path.child(name), "");
                 }
             }
             it.uid.clone()
         },
     );
     if !all.is_empty() && allocation(new).is_none() {
-        errors.push(FieldError::forbidden(&field, "needs status.allocation"));
+        errors.forbidden(&field, "needs status.allocation");
     } else if old.metadata.deletion_timestamp.is_some()
         && all.iter().any(|it| !consumers(old).contains(it))
     {
-        errors.push(FieldError::forbidden(
+        errors.forbidden(
             &field,
             "a claim that is being deleted takes no new consumers",
-        ));
+        );
     }
     let all = new.status.as_ref().and_then(|it| it.devices.as_deref());
     let field = Path::new("status.devices");
     rules::set(all, usize::MAX, &field, errors, |it, path, errors| {
         if !has(allocation(new), it) {
-            errors.push(FieldError::invalid(
-                path,
-                &it.device,
-                "is not allocated to this claim",
-            ));
+            errors.invalid(path, &it.device, "is not allocated to this claim");
         }
         report(it, path, errors);
         (
@@ -143,11 +139,11 @@ fn identity(
                 .all(|it| matches!(it, '0'..='9' | 'a'..='f' | '-'))
     };
     if let Some(share) = share.filter(|it| !is_uuid(it)) {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &path.child("shareID"),
             share,
             "must be a UUID in lower case",
-        ));
+        );
     }
 }
 
@@ -191,7 +187,7 @@ fn network(data: &NetworkDeviceData, path: &Path<'_>, errors: &mut Errors) {
         {
             let detail =
                 "must be an address with a prefix length in canonical form, such as 10.9.8.7/24";
-            errors.push(FieldError::invalid(path, text, detail));
+            errors.invalid(path, text, detail);
         }
         text.clone()
     });

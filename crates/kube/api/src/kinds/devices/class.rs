@@ -1,11 +1,12 @@
 //! DeviceClass: the selectors and the configuration that all requests for it share.
 
 use super::rules::{self, ENTRIES};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor};
 use crate::kinds::duration::age;
 use crate::kinds::pod::resources::is_extended;
 use crate::kinds::typed::Definition;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::resource::v1::DeviceClass;
 use serde_json::Value;
@@ -35,11 +36,7 @@ impl Definition for Classes {
                 && format::qualified_name(&format!("requests.{name}")).is_empty())
         {
             let detail = "must name an extended resource, such as example.com/gpu";
-            errors.push(FieldError::invalid(
-                &path.child("extendedResourceName"),
-                name,
-                detail,
-            ));
+            errors.invalid(&path.child("extendedResourceName"), name, detail);
         }
     }
 

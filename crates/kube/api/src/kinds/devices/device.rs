@@ -2,9 +2,9 @@
 
 use super::capacity;
 use super::rules::{self, EFFECTS, ENTRIES};
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::pod::placement::required_nodes;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::NodeSelector;
 use k8s_openapi::api::resource::v1::{Device, DeviceAttribute, DeviceTaint};
 
@@ -34,11 +34,7 @@ impl Nodes<'_> {
         ];
         for &(field, flag) in self.flags {
             if flag == Some(false) {
-                errors.push(FieldError::invalid(
-                    &path.child(field),
-                    false,
-                    "must be true or unset",
-                ));
+                errors.invalid(&path.child(field), false, "must be true or unset");
             }
             ways.push((field, flag == Some(true)));
         }
@@ -70,7 +66,7 @@ pub(super) fn validate(device: &Device, selects_nodes: bool, path: &Path<'_>, er
     let count = attributes.clone().count() + capacities.clone().count();
     if count > ENTRIES {
         let detail = format!("may have {ENTRIES} attributes and capacities together");
-        return errors.push(FieldError::invalid(path, count, detail));
+        return errors.invalid(path, count, detail);
     }
     let field = path.child("attributes");
     for (name, it) in attributes {
@@ -101,7 +97,7 @@ pub(super) fn validate(device: &Device, selects_nodes: bool, path: &Path<'_>, er
         nodes.validate(path, errors);
     } else if nodes.name.is_some() || nodes.selector.is_some() || device.all_nodes.is_some() {
         let detail = "a device selects nodes only with spec.perDeviceNodeSelection";
-        errors.push(FieldError::invalid(path, &device.name, detail));
+        errors.invalid(path, &device.name, detail);
     }
     let failed = device.binding_failure_conditions.as_deref();
     rules::binding_conditions(device.binding_conditions.as_deref(), failed, path, errors);
@@ -116,7 +112,7 @@ fn attribute(it: &DeviceAttribute, path: &Path<'_>, errors: &mut Errors) {
     ];
     if given.into_iter().filter(|it| *it).count() != 1 {
         let detail = "set exactly one of `bool`, `int`, `string`, `version`";
-        errors.push(FieldError::invalid(path, it, detail));
+        errors.invalid(path, it, detail);
     }
     rules::length(
         it.string.as_deref(),
@@ -127,11 +123,7 @@ fn attribute(it: &DeviceAttribute, path: &Path<'_>, errors: &mut Errors) {
     let (version, field) = (it.version.as_deref(), path.child("version"));
     rules::length(version, VALUE_BYTES, &field, errors);
     if version.is_some_and(|it| !is_semantic_version(it)) {
-        errors.push(FieldError::invalid(
-            &field,
-            version,
-            "must be a semantic version, such as 1.2.3",
-        ));
+        errors.invalid(&field, version, "must be a semantic version, such as 1.2.3");
     }
 }
 

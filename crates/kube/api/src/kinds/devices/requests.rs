@@ -2,7 +2,7 @@
 
 use super::rules::{self, EFFECTS, ENTRIES};
 use crate::device_claim::{alternatives, requests};
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::resource::v1::{
     DeviceRequest, DeviceToleration, ExactDeviceRequest, ResourceClaimSpec,
@@ -53,12 +53,12 @@ pub(super) fn validate(spec: &ResourceClaimSpec, path: &Path<'_>, errors: &mut E
             (None, Some(name)) => (path.child("distinctAttribute"), name),
             (None, None) => {
                 let detail = "set `matchAttribute` or `distinctAttribute`";
-                return errors.push(FieldError::required(path, detail));
+                return errors.required(path, detail);
             }
         };
         rules::attribute_name(name, &field, errors);
         if !name.contains('/') {
-            errors.push(FieldError::invalid(&field, name, "must be DOMAIN/NAME"));
+            errors.invalid(&field, name, "must be DOMAIN/NAME");
         }
     });
     let (all, field) = (devices.config.as_deref(), path.child("config"));
@@ -100,7 +100,7 @@ pub(super) fn reference(
     };
     if !requests(spec).iter().any(is_meant) {
         let detail = "must name a request of the claim, as REQUEST or REQUEST/SUBREQUEST";
-        errors.push(FieldError::invalid(path, name, detail));
+        errors.invalid(path, name, detail);
     }
 }
 
@@ -164,11 +164,9 @@ fn toleration(it: &DeviceToleration, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("value");
     match (it.operator.as_deref(), &it.value) {
         (Some("Equal"), Some(value)) => errors.check_format(&field, value, format::label_value),
-        (Some("Exists"), Some(value)) => errors.push(FieldError::invalid(
-            &field,
-            value,
-            "must be empty with `Exists`",
-        )),
+        (Some("Exists"), Some(value)) => {
+            errors.invalid(&field, value, "must be empty with `Exists`")
+        }
         (operator, _) => {
             errors.check_optional_choice(&path.child("operator"), operator, &["Equal", "Exists"])
         }

@@ -1,6 +1,6 @@
 //! The rules that several kinds of the group share.
 
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::storage::driver_name;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::resource::v1::{DeviceSelector, OpaqueDeviceConfiguration};
@@ -26,7 +26,7 @@ pub(super) fn list<T>(
 ) {
     let items = items.unwrap_or_default();
     if items.len() > most {
-        return errors.push(FieldError::too_many(path, items.len(), most));
+        return errors.too_many(path, items.len(), most);
     }
     for (index, item) in items.iter().enumerate() {
         check(item, &path.index(index), errors);
@@ -44,7 +44,7 @@ pub(super) fn set<T, K: Ord + Serialize>(
     let mut seen = BTreeSet::new();
     list(items, most, path, errors, |item, path, errors| {
         if let Some(key) = seen.replace(check(item, path, errors)) {
-            errors.push(FieldError::duplicate(path, key));
+            errors.duplicate(path, key);
         }
     });
 }
@@ -55,7 +55,7 @@ pub(super) fn label(name: &str, path: &Path<'_>, errors: &mut Errors) {
 
 pub(super) fn length(text: Option<&str>, most: usize, path: &Path<'_>, errors: &mut Errors) {
     if text.is_some_and(|it| it.len() > most) {
-        errors.push(FieldError::too_long(path, most));
+        errors.too_long(path, most);
     }
 }
 
@@ -75,9 +75,9 @@ pub(super) fn one_of(fields: &[(&str, bool)], path: &Path<'_>, errors: &mut Erro
 
 pub(super) fn pool_name(name: &str, path: &Path<'_>, errors: &mut Errors) {
     if name.is_empty() {
-        errors.push(FieldError::required(path, ""));
+        errors.required(path, "");
     } else if name.len() > format::SUBDOMAIN_BYTES {
-        errors.push(FieldError::too_long(path, format::SUBDOMAIN_BYTES));
+        errors.too_long(path, format::SUBDOMAIN_BYTES);
     } else {
         for part in name.split('/') {
             errors.check_format(path, part, format::dns_subdomain);
@@ -101,7 +101,7 @@ pub(super) fn attribute_name(name: &str, path: &Path<'_>, errors: &mut Errors) {
         || identifier.contains(|it: char| !it.is_ascii_alphanumeric() && it != '_')
     {
         let detail = "must have only letters, digits and '_', and not start with a digit";
-        errors.push(FieldError::invalid(path, identifier, detail));
+        errors.invalid(path, identifier, detail);
     }
 }
 
@@ -120,7 +120,7 @@ pub(super) fn selectors(all: Option<&[DeviceSelector]>, parent: &Path<'_>, error
                     &path.child("expression"),
                     errors,
                 ),
-                None => errors.push(FieldError::required(&path, "")),
+                None => errors.required(&path, ""),
             }
         },
     );
@@ -133,7 +133,7 @@ pub(super) fn opaque(
 ) {
     let path = parent.child("opaque");
     let Some(config) = config else {
-        return errors.push(FieldError::required(&path, ""));
+        return errors.required(&path, "");
     };
     driver_name(&config.driver, &path.child("driver"), errors);
     driver_data(&config.parameters.0, &path.child("parameters"), errors);
@@ -141,9 +141,9 @@ pub(super) fn opaque(
 
 pub(super) fn driver_data(data: &Value, path: &Path<'_>, errors: &mut Errors) {
     match data {
-        Value::Null => errors.push(FieldError::required(path, "")),
+        Value::Null => errors.required(path, ""),
         Value::Object(_) => length(Some(&data.to_string()), TEXT_BYTES, path, errors),
-        _ => errors.push(FieldError::invalid(path, data, "must be a JSON object")),
+        _ => errors.invalid(path, data, "must be a JSON object"),
     }
 }
 
@@ -160,7 +160,7 @@ pub(super) fn binding_conditions(
         let path = parent.child(field);
         if own.is_none() && ready.or(failed).is_some() {
             let detail = "set both bindingConditions and bindingFailureConditions, or neither";
-            errors.push(FieldError::invalid(&path, own, detail));
+            errors.invalid(&path, own, detail);
         }
         set(
             own,
@@ -170,11 +170,7 @@ pub(super) fn binding_conditions(
             |name, path, errors| {
                 errors.check_format(path, name, format::qualified_name);
                 if taken.is_some_and(|it| it.contains(name)) {
-                    errors.push(FieldError::invalid(
-                        path,
-                        name,
-                        "is also in bindingConditions",
-                    ));
+                    errors.invalid(path, name, "is also in bindingConditions");
                 }
                 name.clone()
             },

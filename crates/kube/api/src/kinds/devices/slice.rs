@@ -2,11 +2,12 @@
 
 use super::device::{self, Nodes};
 use super::{capacity, rules};
+use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
 use crate::kinds::duration::age;
 use crate::kinds::storage::driver_name;
 use crate::kinds::typed::{Definition, selectable};
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::resource::v1::{Device, ResourceSlice};
 use serde_json::Value;
@@ -63,11 +64,7 @@ impl Definition for Slices {
             path.child("pool.resourceSliceCount"),
         );
         if count <= 0 {
-            errors.push(FieldError::invalid(
-                &field,
-                count,
-                "must be greater than zero",
-            ));
+            errors.invalid(&field, count, "must be greater than zero");
         }
         let per_device = spec.per_device_node_selection;
         let nodes = Nodes {
@@ -82,11 +79,11 @@ impl Definition for Slices {
         let terms = nodes.selector.map(|it| &it.node_selector_terms);
         if terms.is_some_and(|it| it.len() != 1) {
             let field = path.child("nodeSelector.nodeSelectorTerms");
-            errors.push(FieldError::invalid(&field, terms, "must have one term"));
+            errors.invalid(&field, terms, "must have one term");
         }
         if spec.shared_counters.is_some() && spec.devices.is_some() {
             let detail = "put `sharedCounters` and `devices` into separate slices";
-            errors.push(FieldError::invalid(&path, "", detail));
+            errors.invalid(&path, "", detail);
         }
         let is_large = |it: &Device| it.taints.is_some() || it.consumes_counters.is_some();
         let most = if spec.devices.iter().flatten().any(is_large) {

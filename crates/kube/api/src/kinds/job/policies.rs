@@ -2,10 +2,10 @@
 
 use super::spec::NEEDS_INDEXES;
 use crate::batch::{self, Indexes};
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::workload;
 use crate::limits::{JOB_EXIT_CODES, JOB_INDEXES_BYTES, JOB_RULES};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::batch::v1::{
     JobSpec, PodFailurePolicyOnExitCodesRequirement, PodFailurePolicyRule, SuccessPolicyRule,
 };
@@ -21,12 +21,9 @@ pub(super) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
         let field = path.child("successPolicy");
         let rules = field.child("rules");
         if !batch::is_indexed(spec) {
-            errors.push(FieldError::invalid(&field, policy, NEEDS_INDEXES));
+            errors.invalid(&field, policy, NEEDS_INDEXES);
         } else if policy.rules.is_empty() {
-            errors.push(FieldError::required(
-                &rules,
-                "a successPolicy needs at least one rule",
-            ));
+            errors.required(&rules, "a successPolicy needs at least one rule");
         } else if let Some(completions) = spec.completions {
             for (index, rule) in limited(&policy.rules, JOB_RULES, &rules, errors) {
                 success_rule(rule, completions, &rules.index(index), errors);
@@ -65,11 +62,11 @@ fn failure_rule(spec: &JobSpec, rule: &PodFailurePolicyRule, path: &Path<'_>, er
         errors,
     );
     if rule.action == "FailIndex" && spec.backoff_limit_per_index.is_none() {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &field,
             &rule.action,
             "requires the backoffLimitPerIndex to be set",
-        ));
+        );
     }
     if let Some(codes) = &rule.on_exit_codes {
         exit_codes(spec, codes, &path.child("onExitCodes"), errors);
@@ -87,11 +84,11 @@ fn failure_rule(spec: &JobSpec, rule: &PodFailurePolicyRule, path: &Path<'_>, er
         );
     }
     if rule.on_exit_codes.is_none() == patterns.is_empty() {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             path,
             rule,
             "needs exactly one of onExitCodes and onPodConditions",
-        ));
+        );
     }
 }
 
@@ -111,34 +108,26 @@ fn exit_codes(
         let mut containers = pod.init_containers.iter().flatten().chain(&pod.containers);
         if !containers.any(|container| container.name == *name) {
             let detail = "must be one of the container or initContainer names in the pod template";
-            errors.push(FieldError::invalid(
-                &path.child("containerName"),
-                name,
-                detail,
-            ));
+            errors.invalid(&path.child("containerName"), name, detail);
         }
     }
     let (field, values) = (path.child("values"), &codes.values);
     for (index, code) in limited(values, JOB_EXIT_CODES, &field, errors) {
         if *code == 0 && codes.operator == "In" {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &field.index(index),
                 code,
                 "must not be 0 for the In operator",
-            ));
+            );
         }
         if values[..index].contains(code) {
-            errors.push(FieldError::duplicate(&field.index(index), code));
+            errors.duplicate(&field.index(index), code);
         }
     }
     if values.is_empty() {
-        errors.push(FieldError::invalid(
-            &field,
-            values,
-            "at least one value is required",
-        ));
+        errors.invalid(&field, values, "at least one value is required");
     } else if !values.is_sorted() {
-        errors.push(FieldError::invalid(&field, values, "must be ordered"));
+        errors.invalid(&field, values, "must be ordered");
     }
 }
 
@@ -146,19 +135,16 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
     let mut most = completions;
     let field = path.child("succeededIndexes");
     match &rule.succeeded_indexes {
-        None if rule.succeeded_count.is_none() => errors.push(FieldError::required(
-            path,
-            "needs succeededCount or succeededIndexes",
-        )),
-        None => {}
-        Some(text) if text.len() > JOB_INDEXES_BYTES => {
-            errors.push(FieldError::too_long(&field, JOB_INDEXES_BYTES))
+        None if rule.succeeded_count.is_none() => {
+            errors.required(path, "needs succeededCount or succeededIndexes")
         }
+        None => {}
+        Some(text) if text.len() > JOB_INDEXES_BYTES => errors.too_long(&field, JOB_INDEXES_BYTES),
         Some(text) => match Indexes::parse(text, completions) {
             Ok(indexes) => most = indexes.count(),
             Err(why) => {
                 most = 0;
-                errors.push(FieldError::invalid(&field, text, why));
+                errors.invalid(&field, text, why);
             }
         },
     }
@@ -167,10 +153,6 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
         .filter(|count| !(0..=most).contains(count))
     {
         let detail = format!("must be from 0 to {most}, the number of indexes that count");
-        errors.push(FieldError::invalid(
-            &path.child("succeededCount"),
-            count,
-            detail,
-        ));
+        errors.invalid(&path.child("succeededCount"), count, detail);
     }
 }

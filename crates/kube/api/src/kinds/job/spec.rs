@@ -2,10 +2,10 @@
 
 use super::policies;
 use crate::batch;
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::{pod, workload};
 use crate::limits::{JOB_INDEXES, JOB_INDEXES_OF_LARGE};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::batch::v1::JobSpec;
 
 pub(super) const NEEDS_INDEXES: &str = "requires indexed completion mode";
@@ -51,10 +51,10 @@ pub(in crate::kinds) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut E
     ];
     workload::non_negative(path, &per_index, errors);
     if spec.max_failed_indexes.is_some() && spec.backoff_limit_per_index.is_none() {
-        errors.push(FieldError::required(
+        errors.required(
             &path.child("backoffLimitPerIndex"),
             "when maxFailedIndexes is specified",
-        ));
+        );
     }
     if let Some(manager) = &spec.managed_by {
         managed_by(manager, &path.child("managedBy"), errors);
@@ -69,7 +69,7 @@ pub(in crate::kinds) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut E
         indexed(spec, path, errors);
     } else if matches!(spec.completion_mode.as_deref(), None | Some("NonIndexed")) {
         for (name, value) in per_index.iter().filter(|(_, value)| value.is_some()) {
-            errors.push(FieldError::invalid(&path.child(name), value, NEEDS_INDEXES));
+            errors.invalid(&path.child(name), value, NEEDS_INDEXES);
         }
     }
     policies::validate(spec, path, errors);
@@ -84,18 +84,15 @@ fn managed_by(manager: &str, field: &Path<'_>, errors: &mut Errors) {
 
 fn indexed(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     let Some(completions) = spec.completions else {
-        return errors.push(FieldError::required(
+        return errors.required(
             &path.child("completions"),
             "when completion mode is Indexed",
-        ));
+        );
     };
     let is_large = completions > JOB_INDEXES && spec.backoff_limit_per_index.is_some();
     if is_large && spec.max_failed_indexes.is_none() {
         let detail = format!("must be specified when completions is above {JOB_INDEXES}");
-        errors.push(FieldError::required(
-            &path.child("maxFailedIndexes"),
-            &detail,
-        ));
+        errors.required(&path.child("maxFailedIndexes"), &detail);
     }
     let most = if is_large {
         JOB_INDEXES_OF_LARGE
@@ -112,7 +109,7 @@ fn indexed(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     ] {
         if value > Some(most) {
             let detail = format!("must be less than or equal to {most} with {completions} indexes");
-            errors.push(FieldError::invalid(&path.child(name), value, detail));
+            errors.invalid(&path.child(name), value, detail);
         }
     }
 }
@@ -124,13 +121,10 @@ fn restart_policy(spec: &JobSpec, field: &Path<'_>, errors: &mut Errors) {
         .as_ref()
         .and_then(|pod| pod.restart_policy.as_deref())
     {
-        None | Some("Always") => errors.push(FieldError::required(
-            field,
-            "valid values: \"OnFailure\", \"Never\"",
-        )),
+        None | Some("Always") => errors.required(field, "valid values: \"OnFailure\", \"Never\""),
         Some(policy @ "OnFailure") if spec.pod_failure_policy.is_some() => {
             let detail = "only \"Never\" is supported when podFailurePolicy is specified";
-            errors.push(FieldError::invalid(field, policy, detail));
+            errors.invalid(field, policy, detail);
         }
         policy => workload::choice(policy, field, &["OnFailure", "Never"], errors),
     }

@@ -1,8 +1,9 @@
 //! The rules for a Job's status. They hold for every writer, so a Job that has finished stays so.
 
 use crate::batch::{self, Indexes, holds};
+use crate::internal::checks::Checks as _;
 use crate::kinds::workload;
-use crate::validation::{Errors, FieldError, Path, immutable};
+use crate::validation::{Errors, Path, immutable};
 use k8s_openapi::api::batch::v1::{JobSpec, JobStatus};
 use std::collections::BTreeSet;
 
@@ -25,19 +26,15 @@ pub(super) fn validate(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) 
     );
     for (name, count) in live {
         if count > Some(0) && batch::finished(status).is_some() {
-            errors.push(FieldError::invalid(
-                &PATH.child(name),
-                count,
-                "must be 0 for a finished job",
-            ));
+            errors.invalid(&PATH.child(name), count, "must be 0 for a finished job");
         }
     }
     if status.ready > status.active.or(Some(0)) {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &PATH.child("ready"),
             status.ready,
             "cannot set more ready pods than active",
-        ));
+        );
     }
     conditions(status, errors);
     uncounted(status, errors);
@@ -50,29 +47,26 @@ pub(super) fn validate(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) 
 fn finished(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) {
     let never_ran = spec.suspend == Some(true) && spec.completions == Some(0);
     if status.start_time.is_none() && !never_ran {
-        errors.push(FieldError::required(
-            &PATH.child("startTime"),
-            "for a finished job",
-        ));
+        errors.required(&PATH.child("startTime"), "for a finished job");
     }
     if let Some(pods) = &status.uncounted_terminated_pods
         && (pods.succeeded.is_some() || pods.failed.is_some())
     {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &PATH.child("uncountedTerminatedPods"),
             pods,
             "must be empty for a finished job",
-        ));
+        );
     }
 }
 
 fn indexes(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) {
     if status.failed_indexes.is_some() && spec.backoff_limit_per_index.is_none() {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &PATH.child("failedIndexes"),
             &status.failed_indexes,
             "needs spec.backoffLimitPerIndex",
-        ));
+        );
     }
     let completions = spec
         .completions
@@ -89,15 +83,15 @@ fn indexes(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) {
     ];
     let [completed, failed] = lists.map(|(name, text)| {
         Indexes::parse(text.as_deref().unwrap_or_default(), completions)
-            .map_err(|why| errors.push(FieldError::invalid(&PATH.child(name), text, why)))
+            .map_err(|why| errors.invalid(&PATH.child(name), text, why))
             .unwrap_or_default()
     });
     if completed.shared(&failed) > 0 {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &PATH.child("failedIndexes"),
             &status.failed_indexes,
             "overlaps completedIndexes",
-        ));
+        );
     }
 }
 
@@ -111,13 +105,9 @@ fn uncounted(status: &JobStatus, errors: &mut Errors) {
         let field = path.child(name);
         for (index, uid) in uids.iter().flatten().enumerate() {
             if uid.is_empty() {
-                errors.push(FieldError::invalid(
-                    &field.index(index),
-                    uid,
-                    "must not be empty",
-                ));
+                errors.invalid(&field.index(index), uid, "must not be empty");
             } else if !seen.insert(uid) {
-                errors.push(FieldError::duplicate(&field.index(index), uid));
+                errors.duplicate(&field.index(index), uid);
             }
         }
     }
@@ -129,11 +119,11 @@ fn conditions(status: &JobStatus, errors: &mut Errors) {
     for success in ["Complete", "SuccessCriteriaMet"] {
         for failure in ["Failed", "FailureTarget"] {
             if has(success) && has(failure) {
-                errors.push(FieldError::invalid(
+                errors.invalid(
                     &field,
                     failure,
                     format!("cannot be true together with {success}"),
-                ));
+                );
             }
         }
     }
@@ -142,27 +132,19 @@ fn conditions(status: &JobStatus, errors: &mut Errors) {
         ("Failed", "FailureTarget"),
     ] {
         if has(end) && !has(first) {
-            errors.push(FieldError::invalid(
-                &field,
-                end,
-                format!("needs the condition {first}=True"),
-            ));
+            errors.invalid(&field, end, format!("needs the condition {first}=True"));
         }
     }
 
     let field = PATH.child("completionTime");
     match &status.completion_time {
-        None if has("Complete") => errors.push(FieldError::required(&field, "for a Complete job")),
-        Some(time) if !has("Complete") => errors.push(FieldError::invalid(
-            &field,
-            time,
-            "needs the condition Complete=True",
-        )),
-        Some(time) if Some(time) < status.start_time.as_ref() => errors.push(FieldError::invalid(
-            &field,
-            time,
-            "must be equal to or after `startTime`",
-        )),
+        None if has("Complete") => errors.required(&field, "for a Complete job"),
+        Some(time) if !has("Complete") => {
+            errors.invalid(&field, time, "needs the condition Complete=True")
+        }
+        Some(time) if Some(time) < status.start_time.as_ref() => {
+            errors.invalid(&field, time, "must be equal to or after `startTime`")
+        }
         _ => {}
     }
 }
@@ -175,11 +157,11 @@ pub(super) fn validate_update(
 ) {
     for kind in ["Failed", "Complete", "FailureTarget", "SuccessCriteriaMet"] {
         if holds(old, kind).is_some() && holds(new, kind).is_none() {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &PATH.child("conditions"),
                 kind,
                 "cannot disable a terminal condition",
-            ));
+            );
         }
     }
     // An Indexed Job that shrinks loses the successes of its highest indexes.
@@ -193,11 +175,11 @@ pub(super) fn validate_update(
         ("succeeded", new.succeeded, kept),
     ] {
         if new.unwrap_or(0) < old.unwrap_or(0) {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &PATH.child(name),
                 new.unwrap_or(0),
                 "cannot decrease the counter",
-            ));
+            );
         }
     }
     if old.completion_time.is_some() && new.completion_time.is_some() {

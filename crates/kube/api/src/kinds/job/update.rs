@@ -1,7 +1,8 @@
 //! What may change in the spec of a Job.
 
 use crate::batch;
-use crate::validation::{Errors, FieldError, IMMUTABLE, Path, immutable};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, IMMUTABLE, Path, immutable};
 use k8s_openapi::api::batch::v1::{JobSpec, JobStatus};
 use k8s_openapi::api::core::v1::PodSpec;
 
@@ -11,11 +12,11 @@ pub(super) fn validate(new: &JobSpec, old: &JobSpec, status: &JobStatus, errors:
     if !batch::is_indexed(new) {
         immutable(errors, &field, &new.completions, &old.completions);
     } else if new.completions != old.completions && new.completions != new.parallelism {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &field,
             new.completions,
             "can only be modified in tandem with spec.parallelism",
-        ));
+        );
     }
     immutable(
         errors,
@@ -34,11 +35,7 @@ pub(super) fn validate(new: &JobSpec, old: &JobSpec, status: &JobStatus, errors:
             &old.template,
         );
     } else if fixed_part(new) != fixed_part(old) {
-        errors.push(FieldError::invalid(
-            &path.child("template.spec"),
-            &new.template.spec,
-            IMMUTABLE,
-        ));
+        errors.invalid(&path.child("template.spec"), &new.template.spec, IMMUTABLE);
     }
     immutable(
         errors,

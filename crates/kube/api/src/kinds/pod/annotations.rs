@@ -2,6 +2,7 @@
 
 use super::volumes;
 use crate::admission::MIRROR;
+use crate::internal::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{AppArmorProfile, Pod, PodSpec, SeccompProfile};
 use std::collections::{BTreeMap, BTreeSet};
@@ -52,7 +53,7 @@ pub(in crate::kinds) fn validate(
             let field = path.child(key);
             match seccomp(value) {
                 Some((_, file)) => volumes::descending(file.unwrap_or(""), &field, errors),
-                None => errors.push(FieldError::invalid(&field, value, PROFILES)),
+                None => errors.invalid(&field, value, PROFILES),
             }
         } else if let Some(container) = key.strip_prefix(APP_ARMOR) {
             if !names.contains(container) {
@@ -123,10 +124,7 @@ pub(super) fn validate_update(new: &Pod, old: &Pod, errors: &mut Errors) {
     for key in old.keys().chain(added) {
         if (key == MIRROR || key.starts_with(APP_ARMOR)) && new.get(key) != old.get(key) {
             let detail = "may not be added, changed or removed";
-            errors.push(FieldError::forbidden(
-                &Path::new("metadata.annotations").key(key),
-                detail,
-            ));
+            errors.forbidden(&Path::new("metadata.annotations").key(key), detail);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A pod's claims of devices (dynamic resource allocation), and where it refers to them.
 
-use crate::kinds::checks::Checks as _;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{Container, Pod, PodExtendedResourceClaimStatus, PodSpec};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,11 +11,11 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         let path = field.index(index);
         let (name, field) = (claim.name.as_str(), path.child("name"));
         if name.is_empty() {
-            errors.push(FieldError::required(&field, ""));
+            errors.required(&field, "");
         } else if names.insert(name) {
             errors.check_format(&field, name, format::dns_label);
         } else {
-            errors.push(FieldError::duplicate(&field, name));
+            errors.duplicate(&field, name);
         }
         let sources = [
             ("resourceClaimName", &claim.resource_claim_name),
@@ -26,7 +26,7 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         ];
         if sources[0].1.is_some() == sources[1].1.is_some() {
             let detail = "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`";
-            errors.push(FieldError::invalid(&path, claim, detail));
+            errors.invalid(&path, claim, detail);
         }
         for (field, name) in sources {
             if let Some(name) = name {
@@ -60,7 +60,7 @@ fn uses(container: &Container, known: &BTreeSet<&str>, field: &Path<'_>, errors:
     for (index, claim) in claims.enumerate() {
         let (path, name) = (field.index(index), claim.name.as_str());
         if name.is_empty() {
-            errors.push(FieldError::required(&path, ""));
+            errors.required(&path, "");
             continue;
         }
         let request = claim.request.as_deref();
@@ -70,10 +70,10 @@ fn uses(container: &Container, known: &BTreeSet<&str>, field: &Path<'_>, errors:
         // A claim without a request stands for all its requests.
         let overlaps = !named.insert(name) && (request.is_none() || taken.contains(&(name, None)));
         if !taken.insert((name, request)) || overlaps {
-            errors.push(FieldError::duplicate(&path, name));
+            errors.duplicate(&path, name);
         }
         if !known.contains(name) {
-            errors.push(FieldError::not_found(&path, name));
+            errors.not_found(&path, name);
         }
     }
 }
@@ -93,11 +93,7 @@ pub(super) fn validate_status(pod: &Pod, errors: &mut Errors) {
         let path = field.index(index);
         if !left.remove(&status.name) {
             let detail = "must match the name of an entry in `spec.resourceClaims`, once";
-            errors.push(FieldError::invalid(
-                &path.child("name"),
-                &status.name,
-                detail,
-            ));
+            errors.invalid(&path.child("name"), &status.name, detail);
         }
         if let Some(name) = &status.resource_claim_name {
             let field = path.child("resourceClaimName");
@@ -116,7 +112,7 @@ fn extended(claim: &PodExtendedResourceClaimStatus, spec: &PodSpec, errors: &mut
     let path = Path::new("status.extendedResourceClaimStatus");
     let list = path.child("requestMappings");
     if claim.request_mappings.is_empty() {
-        errors.push(FieldError::required(&list, ""));
+        errors.required(&list, "");
     }
     let containers = spec
         .init_containers
@@ -139,20 +135,12 @@ fn extended(claim: &PodExtendedResourceClaimStatus, spec: &PodSpec, errors: &mut
         match requests.get(container) {
             None => {
                 let detail = "the pod has no container of this name";
-                errors.push(FieldError::invalid(
-                    &item.child("containerName"),
-                    container,
-                    detail,
-                ));
+                errors.invalid(&item.child("containerName"), container, detail);
             }
             Some(Some(all)) if all.contains_key(resource) => {}
             Some(_) => {
                 let detail = "the container does not request it";
-                errors.push(FieldError::invalid(
-                    &item.child("resourceName"),
-                    resource,
-                    detail,
-                ));
+                errors.invalid(&item.child("resourceName"), resource, detail);
             }
         }
         // Kubernetes leaves the list out of this path.
@@ -161,7 +149,7 @@ fn extended(claim: &PodExtendedResourceClaimStatus, spec: &PodSpec, errors: &mut
         if !seen.insert(names) {
             let fields = ["containerName", "resourceName", "requestName"];
             for (field, name) in fields.into_iter().zip(names) {
-                errors.push(FieldError::duplicate(&item.child(field), name));
+                errors.duplicate(&item.child(field), name);
             }
         }
     }

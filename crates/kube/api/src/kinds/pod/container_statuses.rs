@@ -1,8 +1,8 @@
 //! The users and the devices in the statuses of containers.
 
 use super::{security, transitions};
-use crate::kinds::checks::Checks as _;
-use crate::validation::{Errors, FieldError, Path};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{Container, LinuxContainerUser, Pod, ResourceStatus};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,10 +30,7 @@ pub(super) fn validate(pod: &Pod, errors: &mut Errors) {
             };
             let field = path.child("allocatedResourcesStatus");
             if name == "status.ephemeralContainerStatuses" {
-                errors.push(FieldError::forbidden(
-                    &field,
-                    "an ephemeral container has no resources",
-                ));
+                errors.forbidden(&field, "an ephemeral container has no resources");
                 continue;
             }
             for (index, resource) in resources.iter().enumerate() {
@@ -84,11 +81,7 @@ fn health(
 ) {
     if asked.is_some_and(|it| !it.contains(&status.name)) {
         let detail = "must name a request or a claim of the container";
-        errors.push(FieldError::invalid(
-            &path.child("name"),
-            &status.name,
-            detail,
-        ));
+        errors.invalid(&path.child("name"), &status.name, detail);
     }
     let (list, mut seen) = (path.child("resources"), BTreeSet::new());
     for (index, device) in status.resources.iter().flatten().enumerate() {
@@ -99,10 +92,7 @@ fn health(
             &known,
         );
         if !seen.insert(&device.resource_id) {
-            errors.push(FieldError::duplicate(
-                &path.child("resourceID"),
-                &device.resource_id,
-            ));
+            errors.duplicate(&path.child("resourceID"), &device.resource_id);
         }
     }
 }

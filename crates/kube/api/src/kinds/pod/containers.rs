@@ -2,8 +2,8 @@
 
 use super::volumes::Volumes;
 use super::{env, probes, resources, security, volumes};
-use crate::kinds::checks::Checks as _;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, ContainerPort, ContainerResizePolicy, ContainerRestartRule, PodSpec,
 };
@@ -22,14 +22,14 @@ pub(super) fn validate(
 ) {
     let field = path.child("containers");
     if spec.containers.is_empty() {
-        errors.push(FieldError::required(&field, ""));
+        errors.required(&field, "");
     }
     let mut names = BTreeSet::new();
     for (index, container) in spec.containers.iter().enumerate() {
         let path = field.index(index);
         common(container, spec, volumes, &path, errors);
         if !names.insert(container.name.as_str()) {
-            errors.push(FieldError::duplicate(&path.child("name"), &container.name));
+            errors.duplicate(&path.child("name"), &container.name);
         }
         probes::validate(container, spec, &path, errors);
         restart(container, &path, errors);
@@ -42,7 +42,7 @@ pub(super) fn validate(
         restart(container, &path, errors);
         let fresh = container.name.is_empty() || names.insert(&container.name);
         if !fresh || (container.name.is_empty() && names.contains("")) {
-            errors.push(FieldError::duplicate(&path.child("name"), &container.name));
+            errors.duplicate(&path.child("name"), &container.name);
         }
         // They run one by one, so only the ports of each are held against each other.
         host_ports(std::slice::from_ref(container), &field, errors);
@@ -68,7 +68,7 @@ pub(super) fn image(container: &Container, path: &Path<'_>, errors: &mut Errors)
     let image = container.image.as_deref().unwrap_or("");
     if image.trim() != image {
         let detail = "must not have leading or trailing whitespace";
-        errors.push(FieldError::invalid(&path.child("image"), image, detail));
+        errors.invalid(&path.child("image"), image, detail);
     }
 }
 
@@ -79,11 +79,11 @@ fn restart(container: &Container, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("restartPolicy");
     match container.restart_policy.as_deref() {
         Some(policy) if !known.contains(&policy) => {
-            errors.push(FieldError::not_supported(&field, policy, &known));
+            errors.not_supported(&field, policy, &known);
         }
         None if !rules.is_empty() => {
             let detail = "must specify restartPolicy when restart rules are used";
-            errors.push(FieldError::required(&field, detail));
+            errors.required(&field, detail);
         }
         _ => {}
     }
@@ -99,7 +99,7 @@ fn restart_rule(rule: &ContainerRestartRule, path: &Path<'_>, errors: &mut Error
     errors.check_choice(&path.child("action"), &rule.action, &known);
     let field = path.child("exitCodes");
     let Some(codes) = &rule.exit_codes else {
-        errors.push(FieldError::required(&field, "must be specified"));
+        errors.required(&field, "must be specified");
         return;
     };
     let known = ["In", "NotIn"];
@@ -107,7 +107,7 @@ fn restart_rule(rule: &ContainerRestartRule, path: &Path<'_>, errors: &mut Error
     let given = codes.values.as_ref().map_or(0, Vec::len);
     if given > EXIT_CODES {
         let field = field.child("values");
-        errors.push(FieldError::too_many(&field, given, EXIT_CODES));
+        errors.too_many(&field, given, EXIT_CODES);
     }
 }
 
@@ -126,18 +126,18 @@ fn init(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Err
     ] {
         if set {
             let detail = "may not be set for init containers without restartPolicy=Always";
-            errors.push(FieldError::forbidden(&path.child(name), detail));
+            errors.forbidden(&path.child(name), detail);
         }
     }
     let field = path.child("resizePolicy");
     for (index, policy) in container.resize_policy.iter().flatten().enumerate() {
         if policy.restart_policy == "RestartContainer" {
             let field = field.index(index);
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &field.child("restartPolicy"),
                 &policy.restart_policy,
                 "must not be set to 'RestartContainer' for non-sidecar initContainers",
-            ));
+            );
         }
     }
 }
@@ -154,7 +154,7 @@ pub(super) fn common(
     let name = container.name.as_str();
     errors.require_format(&field, name, format::dns_label);
     if container.image.as_deref().unwrap_or("").is_empty() {
-        errors.push(FieldError::required(&path.child("image"), ""));
+        errors.required(&path.child("image"), "");
     }
     errors.check_choice(
         &path.child("terminationMessagePolicy"),
@@ -191,7 +191,7 @@ fn resize(policies: &[ContainerResizePolicy], never: bool, path: &Path<'_>, erro
     for (index, policy) in policies.iter().enumerate() {
         let resource = policy.resource_name.as_str();
         if !seen.insert(resource) {
-            errors.push(FieldError::duplicate(&path.index(index), resource));
+            errors.duplicate(&path.index(index), resource);
         }
         for (text, known) in [
             (resource, ["cpu", "memory"]),
@@ -204,7 +204,7 @@ fn resize(policies: &[ContainerResizePolicy], never: bool, path: &Path<'_>, erro
         }
         if never && policy.restart_policy != "NotRequired" {
             let detail = "must be 'NotRequired' when pod `restartPolicy` is 'Never'";
-            errors.push(FieldError::invalid(path, &policy.restart_policy, detail));
+            errors.invalid(path, &policy.restart_policy, detail);
         }
     }
 }
@@ -218,13 +218,13 @@ fn ports(ports: &[ContainerPort], path: &Path<'_>, errors: &mut Errors) {
         if let Some(name) = port.name.as_deref().filter(|name| !name.is_empty()) {
             let problems = format::port_name(name);
             if problems.is_empty() && !names.insert(name) {
-                errors.push(FieldError::duplicate(&path.child("name"), name));
+                errors.duplicate(&path.child("name"), name);
             }
             validation::each(errors, &path.child("name"), name, problems);
         }
         let field = path.child("containerPort");
         if port.container_port == 0 {
-            errors.push(FieldError::required(&field, ""));
+            errors.required(&field, "");
         } else {
             errors.check_port(&field, port.container_port);
         }
@@ -251,7 +251,7 @@ pub(super) fn host_network(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors)
             if host != 0 && host != port.container_port {
                 let path = field.index(index);
                 let detail = "must match `containerPort` when `hostNetwork` is true";
-                errors.push(FieldError::invalid(&path.child("hostPort"), host, detail));
+                errors.invalid(&path.child("hostPort"), host, detail);
             }
         }
     }
@@ -272,7 +272,7 @@ fn host_ports(containers: &[Container], field: &Path<'_>, errors: &mut Errors) {
             let key = format!("{protocol}/{address}/{host}");
             if taken.contains(&key) {
                 let path = ports.index(index);
-                errors.push(FieldError::duplicate(&path.child("hostPort"), &key));
+                errors.duplicate(&path.child("hostPort"), &key);
             }
             taken.insert(key);
         }

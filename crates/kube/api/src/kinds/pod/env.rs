@@ -1,7 +1,7 @@
 //! Environment variables and where their values come from.
 
 use super::volumes::{self, Volumes};
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, EnvFromSource, EnvVar, EnvVarSource, FileKeySelector, ObjectFieldSelector, PodSpec,
@@ -78,7 +78,7 @@ fn variable(variable: &EnvVar, path: &Path<'_>, errors: &mut Errors) {
     } else {
         return;
     };
-    errors.push(FieldError::invalid(&field, "", detail));
+    errors.invalid(&field, "", detail);
 }
 
 fn sources(source: &EnvVarSource, path: &Path<'_>, errors: &mut Errors) {
@@ -158,10 +158,10 @@ pub(super) fn files(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
 fn file_volume(name: &str, volumes: &Volumes<'_>, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("volumeName");
     match volumes.get(name) {
-        None => errors.push(FieldError::not_found(&field, name)),
+        None => errors.not_found(&field, name),
         Some(volume) if volume.empty_dir.is_none() => {
             let detail = "referenced volume must be of type emptyDir";
-            errors.push(FieldError::invalid(&field, name, detail));
+            errors.invalid(&field, name, detail);
         }
         Some(_) => {}
     }
@@ -194,7 +194,7 @@ fn from(source: &EnvFromSource, list: &Path<'_>, path: &Path<'_>, errors: &mut E
         (Some(_), Some(_)) => "may not have more than one field specified at a time",
         _ => return,
     };
-    errors.push(FieldError::invalid(list, "", detail));
+    errors.invalid(list, "", detail);
 }
 
 /// Fields of a pod that have a name in version 1, whether or not they can be shown.
@@ -219,7 +219,7 @@ fn field_selector(
     };
     let version = field.api_version.as_deref().unwrap_or("");
     if text.is_empty() {
-        errors.push(FieldError::required(&at, ""));
+        errors.required(&at, "");
     } else if version != "v1" {
         errors.push(wrong(format!("unsupported pod version: {version}")));
     } else if let Some((map, key)) = subscript(text) {
@@ -235,7 +235,7 @@ fn field_selector(
         errors.check_format(path, &key, format::qualified_name);
     } else if known.contains(&text) {
     } else if VARIABLE_FIELDS.contains(&text) || KNOWN_FIELDS.contains(&text) {
-        errors.push(FieldError::not_supported(&at, text, known));
+        errors.not_supported(&at, text, known);
     } else {
         errors.push(wrong(format!("field label not supported: {text}")));
     }
@@ -257,11 +257,11 @@ fn resource_selector(
     let field = path.child("resource");
     let pages = ["requests.hugepages-", "limits.hugepages-"];
     if named && resource.container_name.as_deref().unwrap_or("").is_empty() {
-        errors.push(FieldError::required(&path.child("containerName"), ""));
+        errors.required(&path.child("containerName"), "");
     } else if name.is_empty() {
-        errors.push(FieldError::required(&field, ""));
+        errors.required(&field, "");
     } else if !RESOURCES.contains(&name) && !pages.iter().any(|start| name.starts_with(start)) {
-        errors.push(FieldError::not_supported(&field, name, RESOURCES));
+        errors.not_supported(&field, name, RESOURCES);
     }
     divisor(resource, &path.child("divisor"), errors);
 }
@@ -294,7 +294,7 @@ fn divisor(resource: &ResourceFieldSelector, field: &Path<'_>, errors: &mut Erro
         let units = UNITS.join(", ");
         format!("only divisor's values {units} are supported with the {what} resource")
     };
-    errors.push(FieldError::invalid(field, name, detail));
+    errors.invalid(field, name, detail);
 }
 
 /// A file of a downward volume: one source, and a path inside the volume.
@@ -307,21 +307,18 @@ pub(super) fn downward_file(
     match (field, resource) {
         (Some(field), Some(_)) => {
             field_selector(field, FILE_FIELDS, &path.child("fieldRef"), errors);
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 path,
                 "resource",
                 "fieldRef and resourceFieldRef can not be specified simultaneously",
-            ));
+            );
         }
         (Some(field), None) => field_selector(field, FILE_FIELDS, &path.child("fieldRef"), errors),
         (None, Some(resource)) => {
             resource_selector(resource, true, &path.child("resourceFieldRef"), errors)
         }
         (None, None) => {
-            errors.push(FieldError::required(
-                path,
-                "one of fieldRef and resourceFieldRef is required",
-            ));
+            errors.required(path, "one of fieldRef and resourceFieldRef is required");
         }
     }
 }

@@ -2,7 +2,8 @@
 
 use super::containers;
 use super::volumes::Volumes;
-use crate::validation::{Errors, FieldError, Path};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{Container, EphemeralContainer, PodSpec};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,12 +53,12 @@ pub(super) fn validate(
             containers::image(container, &path, errors);
         });
         if !names.insert(name) {
-            errors.push(FieldError::duplicate(&path.child("name"), name));
+            errors.duplicate(&path.child("name"), name);
         }
         let target = ephemeral.target_container_name.as_deref().unwrap_or("");
         if !target.is_empty() && !others.contains(target) {
             let field = path.child("targetContainerName");
-            errors.push(FieldError::not_found(&field, target));
+            errors.not_found(&field, target);
         }
         services(ephemeral, &path, errors);
     }
@@ -83,7 +84,7 @@ fn services(container: &EphemeralContainer, path: &Path<'_>, errors: &mut Errors
         ("lifecycle", container.lifecycle.is_some()),
     ] {
         if set {
-            errors.push(FieldError::forbidden(&path.child(name), NOT_HERE));
+            errors.forbidden(&path.child(name), NOT_HERE);
         }
     }
     let field = path.child("volumeMounts");
@@ -94,7 +95,7 @@ fn services(container: &EphemeralContainer, path: &Path<'_>, errors: &mut Errors
             ("subPathExpr", &mount.sub_path_expr),
         ] {
             if text.as_deref().is_some_and(|text| !text.is_empty()) {
-                errors.push(FieldError::forbidden(&path.child(name), NOT_HERE));
+                errors.forbidden(&path.child(name), NOT_HERE);
             }
         }
     }
@@ -114,6 +115,6 @@ pub(super) fn validate_update(new: &PodSpec, old: &PodSpec, errors: &mut Errors)
         };
         let name = &old.name;
         let detail = format!("existing ephemeral containers {name:?} may not be {what}\n");
-        errors.push(FieldError::forbidden(&field, detail));
+        errors.forbidden(&field, detail);
     }
 }

@@ -1,8 +1,8 @@
 //! Where a pod may run: node selector, affinity, tolerations, spread.
 
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::{label_selector, metadata};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{
     Affinity, NodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm,
     PodAffinityTerm, PodSpec, Toleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
@@ -71,10 +71,7 @@ pub(in crate::kinds) fn required_nodes(
 ) {
     let field = path.child("nodeSelectorTerms");
     if required.node_selector_terms.is_empty() {
-        errors.push(FieldError::required(
-            &field,
-            "must have at least one node selector term",
-        ));
+        errors.required(&field, "must have at least one node selector term");
     }
     for (index, term) in required.node_selector_terms.iter().enumerate() {
         let path = field.index(index);
@@ -97,11 +94,7 @@ fn label_values(term: &NodeSelectorTerm, path: &Path<'_>, errors: &mut Errors) {
 
 fn weight(weight: i32, path: &Path<'_>, errors: &mut Errors) {
     if !(1..=100).contains(&weight) {
-        errors.push(FieldError::invalid(
-            &path.child("weight"),
-            weight,
-            "must be in the range 1-100",
-        ));
+        errors.invalid(&path.child("weight"), weight, "must be in the range 1-100");
     }
 }
 
@@ -122,7 +115,7 @@ fn node_requirement(requirement: &NodeSelectorRequirement, path: &Path<'_>, erro
     match requirement.operator.as_str() {
         "Gt" | "Lt" if values.len() != 1 => {
             let detail = "must be specified single value when `operator` is 'Lt' or 'Gt'";
-            errors.push(FieldError::required(&field, detail));
+            errors.required(&field, detail);
         }
         "Gt" | "Lt" => {}
         other => label_selector::operator(other, values, path, errors),
@@ -135,23 +128,15 @@ fn node_field(requirement: &NodeSelectorRequirement, path: &Path<'_>, errors: &m
     let values = requirement.values.as_deref().unwrap_or_default();
     if !["In", "NotIn"].contains(&requirement.operator.as_str()) {
         let detail = "not a valid selector operator";
-        errors.push(FieldError::invalid(
-            &path.child("operator"),
-            &requirement.operator,
-            detail,
-        ));
+        errors.invalid(&path.child("operator"), &requirement.operator, detail);
     } else if values.len() != 1 {
         let detail =
             "must be only one value when `operator` is 'In' or 'NotIn' for node field selector";
-        errors.push(FieldError::required(&path.child("values"), detail));
+        errors.required(&path.child("values"), detail);
     }
     if requirement.key != "metadata.name" {
         let detail = "not a valid field selector key";
-        errors.push(FieldError::invalid(
-            &path.child("key"),
-            &requirement.key,
-            detail,
-        ));
+        errors.invalid(&path.child("key"), &requirement.key, detail);
         return;
     }
     let field = path.child("values");
@@ -203,7 +188,7 @@ fn pod_term(term: &PodAffinityTerm, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("topologyKey");
     let key = term.topology_key.as_str();
     if key.is_empty() {
-        errors.push(FieldError::required(&field, "can not be empty"));
+        errors.required(&field, "can not be empty");
     }
     errors.check_format(&field, key, format::qualified_name);
 }
@@ -220,7 +205,7 @@ fn label_keys(
         let field = path.child(name);
         if !keys.is_empty() && selector.is_none() {
             let detail = "must not be specified when labelSelector is not set";
-            errors.push(FieldError::forbidden(&field, detail));
+            errors.forbidden(&field, detail);
             continue;
         }
         for (index, key) in keys.iter().enumerate() {
@@ -235,7 +220,7 @@ fn label_keys(
         .filter(|(_, key)| other.contains(key))
     {
         let detail = "exists in both matchLabelKeys and mismatchLabelKeys";
-        errors.push(FieldError::invalid(&field.index(index), key, detail));
+        errors.invalid(&field.index(index), key, detail);
     }
 }
 
@@ -261,36 +246,32 @@ fn toleration(toleration: &Toleration, path: &Path<'_>, errors: &mut Errors) {
         errors.check_format(&path.child("key"), key, format::qualified_name);
     } else if operator != "Exists" {
         let detail = "operator must be Exists when `key` is empty, which means \"match all values and all keys\"";
-        errors.push(FieldError::invalid(&field, operator, detail));
+        errors.invalid(&field, operator, detail);
     }
     if toleration.toleration_seconds.is_some() && effect != "NoExecute" {
         let detail = "effect must be 'NoExecute' when `tolerationSeconds` is set";
-        errors.push(FieldError::invalid(&path.child("effect"), effect, detail));
+        errors.invalid(&path.child("effect"), effect, detail);
     }
     let value = toleration.value.as_deref().unwrap_or("");
     match operator {
         "" | "Equal" => {
             let problems = format::label_value(value);
             if !problems.is_empty() {
-                errors.push(FieldError::invalid(&field, value, problems.join(";")));
+                errors.invalid(&field, value, problems.join(";"));
             }
         }
         "Exists" if !value.is_empty() => {
             let detail = "value must be empty when `operator` is 'Exists'";
-            errors.push(FieldError::invalid(&field, value, detail));
+            errors.invalid(&field, value, detail);
         }
         "Exists" => {}
         other => {
             let known = ["Equal", "Exists"];
-            errors.push(FieldError::not_supported(&field, other, &known));
+            errors.not_supported(&field, other, &known);
         }
     }
     if !effect.is_empty() && !EFFECTS.contains(&effect) {
-        errors.push(FieldError::not_supported(
-            &path.child("effect"),
-            effect,
-            EFFECTS,
-        ));
+        errors.not_supported(&path.child("effect"), effect, EFFECTS);
     }
 }
 
@@ -309,7 +290,7 @@ pub(super) fn spread(
         positive(constraint.max_skew, &path.child("maxSkew"), errors);
         if constraint.topology_key.is_empty() {
             let field = path.child("topologyKey");
-            errors.push(FieldError::required(&field, "can not be empty"));
+            errors.required(&field, "can not be empty");
         }
         let when = constraint.when_unsatisfiable.as_str();
         let known = ["DoNotSchedule", "ScheduleAnyway"];
@@ -317,7 +298,7 @@ pub(super) fn spread(
         if last[&(&constraint.topology_key, when)] > index {
             let pair = format!("{{{}, {when}}}", constraint.topology_key);
             let field = path.child("{topologyKey, whenUnsatisfiable}");
-            errors.push(FieldError::duplicate(&field, pair));
+            errors.duplicate(&field, pair);
         }
         domains(constraint, &path, errors);
         label_keys(
@@ -336,7 +317,7 @@ pub(super) fn spread(
 fn positive(number: i32, field: &Path<'_>, errors: &mut Errors) {
     if number <= 0 {
         let detail = "must be greater than zero";
-        errors.push(FieldError::invalid(field, number, detail));
+        errors.invalid(field, number, detail);
     }
 }
 
@@ -349,7 +330,7 @@ fn domains(constraint: &TopologySpreadConstraint, path: &Path<'_>, errors: &mut 
         if when != "DoNotSchedule" {
             let detail =
                 format!("can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {when}");
-            errors.push(FieldError::invalid(&field, least, detail));
+            errors.invalid(&field, least, detail);
         }
     }
     for (name, policy) in [

@@ -1,7 +1,7 @@
 //! Probes and lifecycle hooks.
 
-use crate::kinds::checks::Checks as _;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, ExecAction, GRPCAction, HTTPGetAction, LifecycleHandler, PodSpec, Probe,
     TCPSocketAction,
@@ -44,18 +44,18 @@ pub(super) fn validate(
                 .success_threshold
                 .is_some_and(|threshold| threshold != 1)
         {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &path.child("successThreshold"),
                 probe.success_threshold,
                 "must be 1",
-            ));
+            );
         }
         if name == "readinessProbe" && probe.termination_grace_period_seconds.is_some() {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &path.child("terminationGracePeriodSeconds"),
                 probe.termination_grace_period_seconds,
                 "must not be set for readinessProbes",
-            ));
+            );
         }
     }
 }
@@ -91,11 +91,11 @@ fn probe(probe: &Probe, path: &Path<'_>, errors: &mut Errors) {
         .termination_grace_period_seconds
         .is_some_and(|seconds| seconds <= 0)
     {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             &path.child("terminationGracePeriodSeconds"),
             probe.termination_grace_period_seconds,
             "must be greater than 0",
-        ));
+        );
     }
 }
 
@@ -120,11 +120,7 @@ fn hook(hook: &LifecycleHandler, grace: i64, path: &Path<'_>, errors: &mut Error
     {
         let detail =
             format!("must be non-negative and less than terminationGracePeriodSeconds ({grace})");
-        errors.push(FieldError::invalid(
-            &path.child("sleep"),
-            sleep.seconds,
-            detail,
-        ));
+        errors.invalid(&path.child("sleep"), sleep.seconds, detail);
     }
 }
 
@@ -178,18 +174,18 @@ fn stop_signal(signal: &str, system: Option<&str>, field: &Path<'_>, errors: &mu
     match system {
         None => {
             let detail = "may not be set for containers with empty `spec.os.name`";
-            errors.push(FieldError::forbidden(field, detail));
+            errors.forbidden(field, detail);
         }
         Some("windows") if !["SIGKILL", "SIGTERM"].contains(&signal) => {
             let known = ["SIGKILL", "SIGTERM"];
-            errors.push(FieldError::not_supported(field, signal, &known));
+            errors.not_supported(field, signal, &known);
         }
         Some("linux")
             if !SIGNALS.contains(&signal)
                 && !numbered("SIGRTMIN+", 15)
                 && !numbered("SIGRTMAX-", 14) =>
         {
-            errors.push(FieldError::not_supported(field, signal, SIGNALS));
+            errors.not_supported(field, signal, SIGNALS);
         }
         Some(_) => {}
     }
@@ -198,13 +194,13 @@ fn stop_signal(signal: &str, system: Option<&str>, field: &Path<'_>, errors: &mu
 fn one_handler(handlers: &[(&str, bool)], path: &Path<'_>, errors: &mut Errors) {
     let mut set = handlers.iter().filter(|(_, set)| *set);
     if set.next().is_none() {
-        errors.push(FieldError::required(path, "must specify a handler type"));
+        errors.required(path, "must specify a handler type");
     }
     for (name, _) in set {
-        errors.push(FieldError::forbidden(
+        errors.forbidden(
             &path.child(name),
             "may not specify more than 1 handler type",
-        ));
+        );
     }
 }
 
@@ -219,15 +215,12 @@ fn actions(
     let http = http.filter(|_| exec.is_none());
     let tcp = tcp.filter(|_| exec.is_none() && http.is_none());
     if exec.is_some_and(|exec| exec.command.as_ref().is_none_or(Vec::is_empty)) {
-        errors.push(FieldError::required(
-            &path.child("exec").child("command"),
-            "",
-        ));
+        errors.required(&path.child("exec").child("command"), "");
     }
     if let Some(http) = http {
         let path = path.child("httpGet");
         if http.path.as_deref().unwrap_or("").is_empty() {
-            errors.push(FieldError::required(&path.child("path"), ""));
+            errors.required(&path.child("path"), "");
         }
         port(&http.port, &path.child("port"), errors);
         let scheme = http.scheme.as_deref().unwrap_or("");
@@ -237,12 +230,12 @@ fn actions(
         for header in http.http_headers.iter().flatten() {
             let good = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
             if header.name.is_empty() || !header.name.bytes().all(good) {
-                errors.push(FieldError::invalid(
+                errors.invalid(
                     &headers,
                     &header.name,
                     "a valid HTTP header must consist of alphanumeric characters or '-' (e.g. 'X-Header-Name', regex \
                      used for validation is '[-A-Za-z0-9]+')",
-                ));
+                );
             }
         }
     }

@@ -1,7 +1,8 @@
 //! Projected volumes: files from several sources in one directory.
 
 use super::volumes::{downward_file, file_path, items, mode};
-use crate::validation::{Errors, FieldError, Path};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{PodSpec, ProjectedVolumeSource, VolumeProjection};
 use std::collections::BTreeSet;
 
@@ -16,11 +17,7 @@ pub(super) fn validate(source: &ProjectedVolumeSource, path: &Path<'_>, errors: 
         }
         for file in files(projection).filter(|file| !file.is_empty()) {
             if !taken.insert(file) {
-                errors.push(FieldError::invalid(
-                    path,
-                    file,
-                    "conflicting duplicate paths",
-                ));
+                errors.invalid(path, file, "conflicting duplicate paths");
             }
         }
     }
@@ -58,7 +55,7 @@ fn projection(projection: &VolumeProjection, path: &Path<'_>, errors: &mut Error
     ];
     if set.into_iter().filter(|set| *set).count() > 1 {
         let detail = "may not specify more than 1 volume type per source";
-        errors.push(FieldError::forbidden(path, detail));
+        errors.forbidden(path, detail);
     }
     let secret = projection
         .secret
@@ -71,7 +68,7 @@ fn projection(projection: &VolumeProjection, path: &Path<'_>, errors: &mut Error
     for (field, name, keys) in secret.into_iter().chain(map) {
         let path = path.child(field);
         if name.is_empty() {
-            errors.push(FieldError::required(&path.child("name"), ""));
+            errors.required(&path.child("name"), "");
         }
         items(keys.as_deref(), &path, errors);
     }
@@ -89,7 +86,7 @@ fn projection(projection: &VolumeProjection, path: &Path<'_>, errors: &mut Error
             _ => "may not specify a duration larger than 2^32 seconds",
         };
         let field = path.child("serviceAccountToken.expirationSeconds");
-        errors.push(FieldError::invalid(&field, seconds, detail));
+        errors.invalid(&field, seconds, detail);
     }
 }
 
@@ -107,7 +104,7 @@ pub(super) fn tokens(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
                 let path = field.index(index);
                 let detail = "must not be specified when serviceAccountName is not set";
                 let field = path.child("serviceAccountToken");
-                errors.push(FieldError::forbidden(&field, detail));
+                errors.forbidden(&field, detail);
             }
         }
     }

@@ -1,6 +1,7 @@
 //! Resizing: the amounts of cpu and memory that a pod and its containers have may change while it runs.
 
 use crate::admission::MIRROR;
+use crate::internal::checks::Checks as _;
 use crate::pod::qos_class;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, ResourceRequirements};
@@ -56,7 +57,7 @@ pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
     if qos_class(new) != qos_class(old) {
         let detail = "Pod QOS Class may not change as a result of resizing";
         let value = qos_class(old);
-        errors.push(FieldError::invalid(&path, value, detail));
+        errors.invalid(&path, value, detail);
     }
     super::resources::whole::validate_resize(new, old, errors);
     let init = |spec: &PodSpec| spec.init_containers.clone().unwrap_or_default();
@@ -86,16 +87,16 @@ pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
     for (new, old) in new.containers.iter().zip(&old.containers) {
         if !only_resized(new, old) {
             let detail = "only cpu and memory resources are mutable";
-            errors.push(FieldError::forbidden(&path, detail));
+            errors.forbidden(&path, detail);
         }
     }
     for (new, old) in new_init.iter().zip(&old_init) {
         if new != old && old.restart_policy.as_deref() != Some("Always") {
             let detail = "resources for non-sidecar init containers are immutable";
-            errors.push(FieldError::forbidden(&path, detail));
+            errors.forbidden(&path, detail);
         } else if !only_resized(new, old) {
             let detail = "only cpu and memory resources for sidecar containers are mutable";
-            errors.push(FieldError::forbidden(&path, detail));
+            errors.forbidden(&path, detail);
         }
     }
 }
@@ -103,14 +104,14 @@ pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
 fn order(new: &[Container], old: &[Container], field: &Path<'_>, errors: &mut Errors) {
     if new.len() != old.len() {
         let detail = "containers may not be added or removed on resize";
-        errors.push(FieldError::forbidden(field, detail));
+        errors.forbidden(field, detail);
         return;
     }
     for (index, (new, old)) in new.iter().zip(old).enumerate() {
         if new.name != old.name {
             let path = field.index(index);
             let detail = "containers may not be renamed or reordered on resize";
-            errors.push(FieldError::forbidden(&path.child("name"), detail));
+            errors.forbidden(&path.child("name"), detail);
         }
     }
 }
@@ -130,7 +131,7 @@ fn removed(new: &Container, old: &Container, path: &Path<'_>, errors: &mut Error
     for ((name, new), (_, old)) in amounts(new).into_iter().zip(amounts(old)) {
         if old.keys().any(|resource| !new.contains_key(resource)) {
             let detail = format!("resource {name} cannot be removed");
-            errors.push(FieldError::forbidden(&path.child(name), detail));
+            errors.forbidden(&path.child(name), detail);
         }
     }
 }

@@ -2,9 +2,9 @@
 
 pub(super) mod whole;
 
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::quantity::Quantity;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource;
 use std::collections::BTreeMap;
@@ -50,7 +50,7 @@ pub(in crate::kinds) fn name(name: &str, field: &Path<'_>, errors: &mut Errors) 
     errors.check_format(field, name, format::qualified_name);
     if !name.contains('/') && !is_standard(name) {
         let detail = "must be a standard resource type or fully qualified";
-        errors.push(FieldError::invalid(field, name, detail));
+        errors.invalid(field, name, detail);
     }
 }
 
@@ -96,7 +96,7 @@ fn requirements(
     let pages = names.clone().any(|name| name.starts_with(HUGE_PAGES));
     if pages && !names.any(|name| matches!(name.as_str(), "cpu" | "memory")) {
         let detail = "HugePages require cpu or memory";
-        errors.push(FieldError::forbidden(path, detail));
+        errors.forbidden(path, detail);
     }
 }
 
@@ -133,11 +133,11 @@ pub(in crate::kinds) fn quantity(
     let value = amount(quantity);
     if value.is_negative() {
         let detail = "must be greater than or equal to 0";
-        errors.push(FieldError::invalid(field, &quantity.0, detail));
+        errors.invalid(field, &quantity.0, detail);
     }
     if (is_extended(name) || COUNTED.contains(&name)) && !value.is_whole() {
         let detail = "must be an integer";
-        errors.push(FieldError::invalid(field, &quantity.0, detail));
+        errors.invalid(field, &quantity.0, detail);
     }
 }
 
@@ -146,21 +146,17 @@ pub(in crate::kinds) fn container_name(name: &str, field: &Path<'_>, errors: &mu
     errors.check_format(field, name, format::qualified_name);
     if !name.contains('/') && !is_container_resource(name) {
         if !STANDARD.contains(&name) {
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 field,
                 name,
                 "must be a standard resource type or fully qualified",
-            ));
+            );
         }
-        errors.push(FieldError::invalid(
-            field,
-            name,
-            "must be a standard resource for containers",
-        ));
+        errors.invalid(field, name, "must be a standard resource for containers");
     }
     if name.contains('/') && !name.contains("kubernetes.io/") && !is_extended(name) {
         let detail = "only quotas have names that start with `requests.`";
-        errors.push(FieldError::invalid(field, name, detail));
+        errors.invalid(field, name, detail);
     }
 }
 
@@ -171,7 +167,7 @@ fn resource(name: &str, quantity: &resource::Quantity, field: &Path<'_>, errors:
         let size = size.parse().unwrap_or(Quantity::ZERO).nanos();
         if size <= 0 || value.nanos() % size != 0 {
             let detail = format!("{} is not positive integer multiple of {name}", quantity.0);
-            errors.push(FieldError::invalid(field, &quantity.0, detail));
+            errors.invalid(field, &quantity.0, detail);
         }
     }
 }
@@ -188,7 +184,7 @@ fn request_against_limit(
     let Some(limit) = limit else {
         if exact {
             let detail = "Limit must be set for non overcommitable resources";
-            errors.push(FieldError::required(&path.child("limits"), detail));
+            errors.required(&path.child("limits"), detail);
         }
         return;
     };
@@ -201,5 +197,5 @@ fn request_against_limit(
     };
     let detail = format!("{rule} {name} limit of {}", limit.0);
     let field = path.child("requests");
-    errors.push(FieldError::invalid(&field, &request.0, detail));
+    errors.invalid(&field, &request.0, detail);
 }

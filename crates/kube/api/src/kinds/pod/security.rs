@@ -1,8 +1,8 @@
 //! Security contexts, and what the host's namespaces exclude.
 
 use super::volumes;
-use crate::kinds::checks::Checks as _;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{
     AppArmorProfile, Container, PodSpec, SeccompProfile, SecurityContext, Sysctl,
 };
@@ -13,11 +13,7 @@ const PROFILES: &[&str] = &["Localhost", "RuntimeDefault", "Unconfined"];
 /// User and group numbers Kubernetes accepts.
 pub(super) fn identity(id: Option<i64>, field: &Path<'_>, errors: &mut Errors) {
     if id.is_some_and(|id| !(0..=i64::from(i32::MAX)).contains(&id)) {
-        errors.push(FieldError::invalid(
-            field,
-            id,
-            "must be between 0 and 2147483647, inclusive",
-        ));
+        errors.invalid(field, id, "must be between 0 and 2147483647, inclusive");
     }
 }
 
@@ -38,7 +34,7 @@ pub(super) fn pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         // Kubernetes keeps this field with the context.
         let field = field.child("shareProcessNamespace");
         let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
-        errors.push(FieldError::invalid(&field, true, detail));
+        errors.invalid(&field, true, detail);
     }
     let parameters = context.sysctls.as_deref().unwrap_or_default();
     sysctls(parameters, spec, &field.child("sysctls"), errors);
@@ -76,11 +72,11 @@ fn sysctls(sysctls: &[Sysctl], spec: &PodSpec, path: &Path<'_>, errors: &mut Err
         let name = sysctl.name.as_str();
         let problems = format::sysctl_name(name);
         if name.is_empty() {
-            errors.push(FieldError::required(&field, ""));
+            errors.required(&field, "");
         } else if !problems.is_empty() {
             validation::each(errors, &field, name, problems);
         } else if names.contains(name) {
-            errors.push(FieldError::duplicate(&field, name));
+            errors.duplicate(&field, name);
         }
         names.insert(name);
         let dotted = name.replace('/', ".");
@@ -95,7 +91,7 @@ fn sysctls(sysctls: &[Sysctl], spec: &PodSpec, path: &Path<'_>, errors: &mut Err
             continue;
         };
         let detail = format!("may not be specified when '{shared}' is true");
-        errors.push(FieldError::invalid(&field, name, detail));
+        errors.invalid(&field, name, detail);
     }
 }
 
@@ -112,7 +108,7 @@ pub(super) fn host_users(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         ("HostIPC", spec.host_ipc),
     ] {
         if set == Some(true) {
-            errors.push(FieldError::forbidden(&path.child(name), detail));
+            errors.forbidden(&path.child(name), detail);
         }
     }
     let init = spec.init_containers.as_deref().unwrap_or_default();
@@ -128,7 +124,7 @@ pub(super) fn host_users(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
                 .is_some_and(|list| !list.is_empty())
             {
                 let path = field.index(index);
-                errors.push(FieldError::forbidden(&path.child("volumeDevices"), detail));
+                errors.forbidden(&path.child("volumeDevices"), detail);
             }
         }
     }
@@ -142,12 +138,12 @@ fn seccomp(profile: Option<&SeccompProfile>, path: &Path<'_>, errors: &mut Error
     match (profile.type_.as_str(), local) {
         ("Localhost", None) => {
             let detail = "must be set when seccomp type is Localhost";
-            errors.push(FieldError::required(&field, detail));
+            errors.required(&field, detail);
         }
         ("Localhost", Some(local)) => volumes::descending(local, &field, errors),
         (_, Some(_)) => {
             let detail = "can only be set when seccomp type is Localhost";
-            errors.push(FieldError::invalid(&field, profile, detail));
+            errors.invalid(&field, profile, detail);
         }
         (_, None) => {}
     }
@@ -164,18 +160,18 @@ fn app_armor(profile: Option<&AppArmorProfile>, path: &Path<'_>, errors: &mut Er
     match (profile.type_.as_str(), local) {
         ("Localhost", None | Some("")) => {
             let detail = "must be set when AppArmor type is Localhost";
-            errors.push(FieldError::required(&field, detail));
+            errors.required(&field, detail);
         }
         ("Localhost", Some(local)) => {
             if local.trim() != local {
                 let detail = "must not be padded with whitespace";
-                errors.push(FieldError::invalid(&field, local, detail));
+                errors.invalid(&field, local, detail);
             }
             errors.check_length(&field, local, PATH_BYTES);
         }
         ("RuntimeDefault" | "Unconfined", Some(local)) => {
             let detail = "can only be set when AppArmor type is Localhost";
-            errors.push(FieldError::invalid(&field, local, detail));
+            errors.invalid(&field, local, detail);
         }
         _ => {}
     }
@@ -185,7 +181,7 @@ fn profile(kind: &str, what: &str, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("type");
     if kind.is_empty() {
         let detail = format!("type is required when {what}Profile is set");
-        errors.push(FieldError::required(&field, &detail));
+        errors.required(&field, &detail);
     } else {
         errors.check_choice(&field, kind, PROFILES);
     }
@@ -209,7 +205,7 @@ pub(super) fn container(
         errors.check_choice(&field, mount, &["Default", "Unmasked"]);
         if mount == "Unmasked" && spec.host_users != Some(false) {
             let detail = "`hostUsers` must be false to use `Unmasked`";
-            errors.push(FieldError::invalid(&field, mount, detail));
+            errors.invalid(&field, mount, detail);
         }
     }
     seccomp(
@@ -230,7 +226,7 @@ pub(super) fn container(
 fn contradiction(context: &SecurityContext, path: &Path<'_>, errors: &mut Errors) {
     if context.privileged == Some(true) {
         let detail = "cannot set `allowPrivilegeEscalation` to false and `privileged` to true";
-        errors.push(FieldError::invalid(path, context, detail));
+        errors.invalid(path, context, detail);
     }
     let added = context
         .capabilities
@@ -240,6 +236,6 @@ fn contradiction(context: &SecurityContext, path: &Path<'_>, errors: &mut Errors
     if added.into_iter().any(|name| name == "CAP_SYS_ADMIN") {
         let detail =
             "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN";
-        errors.push(FieldError::invalid(path, context, detail));
+        errors.invalid(path, context, detail);
     }
 }

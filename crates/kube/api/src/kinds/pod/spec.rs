@@ -1,8 +1,8 @@
 //! The rules for a pod's spec as a whole, in the order in which Kubernetes reports them.
 
 use super::{containers, env, ephemeral, placement, resources, security, system, volumes};
-use crate::kinds::checks::Checks as _;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{HostAlias, PodDNSConfig, PodSpec};
 use std::collections::BTreeSet;
 
@@ -85,7 +85,7 @@ fn hostname(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     ] {
         if set == Some(true) {
             let detail = format!("may not be specified when {other} is true");
-            errors.push(FieldError::forbidden(&field, detail));
+            errors.forbidden(&field, detail);
         }
     }
     errors.check_length(&field, name, HOSTNAME_BYTES);
@@ -126,11 +126,7 @@ fn numbers(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         && !(1..=i64::from(i32::MAX)).contains(&seconds)
     {
         let detail = "must be between 1 and 2147483647, inclusive";
-        errors.push(FieldError::invalid(
-            &path.child("activeDeadlineSeconds"),
-            seconds,
-            detail,
-        ));
+        errors.invalid(&path.child("activeDeadlineSeconds"), seconds, detail);
     }
 }
 
@@ -147,7 +143,7 @@ fn dns(config: Option<&PodDNSConfig>, policy: Option<&str>, path: &Path<'_>, err
     let Some(config) = config else {
         if none {
             let detail = "must provide `dnsConfig` when `dnsPolicy` is None";
-            errors.push(FieldError::required(&path, detail));
+            errors.required(&path, detail);
         }
         return;
     };
@@ -155,12 +151,12 @@ fn dns(config: Option<&PodDNSConfig>, policy: Option<&str>, path: &Path<'_>, err
     let servers = config.nameservers.as_deref().unwrap_or_default();
     if none && servers.is_empty() {
         let detail = "must provide at least one DNS nameserver when `dnsPolicy` is None";
-        errors.push(FieldError::required(&field, detail));
+        errors.required(&field, detail);
         return;
     }
     if servers.len() > NAMESERVERS {
         let detail = format!("must not have more than {NAMESERVERS} nameservers");
-        errors.push(FieldError::invalid(&field, servers, detail));
+        errors.invalid(&field, servers, detail);
     }
     for (index, server) in servers.iter().enumerate() {
         errors.check_format(&field.index(index), server, format::ip_address);
@@ -169,13 +165,13 @@ fn dns(config: Option<&PodDNSConfig>, policy: Option<&str>, path: &Path<'_>, err
     let searches = config.searches.as_deref().unwrap_or_default();
     if searches.len() > SEARCHES {
         let detail = format!("must not have more than {SEARCHES} search paths");
-        errors.push(FieldError::invalid(&field, searches, detail));
+        errors.invalid(&field, searches, detail);
     }
     if searches.join(" ").len() > SEARCHES_BYTES {
         let detail = format!(
             "must not have more than {SEARCHES_BYTES} characters (including spaces) in the search list"
         );
-        errors.push(FieldError::invalid(&field, searches, detail));
+        errors.invalid(&field, searches, detail);
     }
     for (index, search) in searches.iter().enumerate() {
         if search != "." {
@@ -186,10 +182,7 @@ fn dns(config: Option<&PodDNSConfig>, policy: Option<&str>, path: &Path<'_>, err
     let field = path.child("options");
     for (index, option) in config.options.iter().flatten().enumerate() {
         if option.name.as_deref().unwrap_or("").is_empty() {
-            errors.push(FieldError::required(
-                &field.index(index),
-                "must not be empty",
-            ));
+            errors.required(&field.index(index), "must not be empty");
         }
     }
 }
@@ -211,7 +204,7 @@ fn gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         let path = field.index(index);
         errors.check_format(&path, &gate.name, format::qualified_name);
         if !seen.insert(&gate.name) {
-            errors.push(FieldError::duplicate(&path, &gate.name));
+            errors.duplicate(&path, &gate.name);
         }
     }
 }

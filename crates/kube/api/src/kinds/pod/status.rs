@@ -1,7 +1,7 @@
 //! The rules for a pod's status, which its node writes.
 
-use crate::kinds::checks::Checks as _;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -17,7 +17,7 @@ pub(super) fn validate(pod: &Pod, errors: &mut Errors) {
         if let Some(given) = given.filter(|given| *given < 0) {
             let field = path.child("observedGeneration");
             let detail = "must be a non-negative integer";
-            errors.push(FieldError::invalid(&field, given, detail));
+            errors.invalid(&field, given, detail);
         }
     };
     let field = path.child("conditions");
@@ -51,7 +51,7 @@ fn addresses(status: &PodStatus, path: &Path<'_>, errors: &mut Errors) {
     {
         let first_field = field.index(0);
         let detail = "must be equal to `hostIP`";
-        errors.push(FieldError::invalid(&first_field.child("ip"), first, detail));
+        errors.invalid(&first_field.child("ip"), first, detail);
     }
     pair(&hosts, &field, errors);
 }
@@ -65,7 +65,7 @@ fn pair(addresses: &[&str], field: &Path<'_>, errors: &mut Errors) {
     let fours = addresses.iter().filter(|address| is_v4(address)).count();
     if addresses.len() > 2 || (addresses.len() == 2 && fours != 1) {
         let detail = "may specify no more than one IP for each IP family";
-        errors.push(FieldError::invalid(field, addresses, detail));
+        errors.invalid(field, addresses, detail);
     }
 }
 
@@ -94,7 +94,7 @@ pub(super) fn validate_update(new: &Pod, old: &Pod, errors: &mut Errors) {
     {
         let field = path.child("nominatedNodeName");
         let detail = "may not be set on pods that are already bound to a node";
-        errors.push(FieldError::forbidden(&field, detail));
+        errors.forbidden(&field, detail);
     }
 }
 

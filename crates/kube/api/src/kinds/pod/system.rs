@@ -1,6 +1,7 @@
 //! What a pod may ask for on the operating system that it names.
 
-use crate::validation::{Errors, FieldError, Path};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{PodSpec, SecurityContext};
 
 const WINDOWS: &str = "cannot be set for a windows pod";
@@ -10,14 +11,10 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let Some(system) = &spec.os else { return };
     let field = path.child("os");
     match system.name.as_str() {
-        "" => errors.push(FieldError::required(&field.child("name"), "")),
+        "" => errors.required(&field.child("name"), ""),
         "linux" => linux(spec, path, errors),
         "windows" => windows(spec, path, errors),
-        other => errors.push(FieldError::not_supported(
-            &field,
-            other,
-            &["linux", "windows"],
-        )),
+        other => errors.not_supported(&field, other, &["linux", "windows"]),
     }
 }
 
@@ -26,11 +23,11 @@ fn linux(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let pod = spec.security_context.as_ref();
     if pod.is_some_and(|context| context.windows_options.is_some()) {
         let path = path.child("securityContext");
-        errors.push(FieldError::forbidden(&path.child("windowsOptions"), detail));
+        errors.forbidden(&path.child("windowsOptions"), detail);
     }
     each_context(spec, path, |context, path| {
         if context.windows_options.is_some() {
-            errors.push(FieldError::forbidden(&path.child("windowsOptions"), detail));
+            errors.forbidden(&path.child("windowsOptions"), detail);
         }
     });
 }
@@ -103,7 +100,7 @@ fn windows(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
 
 fn refuse(fields: &[(&str, bool)], path: &Path<'_>, errors: &mut Errors) {
     for (name, _) in fields.iter().filter(|(_, set)| *set) {
-        errors.push(FieldError::forbidden(&path.child(name), WINDOWS));
+        errors.forbidden(&path.child(name), WINDOWS);
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! Source: `ValidateContainerStateTransition` in Kubernetes' `pkg/apis/core/validation`.
 
-use crate::validation::{Errors, FieldError, Path};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, PodSpec, PodStatus};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,10 +33,7 @@ pub(super) fn validate(spec: &PodSpec, new: &PodStatus, old: &PodStatus, errors:
                     Path::new(field),
                     "may not be transitioned to non-terminated state",
                 );
-                errors.push(FieldError::forbidden(
-                    &field.index(index).child("state"),
-                    detail,
-                ));
+                errors.forbidden(&field.index(index).child("state"), detail);
             }
         }
     }

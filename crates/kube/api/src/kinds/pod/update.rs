@@ -1,6 +1,7 @@
 //! What an update may change in a pod: nearly nothing of its spec.
 
-use crate::validation::{Errors, FieldError, Path};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{Affinity, NodeAffinity, PodSpec, Toleration};
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
     ] {
         if !same {
             let detail = "pod updates may not add or remove containers";
-            errors.push(FieldError::forbidden(&path.child(name), detail));
+            errors.forbidden(&path.child(name), detail);
             return;
         }
     }
@@ -37,7 +38,7 @@ pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
     if &masked != old {
         let changed = changed_fields(&masked, old).join(", ");
         let detail = format!("{DETAIL}\nchanged: {changed}");
-        errors.push(FieldError::forbidden(&path, detail));
+        errors.forbidden(&path, detail);
     }
 }
 
@@ -52,12 +53,12 @@ fn deadline(new: &PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Errors) 
     match (new.active_deadline_seconds, old.active_deadline_seconds) {
         (Some(new), Some(old)) if new > old => {
             let detail = "must be less than or equal to previous value";
-            errors.push(FieldError::invalid(&field, new, detail));
+            errors.invalid(&field, new, detail);
             return false;
         }
         (None, Some(_)) => {
             let detail = "must not update from a positive integer to nil value";
-            errors.push(FieldError::invalid(&field, Option::<i64>::None, detail));
+            errors.invalid(&field, Option::<i64>::None, detail);
         }
         _ => {}
     }
@@ -76,7 +77,7 @@ fn gates(new: &PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
                 gate.name
             );
             let path = field.index(index);
-            errors.push(FieldError::forbidden(&path.child("name"), detail));
+            errors.forbidden(&path.child("name"), detail);
         }
     }
 }
@@ -90,7 +91,7 @@ fn tolerations(new: &PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Error
     let mut olds = old.tolerations.iter().flatten();
     if !olds.all(|old| new.contains(&fixed(old))) {
         let detail = "existing toleration can not be modified except its tolerationSeconds";
-        errors.push(FieldError::forbidden(&path.child("tolerations"), detail));
+        errors.forbidden(&path.child("tolerations"), detail);
     }
 }
 
@@ -119,7 +120,7 @@ fn gated(masked: &mut PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Erro
     if !old.node_selector.iter().flatten().all(kept) {
         let detail = "only additions to spec.nodeSelector are allowed (no mutations or deletions)";
         let field = path.child("nodeSelector");
-        errors.push(FieldError::invalid(&field, &masked.node_selector, detail));
+        errors.invalid(&field, &masked.node_selector, detail);
     }
     masked.node_selector.clone_from(&old.node_selector);
     let of = |spec: &PodSpec| spec.affinity.as_ref()?.node_affinity.clone();
@@ -157,7 +158,7 @@ fn node_affinity(
     let field = path.child("nodeSelectorTerms");
     if !old.is_empty() && new.len() != old.len() {
         let detail = "no additions/deletions to non-empty NodeSelectorTerms list are allowed";
-        errors.push(FieldError::invalid(&field, &new, detail));
+        errors.invalid(&field, &new, detail);
         return;
     }
     for (index, (new, old)) in new.iter().zip(&old).enumerate() {
@@ -167,7 +168,7 @@ fn node_affinity(
             && list(&new.match_fields).starts_with(&fields);
         if !grown || (labels.is_empty() && fields.is_empty() && new != old) {
             let detail = "only additions are allowed (no mutations or deletions)";
-            errors.push(FieldError::invalid(&field.index(index), new, detail));
+            errors.invalid(&field.index(index), new, detail);
         }
     }
 }

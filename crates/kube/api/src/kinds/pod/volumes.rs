@@ -1,9 +1,9 @@
 //! Volumes and the mounts that use them.
 
 use super::{env, projected};
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::{in_tree, metadata, storage, volume_claim};
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{
     CSIVolumeSource, Container, DownwardAPIVolumeFile, KeyToPath, NFSVolumeSource, PodSpec, Volume,
     VolumeMount,
@@ -71,7 +71,7 @@ pub(super) fn validate<'a>(spec: &'a PodSpec, path: &Path<'_>, errors: &mut Erro
         let (path, before) = (field.index(index), errors.len());
         self::volume(volume, &path, errors);
         if !names.insert(volume.name.as_str()) {
-            errors.push(FieldError::duplicate(&path.child("name"), &volume.name));
+            errors.duplicate(&path.child("name"), &volume.name);
         }
         if errors.len() == before {
             valid.insert(&volume.name, volume);
@@ -92,11 +92,7 @@ pub(super) fn own_claims(pod: &str, spec: &PodSpec, errors: &mut Errors) {
         if claim.len() > format::SUBDOMAIN_BYTES {
             let detail =
                 "together with the name of the pod, it is too long for the name of a claim";
-            errors.push(FieldError::invalid(
-                &field.index(index).child("name"),
-                &volume.name,
-                detail,
-            ));
+            errors.invalid(&field.index(index).child("name"), &volume.name, detail);
         }
         own.insert(claim);
     }
@@ -108,11 +104,11 @@ pub(super) fn own_claims(pod: &str, spec: &PodSpec, errors: &mut Errors) {
                 field.index(index),
                 "is the claim of an ephemeral volume of this pod",
             );
-            errors.push(FieldError::invalid(
+            errors.invalid(
                 &path.child("persistentVolumeClaim.claimName"),
                 &source.claim_name,
                 detail,
-            ));
+            );
         }
     }
 }
@@ -129,7 +125,7 @@ fn volume(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
             more
         };
         let detail = "may not specify more than 1 volume type";
-        errors.push(FieldError::forbidden(&path.child(more), detail));
+        errors.forbidden(&path.child(more), detail);
     }
     // What is wrong inside the others does not matter: they must go.
     let mut found = Errors::new();
@@ -147,7 +143,7 @@ fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     {
         let path = path.child("emptyDir");
         let detail = "SizeLimit field must be a valid resource quantity";
-        errors.push(FieldError::forbidden(&path.child("sizeLimit"), detail));
+        errors.forbidden(&path.child("sizeLimit"), detail);
     }
     if let Some(source) = &volume.host_path {
         let path = path.child("hostPath");
@@ -161,7 +157,7 @@ fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     if let Some(source) = &volume.secret {
         let path = path.child("secret");
         if source.secret_name.as_deref().unwrap_or("").is_empty() {
-            errors.push(FieldError::required(&path.child("secretName"), ""));
+            errors.required(&path.child("secretName"), "");
         }
         mode(source.default_mode, &path.child("defaultMode"), errors);
         items(source.items.as_deref(), &path, errors);
@@ -169,7 +165,7 @@ fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     if let Some(source) = &volume.config_map {
         let path = path.child("configMap");
         if source.name.is_empty() {
-            errors.push(FieldError::required(&path.child("name"), ""));
+            errors.required(&path.child("name"), "");
         }
         mode(source.default_mode, &path.child("defaultMode"), errors);
         items(source.items.as_deref(), &path, errors);
@@ -189,7 +185,7 @@ fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     in_tree::required!(volume, path, errors);
     if let Some(source) = &volume.git_repo {
         if source.repository.is_empty() {
-            errors.push(FieldError::required(&path.child("gitRepo.repository"), ""));
+            errors.required(&path.child("gitRepo.repository"), "");
         }
         descending(
             source.directory.as_deref().unwrap_or(""),
@@ -204,10 +200,7 @@ fn elsewhere(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     if let Some(source) = &volume.persistent_volume_claim
         && source.claim_name.is_empty()
     {
-        errors.push(FieldError::required(
-            &path.child("persistentVolumeClaim").child("claimName"),
-            "",
-        ));
+        errors.required(&path.child("persistentVolumeClaim").child("claimName"), "");
     }
     if let Some(source) = &volume.nfs {
         nfs(source, &path.child("nfs"), errors);
@@ -224,13 +217,13 @@ fn elsewhere(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
                 }
                 volume_claim::validate_spec(&template.spec, &path.child("spec"), errors)
             }
-            None => errors.push(FieldError::required(&path, "")),
+            None => errors.required(&path, ""),
         }
     }
     if let Some(source) = &volume.image {
         let path = path.child("image");
         if source.reference.as_deref().unwrap_or("").is_empty() {
-            errors.push(FieldError::required(&path.child("reference"), ""));
+            errors.required(&path.child("reference"), "");
         }
         let policy = source.pull_policy.as_deref().unwrap_or("");
         let known = ["Always", "IfNotPresent", "Never"];
@@ -246,10 +239,7 @@ fn csi(source: &CSIVolumeSource, path: &Path<'_>, errors: &mut Errors) {
         .map(|it| it.name.as_str())
     {
         None => {}
-        Some("") => errors.push(FieldError::required(
-            &path.child("nodePublishSecretRef.name"),
-            "",
-        )),
+        Some("") => errors.required(&path.child("nodePublishSecretRef.name"), ""),
         // Kubernetes leaves the reference out of this path.
         Some(name) => errors.check_format(&path.child("name"), name, format::dns_subdomain),
     }
@@ -258,14 +248,14 @@ fn csi(source: &CSIVolumeSource, path: &Path<'_>, errors: &mut Errors) {
 pub(in crate::kinds) fn nfs(source: &NFSVolumeSource, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("path");
     if source.server.is_empty() {
-        errors.push(FieldError::required(&path.child("server"), ""));
+        errors.required(&path.child("server"), "");
     }
     if source.path.is_empty() {
-        errors.push(FieldError::required(&field, ""));
+        errors.required(&field, "");
     }
     if !source.path.starts_with('/') {
         let detail = "must be an absolute path";
-        errors.push(FieldError::invalid(&field, &source.path, detail));
+        errors.invalid(&field, &source.path, detail);
     }
 }
 
@@ -284,7 +274,7 @@ const HOST_PATH_TYPES: &[&str] = &[
 pub(in crate::kinds) fn host_path(text: &str, kind: &str, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("path");
     if text.is_empty() {
-        errors.push(FieldError::required(&field, ""));
+        errors.required(&field, "");
         return;
     }
     no_backsteps(text, &field, errors);
@@ -293,36 +283,36 @@ pub(in crate::kinds) fn host_path(text: &str, kind: &str, path: &Path<'_>, error
 
 fn no_backsteps(text: &str, field: &Path<'_>, errors: &mut Errors) {
     if text.split('/').any(|part| part == "..") {
-        errors.push(FieldError::invalid(field, text, "must not contain '..'"));
+        errors.invalid(field, text, "must not contain '..'");
     }
 }
 
 /// A path that stays below where it starts.
 pub(super) fn descending(text: &str, field: &Path<'_>, errors: &mut Errors) {
     if text.starts_with('/') {
-        errors.push(FieldError::invalid(field, text, "must be a relative path"));
+        errors.invalid(field, text, "must be a relative path");
     }
     no_backsteps(text, field, errors);
 }
 
 pub(super) fn file_path(text: &str, field: &Path<'_>, errors: &mut Errors) {
     if text.is_empty() {
-        errors.push(FieldError::required(field, ""));
+        errors.required(field, "");
         return;
     }
     descending(text, field, errors);
     if text.starts_with("..") && text != ".." && !text.starts_with("../") {
-        errors.push(FieldError::invalid(field, text, "must not start with '..'"));
+        errors.invalid(field, text, "must not start with '..'");
     }
 }
 
 pub(super) fn mode(mode: Option<i32>, field: &Path<'_>, errors: &mut Errors) {
     if mode.is_some_and(|mode| !(0..=0o777).contains(&mode)) {
-        errors.push(FieldError::invalid(
+        errors.invalid(
             field,
             mode,
             "must be a number between 0 and 0777 (octal), both inclusive",
-        ));
+        );
     }
 }
 
@@ -331,7 +321,7 @@ pub(super) fn items(items: Option<&[KeyToPath]>, path: &Path<'_>, errors: &mut E
     for (index, item) in items.unwrap_or_default().iter().enumerate() {
         let path = field.index(index);
         if item.key.is_empty() {
-            errors.push(FieldError::required(&path.child("key"), ""));
+            errors.required(&path.child("key"), "");
         }
         file_path(&item.path, &path.child("path"), errors);
         mode(item.mode, &path.child("mode"), errors);
@@ -366,31 +356,31 @@ pub(super) fn mounts(
         let name = path.child("name");
         let place = path.child("mountPath");
         if mount.name.is_empty() {
-            errors.push(FieldError::required(&name, ""));
+            errors.required(&name, "");
         }
         if !volumes.contains_key(mount.name.as_str()) {
-            errors.push(FieldError::not_found(&name, &mount.name));
+            errors.not_found(&name, &mount.name);
         }
         if mount.mount_path.is_empty() {
-            errors.push(FieldError::required(&place, ""));
+            errors.required(&place, "");
         }
         if !places.insert(mount.mount_path.as_str()) {
             let detail = "must be unique";
-            errors.push(FieldError::invalid(&place, &mount.mount_path, detail));
+            errors.invalid(&place, &mount.mount_path, detail);
         }
         if device_names.contains(&mount.name) {
             let detail = "must not already exist in volumeDevices";
-            errors.push(FieldError::invalid(&name, &mount.name, detail));
+            errors.invalid(&name, &mount.name, detail);
         }
         if device_paths.contains(&mount.mount_path) {
             let detail = "must not already exist as a path in volumeDevices";
-            errors.push(FieldError::invalid(&place, &mount.mount_path, detail));
+            errors.invalid(&place, &mount.mount_path, detail);
         }
         let both = mount.sub_path.as_ref().zip(mount.sub_path_expr.as_ref());
         if let Some((_, expression)) = both {
             let detail = "subPathExpr and subPath are mutually exclusive";
             let field = path.child("subPathExpr");
-            errors.push(FieldError::invalid(&field, expression, detail));
+            errors.invalid(&field, expression, detail);
         }
         options(mount, container, &field, errors);
     }
@@ -426,7 +416,7 @@ fn options(mount: &VolumeMount, container: &Container, path: &Path<'_>, errors: 
         if text == "Bidirectional" && !privileged {
             let detail =
                 "Bidirectional mount propagation is available only to privileged containers";
-            errors.push(FieldError::forbidden(&field, detail));
+            errors.forbidden(&field, detail);
         }
     }
     let field = path.child("recursiveReadOnly");
@@ -435,16 +425,16 @@ fn options(mount: &VolumeMount, container: &Container, path: &Path<'_>, errors: 
         Some("Enabled" | "IfPossible") => {
             if mount.read_only != Some(true) {
                 let detail = "may only be specified when readOnly is true";
-                errors.push(FieldError::forbidden(&field, detail));
+                errors.forbidden(&field, detail);
             }
             if propagation.is_some_and(|text| text != "None") {
                 let detail = "may only be specified when mountPropagation is None or not specified";
-                errors.push(FieldError::forbidden(&field, detail));
+                errors.forbidden(&field, detail);
             }
         }
         Some(other) => {
             let known = ["Disabled", "Enabled", "IfPossible"];
-            errors.push(FieldError::not_supported(&field, other, &known));
+            errors.not_supported(&field, other, &known);
         }
     }
 }
@@ -462,17 +452,17 @@ fn devices(container: &Container, volumes: &Volumes<'_>, path: &Path<'_>, errors
         let name = path.child("name");
         let place = path.child("devicePath");
         if device.name.is_empty() {
-            errors.push(FieldError::required(&name, ""));
+            errors.required(&name, "");
         } else if !names.insert(&device.name) {
-            errors.push(FieldError::invalid(&name, &device.name, "must be unique"));
+            errors.invalid(&name, &device.name, "must be unique");
         }
         match volumes.get(device.name.as_str()) {
-            None => errors.push(FieldError::not_found(&name, &device.name)),
+            None => errors.not_found(&name, &device.name),
             Some(volume)
                 if volume.persistent_volume_claim.is_none() && volume.ephemeral.is_none() =>
             {
                 let detail = "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode";
-                errors.push(FieldError::invalid(&name, &device.name, detail));
+                errors.invalid(&name, &device.name, detail);
             }
             Some(_) => {}
         }
@@ -481,23 +471,19 @@ fn devices(container: &Container, volumes: &Volumes<'_>, path: &Path<'_>, errors
             (&place, &device.device_path, &mount_paths),
         ] {
             if taken.contains(text) {
-                errors.push(FieldError::invalid(
-                    field,
-                    text,
-                    "must not already exist in volumeMounts",
-                ));
+                errors.invalid(field, text, "must not already exist in volumeMounts");
             }
         }
         let text = device.device_path.as_str();
         if text.is_empty() {
-            errors.push(FieldError::required(&place, ""));
+            errors.required(&place, "");
         }
         if !places.insert(text) {
-            errors.push(FieldError::invalid(&place, text, "must be unique"));
+            errors.invalid(&place, text, "must be unique");
         }
         if text.split('/').any(|part| part == "..") {
             let detail = "can not contain backsteps ('..')";
-            errors.push(FieldError::invalid(&place, text, detail));
+            errors.invalid(&place, text, detail);
         }
     }
 }

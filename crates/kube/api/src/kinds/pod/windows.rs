@@ -1,8 +1,8 @@
 //! The rules for `windowsOptions`. Pontoon's nodes do not act on them.
 
 use super::system::contexts;
-use crate::kinds::checks::Checks as _;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{PodSpec, WindowsSecurityContextOptions};
 
 /// Kubernetes' limits.
@@ -28,26 +28,18 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         let is_on_host = own.and_then(|it| it.host_process).or(shared) == Some(true);
         if shared == Some(!is_on_host) {
             let detail = "must be the same as the pod's";
-            errors.push(FieldError::invalid(
-                &path.child("hostProcess"),
-                is_on_host,
-                detail,
-            ));
+            errors.invalid(&path.child("hostProcess"), is_on_host, detail);
         }
         any_on_host |= is_on_host;
         all_on_host &= is_on_host;
     }
     if any_on_host && !all_on_host {
         let detail = "set hostProcess for all containers or for none";
-        errors.push(FieldError::invalid(path, "", detail));
+        errors.invalid(path, "", detail);
     }
     if any_on_host && spec.host_network != Some(true) {
         let detail = "must be true with hostProcess";
-        errors.push(FieldError::invalid(
-            &path.child("hostNetwork"),
-            false,
-            detail,
-        ));
+        errors.invalid(&path.child("hostNetwork"), false, detail);
     }
 }
 
@@ -61,11 +53,7 @@ fn options(given: Option<&WindowsSecurityContextOptions>, path: &Path<'_>, error
         && !(1..=CREDENTIAL_BYTES).contains(&text.len())
     {
         let detail = format!("must have 1 to {CREDENTIAL_BYTES} bytes");
-        errors.push(FieldError::invalid(
-            &path.child("gmsaCredentialSpec"),
-            text,
-            detail,
-        ));
+        errors.invalid(&path.child("gmsaCredentialSpec"), text, detail);
     }
     if let Some(name) = given
         .run_as_user_name
@@ -73,11 +61,7 @@ fn options(given: Option<&WindowsSecurityContextOptions>, path: &Path<'_>, error
         .filter(|it| !is_account(it))
     {
         let detail = r"must name an account of Windows, as USER or DOMAIN\USER";
-        errors.push(FieldError::invalid(
-            &path.child("runAsUserName"),
-            name,
-            detail,
-        ));
+        errors.invalid(&path.child("runAsUserName"), name, detail);
     }
 }
 

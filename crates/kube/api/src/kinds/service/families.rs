@@ -5,8 +5,8 @@
 //! selector may have any families, because whoever writes its endpoints chooses their addresses.
 
 use super::{has_cluster_ip, is_headless};
-use crate::kinds::checks::Checks as _;
-use crate::validation::{Errors, FieldError, Path, format};
+use crate::internal::checks::Checks as _;
+use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::ServiceSpec;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -88,13 +88,13 @@ fn addresses(spec: &ServiceSpec, old: Option<&ServiceSpec>, errors: &mut Errors)
     match spec.cluster_ip.as_deref().unwrap_or("") {
         "" if !all.is_empty() => {
             let detail = "must be empty when `clusterIP` is not specified";
-            errors.push(FieldError::invalid(&field, all, detail));
+            errors.invalid(&field, all, detail);
         }
         "" => {}
-        _ if all.is_empty() => errors.push(FieldError::required(&field, "")),
+        _ if all.is_empty() => errors.required(&field, ""),
         one if all[0] != one => {
             let detail = "first value must match `clusterIP`";
-            errors.push(FieldError::invalid(&field, all, detail));
+            errors.invalid(&field, all, detail);
         }
         _ => {}
     }
@@ -107,18 +107,18 @@ fn addresses(spec: &ServiceSpec, old: Option<&ServiceSpec>, errors: &mut Errors)
         if index == 0 && address == "None" {
             if all.len() > 1 {
                 let detail = "'None' must be the first and only value";
-                errors.push(FieldError::invalid(&field, all, detail));
+                errors.invalid(&field, all, detail);
             }
         } else if !known.contains(address) {
             format::ip_address(address).into_iter().for_each(|problem| {
-                errors.push(FieldError::invalid(&field.index(index), address, problem));
+                errors.invalid(&field.index(index), address, problem);
             });
         }
     }
     let malformed = errors.len() > before;
     if all.len() > 2 {
         let detail = "may only hold up to 2 values";
-        errors.push(FieldError::invalid(&field, all, detail));
+        errors.invalid(&field, all, detail);
     }
     if !malformed {
         pairs(spec, all, &field, errors);
@@ -132,7 +132,7 @@ fn families(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         let field = field.index(index);
         errors.check_choice(&field, family, FAMILIES);
         if !seen.insert(family) {
-            errors.push(FieldError::duplicate(&field, family));
+            errors.duplicate(&field, family);
         }
     }
     let known = [SINGLE, PREFER, REQUIRE];
@@ -151,7 +151,7 @@ fn pairs(spec: &ServiceSpec, all: &[String], field: &Path<'_>, errors: &mut Erro
     let kinds: BTreeSet<_> = all.iter().map(|address| family_of(address)).collect();
     if all.len() > 1 && kinds.len() < 2 {
         let detail = "may specify no more than one IP for each IP family";
-        errors.push(FieldError::invalid(field, all, detail));
+        errors.invalid(field, all, detail);
     }
     if is_headless(spec) {
         return;
@@ -166,7 +166,7 @@ fn pairs(spec: &ServiceSpec, all: &[String], field: &Path<'_>, errors: &mut Erro
         {
             let detail =
                 format!("expected an {family} value as indicated by `ipFamilies[{index}]`");
-            errors.push(FieldError::invalid(&field.index(index), address, detail));
+            errors.invalid(&field.index(index), address, detail);
         }
     }
 }
@@ -195,7 +195,7 @@ fn reduce(spec: &mut ServiceSpec, old: &ServiceSpec, errors: &mut Errors) {
         if (1..count(old)).contains(&count(new)) {
             let detail = format!("must be 'SingleStack' to release the secondary {what}");
             let field = path.child("ipFamilyPolicy");
-            errors.push(FieldError::invalid(&field, policy(spec), detail));
+            errors.invalid(&field, policy(spec), detail);
         }
     }
 }
@@ -214,7 +214,7 @@ fn single(spec: &ServiceSpec, errors: &mut Errors) {
                 "must be 'RequireDualStack' or 'PreferDualStack' when multiple {what} are specified"
             );
             let field = path.child("ipFamilyPolicy");
-            errors.push(FieldError::invalid(&field, policy(spec), detail));
+            errors.invalid(&field, policy(spec), detail);
         }
     }
 }
@@ -234,7 +234,7 @@ fn infer(spec: &mut ServiceSpec, errors: &mut Errors) {
             Some(OWN) => families.push(OWN.to_owned()),
             Some(family) => {
                 let detail = format!("{family} is not configured on this cluster");
-                errors.push(FieldError::invalid(&field.index(index), all, detail));
+                errors.invalid(&field.index(index), all, detail);
             }
             None => {}
         }
@@ -246,13 +246,13 @@ fn available(spec: &ServiceSpec, errors: &mut Errors) {
     if policy(spec) == REQUIRE {
         let detail = "this cluster is not configured for dual-stack services";
         let field = path.child("ipFamilyPolicy");
-        errors.push(FieldError::invalid(&field, REQUIRE, detail));
+        errors.invalid(&field, REQUIRE, detail);
     }
     let field = path.child("ipFamilies");
     for (index, family) in spec.ip_families.iter().flatten().enumerate() {
         if family != OWN {
             let detail = "not configured on this cluster";
-            errors.push(FieldError::invalid(&field.index(index), family, detail));
+            errors.invalid(&field.index(index), family, detail);
         }
     }
 }

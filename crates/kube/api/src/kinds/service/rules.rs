@@ -1,9 +1,9 @@
 //! What may stand in a service.
 
 use super::{has_cluster_ip, is_balanced, is_external, is_headless, needs_health_check};
-use crate::kinds::checks::Checks as _;
+use crate::internal::checks::Checks as _;
 use crate::kinds::metadata;
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +33,7 @@ pub(super) fn annotations(service: &Service, errors: &mut Errors) {
         && hints != mode
     {
         let detail = format!("must match annotations[{HINTS}] when both are specified");
-        errors.push(FieldError::invalid(&path.key(MODE), mode, detail));
+        errors.invalid(&path.key(MODE), mode, detail);
     }
     let spec = service.spec.as_ref();
     let said = spec.and_then(|spec| spec.load_balancer_source_ranges.as_ref());
@@ -42,7 +42,7 @@ pub(super) fn annotations(service: &Service, errors: &mut Errors) {
     {
         let field = path.key(RANGES);
         if !spec.is_some_and(is_balanced) {
-            errors.push(FieldError::forbidden(&field, ONLY_BALANCED));
+            errors.forbidden(&field, ONLY_BALANCED);
         }
         let ranges = ranges.split(',').map(str::trim);
         for range in ranges.filter(|range| !range.is_empty()) {
@@ -57,14 +57,14 @@ pub(super) fn validate(spec: &ServiceSpec, errors: &mut Errors) {
     let kind = spec.type_.as_deref().unwrap_or("");
     let ports_given = spec.ports.as_ref().is_some_and(|ports| !ports.is_empty());
     if !ports_given && !is_headless(spec) && kind != "ExternalName" {
-        errors.push(FieldError::required(&path.child("ports"), ""));
+        errors.required(&path.child("ports"), "");
     }
     if kind == "ExternalName" {
         external_name(spec, &path, errors);
     } else if is_headless(spec) && matches!(kind, "NodePort" | "LoadBalancer") {
         let detail = format!("may not be set to 'None' for {kind} services");
         let field = path.child("clusterIPs");
-        errors.push(FieldError::invalid(&field.index(0), "None", detail));
+        errors.invalid(&field.index(0), "None", detail);
     }
     ports(spec, &path, errors);
     if let Some(selector) = &spec.selector {
@@ -94,7 +94,7 @@ fn external_name(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     ] {
         if set {
             let detail = "may not be set for ExternalName services";
-            errors.push(FieldError::forbidden(&path.child(name), detail));
+            errors.forbidden(&path.child(name), detail);
         }
     }
     let field = path.child("externalName");
@@ -112,12 +112,12 @@ fn ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         let name = port.name.as_deref().unwrap_or("");
         if name.is_empty() {
             if ports.len() > 1 {
-                errors.push(FieldError::required(&path.child("name"), ""));
+                errors.required(&path.child("name"), "");
             }
         } else {
             errors.check_format(&path.child("name"), name, format::dns_label);
             if !names.insert(name) {
-                errors.push(FieldError::duplicate(&path.child("name"), name));
+                errors.duplicate(&path.child("name"), name);
             }
         }
         self::port(port, &path, errors);
@@ -160,18 +160,18 @@ fn repeated_ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         let field = path.child("nodePort");
         if spec.type_.as_deref() == Some("ClusterIP") {
             let detail = "may not be used when `type` is 'ClusterIP'";
-            errors.push(FieldError::forbidden(&field, detail));
+            errors.forbidden(&field, detail);
         } else if *taken.entry(node_port).or_insert(port.port) != port.port {
             let detail = "provided port is already allocated";
-            errors.push(FieldError::invalid(&field, node_port, detail));
+            errors.invalid(&field, node_port, detail);
         } else if !node_ports.insert((node_port, port.protocol.as_deref())) {
-            errors.push(FieldError::duplicate(&field, node_port));
+            errors.duplicate(&field, node_port);
         }
     }
     let mut seen = BTreeSet::new();
     for (index, port) in ports() {
         if !seen.insert((port.port, port.protocol.as_deref())) {
-            errors.push(FieldError::duplicate(&field.index(index), port));
+            errors.duplicate(&field.index(index), port);
         }
     }
 }
@@ -181,7 +181,7 @@ fn affinity(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     let known = ["ClientIP", "None"];
     if !known.contains(&text) {
         let field = path.child("sessionAffinity");
-        errors.push(FieldError::not_supported(&field, text, &known));
+        errors.not_supported(&field, text, &known);
         return;
     }
     let client = spec
@@ -195,7 +195,7 @@ fn affinity(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         let client = config.child("clientIP");
         let detail = format!("must be greater than 0 and less than {AFFINITY_SECONDS}");
         let field = client.child("timeoutSeconds");
-        errors.push(FieldError::invalid(&field, seconds, detail));
+        errors.invalid(&field, seconds, detail);
     }
 }
 
@@ -207,18 +207,18 @@ fn balancer(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     let ranges = spec.load_balancer_source_ranges.as_deref();
     let ranges = ranges.unwrap_or_default();
     if !ranges.is_empty() && !balanced {
-        errors.push(FieldError::forbidden(&field, ONLY_BALANCED));
+        errors.forbidden(&field, ONLY_BALANCED);
     }
     for (index, range) in ranges.iter().map(|range| range.trim()).enumerate() {
         errors.check_format(&field.index(index), range, format::cidr);
     }
     if spec.allocate_load_balancer_node_ports.is_some() && !balanced {
         let field = path.child("allocateLoadBalancerNodePorts");
-        errors.push(FieldError::forbidden(&field, ONLY_BALANCED));
+        errors.forbidden(&field, ONLY_BALANCED);
     }
     let field = path.child("loadBalancerClass");
     match &spec.load_balancer_class {
-        Some(_) if !balanced => errors.push(FieldError::forbidden(&field, ONLY_BALANCED)),
+        Some(_) if !balanced => errors.forbidden(&field, ONLY_BALANCED),
         Some(class) => errors.check_format(&field, class, format::qualified_name),
         None => {}
     }
@@ -229,10 +229,10 @@ fn policies(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     match spec.external_traffic_policy.as_deref() {
         Some(policy) if !is_external(spec) => {
             let detail = "may only be set for externally-accessible services";
-            errors.push(FieldError::invalid(&field, policy, detail));
+            errors.invalid(&field, policy, detail);
         }
         Some(policy) if !POLICIES.contains(&policy) => {
-            errors.push(FieldError::not_supported(&field, policy, POLICIES));
+            errors.not_supported(&field, policy, POLICIES);
         }
         _ => {}
     }
@@ -242,7 +242,7 @@ fn policies(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     {
         let detail =
             "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'";
-        errors.push(FieldError::invalid(&field, port, detail));
+        errors.invalid(&field, port, detail);
     }
     if let Some(port @ ..0) = spec
         .health_check_node_port
@@ -272,18 +272,14 @@ pub(super) fn validate_update(new: &ServiceSpec, old: &ServiceSpec, errors: &mut
     if is_balanced(new) && is_balanced(old) && new.load_balancer_class != old.load_balancer_class {
         let field = path.child("loadBalancerClass");
         let detail = "may not change once set";
-        errors.push(FieldError::invalid(
-            &field,
-            &new.load_balancer_class,
-            detail,
-        ));
+        errors.invalid(&field, &new.load_balancer_class, detail);
     }
     if needs_health_check(new)
         && needs_health_check(old)
         && new.health_check_node_port != old.health_check_node_port
     {
         let field = path.child("healthCheckNodePort");
-        errors.push(FieldError::forbidden(&field, validation::IMMUTABLE));
+        errors.forbidden(&field, validation::IMMUTABLE);
     }
     if !has_cluster_ip(new) || !has_cluster_ip(old) {
         return;
@@ -310,7 +306,7 @@ fn first_stays(
         let path = Path::new("spec");
         let field = path.child(name);
         let detail = "may not change once set";
-        errors.push(FieldError::invalid(&field.index(0), new, detail));
+        errors.invalid(&field.index(0), new, detail);
     }
 }
 
@@ -328,7 +324,7 @@ pub(super) fn status(service: &Service, errors: &mut Errors) {
     let field = path.child("ingress");
     if !points.is_empty() && !service.spec.as_ref().is_some_and(is_balanced) {
         let detail = "may only be used when `spec.type` is 'LoadBalancer'";
-        errors.push(FieldError::forbidden(&field, detail));
+        errors.forbidden(&field, detail);
         return;
     }
     for (index, point) in points.iter().enumerate() {
@@ -341,10 +337,10 @@ pub(super) fn status(service: &Service, errors: &mut Errors) {
         match point.ip_mode.as_deref() {
             Some(_) if ip.is_empty() => {
                 let detail = "may not be specified when `ip` is not set";
-                errors.push(FieldError::forbidden(&field, detail));
+                errors.forbidden(&field, detail);
             }
             Some(mode) if !["Proxy", "VIP"].contains(&mode) => {
-                errors.push(FieldError::not_supported(&field, mode, &["Proxy", "VIP"]));
+                errors.not_supported(&field, mode, &["Proxy", "VIP"]);
             }
             _ => {}
         }

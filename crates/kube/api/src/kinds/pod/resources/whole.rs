@@ -1,8 +1,9 @@
 //! Requests and limits of a pod as a whole: `spec.resources` (KEP-2837).
 
 use super::{HUGE_PAGES, Resources};
+use crate::internal::checks::Checks as _;
 use crate::pod::{self, Amounts, limited, requested};
-use crate::validation::{Errors, FieldError, Path};
+use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{PodSpec, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
@@ -58,7 +59,7 @@ pub(in crate::kinds::pod) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &
     let path = path.child("resources");
     if whole.claims.is_some() {
         let detail = "only containers can use claims";
-        errors.push(FieldError::forbidden(&path.child("claims"), detail));
+        errors.forbidden(&path.child("claims"), detail);
     }
     super::requirements(whole, name, &path, errors);
     let (requests, limits) = (requested(Some(whole)), limited(Some(whole)));
@@ -67,11 +68,7 @@ pub(in crate::kinds::pod) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &
         for (name, needed) in needed {
             if let Some(own) = own.get(&name).filter(|own| **own < needed) {
                 let detail = format!("must be at least {needed}, the {side} of all containers");
-                errors.push(FieldError::invalid(
-                    &path.child(side).key(&name),
-                    own.to_string(),
-                    detail,
-                ));
+                errors.invalid(&path.child(side).key(&name), own.to_string(), detail);
             }
         }
     }
@@ -81,11 +78,11 @@ pub(in crate::kinds::pod) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &
         for (name, own) in limited(container.resources.as_ref()) {
             if let Some(most) = limits.get(&name).filter(|most| **most < own) {
                 let detail = format!("must be at most {most}, the limit of the pod");
-                errors.push(FieldError::invalid(
+                errors.invalid(
                     &list.index(index).key(&name).child("limits"),
                     own.to_string(),
                     detail,
-                ));
+                );
             }
         }
     }
@@ -95,11 +92,7 @@ fn name(name: &str, field: &Path<'_>, errors: &mut Errors) {
     let before = errors.len();
     super::name(name, field, errors);
     if errors.len() == before && !is_supported(name) {
-        errors.push(FieldError::not_supported(
-            field,
-            name,
-            &["cpu", HUGE_PAGES, "memory"],
-        ));
+        errors.not_supported(field, name, &["cpu", HUGE_PAGES, "memory"]);
     }
 }
 
@@ -108,7 +101,7 @@ pub(in crate::kinds::pod) fn validate_resize(new: &PodSpec, old: &PodSpec, error
     let path = Path::new("spec");
     let field = path.child("resources");
     if pod::whole(old).is_some() && new.resources.is_none() {
-        errors.push(FieldError::forbidden(&field, "cannot be removed"));
+        errors.forbidden(&field, "cannot be removed");
         return;
     }
     let sides: [fn(Option<&ResourceRequirements>) -> Amounts; 2] = [requested, limited];
@@ -116,17 +109,14 @@ pub(in crate::kinds::pod) fn validate_resize(new: &PodSpec, old: &PodSpec, error
     for (name, side) in ["requests", "limits"].into_iter().zip(sides) {
         let [new, old] = [new, old].map(|spec| side(spec.resources.as_ref()));
         if old.keys().any(|it| !new.contains_key(it)) {
-            errors.push(FieldError::forbidden(
-                &field.child(name),
-                "cannot be removed",
-            ));
+            errors.forbidden(&field.child(name), "cannot be removed");
         }
         let mut names = new.keys().chain(old.keys());
         changes_others |= names.any(|it| !is_compute(it) && new.get(it) != old.get(it));
     }
     if changes_others {
         let detail = "only cpu and memory of the pod are mutable";
-        errors.push(FieldError::forbidden(&path, detail));
+        errors.forbidden(&path, detail);
     }
 }
 

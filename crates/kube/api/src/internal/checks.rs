@@ -1,12 +1,46 @@
 //! The checks of single fields that many kinds share.
 
 use crate::validation::{Errors, FieldError, Path, format};
+use serde::Serialize;
 
 /// What is wrong with a text, as the functions of [`mod@format`] tell it.
 type Rule = fn(&str) -> Vec<String>;
 
 /// Each check adds what it finds. Those named `require_` report an empty text as missing.
-pub(super) trait Checks: Extend<FieldError> {
+/// A method named after a constructor of [`FieldError`] always adds that error.
+pub trait Checks: Extend<FieldError> {
+    fn invalid(&mut self, field: &Path<'_>, value: impl Serialize, detail: impl AsRef<str>) {
+        self.extend([FieldError::invalid(field, value, detail)]);
+    }
+
+    fn required(&mut self, field: &Path<'_>, detail: &str) {
+        self.extend([FieldError::required(field, detail)]);
+    }
+
+    fn forbidden(&mut self, field: &Path<'_>, detail: impl AsRef<str>) {
+        self.extend([FieldError::forbidden(field, detail)]);
+    }
+
+    fn duplicate(&mut self, field: &Path<'_>, value: impl Serialize) {
+        self.extend([FieldError::duplicate(field, value)]);
+    }
+
+    fn not_found(&mut self, field: &Path<'_>, value: impl Serialize) {
+        self.extend([FieldError::not_found(field, value)]);
+    }
+
+    fn not_supported(&mut self, field: &Path<'_>, value: impl Serialize, choices: &[&str]) {
+        self.extend([FieldError::not_supported(field, value, choices)]);
+    }
+
+    fn too_long(&mut self, field: &Path<'_>, bytes: usize) {
+        self.extend([FieldError::too_long(field, bytes)]);
+    }
+
+    fn too_many(&mut self, field: &Path<'_>, count: usize, most: usize) {
+        self.extend([FieldError::too_many(field, count, most)]);
+    }
+
     fn check_format(&mut self, field: &Path<'_>, text: &str, rule: Rule) {
         let problems = rule(text).into_iter();
         self.extend(problems.map(|it| FieldError::invalid(field, text, it)));
@@ -14,7 +48,7 @@ pub(super) trait Checks: Extend<FieldError> {
 
     fn require_format(&mut self, field: &Path<'_>, text: &str, rule: Rule) {
         match text {
-            "" => self.extend([FieldError::required(field, "")]),
+            "" => self.required(field, ""),
             _ => self.check_format(field, text, rule),
         }
     }
@@ -30,7 +64,7 @@ pub(super) trait Checks: Extend<FieldError> {
 
     fn require_choice(&mut self, field: &Path<'_>, text: &str, known: &[&str]) {
         match text {
-            "" => self.extend([FieldError::required(field, "")]),
+            "" => self.required(field, ""),
             _ => self.check_choice(field, text, known),
         }
     }
