@@ -2,6 +2,7 @@
 
 use crate::validation::{Errors, FieldError, Path, format};
 use serde::Serialize;
+use std::collections::BTreeSet;
 
 /// What is wrong with a text, as the functions of [`mod@format`] tell it.
 type Rule = fn(&str) -> Vec<String>;
@@ -39,6 +40,18 @@ pub trait Checks: Extend<FieldError> {
 
     fn too_many(&mut self, field: &Path<'_>, count: usize, most: usize) {
         self.extend([FieldError::too_many(field, count, most)]);
+    }
+
+    fn require_text(&mut self, field: &Path<'_>, text: &str) {
+        if text.is_empty() {
+            self.required(field, "");
+        }
+    }
+
+    fn check_unique<'a>(&mut self, field: &Path<'_>, text: &'a str, seen: &mut BTreeSet<&'a str>) {
+        if !seen.insert(text) {
+            self.duplicate(field, text);
+        }
     }
 
     fn check_format(&mut self, field: &Path<'_>, text: &str, rule: Rule) {

@@ -20,9 +20,7 @@ pub(super) fn validate_at(conditions: &[Condition], field: &Path<'_>, errors: &m
     for (index, condition) in conditions.iter().enumerate() {
         let (path, name) = (field.index(index), &condition.type_);
         errors.check_format(&path.child("type"), name, format::qualified_name);
-        if !seen.insert(name) {
-            errors.duplicate(&path.child("type"), name);
-        }
+        errors.check_unique(&path.child("type"), name, &mut seen);
         let known = ["False", "True", "Unknown"];
         errors.check_choice(&path.child("status"), &condition.status, &known);
         let generation = condition.observed_generation.unwrap_or(0);

@@ -175,14 +175,10 @@ impl Definition for DriverNodes {
             if let Some(count) = driver.allocatable.as_ref().and_then(|most| most.count) {
                 validation::non_negative(errors, &path.child("allocatable.count"), count.into());
             }
-            if !names.insert(&driver.name) {
-                errors.duplicate(&path.child("name"), &driver.name);
-            }
+            errors.check_unique(&path.child("name"), &driver.name, &mut names);
             let mut keys = BTreeSet::new();
             for key in driver.topology_keys.iter().flatten() {
-                if !keys.insert(key) {
-                    errors.duplicate(&path, key);
-                }
+                errors.check_unique(&path, key, &mut keys);
                 errors.check_format(&path, key, format::qualified_name);
             }
         }

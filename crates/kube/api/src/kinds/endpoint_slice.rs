@@ -217,9 +217,7 @@ fn ports(ports: &[EndpointPort], path: &Path<'_>, errors: &mut Errors) {
         if !name.is_empty() {
             errors.check_format(&path.child("name"), name, format::dns_label);
         }
-        if !names.insert(name) {
-            errors.duplicate(&path.child("name"), name);
-        }
+        errors.check_unique(&path.child("name"), name, &mut names);
         let protocol = port.protocol.as_deref().unwrap_or("");
         let known = ["SCTP", "TCP", "UDP"];
         errors.check_choice(&path.child("protocol"), protocol, &known);

@@ -79,9 +79,7 @@ impl Definition for Events {
         }
         let controller = object.reporting_component.as_deref().unwrap_or("");
         let field = Path::new("reportingComponent");
-        if controller.is_empty() {
-            errors.required(&field, "");
-        }
+        errors.require_text(&field, controller);
         errors.check_format(&field, controller, format::qualified_name);
         for (name, text) in [
             ("reportingInstance", &object.reporting_instance),
@@ -89,9 +87,7 @@ impl Definition for Events {
             ("reason", &object.reason),
         ] {
             let text = text.as_deref().unwrap_or("");
-            if text.is_empty() {
-                errors.required(&Path::new(name), "");
-            }
+            errors.require_text(&Path::new(name), text);
             length(text, name, WORD_BYTES, errors);
         }
         let message = object.message.as_deref().unwrap_or("");

@@ -123,9 +123,7 @@ impl Definition for EventsV1 {
         }
         let controller = object.reporting_controller.as_deref().unwrap_or("");
         let path = Path::new("reportingController");
-        if controller.is_empty() {
-            errors.required(&path, "");
-        }
+        errors.require_text(&path, controller);
         errors.check_format(&path, controller, format::qualified_name);
         for (name, text) in [
             ("reportingInstance", &object.reporting_instance),
@@ -133,9 +131,7 @@ impl Definition for EventsV1 {
             ("reason", &object.reason),
         ] {
             let text = text.as_deref().unwrap_or("");
-            if text.is_empty() {
-                errors.required(&Path::new(name), "");
-            }
+            errors.require_text(&Path::new(name), text);
             length(text, name, WORD_BYTES, errors);
         }
         length(

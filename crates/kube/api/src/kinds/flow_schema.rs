@@ -124,9 +124,7 @@ pub(super) fn conditions<'a>(types: impl Iterator<Item = Option<&'a str>>, error
     let (list, mut seen) = (Path::new("status.conditions"), BTreeSet::new());
     for (index, name) in types.map(Option::unwrap_or_default).enumerate() {
         let item = list.index(index);
-        if !seen.insert(name) {
-            errors.duplicate(&item.child("type"), name);
-        }
+        errors.check_unique(&item.child("type"), name, &mut seen);
         if name.is_empty() {
             errors.required(&item.child("type"), "must not be empty");
         }

@@ -258,9 +258,7 @@ pub(super) fn reference(
         errors.check_format(&path.child("apiGroup"), group, format::dns_subdomain);
     }
     for (field, text) in [("kind", kind), ("name", name)] {
-        if text.is_empty() {
-            errors.required(&path.child(field), "");
-        }
+        errors.require_text(&path.child(field), text);
         errors.check_format(&path.child(field), text, format::path_segment);
     }
 }

@@ -51,9 +51,7 @@ impl Definition for LimitRanges {
         let (path, mut seen) = (Path::new("spec.limits"), BTreeSet::new());
         for (index, item) in object.spec.iter().flat_map(|spec| &spec.limits).enumerate() {
             let path = path.index(index);
-            if !seen.insert(&item.type_) {
-                errors.duplicate(&path.child("type"), &item.type_);
-            }
+            errors.check_unique(&path.child("type"), &item.type_, &mut seen);
             of_type(item, &path, errors);
             bounds(item, &path, errors);
             exact_defaults(item, &path.child("defaultRequest"), errors);

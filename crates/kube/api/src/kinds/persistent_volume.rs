@@ -345,9 +345,7 @@ fn inside_sources(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     }
     if let Some(source) = &spec.csi {
         storage::driver_name(&source.driver, &path.child("csi.driver"), errors);
-        if source.volume_handle.is_empty() {
-            errors.required(&path.child("csi.volumeHandle"), "");
-        }
+        errors.require_text(&path.child("csi.volumeHandle"), &source.volume_handle);
         for (field, secret) in [
             (
                 "csi.controllerPublishSecretRef",

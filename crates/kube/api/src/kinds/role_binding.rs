@@ -117,9 +117,7 @@ fn role(role: &RoleRef, scope: Scope, errors: &mut Errors) {
     };
     one_of(&role.kind, kinds, &path.child("kind"), errors);
     let field = path.child("name");
-    if role.name.is_empty() {
-        errors.required(&field, "");
-    }
+    errors.require_text(&field, &role.name);
     errors.check_format(&field, &role.name, format::path_segment);
 }
 

@@ -193,13 +193,9 @@ fn topology(term: &TopologySelectorTerm, path: &Path<'_>, errors: &mut Errors) {
         }
         let (field, mut values) = (path.child("values"), BTreeSet::new());
         for (index, value) in requirement.values.iter().enumerate() {
-            if !values.insert(value) {
-                errors.duplicate(&field.index(index), value);
-            }
+            errors.check_unique(&field.index(index), value, &mut values);
         }
         errors.check_format(&path.child("key"), key, format::qualified_name);
-        if !keys.insert(key) {
-            errors.duplicate(&path.child("key"), key);
-        }
+        errors.check_unique(&path.child("key"), key, &mut keys);
     }
 }

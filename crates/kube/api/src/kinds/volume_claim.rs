@@ -301,9 +301,7 @@ fn all_but_groups(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
 
 fn source(source: &TypedLocalObjectReference, path: &Path<'_>, errors: &mut Errors) {
     for (name, text) in [("name", &source.name), ("kind", &source.kind)] {
-        if text.is_empty() {
-            errors.required(&path.child(name), "");
-        }
+        errors.require_text(&path.child(name), text);
     }
     let group = source.api_group.as_deref();
     if group.unwrap_or("").is_empty() && source.kind != "PersistentVolumeClaim" {

@@ -40,9 +40,7 @@ pub(super) fn validate(new: &ResourceClaim, old: &ResourceClaim, errors: &mut Er
                 ("name", &it.name),
                 ("uid", &it.uid),
             ] {
-                if value.is_empty() {
-                    errors.required(&path.child(name), "");
-                }
+                errors.require_text(&path.child(name), value);
             }
             it.uid.clone()
         },

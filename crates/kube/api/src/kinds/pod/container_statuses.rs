@@ -91,8 +91,6 @@ fn health(
             device.health.as_deref().or(Some("")),
             &known,
         );
-        if !seen.insert(&device.resource_id) {
-            errors.duplicate(&path.child("resourceID"), &device.resource_id);
-        }
+        errors.check_unique(&path.child("resourceID"), &device.resource_id, &mut seen);
     }
 }

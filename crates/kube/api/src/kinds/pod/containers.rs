@@ -28,9 +28,7 @@ pub(super) fn validate(
     for (index, container) in spec.containers.iter().enumerate() {
         let path = field.index(index);
         common(container, spec, volumes, &path, errors);
-        if !names.insert(container.name.as_str()) {
-            errors.duplicate(&path.child("name"), &container.name);
-        }
+        errors.check_unique(&path.child("name"), &container.name, &mut names);
         probes::validate(container, spec, &path, errors);
         restart(container, &path, errors);
     }
@@ -190,9 +188,7 @@ fn resize(policies: &[ContainerResizePolicy], never: bool, path: &Path<'_>, erro
     let mut seen = BTreeSet::new();
     for (index, policy) in policies.iter().enumerate() {
         let resource = policy.resource_name.as_str();
-        if !seen.insert(resource) {
-            errors.duplicate(&path.index(index), resource);
-        }
+        errors.check_unique(&path.index(index), resource, &mut seen);
         for (text, known) in [
             (resource, ["cpu", "memory"]),
             (

@@ -52,9 +52,7 @@ pub(super) fn validate(
             containers::common(container, spec, volumes, &path, errors);
             containers::image(container, &path, errors);
         });
-        if !names.insert(name) {
-            errors.duplicate(&path.child("name"), name);
-        }
+        errors.check_unique(&path.child("name"), name, &mut names);
         let target = ephemeral.target_container_name.as_deref().unwrap_or("");
         if !target.is_empty() && !others.contains(target) {
             let field = path.child("targetContainerName");

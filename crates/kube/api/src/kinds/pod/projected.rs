@@ -67,9 +67,7 @@ fn projection(projection: &VolumeProjection, path: &Path<'_>, errors: &mut Error
         .map(|it| ("configMap", &it.name, &it.items));
     for (field, name, keys) in secret.into_iter().chain(map) {
         let path = path.child(field);
-        if name.is_empty() {
-            errors.required(&path.child("name"), "");
-        }
+        errors.require_text(&path.child("name"), name);
         items(keys.as_deref(), &path, errors);
     }
     if let Some(downward) = &projection.downward_api {

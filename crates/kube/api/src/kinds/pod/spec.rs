@@ -203,9 +203,7 @@ fn gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     for (index, gate) in gates.iter().enumerate() {
         let path = field.index(index);
         errors.check_format(&path, &gate.name, format::qualified_name);
-        if !seen.insert(&gate.name) {
-            errors.duplicate(&path, &gate.name);
-        }
+        errors.check_unique(&path, &gate.name, &mut seen);
     }
 }
 

@@ -70,9 +70,7 @@ pub(super) fn validate<'a>(spec: &'a PodSpec, path: &Path<'_>, errors: &mut Erro
     for (index, volume) in spec.volumes.iter().flatten().enumerate() {
         let (path, before) = (field.index(index), errors.len());
         self::volume(volume, &path, errors);
-        if !names.insert(volume.name.as_str()) {
-            errors.duplicate(&path.child("name"), &volume.name);
-        }
+        errors.check_unique(&path.child("name"), &volume.name, &mut names);
         if errors.len() == before {
             valid.insert(&volume.name, volume);
         }
@@ -164,9 +162,7 @@ fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     }
     if let Some(source) = &volume.config_map {
         let path = path.child("configMap");
-        if source.name.is_empty() {
-            errors.required(&path.child("name"), "");
-        }
+        errors.require_text(&path.child("name"), &source.name);
         mode(source.default_mode, &path.child("defaultMode"), errors);
         items(source.items.as_deref(), &path, errors);
     }
@@ -184,9 +180,7 @@ fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     elsewhere(volume, path, errors);
     in_tree::required!(volume, path, errors);
     if let Some(source) = &volume.git_repo {
-        if source.repository.is_empty() {
-            errors.required(&path.child("gitRepo.repository"), "");
-        }
+        errors.require_text(&path.child("gitRepo.repository"), &source.repository);
         descending(
             source.directory.as_deref().unwrap_or(""),
             &path.child("gitRepo.directory"),
@@ -247,12 +241,8 @@ fn csi(source: &CSIVolumeSource, path: &Path<'_>, errors: &mut Errors) {
 
 pub(in crate::kinds) fn nfs(source: &NFSVolumeSource, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("path");
-    if source.server.is_empty() {
-        errors.required(&path.child("server"), "");
-    }
-    if source.path.is_empty() {
-        errors.required(&field, "");
-    }
+    errors.require_text(&path.child("server"), &source.server);
+    errors.require_text(&field, &source.path);
     if !source.path.starts_with('/') {
         let detail = "must be an absolute path";
         errors.invalid(&field, &source.path, detail);
@@ -320,9 +310,7 @@ pub(super) fn items(items: Option<&[KeyToPath]>, path: &Path<'_>, errors: &mut E
     let field = path.child("items");
     for (index, item) in items.unwrap_or_default().iter().enumerate() {
         let path = field.index(index);
-        if item.key.is_empty() {
-            errors.required(&path.child("key"), "");
-        }
+        errors.require_text(&path.child("key"), &item.key);
         file_path(&item.path, &path.child("path"), errors);
         mode(item.mode, &path.child("mode"), errors);
     }
@@ -355,15 +343,11 @@ pub(super) fn mounts(
         let path = field.index(index);
         let name = path.child("name");
         let place = path.child("mountPath");
-        if mount.name.is_empty() {
-            errors.required(&name, "");
-        }
+        errors.require_text(&name, &mount.name);
         if !volumes.contains_key(mount.name.as_str()) {
             errors.not_found(&name, &mount.name);
         }
-        if mount.mount_path.is_empty() {
-            errors.required(&place, "");
-        }
+        errors.require_text(&place, &mount.mount_path);
         if !places.insert(mount.mount_path.as_str()) {
             let detail = "must be unique";
             errors.invalid(&place, &mount.mount_path, detail);
@@ -475,9 +459,7 @@ fn devices(container: &Container, volumes: &Volumes<'_>, path: &Path<'_>, errors
             }
         }
         let text = device.device_path.as_str();
-        if text.is_empty() {
-            errors.required(&place, "");
-        }
+        errors.require_text(&place, text);
         if !places.insert(text) {
             errors.invalid(&place, text, "must be unique");
         }

@@ -131,9 +131,7 @@ fn families(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     for (index, family) in spec.ip_families.iter().flatten().enumerate() {
         let field = field.index(index);
         errors.check_choice(&field, family, FAMILIES);
-        if !seen.insert(family) {
-            errors.duplicate(&field, family);
-        }
+        errors.check_unique(&field, family, &mut seen);
     }
     let known = [SINGLE, PREFER, REQUIRE];
     errors.check_choice(&path.child("ipFamilyPolicy"), policy(spec), &known);

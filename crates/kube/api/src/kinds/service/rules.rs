@@ -116,9 +116,7 @@ fn ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
             }
         } else {
             errors.check_format(&path.child("name"), name, format::dns_label);
-            if !names.insert(name) {
-                errors.duplicate(&path.child("name"), name);
-            }
+            errors.check_unique(&path.child("name"), name, &mut names);
         }
         self::port(port, &path, errors);
     }
