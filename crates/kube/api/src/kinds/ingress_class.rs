@@ -73,7 +73,7 @@ impl Definition for IngressClasses {
             ("Namespace", None) => errors.required(&field, "the scope is 'Namespace'"),
             ("Namespace", Some(name)) => errors.check_format(&field, name, format::dns_label),
             (other, _) => {
-                errors.not_supported(&path.child("scope"), other, &["Cluster", "Namespace"])
+                errors.not_supported(&path.child("scope"), other, &["Cluster", "Namespace"]);
             }
         }
     }

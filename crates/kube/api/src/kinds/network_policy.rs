@@ -129,7 +129,7 @@ fn port(port: &NetworkPolicyPort, path: &Path<'_>, errors: &mut Errors) {
             errors.check_port(&last, end)
         }
         (_, Some(end)) => {
-            errors.invalid(&last, end, "needs a number in `port` that is not greater")
+            errors.invalid(&last, end, "needs a number in `port` that is not greater");
         }
     }
 }

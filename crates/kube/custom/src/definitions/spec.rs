@@ -96,9 +96,7 @@ pub(super) fn required<'a>(
 
 pub(super) fn is_short(items: &Value, path: &Path<'_>, errors: &mut Errors) -> bool {
     let count = list(items).len();
-    if count > LISTED {
-        errors.too_many(path, count, LISTED);
-    }
+    errors.check_count(path, count, LISTED);
     count <= LISTED
 }
 

@@ -98,7 +98,7 @@ pub(super) fn validate_binding(spec: &Cursor<'_>, phase: Phase, errors: &mut Err
         let (name, selector) = (params.at("name"), params.at("selector"));
         match (name.is_set(), selector.is_set()) {
             (false, false) => {
-                errors.required(&params.path(), "one of name or selector must be specified")
+                errors.required(&params.path(), "one of name or selector must be specified");
             }
             (true, true) => errors.extend([name, selector].map(|field| {
                 FieldError::forbidden(&field.path(), "name and selector are mutually exclusive")

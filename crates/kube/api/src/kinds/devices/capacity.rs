@@ -45,7 +45,7 @@ pub(super) fn validate(
         _ if !is_shared => errors.forbidden(&path, "needs allowMultipleAllocations"),
         (None, None, _) => {}
         (Some(_), Some(_), _) => {
-            errors.forbidden(&path, "set `validValues` or `validRange`, not both")
+            errors.forbidden(&path, "set `validValues` or `validRange`, not both");
         }
         (_, _, None) => errors.required(&path.child("default"), ""),
         (Some(all), None, Some(usual)) => {

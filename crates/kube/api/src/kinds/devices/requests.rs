@@ -165,7 +165,7 @@ fn toleration(it: &DeviceToleration, path: &Path<'_>, errors: &mut Errors) {
     match (it.operator.as_deref(), &it.value) {
         (Some("Equal"), Some(value)) => errors.check_format(&field, value, format::label_value),
         (Some("Exists"), Some(value)) => {
-            errors.invalid(&field, value, "must be empty with `Exists`")
+            errors.invalid(&field, value, "must be empty with `Exists`");
         }
         (operator, _) => {
             errors.check_optional_choice(&path.child("operator"), operator, &["Equal", "Exists"])

@@ -136,7 +136,7 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
     let field = path.child("succeededIndexes");
     match &rule.succeeded_indexes {
         None if rule.succeeded_count.is_none() => {
-            errors.required(path, "needs succeededCount or succeededIndexes")
+            errors.required(path, "needs succeededCount or succeededIndexes");
         }
         None => {}
         Some(text) if text.len() > JOB_INDEXES_BYTES => errors.too_long(&field, JOB_INDEXES_BYTES),

@@ -140,10 +140,10 @@ fn conditions(status: &JobStatus, errors: &mut Errors) {
     match &status.completion_time {
         None if has("Complete") => errors.required(&field, "for a Complete job"),
         Some(time) if !has("Complete") => {
-            errors.invalid(&field, time, "needs the condition Complete=True")
+            errors.invalid(&field, time, "needs the condition Complete=True");
         }
         Some(time) if Some(time) < status.start_time.as_ref() => {
-            errors.invalid(&field, time, "must be equal to or after `startTime`")
+            errors.invalid(&field, time, "must be equal to or after `startTime`");
         }
         _ => {}
     }
