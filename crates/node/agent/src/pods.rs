@@ -314,14 +314,14 @@ impl Pods {
     }
 
     async fn sweep_directories(&self, known: &BTreeSet<String>) {
-        for (folder, uid_of) in [("pods", 0), ("logs", 1)] {
+        for folder in ["pods", "logs"] {
             let Ok(mut entries) = tokio::fs::read_dir(self.node.host.directory.join(folder)).await
             else {
                 continue;
             };
             while let Ok(Some(entry)) = entries.next_entry().await {
                 let name = entry.file_name().to_string_lossy().into_owned();
-                let uid = if uid_of == 0 {
+                let uid = if folder == "pods" {
                     name.as_str()
                 } else {
                     name.rsplit('_').next().unwrap_or_default()
@@ -481,10 +481,8 @@ impl Pods {
                 host: true,
             };
         }
-        let attached = self.node.network.dataplane.attached().into_iter();
-        let own = attached
-            .into_iter()
-            .find(|a| a.uid.as_str() == view.pod.uid);
+        let mut attached = self.node.network.dataplane.attached().into_iter();
+        let own = attached.find(|a| a.uid.as_str() == view.pod.uid);
         own.map_or_else(PodAddresses::default, |attached| PodAddresses {
             ips: vec![attached.ip],
             netns: attached.netns_path,
@@ -512,9 +510,13 @@ impl Pods {
         state.driven.values().map(|d| d.messages.clone()).collect()
     }
 
-    fn sender(&self, uid: &str) -> Option<mpsc::Sender<Message>> {
-        let state = self.state.lock();
-        state.driven.get(uid).map(|driven| driven.messages.clone())
+    /// Does nothing if the pod has no task.
+    async fn send(&self, uid: &str, message: Message) {
+        let messages = |driven: &Driven| driven.messages.clone();
+        let sender = self.state.lock().driven.get(uid).map(messages);
+        if let Some(sender) = sender {
+            let _ = sender.send(message).await;
+        }
     }
 
     /// Follows one runtime's events, and lists it now and then for what they missed.
@@ -543,9 +545,8 @@ impl Pods {
     ) {
         match event {
             RuntimeEvent::ContainerExited(status) => {
-                if let Some(sender) = self.sender(&status.pod_uid) {
-                    let _ = sender.send(Message::Exited(status)).await;
-                }
+                let uid = status.pod_uid.clone();
+                self.send(&uid, Message::Exited(status)).await;
             }
             RuntimeEvent::SandboxNotReady(id) => {
                 for sender in self.senders() {
@@ -587,9 +588,7 @@ impl Pods {
                 if (view.attempt(&name)).is_some_and(|it| it.running && it.number == attempt.number)
                 {
                     metrics::signal_lost();
-                    if let Some(sender) = self.sender(&view.pod.uid) {
-                        let _ = sender.send(message).await;
-                    }
+                    self.send(&view.pod.uid, message).await;
                 }
             }
         }

@@ -81,10 +81,7 @@ impl Session {
         let mut told = None;
         loop {
             let began = self.cluster.world.clock().monotonic();
-            let error = match self.once().await {
-                Ok(never) => match never {},
-                Err(error) => error,
-            };
+            let Err(error) = self.once().await;
             // A server that is too busy to sync a node is not asked again at once.
             let was_synced = self.synced.send_replace(false);
             self.network.others.end();

@@ -426,13 +426,16 @@ impl Driver {
     }
 
     async fn found_id(&self, container: &str, attempt: u32) -> Option<ContainerId> {
-        let inventory = self.view.runtime.list().await.ok()?;
-        let uid = &self.view.pod.uid;
-        inventory
-            .containers
-            .into_iter()
-            .find(|c| c.pod_uid == *uid && c.name == container && c.attempt == attempt)
-            .map(|c| c.id)
+        let mut all = self.listed_attempts(container).await.into_iter();
+        all.find(|c| c.attempt == attempt).map(|c| c.id)
+    }
+
+    /// Empty if the runtime does not answer.
+    async fn listed_attempts(&self, container: &str) -> Vec<ContainerStatus> {
+        let inventory = self.view.runtime.list().await;
+        let mut all = inventory.map(|it| it.containers).unwrap_or_default();
+        all.retain(|c| c.pod_uid == self.view.pod.uid && c.name == container);
+        all
     }
 
     fn full_id(&self, id: &ContainerId) -> String {
@@ -496,15 +499,10 @@ impl Driver {
         let Some(oldest) = attempt.checked_sub(1).filter(|oldest| *oldest > 0) else {
             return;
         };
-        let Ok(inventory) = self.view.runtime.list().await else {
-            return;
-        };
         let uid = &self.view.pod.uid;
-        let old = inventory
-            .containers
-            .into_iter()
-            .filter(|c| c.pod_uid == *uid && c.name == container && c.attempt < oldest);
-        for old in old {
+        let mut older = self.listed_attempts(container).await;
+        older.retain(|c| c.attempt < oldest);
+        for old in older {
             // What cannot be removed at this time goes with the sandbox.
             let removal = self.view.runtime.remove_container(&old.id);
             let _ = runtime_call("remove_container", removal).await;

@@ -39,8 +39,8 @@ impl Pods {
             let uid = &driver.view.pod.uid;
             if upkeep.lost.iter().any(|lost| lost.as_str() == uid) {
                 let sandbox = driver.sandbox.lock().clone();
-                if let (Some(id), Some(sender)) = (sandbox, self.sender(uid)) {
-                    let _ = sender.send(Message::SandboxLost(id)).await;
+                if let Some(id) = sandbox {
+                    self.send(uid, Message::SandboxLost(id)).await;
                 }
             } else if upkeep.relinked.iter().any(|it| it.as_str() == uid) {
                 driver.configure_link().await;
@@ -50,9 +50,7 @@ impl Pods {
 
     /// Gives a pod's machine an input, unless the pod is gone.
     pub(crate) async fn tell(&self, uid: &str, input: Input) {
-        if let Some(sender) = self.sender(uid) {
-            let _ = sender.send(Message::Input(Box::new(input))).await;
-        }
+        self.send(uid, Message::Input(Box::new(input))).await;
     }
 }
 

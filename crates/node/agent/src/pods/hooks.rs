@@ -1,6 +1,6 @@
 //! `postStart` and `preStop` hooks.
 
-use crate::pods::probes::{self, Answer};
+use crate::pods::probes;
 use k8s_openapi::api::core::v1::{Container, LifecycleHandler};
 use pontoon_runtime::{ContainerId, Runtime};
 use std::net::IpAddr;
@@ -33,10 +33,7 @@ pub(crate) async fn run(
     if let Some(http) = hook.http_get.as_ref().filter(|_| runtime.listens()) {
         let get = probes::http_get(http, container, ip);
         let answer = tokio::time::timeout(HTTP_HOOK_TIMEOUT, get).await;
-        return match answer.map_err(|_| "no answer in time".to_owned())? {
-            Answer::Good => Ok(()),
-            Answer::Bad(message) => Err(message),
-        };
+        return answer.map_err(|_| "no answer in time".to_owned())?;
     }
     // A TCP hook is no longer supported by Kubernetes: validation lets it pass and kubelet does nothing.
     Ok(())

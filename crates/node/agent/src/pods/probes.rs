@@ -26,12 +26,6 @@ pub(crate) struct Target<'a> {
     pub(crate) ip: Option<IpAddr>,
 }
 
-/// What a look at a port found.
-pub(crate) enum Answer {
-    Good,
-    Bad(String),
-}
-
 /// Makes one probe within its timeout.
 pub(crate) async fn probe(target: &Target<'_>, kind: ProbeKind, timeout: Duration) -> ProbeOutcome {
     let spec = match kind {
@@ -73,20 +67,15 @@ async fn once(target: &Target<'_>, spec: &Probe) -> ProbeOutcome {
     } else if let Some(action) = &spec.tcp_socket {
         let port = port_of(&action.port, Some(target.container));
         match address(action.host.as_deref(), target.ip, port).await {
-            Ok(address) => connect(address)
-                .await
-                .map_or_else(Answer::Bad, |_| Answer::Good),
-            Err(message) => Answer::Bad(message),
+            Ok(address) => connect(address).await.map(drop),
+            Err(message) => Err(message),
         }
     } else if let Some(action) = &spec.grpc {
         grpc::check(action, target.ip).await
     } else {
         return ProbeOutcome::Unknown("the probe names no action".to_owned());
     };
-    match answer {
-        Answer::Good => ProbeOutcome::Success,
-        Answer::Bad(message) => ProbeOutcome::Failure(message),
-    }
+    answer.map_or_else(ProbeOutcome::Failure, |()| ProbeOutcome::Success)
 }
 
 /// A probe's command with the variables that the container's spec gives a value, as for kubelet.
@@ -237,27 +226,19 @@ pub(crate) async fn http_get(
     action: &HTTPGetAction,
     container: Option<&Container>,
     ip: Option<IpAddr>,
-) -> Answer {
+) -> Result<(), String> {
     let mut action = action.clone();
     for _ in 0..REDIRECTS_COUNT {
-        let (status, location) = match try_get(&action, container, ip).await {
-            Ok(answer) => answer,
-            Err(message) => {
-                let url = url(&action, container, ip);
-                return Answer::Bad(format!("Get {url:?}: {message}"));
-            }
-        };
+        let failed = |message| format!("Get {:?}: {message}", url(&action, container, ip));
+        let (status, location) = try_get(&action, container, ip).await.map_err(failed)?;
         match location.and_then(|to| redirected(&action, ip, &to)) {
             Some(next) => action = next,
-            None if (200..400).contains(&status) => return Answer::Good,
-            None => {
-                let message = format!("HTTP probe failed with statuscode: {status}");
-                return Answer::Bad(message);
-            }
+            None if (200..400).contains(&status) => return Ok(()),
+            None => return Err(format!("HTTP probe failed with statuscode: {status}")),
         }
     }
     let url = url(&action, container, ip);
-    Answer::Bad(format!(
+    Err(format!(
         "Get {url:?}: stopped after {REDIRECTS_COUNT} redirects"
     ))
 }

@@ -221,17 +221,11 @@ pub(crate) async fn conditions(
         let (reason, message) = if pressed { yes } else { no };
         condition(before, now, type_, pressed, reason, message)
     };
-    let ready = match &health.ready {
-        Ok(()) => condition(
-            before,
-            now,
-            "Ready",
-            true,
-            "KubeletReady",
-            "kubelet is posting ready status",
-        ),
-        Err(message) => condition(before, now, "Ready", false, "KubeletNotReady", message),
+    let (reason, message) = match &health.ready {
+        Ok(()) => ("KubeletReady", "kubelet is posting ready status"),
+        Err(message) => ("KubeletNotReady", message.as_str()),
     };
+    let ready = condition(before, now, "Ready", health.ready.is_ok(), reason, message);
     let own = [
         pressure(
             "MemoryPressure",
@@ -312,15 +306,10 @@ fn condition(
 
 /// Whether two sets of conditions say the same; heartbeat times do not count.
 pub(crate) fn same(a: &[NodeCondition], b: &[NodeCondition]) -> bool {
-    let told = |c: &NodeCondition| {
-        (
-            c.type_.clone(),
-            c.status.clone(),
-            c.reason.clone(),
-            c.message.clone(),
-        )
+    let alike = |(a, b): (&NodeCondition, &NodeCondition)| {
+        a.type_ == b.type_ && a.status == b.status && a.reason == b.reason && a.message == b.message
     };
-    a.len() == b.len() && a.iter().zip(b).all(|(a, b)| told(a) == told(b))
+    a.len() == b.len() && a.iter().zip(b).all(alike)
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use crate::pods::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_dns::resolv::{self, ClusterDns, HostAlias, PodDnsConfig, Policy, ResolvConf};
 use pontoon_lifecycle::Input;
-use pontoon_runtime::{PodIdentity, Protection, SandboxSpec};
+use pontoon_runtime::{Protection, SandboxSpec};
 use pontoon_types::name::PodUid;
 use std::net::IpAddr;
 
@@ -136,11 +136,7 @@ impl Driver {
         let host_network = is_host_network(pod);
         let hostname = container::hostname(pod);
         SandboxSpec {
-            pod: PodIdentity {
-                namespace: self.view.pod.namespace.clone(),
-                name: self.view.pod.name.clone(),
-                uid: self.view.pod.uid.clone(),
-            },
+            pod: self.view.pod.clone(),
             attempt,
             labels: pod.metadata.labels.clone().unwrap_or_default(),
             netns: place.netns.clone(),

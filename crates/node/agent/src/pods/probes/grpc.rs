@@ -1,6 +1,5 @@
 //! gRPC probes: the health checking protocol, grpc.health.v1, in clear text as kubelet speaks it.
 
-use super::Answer;
 use k8s_openapi::api::core::v1::GRPCAction;
 use std::net::{IpAddr, SocketAddr};
 use tonic::Code;
@@ -11,23 +10,11 @@ use tonic_health::pb::health_client::HealthClient;
 
 /// Asks the server in the pod for its health. Every answer except `SERVING` is a failure, which is
 /// reported in kubelet's words.
-pub(super) async fn check(action: &GRPCAction, ip: Option<IpAddr>) -> Answer {
-    match ask(action, ip).await {
-        Ok(()) => Answer::Good,
-        Err(message) => Answer::Bad(message),
-    }
-}
-
-/// Where the server should be.
-pub(super) fn address(action: &GRPCAction, ip: Option<IpAddr>) -> Result<SocketAddr, String> {
+pub(super) async fn check(action: &GRPCAction, ip: Option<IpAddr>) -> Result<(), String> {
     let port = u16::try_from(action.port)
         .map_err(|_| "the probe's port is not a valid port".to_owned())?;
     let ip = ip.ok_or("the pod has no address yet")?;
-    Ok(SocketAddr::new(ip, port))
-}
-
-async fn ask(action: &GRPCAction, ip: Option<IpAddr>) -> Result<(), String> {
-    let address = address(action, ip)?;
+    let address = SocketAddr::new(ip, port);
     let service = action.service.clone().unwrap_or_default();
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
         .and_then(|endpoint| endpoint.user_agent("kube-probe/1.36"))
@@ -93,7 +80,7 @@ mod tests {
 
     async fn probe(port: u16, service: &str) -> Result<(), String> {
         let action = serde_json::from_value(json!({"port": port, "service": service})).unwrap();
-        ask(&action, Some("127.0.0.1".parse().unwrap())).await
+        check(&action, Some("127.0.0.1".parse().unwrap())).await
     }
 
     #[tokio::test]

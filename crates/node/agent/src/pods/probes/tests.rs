@@ -21,10 +21,7 @@ async fn server(answer: &'static str) -> u16 {
 
 async fn get(port: u16) -> Result<(), String> {
     let action = serde_json::from_value(json!({"port": port, "path": "healthz"})).unwrap();
-    match http_get(&action, None, Some("127.0.0.1".parse().unwrap())).await {
-        Answer::Good => Ok(()),
-        Answer::Bad(message) => Err(message),
-    }
+    http_get(&action, None, Some("127.0.0.1".parse().unwrap())).await
 }
 
 #[tokio::test]
