@@ -115,6 +115,6 @@ impl Servers for Cluster {
             EventTarget::Pod(pod) => ("Pod", pod),
             EventTarget::Claim(claim) => ("PersistentVolumeClaim", claim),
         };
-        self.reporter.warning(kind, about, reason, message);
+        self.reporter.warning(kind, about, None, reason, message);
     }
 }

@@ -215,19 +215,14 @@ impl Reporter {
             name: self.node.to_string(),
             uid: self.node.to_string(),
         };
-        let event = pontoon_lifecycle::Event {
-            kind: pontoon_lifecycle::EventType::Warning,
-            reason,
-            message,
-            field_path,
-        };
-        self.event_about("Node", &node, &event);
+        self.warning("Node", &node, field_path, reason, message);
     }
 
-    pub(super) fn warning(
+    pub(crate) fn warning(
         &self,
         kind: &str,
         about: &PodIdentity,
+        field_path: Option<String>,
         reason: &'static str,
         message: String,
     ) {
@@ -235,7 +230,7 @@ impl Reporter {
             kind: pontoon_lifecycle::EventType::Warning,
             reason,
             message,
-            field_path: None,
+            field_path,
         };
         self.event_about(kind, about, &event);
     }

@@ -151,13 +151,9 @@ impl Driver {
     /// Writes a warning event: something in the pod works in another way than its author asked for.
     fn warn(&self, reason: &'static str, message: String, container: Option<&str>) {
         tracing::warn!(pod = %self.view.pod.name, container, reason, message);
-        let event = pontoon_lifecycle::Event {
-            kind: pontoon_lifecycle::EventType::Warning,
-            reason,
-            message,
-            field_path: container.map(|name| format!("spec.containers{{{name}}}")),
-        };
-        self.node.cluster.reporter.event(&self.view.pod, &event);
+        let field_path = container.map(|name| format!("spec.containers{{{name}}}"));
+        let reporter = &self.node.cluster.reporter;
+        reporter.warning("Pod", &self.view.pod, field_path, reason, message);
     }
 
     async fn prepare_volumes(&self) -> Input {

@@ -200,35 +200,16 @@ impl Census {
         page.put("node_memory_working_set_bytes", "", self.whole.working_set);
         for pod in &self.pods {
             let labels = of_pod(pod);
-            page.put("pod_cpu_usage_seconds_total", &labels, pod.whole.cpu_nanos);
-            page.put(
-                "pod_memory_working_set_bytes",
-                &labels,
-                pod.whole.working_set,
-            );
-            for ContainerUse {
-                status,
-                started_at,
-                reading,
-                ..
-            } in &pod.containers
-            {
-                let labels = with(&labels, &[("container", &status.name)]);
-                page.put(
-                    "container_cpu_usage_seconds_total",
-                    &labels,
-                    reading.cpu_nanos,
-                );
-                page.put(
-                    "container_memory_working_set_bytes",
-                    &labels,
-                    reading.working_set,
-                );
-                page.put(
-                    "container_start_time_seconds",
-                    &labels,
-                    started_at.as_second().unsigned_abs(),
-                );
+            let mut put = |name, value: u64| page.put(name, &labels, value);
+            put("pod_cpu_usage_seconds_total", pod.whole.cpu_nanos);
+            put("pod_memory_working_set_bytes", pod.whole.working_set);
+            for it in &pod.containers {
+                let labels = with(&labels, &[("container", &it.status.name)]);
+                let mut put = |name, value: u64| page.put(name, &labels, value);
+                put("container_cpu_usage_seconds_total", it.reading.cpu_nanos);
+                put("container_memory_working_set_bytes", it.reading.working_set);
+                let started = it.started_at.as_second().unsigned_abs();
+                put("container_start_time_seconds", started);
             }
         }
         page.text()
