@@ -278,7 +278,7 @@ impl Client {
             default_namespace,
             options: Some(options),
         };
-        let send = |to, it| async move { objects(to).apply(it).await };
+        let send = |to, it| async move { self::objects(to).apply(it).await };
         self.call(Call::Once, request, send).await
     }
 
@@ -298,7 +298,7 @@ impl Client {
             default_namespace,
             options: Some(options),
         };
-        let send = |to, it| async move { objects(to).plan(it).await };
+        let send = |to, it| async move { self::objects(to).plan(it).await };
         // It may take long, and another server would take as long again.
         self.call(Call::ReadStream, request, send).await
     }
