@@ -55,7 +55,7 @@ struct Office {
 
 /// A cluster whose first member is known.
 async fn office() -> Office {
-    let (world, clock) = world(jiff::Timestamp::from_second(1_800_000_000).unwrap(), 7);
+    let (world, clock) = world(Timestamp::from_second(1_800_000_000).unwrap(), 7);
     let pki = tempfile::tempdir().unwrap();
     let authorities = Arc::new(Authorities::open(pki.path(), &world).unwrap());
     let replica = Solo::new();
