@@ -129,19 +129,14 @@ impl Stream {
     }
 
     pub(crate) fn call(self) -> Entry {
-        let Self {
-            log,
-            world,
-            mut event,
-            sender,
-        } = self;
+        let (mut event, world) = (self.event, self.world);
         event["auditID"] = world.entropy().uuid().to_string().into();
         event["requestReceivedTimestamp"] = format!("{:.6}", world.now()).into();
         Entry {
-            log,
+            log: self.log,
             world,
             event,
-            sender,
+            sender: self.sender,
             checks: BTreeMap::new(),
         }
     }

@@ -6,7 +6,7 @@ use crate::error::VerbError;
 use crate::limits::{BOOTSTRAP_PERIOD, SILENT_MS};
 use crate::request::{Caller, FieldValidation, Target, WriteOptions};
 use crate::server::ApiServer;
-use crate::verbs::Verbs;
+use crate::verbs::{Verbs, meta_text};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_api::decode::Document;
@@ -43,17 +43,17 @@ async fn make(server: &ApiServer, verbs: &Verbs, silent: &BTreeSet<u64>) -> Resu
     let labels = cluster_defaults::first_labels(&server.verbs.replica.view());
     let metadata = json!({"name": cluster_defaults::NAMESPACE, "labels": labels});
     let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
-    create(verbs, &caller, "v1", "Namespace", "", body).await?;
+    create(verbs, &caller, body).await?;
     for name in NAMESPACES {
         let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
-        create(verbs, &caller, "v1", "Namespace", "", body).await?;
+        create(verbs, &caller, body).await?;
     }
     for handler in RUNTIMES {
         let body = json!({
             "apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": handler},
             "handler": handler,
         });
-        create(verbs, &caller, "node.k8s.io/v1", "RuntimeClass", "", body).await?;
+        create(verbs, &caller, body).await?;
     }
     let address = server.verbs.addresses.api_address().to_string();
     let port = server.advertise.map_or(6443, |advertise| advertise.port());
@@ -68,7 +68,7 @@ async fn make(server: &ApiServer, verbs: &Verbs, silent: &BTreeSet<u64>) -> Resu
             "ports": [{"name": "https", "port": 443, "protocol": "TCP", "targetPort": port}],
         },
     });
-    create(verbs, &caller, "v1", "Service", "default", service).await?;
+    create(verbs, &caller, service).await?;
     if level::of(&server.verbs.replica.view()) >= level::ACCOUNT_TOKENS {
         server.accounts.keys().await?;
     }
@@ -192,18 +192,12 @@ const fn options() -> WriteOptions {
     }
 }
 
-async fn create(
-    verbs: &Verbs,
-    caller: &Caller,
-    version: &str,
-    kind: &str,
-    namespace: &str,
-    value: Value,
-) -> Result<(), VerbError> {
+async fn create(verbs: &Verbs, caller: &Caller, value: Value) -> Result<(), VerbError> {
+    let [version, kind] = ["apiVersion", "kind"].map(|it| value[it].as_str().unwrap_or(""));
     let kind = kinds::by_kind(version, kind)
         .ok_or_else(|| VerbError::Internal(format!("there is no kind {kind}")))?;
     // Asked first: a second `kubernetes` service would be refused for its address before its name.
-    let name = value["metadata"]["name"].as_str().unwrap_or_default();
+    let (namespace, name) = (meta_text(&value, "namespace"), meta_text(&value, "name"));
     let key = Key::new(&kind.descriptor().resource(), namespace, name);
     if verbs.replica.view().get(&key).is_some() {
         return Ok(());

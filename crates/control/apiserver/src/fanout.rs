@@ -10,7 +10,7 @@
 use crate::limits::{FANOUT_BYTES, FANOUT_REVISIONS};
 use crate::verbs::EventKind;
 use bytes::Bytes;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use pontoon_api::Revision;
 use pontoon_state::{Change, ChangeSet, Object, Replica, WatchEnd};
 use std::collections::{BTreeSet, HashMap, VecDeque};
@@ -62,10 +62,6 @@ pub(crate) struct Subscription {
 }
 
 impl Fanout {
-    fn hub(&self) -> MutexGuard<'_, Hub> {
-        self.hub.lock()
-    }
-
     /// Joins a resource's topic behind `after`. `None` when the topic begins later: catch up first.
     pub(crate) fn subscribe(
         &self,
@@ -73,7 +69,7 @@ impl Fanout {
         resource: &str,
         after: Revision,
     ) -> Option<Subscription> {
-        let mut hub = self.hub();
+        let mut hub = self.hub.lock();
         if !hub.running {
             self.start(&mut hub, replica)?;
         }
@@ -109,7 +105,7 @@ impl Fanout {
                     }
                 }
             };
-            let mut hub = fanout.hub();
+            let mut hub = fanout.hub.lock();
             hub.running = false;
             for (_, topic) in hub.topics.drain() {
                 topic.ring.lock().ended = Some(ended);
@@ -120,7 +116,7 @@ impl Fanout {
     }
 
     fn distribute(&self, sets: &[Arc<ChangeSet>]) {
-        let mut hub = self.hub();
+        let mut hub = self.hub.lock();
         let mut woken = Vec::new();
         for set in sets {
             let resources: BTreeSet<&Arc<str>> = set
@@ -227,7 +223,7 @@ impl Subscription {
 
     /// Moves on to the newest revision that has nothing left for this watcher; gives where it is.
     pub(crate) fn skip_quiet(&mut self) -> Revision {
-        let hub = self.fanout.hub();
+        let hub = self.fanout.hub.lock();
         let ring = self.topic.ring.lock();
         if ring.ended.is_none()
             && ring
@@ -266,14 +262,10 @@ impl Frames {
         self.set.changes.iter().enumerate()
     }
 
-    fn change(&self, index: usize) -> &Change {
-        &self.set.changes[index]
-    }
-
     /// The object an event shows. For a deletion, or an object that left a selection, it is the last
     /// selected version, at the revision of the change.
     pub(crate) fn object(&self, index: usize, kind: EventKind) -> Arc<Object> {
-        let change = self.change(index);
+        let change = &self.set.changes[index];
         match (kind, &change.before, &change.after) {
             (EventKind::Deleted, Some(before), _) => self.cells[index]
                 .gone

@@ -58,12 +58,17 @@ pub async fn handle(server: Arc<ApiServer>, request: Request<Body>) -> Response<
     let served = AssertUnwindSafe(serve(server.clone(), request))
         .catch_unwind()
         .await;
-    let mut response = served.unwrap_or_else(|_| {
+    let served = served.unwrap_or_else(|_| {
         tracing::error!("a request panicked");
-        answer::error(&VerbError::Internal(
+        Err(VerbError::Internal(
             "the request failed with an internal error; see the server's log".into(),
         ))
     });
+    let mut response = served.unwrap_or_else(|error| answer::error(&error));
+    // The answer to HEAD is that to GET without its body.
+    if method == Method::HEAD {
+        *response.body_mut() = Body::empty();
+    }
     server.add_outage_to_rest(&mut response, method == Method::HEAD);
     let code = response.status().as_u16();
     let (labels, is_stream) = counted::labels(&method, &uri, response.extensions().get());
@@ -75,12 +80,13 @@ pub async fn handle(server: Arc<ApiServer>, request: Request<Body>) -> Response<
     response
 }
 
-async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body> {
-    let head = *request.method() == Method::HEAD;
-    let method = if head {
-        Method::GET
-    } else {
-        request.method().clone()
+async fn serve(
+    server: Arc<ApiServer>,
+    request: Request<Body>,
+) -> Result<Response<Body>, VerbError> {
+    let method = match *request.method() {
+        Method::HEAD => Method::GET,
+        _ => request.method().clone(),
     };
     let (mut parts, body) = request.into_parts();
     let body = body::discarded_if_unread(body, parts.version);
@@ -91,30 +97,20 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
         &path,
         parts.uri.query().unwrap_or(""),
     ) {
-        return finish(response, head);
+        return Ok(response);
     }
-    let identity = match server.identify(&parts.extensions, &mut parts.headers).await {
-        Ok(identity) => identity,
-        Err(error) => {
-            if matches!(error, VerbError::TooManyRequests { .. }) {
-                server.gates.pause(Visitor::holder(&parts.extensions)).await;
-            }
-            return finish(answer::error(&error), head);
-        }
-    };
-    let Some(identity) = identity else {
+    let identity = server.identify(&parts.extensions, &mut parts.headers).await;
+    if matches!(identity, Err(VerbError::TooManyRequests { .. })) {
+        server.gates.pause(Visitor::holder(&parts.extensions)).await;
+    }
+    let Some(identity) = identity? else {
         let public = documents::public(&server, &method, &path);
-        let response = public.map_or_else(
-            || answer::error(&VerbError::Unauthorized),
-            Answer::into_response,
-        );
-        return finish(response, head);
+        return public
+            .map(Answer::into_response)
+            .ok_or(VerbError::Unauthorized);
     };
     let id = parts.headers.get(REQUEST_ID);
-    let request = match id.map(|id| request_id(id.as_bytes())).transpose() {
-        Ok(request) => request,
-        Err(error) => return finish(answer::error(&error), head),
-    };
+    let request = id.map(|id| request_id(id.as_bytes())).transpose()?;
     let asked = Asked {
         ticket: ticket(&server, &identity, &method, &parts.uri),
         caller: Caller { identity, request },
@@ -123,7 +119,7 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
         parts,
         body,
     };
-    finish(in_turn(&server, asked).await, head)
+    Ok(in_turn(&server, asked).await)
 }
 
 /// Classifies a request by its URL alone, as Kubernetes does.
@@ -210,12 +206,18 @@ struct Asked {
     body: Body,
 }
 
+impl Asked {
+    fn query(&self) -> Result<Query, VerbError> {
+        Query::parse(self.parts.uri.query().unwrap_or(""))
+    }
+}
+
 async fn dispatch(
     server: &Arc<ApiServer>,
     asked: Asked,
     subject: &mut Option<Subject>,
 ) -> Result<Answer, VerbError> {
-    let purpose = if read::is_read(&asked) {
+    let purpose = if asked.method == Method::GET {
         Purpose::Read
     } else {
         Purpose::Write
@@ -237,7 +239,7 @@ async fn dispatch(
         Route::Resource(target) => {
             *subject = Some(Subject::of(&target, &asked.method));
             let deprecation = target.kind.deprecation();
-            let answer = if read::is_read(&asked) {
+            let answer = if asked.method == Method::GET {
                 read::answer(server, asked, target).await
             } else {
                 write::answer(server, asked, target).await
@@ -253,11 +255,8 @@ async fn dispatch(
     }
 }
 
-/// The answer to HEAD is that to GET without its body.
-fn finish(response: Response<Body>, head: bool) -> Response<Body> {
-    if head {
-        response.map(|_| Body::empty())
-    } else {
-        response
-    }
+/// Empty when the header is absent or not text.
+fn header_text(headers: &http::HeaderMap, name: http::HeaderName) -> &str {
+    let value = headers.get(name);
+    value.and_then(|value| value.to_str().ok()).unwrap_or("")
 }

@@ -307,24 +307,15 @@ async fn handshake(
             return None;
         }
     };
-    let certificate = stream
-        .get_ref()
-        .1
-        .peer_certificates()
-        .and_then(<[_]>::first);
-    let identity = certificate.and_then(|certificate| Identity::of_certificate(certificate).ok());
+    let chain = stream.get_ref().1.peer_certificates();
+    let chain = chain.unwrap_or_default().to_vec();
+    let identity = (chain.first()).and_then(|leaf| Identity::of_certificate(leaf).ok());
     if let Some(runtime) = runtime_of(server, identity.as_ref())
         && let Ok(socket) = registered(stream.get_ref().0, runtime)
     {
         *stream.get_mut().0 = socket;
     }
     let summary = handshake.shown().cloned();
-    let chain = stream
-        .get_ref()
-        .1
-        .peer_certificates()
-        .unwrap_or_default()
-        .to_vec();
     let stream = handshake.guard.around(stream, chain);
     let stream = server
         .sessions

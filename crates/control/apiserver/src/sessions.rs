@@ -17,7 +17,7 @@ use std::collections::HashMap;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -31,7 +31,6 @@ struct Shared {
     revocations: Revocations,
     open: Mutex<HashMap<u64, Open>>,
     next: AtomicU64,
-    kept: AtomicBool,
     refusals: Seldom,
 }
 
@@ -50,7 +49,6 @@ impl Sessions {
             revocations,
             open: Mutex::default(),
             next: AtomicU64::new(0),
-            kept: AtomicBool::new(false),
             refusals: Seldom::new(REFUSALS_LOGGED, REFUSALS_PERIOD),
         }))
     }
@@ -120,12 +118,9 @@ impl Sessions {
     }
 }
 
-/// Follows the records until the server stops. A second caller returns at once.
+/// Follows the records until the server stops.
 pub(crate) async fn keep(server: Arc<ApiServer>) {
     let sessions = &server.sessions;
-    if sessions.0.kept.swap(true, Ordering::Relaxed) {
-        return;
-    }
     let follow = async {
         loop {
             let replica = &server.verbs.replica;
@@ -157,10 +152,7 @@ pub(crate) async fn keep(server: Arc<ApiServer>) {
             }
         }
     };
-    tokio::select! {
-        () = follow => {}
-        () = server.stopping.cancelled() => {}
-    }
+    server.stopping.run_until_cancelled(follow).await;
 }
 
 /// The entry of a connection among those that are open; dropping it removes the entry.

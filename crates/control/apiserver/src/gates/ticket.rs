@@ -79,13 +79,8 @@ impl Ticket {
     /// # Errors
     /// 429 when the flow has as many requests as its level allows.
     pub(crate) fn admit(&self) -> Result<Option<Place>, VerbError> {
-        let Inner {
-            gates,
-            flow,
-            schema,
-            ..
-        } = &*self.0;
-        let Some(schema) = schema else {
+        let Inner { gates, flow, .. } = &*self.0;
+        let Some(schema) = &self.0.schema else {
             return Ok(None);
         };
         let admitted = match schema.limit {
@@ -106,16 +101,10 @@ impl Ticket {
 
     /// Does `work` on the seats of the request's flow. `work` must not run another ticket.
     pub(crate) async fn run<F: Future + Unpin>(&self, mut work: F) -> F::Output {
-        let Inner {
-            gates,
-            flow,
-            holder,
-            is_large,
-            ..
-        } = &*self.0;
-        let mut turn = Turn::new(&gates.seats, *flow, Lane::Requests(holder.user));
+        let Inner { gates, flow, .. } = &*self.0;
+        let mut turn = Turn::new(&gates.seats, *flow, Lane::Requests(self.0.holder.user));
         let mut seated = std::future::poll_fn(move |context| {
-            turn.poll(context, is_large.load(Relaxed), |context| {
+            turn.poll(context, self.0.is_large.load(Relaxed), |context| {
                 Pin::new(&mut work).poll(context)
             })
         });
@@ -181,12 +170,7 @@ impl Ticket {
 
     /// The body of the answer, made on the seats of the flow. It keeps `place` until its end.
     pub(crate) fn answer(&self, body: Body, place: Option<Place>) -> Body {
-        let Inner {
-            gates,
-            flow,
-            holder,
-            ..
-        } = &*self.0;
+        let Inner { gates, holder, .. } = &*self.0;
         let is_small = body
             .size_hint()
             .upper()
@@ -194,7 +178,7 @@ impl Ticket {
         if place.is_none() && (is_small || holder.is_administrator()) {
             return body;
         }
-        let turn = Turn::new(&gates.seats, *flow, Lane::Answers(holder.user));
+        let turn = Turn::new(&gates.seats, self.0.flow, Lane::Answers(holder.user));
         Body::new(SeatedBody {
             body,
             turn,

@@ -8,28 +8,15 @@ use crate::outage::Unavailable;
 use crate::respond;
 use axum::body::Body;
 use bytes::Bytes;
-use http::header::{
-    CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, LOCATION, RETRY_AFTER, VARY, WARNING,
-};
-use http::{HeaderMap, HeaderValue, Response, StatusCode};
+use http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, VARY, WARNING};
+use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode};
 use pontoon_api::validation::clipped;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// What is sent back.
 pub(super) struct Answer {
-    code: StatusCode,
-    content_type: &'static str,
-    body: Body,
+    response: Response<Body>,
     warnings: Vec<String>,
-    etag: Option<String>,
-    vary: bool,
-    gzip: bool,
-    immutable: bool,
-    location: Option<String>,
-    is_terminated: bool,
-    retry_after: Option<u64>,
-    unavailable: Option<Unavailable>,
-    switching: Option<HeaderMap>,
 }
 
 pub(super) const JSON: &str = "application/json";
@@ -38,28 +25,27 @@ const YAML: &str = "application/yaml";
 impl Answer {
     /// 200 with a body.
     pub(super) fn new(content_type: &'static str, body: impl Into<Body>) -> Self {
-        Self {
-            code: StatusCode::OK,
-            content_type,
-            body: body.into(),
-            warnings: Vec::new(),
-            etag: None,
-            vary: false,
-            gzip: false,
-            immutable: false,
-            location: None,
-            is_terminated: false,
-            retry_after: None,
-            unavailable: None,
-            switching: None,
-        }
+        Self::of(Response::new(body.into()))
+            .header(CONTENT_TYPE, content_type)
+            .header(CACHE_CONTROL, "no-cache, private")
+    }
+
+    fn of(response: Response<Body>) -> Self {
+        let warnings = Vec::new();
+        Self { response, warnings }
+    }
+
+    /// 201 for what is done and not stored, such as a binding.
+    pub(super) fn success(encoding: Encoding) -> Result<Self, VerbError> {
+        let status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201});
+        Ok(Self::value(&status, encoding)?.code(StatusCode::CREATED))
     }
 
     /// 101: the connection goes on in the protocol that the headers name.
     pub(super) fn switching(headers: HeaderMap) -> Self {
-        let mut answer = Self::new(JSON, Body::empty()).code(StatusCode::SWITCHING_PROTOCOLS);
-        answer.switching = Some(headers);
-        answer
+        let mut response = Response::new(Body::empty());
+        *response.headers_mut() = headers;
+        Self::of(response).code(StatusCode::SWITCHING_PROTOCOLS)
     }
 
     /// An error's Status, always as JSON.
@@ -68,14 +54,18 @@ impl Answer {
             .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let json = Bytes::from(respond::status(error).to_string());
         let mut answer = Self::new(JSON, json.clone()).code(code);
-        answer.unavailable =
-            matches!(error, VerbError::Unavailable(_)).then_some(Unavailable(json));
-        answer.retry_after = respond::retry_after(error);
-        answer.is_terminated = matches!(
-            error,
-            VerbError::TooManyRequests { .. } | VerbError::Timeout(_)
-        );
-        answer
+        let marks = answer.response.extensions_mut();
+        match error {
+            VerbError::Unavailable(_) => _ = marks.insert(Unavailable(json)),
+            VerbError::TooManyRequests { .. } | VerbError::Timeout(_) => {
+                marks.insert(Terminated);
+            }
+            _ => {}
+        }
+        match respond::retry_after(error) {
+            Some(seconds) => answer.header(RETRY_AFTER, seconds),
+            None => answer,
+        }
     }
 
     /// JSON bytes in the encoding asked for.
@@ -106,7 +96,7 @@ impl Answer {
     }
 
     pub(super) fn code(mut self, code: StatusCode) -> Self {
-        self.code = code;
+        *self.response.status_mut() = code;
         self
     }
 
@@ -123,82 +113,26 @@ impl Answer {
         self
     }
 
-    /// Marks a document that clients may keep and ask for again.
-    pub(super) fn etag(mut self, etag: &str) -> Self {
-        self.etag = Some(etag.to_owned());
-        self
-    }
-
-    /// Says that the body is compressed.
-    pub(super) const fn gzip(mut self) -> Self {
-        self.gzip = true;
-        self
-    }
-
-    /// Says that the answer never changes.
-    pub(super) const fn immutable(mut self) -> Self {
-        self.immutable = true;
-        self
-    }
-
-    /// Where it is to be asked for instead.
-    pub(super) fn location(mut self, location: String) -> Self {
-        self.location = Some(location);
+    /// Sets a header, unless no header can have this value.
+    pub(super) fn header(mut self, name: HeaderName, value: impl TryInto<HeaderValue>) -> Self {
+        if let Ok(value) = value.try_into() {
+            self.response.headers_mut().insert(name, value);
+        }
         self
     }
 
     /// Says that the answer depends on the Accept headers.
-    pub(super) const fn varies(mut self) -> Self {
-        self.vary = true;
-        self
+    pub(super) fn varies(self) -> Self {
+        self.header(VARY, "Accept, Accept-Encoding")
     }
 
-    pub(super) fn into_response(self) -> Response<Body> {
-        let mut response = Response::new(self.body);
-        *response.status_mut() = self.code;
-        if let Some(unavailable) = self.unavailable {
-            response.extensions_mut().insert(unavailable);
+    pub(super) fn into_response(mut self) -> Response<Body> {
+        if self.response.status() != StatusCode::SWITCHING_PROTOCOLS {
+            for warning in fitting(&self.warnings) {
+                self.response.headers_mut().append(WARNING, warning);
+            }
         }
-        if self.is_terminated {
-            response.extensions_mut().insert(Terminated);
-        }
-        let headers = response.headers_mut();
-        if let Some(switching) = self.switching {
-            *headers = switching;
-            return response;
-        }
-        headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.content_type));
-        let cache = if self.immutable {
-            "public, immutable, max-age=31536000"
-        } else {
-            "no-cache, private"
-        };
-        headers.insert(CACHE_CONTROL, HeaderValue::from_static(cache));
-        if self.gzip {
-            headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-        }
-        if let Some(location) = self
-            .location
-            .and_then(|location| HeaderValue::from_str(&location).ok())
-        {
-            headers.insert(LOCATION, location);
-        }
-        for warning in fitting(&self.warnings) {
-            headers.append(WARNING, warning);
-        }
-        if let Some(etag) = self
-            .etag
-            .and_then(|etag| HeaderValue::from_str(&format!("\"{etag}\"")).ok())
-        {
-            headers.insert(ETAG, etag);
-        }
-        if let Some(seconds) = self.retry_after {
-            headers.insert(RETRY_AFTER, HeaderValue::from(seconds));
-        }
-        if self.vary {
-            headers.insert(VARY, HeaderValue::from_static("Accept, Accept-Encoding"));
-        }
-        response
+        self.response
     }
 }
 

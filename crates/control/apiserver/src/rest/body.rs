@@ -1,6 +1,6 @@
 //! Request bodies: bounded in size, time and depth before anything looks at them.
 
-use super::Asked;
+use super::{Asked, header_text};
 use crate::error::{VerbError, bad_request};
 use crate::gates::memory_of_json;
 use crate::limits::{BODY_TIMEOUT, DECODED_PER_BYTE, DISCARD_TIMEOUT, SMALL_BODY_BYTES};
@@ -121,16 +121,8 @@ pub(super) fn check_encoding(text: &[u8]) -> Result<(), VerbError> {
 
 /// The media type of a body without its parameters; JSON when it is not said.
 pub(super) fn media_type(headers: &HeaderMap) -> String {
-    let text = headers
-        .get(CONTENT_TYPE)
-        .and_then(|value| value.to_str().ok())
-        .unwrap_or("");
-    let media = text
-        .split(';')
-        .next()
-        .unwrap_or("")
-        .trim()
-        .to_ascii_lowercase();
+    let media = header_text(headers, CONTENT_TYPE).split(';').next();
+    let media = media.unwrap_or("").trim().to_ascii_lowercase();
     if media.is_empty() {
         "application/json".to_owned()
     } else {

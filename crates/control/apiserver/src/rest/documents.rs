@@ -2,13 +2,12 @@
 
 use super::answer::{Answer, JSON};
 use super::discovery::Listing;
-use super::negotiate::{OPENAPI_V2_PROTOBUF, Openapi};
+use super::negotiate::OPENAPI_V2_PROTOBUF;
 use super::openapi::{Document, Wanted};
-use super::query::Query;
-use super::{Asked, negotiate};
+use super::{Asked, header_text, negotiate};
 use crate::error::VerbError;
 use crate::server::ApiServer;
-use http::header::IF_NONE_MATCH;
+use http::header::{CACHE_CONTROL, CONTENT_ENCODING, ETAG, IF_NONE_MATCH, LOCATION};
 use http::{HeaderMap, Method, StatusCode};
 use pontoon_types::internal::version::{commit, git_version};
 use serde_json::{Value, json};
@@ -55,19 +54,14 @@ pub(super) async fn answer(
                 _ => Err(VerbError::NoSuchResource),
             }
         }
-        ["openapi", "v2"] if negotiate::openapi_v2(headers) == Some(Openapi::Protobuf) => {
-            Ok(described(
-                headers,
-                OPENAPI_V2_PROTOBUF,
-                &document(server, Wanted::V2Protobuf).await?,
-            ))
-        }
+        ["openapi", "v2"] if negotiate::prefers_protobuf(headers) => Ok(described(
+            headers,
+            OPENAPI_V2_PROTOBUF,
+            &document(server, Wanted::V2Protobuf).await?,
+        )),
         ["openapi", "v2"] => openapi(headers, &document(server, Wanted::V2).await?),
         ["openapi", "v3"] => openapi(headers, &document(server, Wanted::Index).await?),
-        [".well-known", "openid-configuration"] => Ok(Answer::new(
-            JSON,
-            server.accounts.configuration().to_string(),
-        )),
+        [".well-known", "openid-configuration"] => known(Some(server.accounts.configuration())),
         ["openid", "v1", "jwks"] => Ok(Answer::new(
             "application/jwk-set+json",
             server.accounts.public_keys()?.to_string(),
@@ -120,26 +114,26 @@ fn groups(listing: &Listing, headers: &HeaderMap, root: &str) -> Result<Answer, 
     } else {
         "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList"
     };
-    if has_already(headers, etag) {
-        return Ok(Answer::new(content_type, "")
-            .code(StatusCode::NOT_MODIFIED)
-            .etag(etag)
-            .varies());
-    }
-    Ok(Answer::new(content_type, text.clone()).etag(etag).varies())
+    let whole = || Answer::new(content_type, text.clone());
+    Ok(conditional(headers, content_type, etag, whole))
 }
 
 /// A document of one group and version. Asked for by its hash, it can be kept for ever; asked for
 /// by another's, it has moved.
 fn openapi_v3(document: &Document, asked: &Asked, path: &str) -> Result<Answer, VerbError> {
-    let query = Query::parse(asked.parts.uri.query().unwrap_or(""))?;
+    let query = asked.query()?;
     let answer = openapi(&asked.parts.headers, document)?;
     Ok(match query.get("hash") {
         None => answer,
-        Some(hash) if hash == document.digest => answer.immutable(),
+        Some(hash) if hash == document.digest => {
+            answer.header(CACHE_CONTROL, "public, immutable, max-age=31536000")
+        }
         Some(_) => Answer::new(JSON, "")
             .code(StatusCode::MOVED_PERMANENTLY)
-            .location(format!("/openapi/v3/{path}?hash={}", document.digest)),
+            .header(
+                LOCATION,
+                format!("/openapi/v3/{path}?hash={}", document.digest),
+            ),
     })
 }
 
@@ -151,24 +145,29 @@ fn openapi(headers: &HeaderMap, document: &Document) -> Result<Answer, VerbError
 }
 
 fn described(headers: &HeaderMap, content_type: &'static str, document: &Document) -> Answer {
-    let answer = if has_already(headers, &document.digest) {
-        Answer::new(content_type, "").code(StatusCode::NOT_MODIFIED)
-    } else if negotiate::takes_gzip(headers) {
-        Answer::new(content_type, document.gzip()).gzip()
-    } else {
-        Answer::new(content_type, document.plain())
-    };
-    answer.etag(&document.digest).varies()
+    conditional(headers, content_type, &document.digest, || {
+        if negotiate::takes_gzip(headers) {
+            Answer::new(content_type, document.gzip()).header(CONTENT_ENCODING, "gzip")
+        } else {
+            Answer::new(content_type, document.plain())
+        }
+    })
 }
 
-fn has_already(headers: &HeaderMap, etag: &str) -> bool {
-    let known = headers
-        .get(IF_NONE_MATCH)
-        .and_then(|value| value.to_str().ok())
-        .unwrap_or("");
-    known
-        .split(',')
-        .any(|text| text.trim().trim_matches('"') == etag)
+/// The whole document, or 304 for a client that has it already.
+fn conditional(
+    headers: &HeaderMap,
+    content_type: &'static str,
+    etag: &str,
+    whole: impl FnOnce() -> Answer,
+) -> Answer {
+    let mut known = header_text(headers, IF_NONE_MATCH).split(',');
+    let answer = if known.any(|text| text.trim().trim_matches('"') == etag) {
+        Answer::new(content_type, "").code(StatusCode::NOT_MODIFIED)
+    } else {
+        whole()
+    };
+    answer.header(ETAG, format!("\"{etag}\"")).varies()
 }
 
 /// `/version`: the level of Kubernetes' API, with Pontoon's own version behind it.

@@ -7,7 +7,6 @@ mod availability;
 
 pub(crate) use availability::keep;
 
-use super::query::Query;
 use super::{Asked, discovery, proxy, route};
 use crate::authenticate::Identity;
 use crate::authorize::reading;
@@ -93,7 +92,7 @@ pub(super) async fn answer(
 ) -> Result<Response<Body>, VerbError> {
     let segments = route::segments(&asked.path)?;
     let rest: Vec<&str> = segments.iter().skip(3).map(String::as_str).collect();
-    let is_watch = Query::parse(asked.parts.uri.query().unwrap_or(""))?.flag("watch");
+    let is_watch = asked.query()?.flag("watch");
     let verb = proxy::verb(&asked.method);
     let right = if rest.is_empty() {
         rbac::Request {

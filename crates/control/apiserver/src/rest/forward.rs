@@ -202,7 +202,7 @@ impl SpdyStreams {
     fn new(client: Client) -> Self {
         Self {
             client,
-            decoder: Decoder::new(),
+            decoder: Decoder::default(),
             encoder: Encoder::default(),
             errors: HashMap::new(),
             inputs: HashMap::new(),

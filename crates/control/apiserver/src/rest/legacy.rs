@@ -2,13 +2,12 @@
 //! `bindings` and `componentstatuses`.
 
 use super::answer::Answer;
-use super::query::Query;
 use super::{Asked, body, negotiate, options};
 use crate::error::VerbError;
 use crate::request::{ResourceName, Target};
 use crate::server::ApiServer;
 use crate::verbs::meta_text;
-use http::{Method, StatusCode};
+use http::Method;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::{Descriptor, Resource as _, Scope, Verb, kinds};
 use pontoon_objects::rbac::Request;
@@ -56,10 +55,7 @@ pub(super) async fn bind(
     }
     let _permit = server.gates.request(&asked.caller.identity)?;
     let encoding = negotiate::form(&asked.parts.headers)?.encoding;
-    let options = options::write(
-        &Query::parse(asked.parts.uri.query().unwrap_or(""))?,
-        "CreateOptions",
-    )?;
+    let options = options::write(&asked.query()?, "CreateOptions")?;
     // The right is for a pod, which only the body names.
     let binding = body::document_up_to(&mut asked, crate::limits::SMALL_BODY_BYTES)
         .await?
@@ -70,8 +66,7 @@ pub(super) async fn bind(
         .verbs
         .bind(&asked.caller, &target, &binding, &options)
         .await?;
-    let status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201});
-    Ok(Answer::value(&status, encoding)?.code(StatusCode::CREATED))
+    Answer::success(encoding)
 }
 
 /// What `/readyz` says, as a component or as the list of components.

@@ -1,5 +1,6 @@
 //! What the answer looks like: the Accept header against what can be made (RFC 9110, section 12.5.1).
 
+use super::websocket::listed;
 use crate::error::VerbError;
 use http::HeaderMap;
 use http::header::{ACCEPT, ACCEPT_ENCODING};
@@ -174,13 +175,6 @@ pub(super) fn takes_json(headers: &HeaderMap) -> bool {
     ranges(&accept(headers)).iter().any(Range::takes_json)
 }
 
-/// How a Swagger 2.0 document is written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Openapi {
-    Json,
-    Protobuf,
-}
-
 /// The media type of a Swagger 2.0 document in protobuf.
 pub(super) const OPENAPI_V2_PROTOBUF: &str =
     "application/com.github.proto-openapi.spec.v2.v1.0+protobuf";
@@ -188,28 +182,19 @@ pub(super) const OPENAPI_V2_PROTOBUF: &str =
 /// kubectl's name for it, which is no valid media type.
 const OPENAPI_V2_PROTOBUF_OLD: &str = "application/com.github.proto-openapi.spec.v2@v1.0+protobuf";
 
-/// Chooses the form of a Swagger 2.0 document.
-pub(super) fn openapi_v2(headers: &HeaderMap) -> Option<Openapi> {
+/// Whether a Swagger 2.0 document is asked for in protobuf before JSON.
+pub(super) fn prefers_protobuf(headers: &HeaderMap) -> bool {
     ranges(&accept(headers))
         .iter()
-        .find_map(|range| match range.media.as_str() {
-            "application/json" | "application/*" | "*/*" => Some(Openapi::Json),
-            OPENAPI_V2_PROTOBUF | OPENAPI_V2_PROTOBUF_OLD => Some(Openapi::Protobuf),
-            _ => None,
-        })
+        .take_while(|range| !range.takes_json())
+        .any(|range| matches!(&*range.media, OPENAPI_V2_PROTOBUF | OPENAPI_V2_PROTOBUF_OLD))
 }
 
 /// Whether a compressed body is welcome.
 pub(super) fn takes_gzip(headers: &HeaderMap) -> bool {
-    headers
-        .get_all(ACCEPT_ENCODING)
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .any(|value| {
-            ranges(value)
-                .iter()
-                .any(|range| matches!(range.media.as_str(), "gzip" | "*"))
-        })
+    listed(headers, ACCEPT_ENCODING)
+        .flat_map(ranges)
+        .any(|range| matches!(range.media.as_str(), "gzip" | "*"))
 }
 
 #[cfg(test)]

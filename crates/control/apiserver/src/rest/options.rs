@@ -173,11 +173,7 @@ pub(super) fn watch(query: &Query, target: &Target) -> Result<WatchOptions, Verb
     judge("ListOptions", check_watch(query))?;
     let at = revision(query)?;
     let initial = query.optional_flag("sendInitialEvents");
-    let least = match at {
-        None => Freshness::Newest,
-        Some(Revision(0)) => Freshness::Any,
-        Some(at) => Freshness::NotOlderThan(at),
-    };
+    let least = get(query)?;
     let start = match (initial, at) {
         (Some(true), _) => WatchStart::Present(least),
         (_, Some(at)) if at.0 > 0 => WatchStart::After(at),
@@ -230,12 +226,7 @@ pub(super) fn apply(query: &Query) -> Result<(WriteOptions, Mode), VerbError> {
 pub(super) fn manager(query: &Query, headers: &http::HeaderMap) -> String {
     match query.get("fieldManager") {
         Some(name) if !name.is_empty() && manager::mistakes(name).is_empty() => name.to_owned(),
-        _ => {
-            let agent = headers
-                .get(http::header::USER_AGENT)
-                .and_then(|agent| agent.to_str().ok());
-            manager::of_user_agent(agent.unwrap_or(""))
-        }
+        _ => manager::of_user_agent(super::header_text(headers, http::header::USER_AGENT)),
     }
 }
 

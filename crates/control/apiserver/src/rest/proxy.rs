@@ -8,6 +8,7 @@ mod links;
 
 use super::Asked;
 use super::query::decode;
+use super::websocket::listed;
 use crate::authenticate::Identity;
 use crate::authenticate::bearer;
 use crate::error::VerbError;
@@ -98,8 +99,7 @@ pub(super) async fn answer(
     way: Way,
 ) -> Result<Response<Body>, VerbError> {
     let kind = kinds::by_plural("", "v1", way.plural).ok_or(VerbError::NoSuchResource)?;
-    let mut target = Target::new(kind, &way.namespace, &way.name);
-    target.subresource = "proxy".to_owned();
+    let target = Target::new(kind, &way.namespace, &way.name).part("proxy");
     let verb = verb(&asked.method);
     server
         .verbs
@@ -167,12 +167,8 @@ fn port_of_node(port: &str) -> Result<u32, VerbError> {
 
 /// Whether a message asks for another protocol, such as WebSocket, or agrees to it.
 fn upgrades(headers: &HeaderMap) -> bool {
-    let values = headers.get_all(CONNECTION).into_iter();
-    let mut options = values
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|value| value.split(','));
     headers.contains_key(UPGRADE)
-        && options.any(|option| option.trim().eq_ignore_ascii_case("upgrade"))
+        && listed(headers, CONNECTION).any(|option| option.eq_ignore_ascii_case("upgrade"))
 }
 
 pub(super) fn verb(method: &Method) -> Verb {

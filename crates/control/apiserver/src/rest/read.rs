@@ -4,7 +4,6 @@ use super::Asked;
 use super::answer::{Answer, JSON};
 use super::negotiate::{self, Encoding, Form, Shape};
 use super::options;
-use super::query::Query;
 use super::table::{Maker, partial, partial_list};
 use super::{exec, forward, stream};
 use crate::error::{VerbError, internal_error};
@@ -14,17 +13,11 @@ use crate::server::ApiServer;
 use crate::verbs::{Items, Listing};
 use axum::body::Body;
 use bytes::Bytes;
-use http::Method;
 use pontoon_api::KindRef;
 use pontoon_state::Object;
 use serde_json::{Value, json};
 use std::convert::Infallible;
 use std::sync::Arc;
-
-/// Whether a request only reads.
-pub(super) fn is_read(asked: &Asked) -> bool {
-    asked.method == Method::GET
-}
 
 /// Serves a GET of a resource.
 ///
@@ -35,7 +28,7 @@ pub(super) async fn answer(
     asked: Asked,
     target: Target,
 ) -> Result<Answer, VerbError> {
-    let query = Query::parse(asked.parts.uri.query().unwrap_or(""))?;
+    let query = asked.query()?;
     match target.subresource.as_str() {
         "log" => return stream::logs(server, asked, &target, &query).await,
         "exec" | "attach" => return exec::answer(server, asked, &target, &query).await,
@@ -71,23 +64,11 @@ pub(super) async fn answer(
         return Answer::value(&document, form.encoding);
     }
     let object = verbs.get(&asked.caller, &target, freshness).await?;
-    one(&object, form, &maker)
-}
-
-fn one(object: &Object, form: Form, maker: &Maker) -> Result<Answer, VerbError> {
-    match form.shape {
-        Shape::Object => Answer::encoded(object.json.clone(), form.encoding),
-        Shape::Table(_) => {
-            let metadata = json!({"resourceVersion": object.revision.to_string()});
-            Answer::value(
-                &maker.table([&object.value()?].into_iter(), metadata, true),
-                form.encoding,
-            )
-        }
-        Shape::Partial(version) => {
-            Answer::value(&partial(&object.value()?, version), form.encoding)
-        }
+    if form.shape == Shape::Object {
+        return Answer::encoded(object.json.clone(), form.encoding);
     }
+    let shaped = maker.one(object.value()?, object.revision.to_string(), true);
+    Answer::value(&shaped, form.encoding)
 }
 
 fn list_metadata(listed: &Listing) -> Value {
@@ -280,12 +261,6 @@ pub(super) fn written(json: Bytes, form: Form, maker: &Maker) -> Result<Answer, 
         return Answer::encoded(json, form.encoding);
     }
     let value: Value = serde_json::from_slice(&json).map_err(internal_error)?;
-    let document = match form.shape {
-        Shape::Partial(version) => partial(&value, version),
-        _ => {
-            let metadata = json!({"resourceVersion": value["metadata"]["resourceVersion"]});
-            maker.table([&value].into_iter(), metadata, true)
-        }
-    };
-    Answer::value(&document, Encoding::Json)
+    let revision = value["metadata"]["resourceVersion"].clone();
+    Answer::value(&maker.one(value, revision, true), Encoding::Json)
 }

@@ -91,7 +91,7 @@ fn resource(
     match rest {
         // Both a namespace's own parts and its content lie below it.
         ["namespaces", name, part @ ("status" | "finalize")] if group.is_empty() => {
-            with_subresource(find("namespaces")?, "", name, part)
+            object(find("namespaces")?, "", &[*name, *part])
         }
         ["namespaces", namespace, plural, tail @ ..] => {
             let kind = find(plural)?;
@@ -112,34 +112,16 @@ fn resource(
 }
 
 fn object(kind: KindRef, namespace: &str, tail: &[&str]) -> Result<Target, VerbError> {
+    let parts = kind.descriptor().subresources;
     match tail {
         [] => Ok(Target::new(kind, namespace, "")),
         [name] => Ok(Target::new(kind, namespace, name)),
-        [name, part] => with_subresource(kind, namespace, name, part),
+        [name, part] if parts.iter().any(|known| known.name == *part) => {
+            Ok(Target::new(kind, namespace, name).part(part))
+        }
+        [name, _] if kind.behaviour().custom => Err(Target::new(kind, namespace, name).not_found()),
         _ => Err(VerbError::NoSuchResource),
     }
-}
-
-fn with_subresource(
-    kind: KindRef,
-    namespace: &str,
-    name: &str,
-    part: &str,
-) -> Result<Target, VerbError> {
-    if !kind
-        .descriptor()
-        .subresources
-        .iter()
-        .any(|known| known.name == part)
-    {
-        if kind.behaviour().custom {
-            return Err(Target::new(kind, namespace, name).not_found());
-        }
-        return Err(VerbError::NoSuchResource);
-    }
-    let mut target = Target::new(kind, namespace, name);
-    target.subresource = part.to_owned();
-    Ok(target)
 }
 
 #[cfg(test)]

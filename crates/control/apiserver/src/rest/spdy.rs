@@ -59,6 +59,7 @@ pub(super) fn header<'a>(headers: &'a [(String, String)], name: &str) -> &'a str
 pub(super) struct Malformed(&'static str);
 
 /// Reads frames.
+#[derive(Default)]
 pub(super) struct Decoder {
     received: BytesMut,
     /// All headers of a connection are one compressed stream; `None` before the first.
@@ -66,13 +67,6 @@ pub(super) struct Decoder {
 }
 
 impl Decoder {
-    pub(super) fn new() -> Self {
-        Self {
-            received: BytesMut::new(),
-            inflate: None,
-        }
-    }
-
     pub(super) fn push(&mut self, bytes: &[u8]) {
         self.received.extend_from_slice(bytes);
     }

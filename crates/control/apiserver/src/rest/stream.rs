@@ -5,7 +5,7 @@ use super::answer::{Answer, JSON};
 use super::negotiate::{Encoding, Form, Shape};
 use super::options;
 use super::query::Query;
-use super::table::{Maker, partial};
+use super::table::Maker;
 use super::websocket::{self, Handshake};
 use crate::error::VerbError;
 use crate::fanout::line_of_text;
@@ -103,32 +103,20 @@ fn render(event: &Event, form: Form, maker: &Maker, first: bool) -> Result<Bytes
     Ok(match event {
         Event::Change { line, .. } if form.shape == Shape::Object => line.clone(),
         Event::Change { kind, object, .. } => {
-            let value = object.value()?;
-            let shaped = match form.shape {
-                Shape::Partial(version) => partial(&value, version),
-                _ => {
-                    let metadata = json!({"resourceVersion": object.revision.to_string()});
-                    maker.table([&value].into_iter(), metadata, first)
-                }
-            };
+            let shaped = maker.one(object.value()?, object.revision.to_string(), first);
             line_of_text(kind.as_str(), &shaped.to_string())
         }
         Event::Bookmark {
             revision,
             initial_end,
         } => {
-            let shaped = bookmark(&revision.to_string(), *initial_end, (form, first), maker);
+            let shaped = bookmark(&revision.to_string(), *initial_end, first, maker);
             line_of_text("BOOKMARK", &shaped.to_string())
         }
     })
 }
 
-fn bookmark(
-    revision: &str,
-    initial_end: bool,
-    (form, first): (Form, bool),
-    maker: &Maker,
-) -> Value {
+fn bookmark(revision: &str, initial_end: bool, first: bool, maker: &Maker) -> Value {
     let descriptor = maker.kind.descriptor();
     let mut object = json!({
         "kind": descriptor.kind, "apiVersion": descriptor.api_version(),
@@ -137,15 +125,8 @@ fn bookmark(
     if initial_end {
         object["metadata"]["annotations"] = json!({INITIAL_END: "true"});
     }
-    match form.shape {
-        Shape::Object => object,
-        Shape::Partial(version) => partial(&object, version),
-        // A Table has no annotations: they are in its one row.
-        Shape::Table(_) => {
-            let metadata = json!({"resourceVersion": revision});
-            maker.table([&object].into_iter(), metadata, first)
-        }
-    }
+    // A Table has no annotations: they are in its one row.
+    maker.one(object, revision, first)
 }
 
 /// Subprotocols of logs, and whether each sends binary messages; the others are text in base64.

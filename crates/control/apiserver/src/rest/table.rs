@@ -5,7 +5,8 @@ use crate::error::VerbError;
 use jiff::Timestamp;
 use pontoon_api::kinds::duration::since;
 use pontoon_api::{Column, KindRef};
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::{Value, json};
 
 /// Which part of each object a Table's rows carry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +47,7 @@ const SCALE: [Column; 4] = [
 #[derive(Clone)]
 pub(super) struct Maker {
     pub kind: KindRef,
+    shape: Shape,
     version: &'static str,
     include: Include,
     pub now: Timestamp,
@@ -64,6 +66,7 @@ impl Maker {
     ) -> Result<Self, VerbError> {
         Ok(Self {
             kind,
+            shape,
             version: match shape {
                 Shape::Object => "v1",
                 Shape::Table(version) | Shape::Partial(version) => version,
@@ -88,6 +91,18 @@ impl Maker {
             Value::Null
         };
         self.of(definitions, rows.collect(), metadata)
+    }
+
+    /// One object in the shape asked for. A Table gets `revision` as its own.
+    pub(super) fn one(&self, object: Value, revision: impl Serialize, columns: bool) -> Value {
+        match self.shape {
+            Shape::Object => object,
+            Shape::Partial(version) => partial(&object, version),
+            Shape::Table(_) => {
+                let metadata = json!({"resourceVersion": revision});
+                self.table([&object].into_iter(), metadata, columns)
+            }
+        }
     }
 
     /// The row of one object.
@@ -130,18 +145,13 @@ impl Maker {
     }
 
     fn row(&self, object: &Value, cells: Vec<Value>) -> Value {
-        let mut row = Map::new();
-        row.insert("cells".into(), cells.into());
+        let mut row = Value::from_iter([("cells", cells)]);
         match self.include {
             Include::None => {}
-            Include::Metadata => {
-                row.insert("object".into(), partial(object, self.version));
-            }
-            Include::Object => {
-                row.insert("object".into(), object.clone());
-            }
+            Include::Metadata => row["object"] = partial(object, self.version),
+            Include::Object => row["object"] = object.clone(),
         }
-        Value::Object(row)
+        row
     }
 }
 

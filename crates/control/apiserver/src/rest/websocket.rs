@@ -99,17 +99,12 @@ impl Handshake {
         });
         found.next().map(Some).ok_or_else(|| {
             let names: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-            self.unknown(&names)
+            bad_request(format!(
+                "unable to upgrade to WebSocket: it offers the subprotocols [{}], and one of [{}] is needed",
+                self.offered.join(", "),
+                names.join(", ")
+            ))
         })
-    }
-
-    /// The refusal of a client that offers none of the subprotocols that are known here.
-    pub(super) fn unknown(&self, known: &[&str]) -> VerbError {
-        bad_request(format!(
-            "unable to upgrade to WebSocket: it offers the subprotocols [{}], and one of [{}] is needed",
-            self.offered.join(", "),
-            known.join(", ")
-        ))
     }
 
     /// Agrees to the switch, and talks once it is done.

@@ -10,7 +10,7 @@ use crate::error::{VerbError, bad_request};
 use crate::request::{DeleteOptions, FieldValidation, PatchBody, Target, Verb, Written};
 use crate::respond;
 use crate::server::ApiServer;
-use crate::verbs::{Deleted, managed_by};
+use crate::verbs::{Deleted, managed_by, meta_text};
 use http::{Method, StatusCode};
 use pontoon_api::decode::{self, Document};
 use pontoon_api::limits::BODY_BYTES;
@@ -27,7 +27,7 @@ pub(super) async fn answer(
     target: Target,
 ) -> Result<Answer, VerbError> {
     let _permit = server.gates.request(&asked.caller.identity)?;
-    let query = Query::parse(asked.parts.uri.query().unwrap_or(""))?;
+    let query = asked.query()?;
     let form = negotiate::form(&asked.parts.headers)?;
     let include = query.get("includeObject");
     let maker = Maker::new(
@@ -113,11 +113,7 @@ impl Work<'_> {
         self.permit(Verb::Update).await?;
         let options = options::write(&self.query, "UpdateOptions")?;
         let document = body::document(&mut self.asked).await?;
-        if document.value["metadata"]["name"]
-            .as_str()
-            .unwrap_or("")
-            .is_empty()
-        {
+        if meta_text(&document.value, "name").is_empty() {
             return Err(bad_request(format!(
                 "the name of the object ({} based on URL) was undeterminable: name must be provided",
                 self.target.name
@@ -230,7 +226,7 @@ impl Work<'_> {
             .verbs
             .bind(&self.asked.caller, &self.target, &document.value, &options)
             .await?;
-        self.success()
+        Answer::success(self.form.encoding)
     }
 
     async fn evict(mut self) -> Result<Answer, VerbError> {
@@ -241,12 +237,7 @@ impl Work<'_> {
             .verbs
             .evict(&self.asked.caller, &self.target, &document.value, options)
             .await?;
-        self.success()
-    }
-
-    fn success(&self) -> Result<Answer, VerbError> {
-        let status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201});
-        Ok(Answer::value(&status, self.form.encoding)?.code(StatusCode::CREATED))
+        Answer::success(self.form.encoding)
     }
 
     fn done(self, result: Written) -> Result<Answer, VerbError> {

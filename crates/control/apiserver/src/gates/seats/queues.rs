@@ -21,6 +21,7 @@ pub(super) struct Seat {
     pub(super) is_slow: bool,
 }
 
+#[derive(Default)]
 pub(super) struct Queues {
     processors: usize,
     flows: HashMap<u64, Usage>,
@@ -80,17 +81,7 @@ impl Queues {
     pub(super) fn new(processors: usize) -> Self {
         Self {
             processors,
-            flows: HashMap::new(),
-            backlog: Vec::new(),
-            waiting: HashMap::new(),
-            offers: Vec::new(),
-            numbers: 0,
-            taken: 0,
-            queued_taken: 0,
-            virtual_time: 0,
-            latest: None,
-            contended_until: Duration::ZERO,
-            is_watched: false,
+            ..Self::default()
         }
     }
 

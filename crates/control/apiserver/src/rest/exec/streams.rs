@@ -66,7 +66,7 @@ pub(super) async fn talk(
     let (input, said) = mpsc::channel(TUNNEL_FRAMES);
     let (opened, known) = watch::channel(Opened::new());
     let streams = Streams {
-        decoder: Decoder::new(),
+        decoder: Decoder::default(),
         encoder: Encoder::default(),
         out: out.downgrade(),
         opened,

@@ -166,7 +166,12 @@ async fn round(server: &ApiServer, known: &Extensions) -> Round {
             .collect();
         results.extend(join_all(checks).await);
     }
+    let mut remote = Remote::new();
     for (extension, result) in all.iter().zip(&results) {
+        if !extension.is_built_in {
+            let name = (extension.group.clone(), extension.version.clone());
+            remote.insert(name, result.clone().ok());
+        }
         if let Err((reason, _)) = result
             && is_listed(server, extension)
         {
@@ -174,18 +179,6 @@ async fn round(server: &ApiServer, known: &Extensions) -> Round {
             crate::metrics::extension_lost(name, reason);
         }
     }
-    let listed = all
-        .iter()
-        .zip(&results)
-        .filter(|(extension, _)| !extension.is_built_in);
-    let remote: Remote = listed
-        .map(|(found, result)| {
-            (
-                (found.group.clone(), found.version.clone()),
-                result.clone().ok(),
-            )
-        })
-        .collect();
     if **server.discovery.remote.lock() != remote {
         *server.discovery.remote.lock() = Arc::new(remote);
     }
@@ -200,20 +193,12 @@ async fn check(server: &ApiServer, extension: &Extension) -> Checked {
     if let Err(why) = Destination::of(spec).and_then(|destination| destination.route(server)) {
         let [namespace, name] =
             ["namespace", "name"].map(|member| spec["service"][member].as_str().unwrap_or(""));
-        let exists = server
-            .verbs
-            .replica
-            .view()
-            .get(&Key::of::<Service>(namespace, name))
-            .is_some();
-        return Err((
-            if exists {
-                "MissingEndpoints"
-            } else {
-                "ServiceNotFound"
-            },
-            why,
-        ));
+        let view = server.verbs.replica.view();
+        let reason = match view.get(&Key::of::<Service>(namespace, name)) {
+            Some(_) => "MissingEndpoints",
+            None => "ServiceNotFound",
+        };
+        return Err((reason, why));
     }
     let listed = timeout(EXTENSION_CHECK, resources(server, extension)).await;
     listed

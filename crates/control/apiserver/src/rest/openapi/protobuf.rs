@@ -168,9 +168,8 @@ fn member(out: &mut Vec<u8>, number: u32, how: &How, value: &Value) {
         }
         How::Wrapped(path, of) => bytes(out, number, &wrapped(path, message(value, of))),
         How::WrappedText => {
-            let mut inner = Vec::new();
-            text(&mut inner, 1, value.as_str().unwrap_or_default());
-            bytes(out, number, &inner);
+            let inner = value.as_str().unwrap_or_default();
+            bytes(out, number, &wrapped(&[1], inner.into()));
         }
         How::Parameters => {
             for item in value.as_array().into_iter().flatten() {

@@ -31,7 +31,7 @@ fn opened(stream: u32, kind: &str) -> Frame {
 
 #[test]
 fn streams_are_opened_with_headers_that_refer_to_earlier_ones() {
-    let mut decoder = Decoder::new();
+    let mut decoder = Decoder::default();
     // In pieces, as a connection may bring them.
     for byte in bytes(OPENING[0]) {
         assert_eq!(decoder.next().unwrap(), None);
@@ -72,7 +72,7 @@ fn a_reply_is_one_compressed_stream_of_empty_headers() {
 proptest::proptest! {
     #[test]
     fn no_bytes_make_the_decoder_panic(received in proptest::collection::vec(proptest::num::u8::ANY, 0..200), opening in proptest::bool::ANY) {
-        let mut decoder = Decoder::new();
+        let mut decoder = Decoder::default();
         if opening {
             decoder.push(&bytes(OPENING[0]));
         }
