@@ -8,6 +8,7 @@
 //! file holds, whole; the current context is that of the first file that has one; paths are
 //! relative to the file that has them.
 
+mod compat;
 pub mod contexts;
 mod document;
 mod entries;
@@ -126,15 +127,6 @@ impl Kubeconfig {
         context: Option<&str>,
     ) -> Result<Self, KubeconfigError> {
         Profile::read(paths, context)?.into_base(joined(paths))
-    }
-
-    /// Parses a kubeconfig's text. `path` is named in errors, and files that the text names are
-    /// relative to its directory.
-    ///
-    /// # Errors
-    /// See [`KubeconfigError`].
-    pub fn parse(path: &Path, text: &[u8], context: Option<&str>) -> Result<Self, KubeconfigError> {
-        Profile::parse(path, text, context)?.into_base(path.to_owned())
     }
 
     /// Writes a file with one context, that only its owner may read. kubectl uses the first server;

@@ -25,6 +25,7 @@
 pub mod account_token;
 pub mod authority;
 pub mod certificate_summary;
+mod compat;
 pub mod credentials;
 pub mod enrolment;
 pub mod epoch;

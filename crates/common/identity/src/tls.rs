@@ -104,13 +104,6 @@ impl Presented {
         CertificateSummary::of(self.certified_key().cert.first()?).ok()
     }
 
-    /// Another name of [`Self::summary`], for programs that use it.
-    #[deprecated = "use `summary`"]
-    #[must_use]
-    pub fn bearer(&self) -> Option<CertificateSummary> {
-        self.summary()
-    }
-
     fn certified_key(&self) -> Arc<CertifiedKey> {
         Arc::clone(&self.current.load().0)
     }

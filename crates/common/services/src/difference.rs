@@ -37,12 +37,6 @@ impl Difference {
         }
     }
 
-    /// For a node of whose table only the digests are known. It replaces the buckets that differ.
-    #[must_use]
-    pub fn catching_up(before: &Digests, after: &Table) -> Self {
-        Buckets::of(after).catching_up(before)
-    }
-
     /// Its messages. `revision` is the one at which the new table was made.
     pub fn messages(&self, revision: u64) -> impl Iterator<Item = Facts> {
         (1..).zip(&self.parts).map(move |(number, part)| Facts {
@@ -83,7 +77,7 @@ impl Buckets {
         Self { digests, buckets }
     }
 
-    /// As [`Difference::catching_up`].
+    /// For a node of whose table only the digests are known. It replaces the buckets that differ.
     #[must_use]
     pub fn catching_up(&self, before: &Digests) -> Difference {
         let differs = |at: &u8| before.0[usize::from(*at)] != self.digests.0[usize::from(*at)];

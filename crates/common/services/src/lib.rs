@@ -16,6 +16,7 @@
     )
 )]
 
+mod compat;
 mod difference;
 mod hints;
 pub mod limits;

@@ -4,6 +4,10 @@
 //! (`k8s.io/apiserver/pkg/server/healthz`). As in Kubernetes, the answer does not give reasons,
 //! because anybody may ask. The log gives them.
 
+mod compat;
+
+pub use compat::Switch;
+
 use parking_lot::RwLock;
 use std::{fmt::Write as _, sync::Arc};
 
@@ -106,14 +110,6 @@ impl Health {
         self.notes.write().push((name, Arc::new(note)));
     }
 
-    /// Adds a check that fails with the reason `why` until the returned [`Switch`] changes it.
-    pub fn add_switch(&self, probe: Probe, name: &'static str, why: &str) -> Switch {
-        let state = Arc::new(RwLock::new(Err(why.to_owned())));
-        let read = Arc::clone(&state);
-        self.add(probe, name, move || read.read().clone());
-        Switch { state }
-    }
-
     /// Answers `/livez` or `/readyz`. Checks in `excluded` are listed, but do not count.
     #[must_use]
     pub fn report(&self, probe: Probe, excluded: &[&str], verbose: bool) -> Report {
@@ -194,24 +190,6 @@ impl Health {
 impl Named {
     const fn answers(&self, probe: Probe) -> bool {
         self.live || matches!(probe, Probe::Ready)
-    }
-}
-
-/// Turns one check on and off. The component that knows the state holds it.
-#[derive(Debug, Clone)]
-pub struct Switch {
-    state: Arc<RwLock<Result<(), String>>>,
-}
-
-impl Switch {
-    /// The check passes from now on.
-    pub fn pass(&self) {
-        *self.state.write() = Ok(());
-    }
-
-    /// The check fails from now on.
-    pub fn fail(&self, why: &str) {
-        *self.state.write() = Err(why.to_owned());
     }
 }
 

@@ -7,6 +7,8 @@
 //!
 //! A server that lets a question time out is asked last, until it answers a health check.
 
+mod compat;
+
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
@@ -130,12 +132,6 @@ impl Forwarder {
         self.upstreams.store(Arc::new(upstreams));
         *self.memory.lock() = Memory::default();
         self.silent.lock().clear();
-    }
-
-    /// Whether there is a server to ask.
-    #[must_use]
-    pub fn has_upstream(&self) -> bool {
-        !self.upstreams.load().is_empty()
     }
 
     /// Whether no question is with an upstream server.

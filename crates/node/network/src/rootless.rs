@@ -1,17 +1,17 @@
 //! A node without root: user, mount and network namespaces of our own, kept by a small holder process.
 //!
-//! [`enter`] is called at the very start of `main`, before any thread exists (the kernel lets only a single-threaded process change its
+//! [`enter_node`] is called at the very start of `main`, before any thread exists (the kernel lets only a single-threaded process change its
 //! user namespace). It finds the holder of the state directory or starts one, and moves the process into the holder's
 //! namespaces, where it is root and may do to the network what root may. When the process is killed, the holder keeps
-//! the namespaces, and with them every pod; the next [`enter`] finds them. [`dissolve`] ends the holder: the kernel then takes
+//! the namespaces, and with them every pod; the next [`enter_node`] finds them. [`dissolve`] ends the holder: the kernel then takes
 //! the namespaces apart with everything in them once the last process inside is gone.
 //!
 //! **Users.** The caller's own uid and gid are 0 inside, and the caller's subordinate ids follow (`ids.rs`). A map is written
 //! once, so a holder keeps the ids with which it began. Other users' files show as `nobody`'s.
 //!
 //! **Ports outside.** A socket stays in the network namespace it was made in. So a program that is to be reached from
-//! outside (an API server) binds its `std::net::TcpListener` *before* [`enter`] and serves it afterwards: no forwarder is
-//! needed. What runs inside (the agent, pods) reaches the same server through a second listener, bound *after* [`enter`] to the
+//! outside (an API server) binds its `std::net::TcpListener` *before* [`enter_node`] and serves it afterwards: no forwarder is
+//! needed. What runs inside (the agent, pods) reaches the same server through a second listener, bound *after* [`enter_node`] to the
 //! node's address; 127.0.0.1 inside is not the machine's. The ports of pods and services come and go, so `ports.rs` relays them.
 //!
 //! **The way out.** Where slirp4netns is installed, it carries connections from inside to the machine's networks; without it, pods reach
@@ -20,6 +20,7 @@
 //!
 //! Invariants: the holder never runs another program and never opens a socket; it ends only by [`dissolve`] or a signal.
 
+mod compat;
 mod holder;
 mod ids;
 mod outbound;
@@ -43,10 +44,11 @@ use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
 
+pub use self::compat::enter;
 pub use self::holder::holder_main;
 pub use self::outbound::Outbound;
 
-/// What [`enter`] needs.
+/// What [`enter_node`] needs.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// Where the holder is remembered. Made if it is not there.
@@ -55,7 +57,7 @@ pub struct Options {
     pub holder_command: Vec<OsString>,
 }
 
-/// Where the process is after [`enter`].
+/// Where the process is after [`enter_node`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entered {
     /// The holder's process id.
@@ -68,19 +70,6 @@ pub struct Entered {
     pub outside_gid: u32,
     /// Whether and how there is a way out.
     pub outbound: Outbound,
-}
-
-impl Entered {
-    /// What pods lack in namespaces of our own, a sentence each: for [`crate::linux::Config::lacks`].
-    #[must_use]
-    pub fn lacks(&self) -> Vec<String> {
-        let ports = "Node ports and host ports are reached from pods and the node only, not from this machine.";
-        self.outbound
-            .lacks()
-            .into_iter()
-            .chain([ports.to_owned()])
-            .collect()
-    }
 }
 
 /// What [`enter_node`] gives a node.
@@ -150,19 +139,10 @@ const HOLDER_TIMEOUT: Duration = Duration::from_secs(10);
 const END_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Moves the process into the namespaces of the state directory's holder, which is started if there is none.
+/// One thread stays in the machine's network for as long as the process lives.
 ///
 /// # Errors
 /// [`EnterError::Forbidden`] where user namespaces are not allowed; the process is then where it was, and may go on without.
-pub fn enter(options: &Options) -> Result<Entered, EnterError> {
-    let (entered, _) = enter_users_and_mounts(options)?;
-    join(entered.holder, "net", CloneFlags::CLONE_NEWNET)?;
-    Ok(entered)
-}
-
-/// [`enter`], but one thread stays in the machine's network for as long as the process lives.
-///
-/// # Errors
-/// Those of [`enter`].
 pub fn enter_node(options: &Options) -> Result<Inside, EnterError> {
     let (entered, id_shortage) = enter_users_and_mounts(options)?;
     // Only here can it begin: the steps before need a single thread, and the next has no way back.
@@ -181,7 +161,7 @@ pub fn enter_node(options: &Options) -> Result<Inside, EnterError> {
 /// Returns why the namespace lacks ids, if it does.
 ///
 /// # Errors
-/// Those of [`enter`].
+/// Those of [`enter_node`].
 pub fn enter_users(holder_command: &[OsString]) -> Result<Option<String>, EnterError> {
     single_thread()?;
     let (holder, refusal) = Holder::start(holder_command)?;
@@ -190,7 +170,7 @@ pub fn enter_users(holder_command: &[OsString]) -> Result<Option<String>, EnterE
     Ok(shortage)
 }
 
-/// Every step of [`enter`] but the last. Also returns [`Inside::id_shortage`].
+/// Joins every namespace but the network's. Also returns [`Inside::id_shortage`].
 fn enter_users_and_mounts(options: &Options) -> Result<(Entered, Option<String>), EnterError> {
     single_thread()?;
     fs::create_dir_all(&options.state_dir).map_err(failed("make the state directory"))?;

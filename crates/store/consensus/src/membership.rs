@@ -2,6 +2,7 @@
 //! configuration so, a step at a time ([`plan`]), and goes on where the last leader was. A record never gets a step that
 //! would leave no voter, and nobody is taken for a member again who was removed.
 
+mod compat;
 mod plan;
 mod standing;
 mod transfer;
@@ -29,29 +30,6 @@ pub(crate) use transfer::{answer_progress, answer_transfer, hand_over, near};
 pub struct MembershipError(String);
 
 impl Consensus {
-    /// Adds a member that gets the log but does not vote; returns when it has caught up. To be called at the leader, for
-    /// clusters that keep no records of their members.
-    ///
-    /// # Errors
-    /// [`MembershipError`].
-    pub async fn add_learner(&self, id: u64, address: &str) -> Result<(), MembershipError> {
-        let _turn = self.membership.lock().await;
-        self.raft
-            .add_learner(id, node(address), true)
-            .await
-            .map_err(failed)?;
-        Ok(())
-    }
-
-    /// Lets learners vote. To be called at the leader, as [`Consensus::add_learner`].
-    ///
-    /// # Errors
-    /// [`MembershipError`].
-    pub async fn promote(&self, ids: BTreeSet<u64>) -> Result<(), MembershipError> {
-        let _turn = self.membership.lock().await;
-        self.change(ChangeMembers::AddVoterIds(ids)).await
-    }
-
     /// Asks voter `id` to lead instead of this replica, and answers before it does. To be called at the leader.
     ///
     /// # Errors

@@ -67,22 +67,6 @@ type Version = [u8; 16];
 struct Known;
 
 impl Repository {
-    /// Backs a directory up as `/data`, while it may change. It reads only the files that differ
-    /// from the newest snapshot.
-    ///
-    /// # Errors
-    /// Any file that cannot be read is an error, and there is no snapshot then.
-    pub fn back_up_directory(
-        &self,
-        directory: &Path,
-        new: &NewSnapshot,
-        progress: &Progress,
-    ) -> Result<Snapshot, Error> {
-        let backup = self.begin_backup(directory, progress)?;
-        backup.changes()?;
-        backup.finish_live(Timestamp::now(), new)
-    }
-
     /// Begins a backup in steps.
     ///
     /// # Errors

@@ -1,5 +1,6 @@
 //! The place for backups: a directory or a part of an S3 bucket, with many repositories in it.
 
+mod compat;
 mod directory;
 mod layout;
 mod s3;
@@ -186,26 +187,6 @@ impl Target {
             repository: repository.to_owned(),
             fence: self.fence.clone(),
         }))
-    }
-
-    /// The names of the repositories, sorted.
-    ///
-    /// # Errors
-    /// See [`StoreError`].
-    pub fn repositories(&self) -> Result<Vec<String>, StoreError> {
-        let objects = self.objects()?;
-        let (mut found, mut waiting) = (Vec::new(), vec![(String::new(), 0)]);
-        while let Some((path, depth)) = waiting.pop() {
-            let listing = objects.list(&path, Depth::Children)?;
-            if depth > 0 && listing.files.iter().any(|it| it.0 == layout::CONFIG) {
-                found.push(path);
-            } else if depth < NAME_PARTS_COUNT {
-                let names = listing.directories.iter().filter(|name| is_path(name));
-                waiting.extend(names.map(|name| (join(&path, name), depth + 1)));
-            }
-        }
-        found.sort();
-        Ok(found)
     }
 
     /// Removes a repository with all its backups. After a cut it can be repeated.

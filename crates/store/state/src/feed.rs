@@ -4,12 +4,14 @@
 //! which are no longer in memory ends, and nobody waits for it. A watcher that starts far back
 //! first reads the history in the store.
 
+mod compat;
+
 use crate::apply::{History, PastError};
 use crate::change::ChangeSet;
 use crate::limits::{FEED_BYTES, FEED_REVISIONS, WATCH_BATCH};
 use crate::seeded::{self, Bug};
 use crate::view::View;
-use event_listener::{Event, Listener as _};
+use event_listener::Event;
 use pontoon_types::Revision;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -223,20 +225,6 @@ impl Watch {
                 return Ok(sets);
             }
             listener.await;
-        }
-    }
-
-    /// Like [`Watch::next`], for a thread that may block.
-    ///
-    /// # Errors
-    /// [`WatchEnd`]; the watch is over.
-    pub fn next_blocking(&mut self) -> Result<Vec<Arc<ChangeSet>>, WatchEnd> {
-        loop {
-            let listener = self.feed.published.listen();
-            if let Some(sets) = self.poll()? {
-                return Ok(sets);
-            }
-            listener.wait();
         }
     }
 

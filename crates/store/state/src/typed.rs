@@ -109,7 +109,7 @@ impl View {
         Some(self.handle(slot))
     }
 
-    /// As [`View::behind`], as handles.
+    /// Handles of every object after the key `after`, in the order of keys.
     pub fn stored_after<'a>(
         &'a self,
         after: Option<&Key>,

@@ -4,6 +4,8 @@
 //! The cost of a read depends on the size of its answer. With n objects in all and k in the answer,
 //! `get` costs O(log n) and every iterator O(log n + k). Clones share their structure.
 
+mod compat;
+
 use crate::change::Change;
 use crate::derived::Derived;
 use crate::digest::Digest;
@@ -243,17 +245,6 @@ impl View {
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
         let (term, within) = (label_term(label, value), prefix(resource, namespace));
         self.objects_of(self.labelled.keys(&term, &within))
-    }
-
-    /// Every object after the key `after`, in the order of keys. With it, a walk over all objects
-    /// can pause and continue.
-    pub fn behind(&self, after: Option<&Key>) -> impl Iterator<Item = &Arc<Object>> {
-        self.slots(Vec::new(), after).map(|slot| self.lend(slot))
-    }
-
-    /// Every object, in the order of keys.
-    pub fn iter(&self) -> impl Iterator<Item = &Arc<Object>> {
-        self.behind(None)
     }
 
     /// A value that depends only on the objects of `resources`. It is computed on first use, and

@@ -96,7 +96,8 @@ impl Profile {
         Merged::read(paths)?.profile(context)
     }
 
-    /// Parses a text as [`Kubeconfig::parse`] does.
+    /// Parses a kubeconfig's text. `path` is named in errors, and files that the text names are
+    /// relative to its directory.
     ///
     /// # Errors
     /// See [`KubeconfigError`].

@@ -1,0 +1,11 @@
+//! Forms that released programs call.
+
+use super::Forwarder;
+
+impl Forwarder {
+    /// Whether there is a server to ask.
+    #[must_use]
+    pub fn has_upstream(&self) -> bool {
+        !self.upstreams.load().is_empty()
+    }
+}
