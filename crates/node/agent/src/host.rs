@@ -39,12 +39,9 @@ impl Host {
     pub(crate) fn handlers(&self) -> BTreeMap<String, Arc<dyn Runtime>> {
         let mut all = self.runtimes.clone();
         for runtime in self.runtimes.values() {
-            all.extend(
-                runtime
-                    .other_handlers()
-                    .into_iter()
-                    .map(|name| (name, Arc::clone(runtime))),
-            );
+            for name in runtime.other_handlers() {
+                all.insert(name, Arc::clone(runtime));
+            }
         }
         for (alias, name) in &self.runtime_aliases {
             if let Some(runtime) = self.runtimes.get(name) {

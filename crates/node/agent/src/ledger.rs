@@ -122,6 +122,11 @@ pub struct Ledger {
     idle: Notify,
 }
 
+fn disk(path: &Path) -> impl FnOnce(io::Error) -> LedgerError + use<> {
+    let path = path.to_owned();
+    move |source| LedgerError::Disk { path, source }
+}
+
 impl PodEntry {
     /// An entry of the present format.
     #[must_use]
@@ -142,10 +147,7 @@ impl Ledger {
     /// # Errors
     /// [`LedgerError`].
     pub fn open(root: &Path) -> Result<(Arc<Self>, Contents), LedgerError> {
-        make_folders(root).map_err(|source| LedgerError::Disk {
-            path: root.to_owned(),
-            source,
-        })?;
+        make_folders(root).map_err(disk(root))?;
         let mut contents = Contents {
             pods: read_all(&root.join("pods"))?,
             services: read_all(&root.join("services"))?,
@@ -161,20 +163,18 @@ impl Ledger {
         contents
             .pods
             .retain(|entry| entry.pod.metadata.uid.is_some());
-        let ledger = Self {
-            root: Some(root.to_owned()),
-            queue: Mutex::default(),
-            work: Notify::new(),
-            idle: Notify::new(),
-        };
-        Ok((Arc::new(ledger), contents))
+        Ok((Self::at(Some(root.to_owned())), contents))
     }
 
     /// A ledger that keeps nothing: of a node that is only played, whose pods end with its process.
     #[must_use]
     pub fn blank() -> Arc<Self> {
+        Self::at(None)
+    }
+
+    fn at(root: Option<PathBuf>) -> Arc<Self> {
         Arc::new(Self {
-            root: None,
+            root,
             queue: Mutex::default(),
             work: Notify::new(),
             idle: Notify::new(),
@@ -192,11 +192,8 @@ impl Ledger {
     }
 
     fn service_path(&self, namespace: &str, name: &str) -> Option<PathBuf> {
-        let root = self.root.as_ref()?;
-        Some(
-            root.join("services")
-                .join(format!("{namespace}_{name}.json")),
-        )
+        let file = format!("services/{namespace}_{name}.json");
+        Some(self.root.as_ref()?.join(file))
     }
 
     /// Writes a pod; `durable` for an assignment, not for a mere change of its status.
@@ -251,20 +248,14 @@ impl Ledger {
         }
     }
 
-    fn enqueue(&self, path: Option<PathBuf>, write: Change) {
+    fn enqueue(&self, path: Option<PathBuf>, mut write: Change) {
         let Some(path) = path else { return };
         let mut queue = self.queue.lock();
-        let durable_before = matches!(
-            queue.waiting.get(&path),
-            Some(Change::Put { durable: true, .. })
-        );
-        let write = match write {
-            Change::Put { bytes, durable } => Change::Put {
-                bytes,
-                durable: durable || durable_before,
-            },
-            Change::Remove => Change::Remove,
-        };
+        if let Change::Put { durable, .. } = &mut write
+            && let Some(Change::Put { durable: true, .. }) = queue.waiting.get(&path)
+        {
+            *durable = true;
+        }
         queue.waiting.insert(path, write);
         drop(queue);
         self.work.notify_one();
@@ -388,13 +379,9 @@ fn replace(path: &Path, bytes: &[u8], durable: bool) -> io::Result<()> {
 }
 
 fn read_all<T: DeserializeOwned>(folder: &Path) -> Result<Vec<T>, LedgerError> {
-    let disk = |source| LedgerError::Disk {
-        path: folder.to_owned(),
-        source,
-    };
     let mut all = Vec::new();
-    for entry in fs::read_dir(folder).map_err(disk)? {
-        let path = entry.map_err(disk)?.path();
+    for entry in fs::read_dir(folder).map_err(disk(folder))? {
+        let path = entry.map_err(disk(folder))?.path();
         if path
             .extension()
             .is_some_and(|extension| extension == "json")
@@ -408,23 +395,14 @@ fn read_all<T: DeserializeOwned>(folder: &Path) -> Result<Vec<T>, LedgerError> {
 fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, LedgerError> {
     let bytes = match fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(source) => {
-            return Err(LedgerError::Disk {
-                path: path.to_owned(),
-                source,
-            });
-        }
-        Ok(bytes) => bytes,
+        read => read.map_err(disk(path))?,
     };
     match serde_json::from_slice(&bytes) {
         Ok(value) => Ok(Some(value)),
         Err(error) => {
             let aside = path.with_extension("broken");
             tracing::warn!(path = %path.display(), %error, "a file of the ledger cannot be read and is put aside");
-            fs::rename(path, &aside).map_err(|source| LedgerError::Disk {
-                path: aside,
-                source,
-            })?;
+            fs::rename(path, &aside).map_err(disk(&aside))?;
             Ok(None)
         }
     }

@@ -48,10 +48,8 @@ impl Machine {
     fn is_finished(&self) -> bool {
         let over = |slot: &crate::slot::Slot| {
             let spec = self.spec_of(&slot.name);
-            match (slot.exit_code(), spec) {
-                (Some(code), Some(spec)) => !slot.restarts(spec, self.policy, code),
-                (None, _) | (_, None) => false,
-            }
+            let ended = slot.exit_code().zip(spec);
+            ended.is_some_and(|(code, spec)| !slot.restarts(spec, self.policy, code))
         };
         let idle = |slot: &&crate::slot::Slot| slot.run == Run::Idle;
         if !self.initialized {

@@ -59,8 +59,14 @@ impl Verdict {
     }
 }
 
-fn named(prefix: &str, names: &[&str]) -> Option<String> {
-    (!names.is_empty()).then(|| format!("{prefix}: [{}]", names.join(" ")))
+/// True, unless there are containers `behind`, whose status the message calls `what`.
+fn unless<'a>(behind: impl Iterator<Item = &'a Slot>, reason: &'static str, what: &str) -> Verdict {
+    let names: Vec<&str> = behind.map(|slot| slot.name.as_str()).collect();
+    if names.is_empty() {
+        return Verdict::of(true);
+    }
+    let message = format!("containers with {what} status: [{}]", names.join(" "));
+    Verdict::no(reason, Some(message))
 }
 
 fn initialized(facts: &Facts<'_>) -> Verdict {
@@ -71,23 +77,12 @@ fn initialized(facts: &Facts<'_>) -> Verdict {
             message: None,
         };
     }
-    let incomplete: Vec<&str> = facts
-        .slots
-        .iter()
-        .filter(|slot| match slot.role {
-            Role::Init => !slot.done(),
-            Role::Sidecar => !slot.is_started(),
-            Role::Main | Role::Ephemeral => false,
-        })
-        .map(|slot| slot.name.as_str())
-        .collect();
-    if incomplete.is_empty() {
-        return Verdict::of(true);
-    }
-    Verdict::no(
-        "ContainersNotInitialized",
-        named("containers with incomplete status", &incomplete),
-    )
+    let incomplete = facts.slots.iter().filter(|slot| match slot.role {
+        Role::Init => !slot.done(),
+        Role::Sidecar => !slot.is_started(),
+        Role::Main | Role::Ephemeral => false,
+    });
+    unless(incomplete, "ContainersNotInitialized", "incomplete")
 }
 
 fn containers_ready(facts: &Facts<'_>) -> Verdict {
@@ -96,30 +91,16 @@ fn containers_ready(facts: &Facts<'_>) -> Verdict {
         Phase::Failed => return Verdict::no("PodFailed", None),
         Phase::Pending | Phase::Running => {}
     }
-    let unready: Vec<&str> = facts
-        .slots
-        .iter()
-        .filter(|slot| matches!(slot.role, Role::Main | Role::Sidecar) && !slot.is_ready())
-        .map(|slot| slot.name.as_str())
-        .collect();
-    if unready.is_empty() {
-        return Verdict::of(true);
-    }
-    Verdict::no(
-        "ContainersNotReady",
-        named("containers with unready status", &unready),
-    )
+    let lasts = |slot: &&Slot| matches!(slot.role, Role::Main | Role::Sidecar);
+    let unready = facts.slots.iter().filter(lasts).filter(|it| !it.is_ready());
+    unless(unready, "ContainersNotReady", "unready")
 }
 
 fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
     if !containers.status {
         return containers.clone();
     }
-    let conditions = facts
-        .pod
-        .status
-        .as_ref()
-        .and_then(|s| s.conditions.as_ref());
+
     let gates = facts
         .pod
         .spec
@@ -127,11 +108,7 @@ fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
         .flat_map(|spec| spec.readiness_gates.iter().flatten());
     let mut unmet = Vec::new();
     for gate in gates {
-        let found = conditions
-            .into_iter()
-            .flatten()
-            .find(|condition| condition.type_ == gate.condition_type);
-        match found {
+        match stored(facts.pod).find(|it| it.type_ == gate.condition_type) {
             None => unmet.push(format!(
                 "corresponding condition of pod readiness gate \"{}\" does not exist.",
                 gate.condition_type
@@ -222,16 +199,18 @@ pub(crate) fn of(facts: &Facts<'_>, before: &[PodCondition], now: Timestamp) -> 
             }
         })
         .collect();
-    let theirs = facts
-        .pod
-        .status
-        .iter()
-        .flat_map(|s| s.conditions.iter().flatten());
-    for condition in theirs {
+    for condition in stored(facts.pod) {
         let is_own = [PENDING, IN_PROGRESS, RESTARTING].contains(&condition.type_.as_str());
         if !is_own && conditions.iter().all(|own| own.type_ != condition.type_) {
             conditions.push(condition.clone());
         }
     }
     conditions
+}
+
+/// The conditions of the pod as the server has them.
+fn stored(pod: &Pod) -> impl Iterator<Item = &PodCondition> {
+    pod.status
+        .iter()
+        .flat_map(|s| s.conditions.iter().flatten())
 }

@@ -4,8 +4,8 @@
 use crate::references::References;
 use crate::spec::containers;
 use k8s_openapi::api::core::v1::{
-    Container, EnvFromSource, EnvVar, EnvVarSource, ObjectFieldSelector, Pod,
-    ResourceFieldSelector, Service,
+    Container, EnvFromSource, EnvVarSource, ObjectFieldSelector, Pod, ResourceFieldSelector,
+    Service,
 };
 use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
@@ -72,7 +72,12 @@ pub fn build(
         facts.env_from(source, &mut variables)?;
     }
     for variable in container.env.iter().flatten() {
-        if let Some(value) = facts.value(container, variable, &variables)? {
+        let written = variable.value.as_deref().unwrap_or_default();
+        let value = match &variable.value_from {
+            Some(source) => facts.value_from(container, source)?,
+            None => Some(expand_with(written, |name| variables.get(name))),
+        };
+        if let Some(value) = value {
             variables.set(variable.name.clone(), value);
         }
     }
@@ -104,11 +109,7 @@ fn expand_with<'v>(text: &str, known: impl Fn(&str) -> Option<&'v str>) -> Strin
         {
             match known(name) {
                 Some(value) => expanded.push_str(value),
-                None => {
-                    expanded.push_str("$(");
-                    expanded.push_str(name);
-                    expanded.push(')');
-                }
+                None => expanded.extend(["$(", name, ")"]),
             }
             rest = after;
         } else {
@@ -184,21 +185,6 @@ impl Facts<'_> {
     }
 
     /// `None` when the variable is left out, because what it names is optional and not there.
-    fn value(
-        &self,
-        container: &Container,
-        variable: &EnvVar,
-        known: &Variables,
-    ) -> Result<Option<String>, ConfigError> {
-        match &variable.value_from {
-            None => {
-                let value = variable.value.as_deref().unwrap_or_default();
-                Ok(Some(expand_with(value, |name| known.get(name))))
-            }
-            Some(source) => self.value_from(container, source),
-        }
-    }
-
     fn value_from(
         &self,
         container: &Container,
@@ -241,16 +227,10 @@ impl Facts<'_> {
         data: Option<BTreeMap<&str, &[u8]>>,
         optional: bool,
     ) -> Result<Option<String>, ConfigError> {
-        let Some(data) = data else {
-            return if optional {
-                Ok(None)
-            } else {
-                Err(missing(&kind.to_lowercase(), name))
-            };
-        };
-        match data.get(key) {
+        match data.as_ref().and_then(|data| data.get(key)) {
             Some(value) => Ok(Some(text(value))),
             None if optional => Ok(None),
+            None if data.is_none() => Err(missing(&kind.to_lowercase(), name)),
             None => Err(ConfigError::new(format!(
                 "couldn't find key {key} in {kind} {}/{name}",
                 self.namespace()
@@ -336,17 +316,14 @@ impl Facts<'_> {
     /// A request or limit in billionths; a limit that is not set is the pod's, or else the node's
     /// allocatable.
     fn amount(&self, container: &Container, resource: &str) -> Result<i128, ConfigError> {
+        let unknown = || ConfigError::new(format!("unsupported container resource : {resource}"));
         let (list, name) = resource.split_once('.').unwrap_or(("", resource));
         let requirements = container.resources.as_ref();
         let limits = requirements.and_then(|r| r.limits.as_ref());
         let list = match list {
             "limits" => limits,
             "requests" => requirements.and_then(|r| r.requests.as_ref()).or(limits),
-            _ => {
-                return Err(ConfigError::new(format!(
-                    "unsupported container resource : {resource}"
-                )));
-            }
+            _ => return Err(unknown()),
         };
         let set = list
             .and_then(|list| list.get(name))
@@ -366,9 +343,7 @@ impl Facts<'_> {
             "memory" if is_limit => Ok(Quantity::from_bytes(self.node_memory_bytes).nanos()),
             "cpu" | "memory" | "ephemeral-storage" => Ok(0),
             _ if name.starts_with("hugepages-") => Ok(0),
-            _ => Err(ConfigError::new(format!(
-                "unsupported container resource : {resource}"
-            ))),
+            _ => Err(unknown()),
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::phase::{self, Phase};
 use crate::resize::Resize;
 use crate::restart::{Doubling, Policy, later};
 use crate::slot::{Role, Run, Slot};
+use crate::spec::containers;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Container, Pod, PodCondition, PodStatus};
 use std::net::IpAddr;
@@ -126,13 +127,7 @@ pub(crate) fn whole(at: Timestamp) -> Timestamp {
 }
 
 pub(crate) fn cut(mut message: String) -> String {
-    if message.len() > MESSAGE_BYTES {
-        let mut end = MESSAGE_BYTES;
-        while !message.is_char_boundary(end) {
-            end -= 1;
-        }
-        message.truncate(end);
-    }
+    message.truncate(message.floor_char_boundary(MESSAGE_BYTES));
     message
 }
 
@@ -322,11 +317,8 @@ impl Machine {
     }
 
     pub(crate) fn spec_of(&self, name: &str) -> Option<&Container> {
-        let spec = self.pod.spec.as_ref()?;
-        let init = spec.init_containers.iter().flatten();
-        init.chain(&spec.containers)
-            .chain(&self.ephemeral)
-            .find(|c| c.name == name)
+        let mut all = containers(&self.pod).chain(&self.ephemeral);
+        all.find(|c| c.name == name)
     }
 
     pub(crate) fn slot(&mut self, name: &str) -> Option<&mut Slot> {
@@ -419,13 +411,9 @@ fn slot_timers(slot: &Slot, up: bool) -> Vec<(Timestamp, TimerReason)> {
         timers.push((at, TimerReason::Stop(name())));
     }
     if up && slot.run == Run::Idle {
-        let waits = [slot.not_before, slot.pull_turns_at];
-        timers.extend(
-            waits
-                .into_iter()
-                .flatten()
-                .map(|at| (at, TimerReason::Container(name()))),
-        );
+        for at in slot.not_before.into_iter().chain(slot.pull_turns_at) {
+            timers.push((at, TimerReason::Container(name())));
+        }
     }
     let stopping = slot.stopping.is_some();
     for prober in slot.probers.iter().filter(|p| p.goes_on(up, stopping)) {

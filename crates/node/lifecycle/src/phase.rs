@@ -1,6 +1,6 @@
 //! The pod's phase, computed from its containers as kubelet's `getPhase` does.
 
-use crate::slot::{Role, Run, Slot};
+use crate::slot::{Role, Slot};
 
 /// `status.phase`. The order is that of a life: it only moves forward, and the last two are ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -45,75 +45,31 @@ impl Phase {
     }
 }
 
-/// How a container counts for the phase.
-enum Stand {
-    Waiting,
-    Running,
-    Stopped(i32),
-}
-
-fn stand(slot: &Slot) -> Stand {
-    match (&slot.run, &slot.ended) {
-        (Run::Running { .. }, _) => Stand::Running,
-        (_, Some(ended)) => Stand::Stopped(ended.exit.exit_code),
-        (_, None) => Stand::Waiting,
-    }
-}
-
-#[derive(Default)]
-struct Counts {
-    init_pending: usize,
-    init_failed: usize,
-    sidecars_pending: usize,
-    waiting: usize,
-    stopped: usize,
-    succeeded: usize,
-}
-
-fn count(slots: &[Slot]) -> Counts {
-    let mut counts = Counts::default();
-    for slot in slots {
-        match (slot.role, stand(slot)) {
-            (Role::Ephemeral, _) | (Role::Init, Stand::Stopped(0)) => {}
-            (Role::Init, Stand::Stopped(_)) => counts.init_failed += 1,
-            (Role::Init, _) => counts.init_pending += 1,
-            (Role::Sidecar, Stand::Running) => {
-                counts.sidecars_pending += usize::from(!slot.is_started());
-            }
-            (Role::Sidecar, Stand::Stopped(_)) => {}
-            (Role::Sidecar, Stand::Waiting) => {
-                counts.sidecars_pending += 1;
-                counts.waiting += 1;
-            }
-            (Role::Main, Stand::Running) => {}
-            (Role::Main, Stand::Waiting) => counts.waiting += 1,
-            (Role::Main, Stand::Stopped(code)) => {
-                counts.stopped += 1;
-                counts.succeeded += usize::from(code == 0);
-            }
-        }
-    }
-    counts
+/// How a container has ended, until it runs again.
+fn stopped_with(slot: &Slot) -> Option<i32> {
+    let ended = slot.ended.as_ref().filter(|_| slot.running().is_none())?;
+    Some(ended.exit.exit_code)
 }
 
 /// The phase that the containers speak for. `ended` says that nothing of the pod runs or will run again: only then is it
 /// one of the two ends, as kubelet's status manager holds an end back until every container has stopped.
 pub(crate) fn of(slots: &[Slot], initialized: bool, ended: bool) -> Phase {
-    let counts = count(slots);
+    let all = |role| slots.iter().filter(move |slot| slot.role == role);
+    let mut lasting = all(Role::Main).chain(all(Role::Sidecar));
+    let any_waits = lasting.any(|slot| slot.running().is_none() && slot.ended.is_none());
     if ended {
-        let well = counts.init_failed == 0
-            && counts.waiting == 0
-            && counts.stopped > 0
-            && counts.succeeded == counts.stopped;
+        let codes = |role| all(role).filter_map(stopped_with);
+        let none_failed = codes(Role::Init).chain(codes(Role::Main)).all(|it| it == 0);
+        let well = none_failed && !any_waits && codes(Role::Main).next().is_some();
         return if well {
             Phase::Succeeded
         } else {
             Phase::Failed
         };
     }
-    let initializing =
-        counts.init_pending + counts.init_failed + counts.sidecars_pending > 0 && !initialized;
-    if initializing || counts.waiting > 0 {
+    let initializing = all(Role::Init).any(|slot| stopped_with(slot) != Some(0))
+        || all(Role::Sidecar).any(|slot| slot.running().is_some() && !slot.is_started());
+    if (initializing && !initialized) || any_waits {
         Phase::Pending
     } else {
         Phase::Running

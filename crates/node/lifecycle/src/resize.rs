@@ -9,7 +9,7 @@ use crate::machine::{Machine, cut};
 use crate::restart::later;
 use crate::slot::{Run, Slot};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Pod, ResourceRequirements};
+use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 
 pub(crate) const PENDING: &str = "PodResizePending";
 pub(crate) const IN_PROGRESS: &str = "PodResizeInProgress";
@@ -126,24 +126,10 @@ impl Machine {
 
     /// Stops the containers whose `resizePolicy` asks for a restart.
     pub(crate) fn stop_resized(&mut self, now: Timestamp) {
-        let names: Vec<String> = self
-            .slots
-            .iter()
-            .filter(|slot| self.restarts_for_size(slot))
-            .map(|slot| slot.name.clone())
-            .collect();
-        for name in names {
-            let message = format!("Container {name} resize requires restart");
-            self.event(EventType::Normal, "Killing", message, Some(&name));
-            self.stop_to_restart(&name, self.grace(), now);
-        }
+        self.stop_outdated("resize requires restart", now, Self::restarts_for_size);
     }
 
-    fn restarts_for_size(&self, slot: &Slot) -> bool {
-        let runs = slot.running().is_some() && slot.stopping.is_none();
-        let Some(spec) = self.spec_of(&slot.name).filter(|_| runs) else {
-            return false;
-        };
+    fn restarts_for_size(slot: &Slot, spec: &Container) -> bool {
         spec.resize_policy.iter().flatten().any(|policy| {
             let amounts = |size: &Option<ResourceRequirements>| {
                 let size = size.clone().unwrap_or_default();

@@ -131,24 +131,13 @@ impl Policy {
 
 /// What the first rule for this exit code says.
 pub(crate) fn action(container: &Container, exit_code: i32) -> Option<&str> {
-    for rule in container.restart_policy_rules.iter().flatten() {
-        let Some(codes) = &rule.exit_codes else {
-            continue;
-        };
-        let listed = codes
-            .values
-            .as_ref()
-            .is_some_and(|values| values.contains(&exit_code));
-        let matches = match codes.operator.as_str() {
-            "In" => listed,
-            "NotIn" => !listed,
-            _ => false,
-        };
-        if matches {
-            return Some(&rule.action);
-        }
-    }
-    None
+    let mut rules = container.restart_policy_rules.iter().flatten();
+    rules.find_map(|rule| {
+        let codes = rule.exit_codes.as_ref()?;
+        let listed = codes.values.iter().flatten().any(|it| *it == exit_code);
+        let fitting = if listed { "In" } else { "NotIn" };
+        (codes.operator == fitting).then_some(rule.action.as_str())
+    })
 }
 
 /// Whether a regular container that ended with this code runs again: its own rules, then its own policy, then the

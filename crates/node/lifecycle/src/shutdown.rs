@@ -117,18 +117,13 @@ impl Machine {
     /// Repeats stops that failed while the pod is to run (after a probe's verdict or a changed
     /// image).
     pub(crate) fn retry_stops(&mut self, now: Timestamp) {
-        let due: Vec<(String, Duration)> = self
-            .slots
-            .iter()
-            .filter_map(|slot| {
-                let stopping = slot.stopping?;
-                let at = stopping.retry_at?;
-                let left = since(stopping.deadline, now).max(GRACE_LATE);
-                (at <= now).then(|| (slot.name.clone(), left))
-            })
-            .collect();
-        for (name, grace) in due {
-            self.stop_container(&name, grace, now);
+        for index in 0..self.slots.len() {
+            if let Some(stopping) = self.slots[index].stopping
+                && stopping.retry_at.is_some_and(|at| at <= now)
+            {
+                let name = self.slots[index].name.clone();
+                self.stop_container(&name, since(stopping.deadline, now).max(GRACE_LATE), now);
+            }
         }
     }
 

@@ -219,11 +219,7 @@ impl Slot {
 
     /// Whether it has ended well and nothing of it runs.
     pub(crate) fn succeeded(&self) -> bool {
-        !self.is_live()
-            && self
-                .ended
-                .as_ref()
-                .is_some_and(|ended| ended.exit.exit_code == 0)
+        self.exit_code() == Some(0)
     }
 
     /// Whether an init container's work is done in the present sandbox.

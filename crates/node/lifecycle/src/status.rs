@@ -58,6 +58,7 @@ fn running(started_at: Timestamp) -> ContainerState {
 
 /// State and last state. `before` is what a container that never ran says it waits for.
 fn states<'a>(slot: &'a Slot, before: &str, over: bool) -> (ContainerState, Option<&'a Ended>) {
+    let last = slot.ended.as_ref().or(slot.previous.as_ref());
     if let Run::Running { started_at, .. } = slot.run {
         return (running(started_at), slot.previous.as_ref());
     }
@@ -65,14 +66,10 @@ fn states<'a>(slot: &'a Slot, before: &str, over: bool) -> (ContainerState, Opti
         && slot.run == Run::Fetching
         && !over
     {
-        let last = slot.ended.as_ref().or(slot.previous.as_ref());
         return (waiting(before, Some(progress.clone())), last);
     }
     match (&slot.waiting, &slot.ended) {
-        (Some(why), ended) if !over => (
-            waiting(&why.reason, why.message.clone()),
-            ended.as_ref().or(slot.previous.as_ref()),
-        ),
+        (Some(why), _) if !over => (waiting(&why.reason, why.message.clone()), last),
         (_, Some(ended)) => (terminated(ended), slot.previous.as_ref()),
         (Some(why), None) => (waiting(&why.reason, why.message.clone()), None),
         (None, None) => (waiting(before, None), None),

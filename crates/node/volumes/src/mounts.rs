@@ -23,7 +23,7 @@ pub fn mounts(
     variables: &[(String, String)],
 ) -> Result<Vec<Mount>, ConfigError> {
     let mut mounts = claims::devices(directory, pod, container)?;
-    for mount in container.volume_mounts.iter().flatten() {
+    for mount in volume_mounts(container) {
         let Some(volume) = volumes(pod).find(|it| it.name == mount.name) else {
             let message = format!("volumeMount {} names no volume of the pod", mount.name);
             return Err(ConfigError { message });
@@ -47,10 +47,7 @@ pub fn mounts(
             container_path: PathBuf::from(&mount.mount_path),
             read_only: is_made(volume)
                 || claims::is_read_only(volume)
-                || volume
-                    .nfs
-                    .as_ref()
-                    .is_some_and(|it| it.read_only == Some(true))
+                || volume.nfs.as_ref().and_then(|it| it.read_only) == Some(true)
                 || mount.read_only == Some(true)
                 || volume.image.is_some(),
         });
@@ -94,7 +91,7 @@ pub fn mounted<'a>(
     pod: &'a Pod,
     container: &'a Container,
 ) -> impl Iterator<Item = (&'a VolumeMount, &'a Volume)> {
-    let mounts = container.volume_mounts.iter().flatten();
+    let mounts = volume_mounts(container);
     mounts.filter_map(|mount| Some((mount, volumes(pod).find(|it| it.name == mount.name)?)))
 }
 
@@ -126,4 +123,8 @@ pub(crate) fn local_volumes(objects: &PodObjects, container: &Container) -> Vec<
         name.filter(|_| local::is_local(volume))
     });
     names.collect()
+}
+
+pub(crate) fn volume_mounts(container: &Container) -> impl Iterator<Item = &VolumeMount> {
+    container.volume_mounts.iter().flatten()
 }

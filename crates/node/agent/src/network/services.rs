@@ -293,10 +293,7 @@ impl Services {
         }
         let all = std::mem::take(&mut state.replace);
         let mut keys = std::mem::take(&mut state.dirty);
-        if !all
-            && keys.len() > SERVICES_PER_CHANGE_COUNT
-            && let Some(rest) = keys.iter().nth(SERVICES_PER_CHANGE_COUNT).cloned()
-        {
+        if !all && let Some(rest) = keys.iter().nth(SERVICES_PER_CHANGE_COUNT).cloned() {
             state.dirty = keys.split_off(&rest);
         }
         let progress = state.dirty.is_empty().then_some(state.progress);

@@ -31,25 +31,16 @@ impl Signal {
     /// Its process ids.
     pub const PIDS: Self = Self::new("pid.available", Resource::Pids, PIDS_FREE_PERCENT, 10_000);
     /// Bytes and files where the agent's directory is.
-    pub const NODE_FS: [Self; 2] = [
-        Self::new(
-            "nodefs.available",
-            Resource::Disk,
-            DISK_FREE_PERCENT,
-            2 << 30,
-        ),
-        Self::new("nodefs.inodesFree", Resource::Inodes, 5, 50_000),
-    ];
+    pub const NODE_FS: [Self; 2] = Self::disk("nodefs.available", "nodefs.inodesFree");
     /// Bytes and files where a runtime's images are.
-    pub const IMAGE_FS: [Self; 2] = [
-        Self::new(
-            "imagefs.available",
-            Resource::Disk,
-            DISK_FREE_PERCENT,
-            2 << 30,
-        ),
-        Self::new("imagefs.inodesFree", Resource::Inodes, 5, 50_000),
-    ];
+    pub const IMAGE_FS: [Self; 2] = Self::disk("imagefs.available", "imagefs.inodesFree");
+
+    const fn disk(bytes: &'static str, inodes: &'static str) -> [Self; 2] {
+        [
+            Self::new(bytes, Resource::Disk, DISK_FREE_PERCENT, 2 << 30),
+            Self::new(inodes, Resource::Inodes, 5, 50_000),
+        ]
+    }
 
     const fn new(name: &'static str, resource: Resource, percent: u64, amount: u64) -> Self {
         let default = Threshold {

@@ -8,9 +8,9 @@ use crate::limits::{CONFIG_RETRY, PULL_ERROR_SHOWN, STOP_RETRY};
 use crate::probe::Verdict;
 use crate::resize::{self, sizes};
 use crate::restart::{later, longest_wait};
-use crate::slot::{Run, Stopping};
+use crate::slot::{Run, Slot, Stopping};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Container, Pod};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -161,21 +161,29 @@ impl Machine {
     /// Restarts containers whose image was changed, as kubelet does when a container's hash
     /// differs.
     fn stop_redefined(&mut self, now: Timestamp) {
-        let changed: Vec<String> = self
-            .slots
-            .iter()
-            .filter(|slot| slot.running().is_some() && slot.stopping.is_none())
-            .filter(|slot| {
-                self.spec_of(&slot.name)
-                    .and_then(|spec| spec.image.as_deref())
-                    .is_some_and(|image| image != slot.image)
-            })
-            .map(|slot| slot.name.clone())
-            .collect();
-        for name in changed {
-            let message = format!("Container {name} definition changed, will be restarted");
-            self.event(EventType::Normal, "Killing", message, Some(&name));
-            self.stop_to_restart(&name, self.grace(), now);
+        self.stop_outdated(
+            "definition changed, will be restarted",
+            now,
+            |slot, spec| spec.image.as_ref().is_some_and(|it| *it != slot.image),
+        );
+    }
+
+    /// Restarts each running container that `differs` from its spec.
+    pub(crate) fn stop_outdated(
+        &mut self,
+        why: &str,
+        now: Timestamp,
+        differs: fn(&Slot, &Container) -> bool,
+    ) {
+        for index in 0..self.slots.len() {
+            let slot = &self.slots[index];
+            let runs = slot.running().is_some() && slot.stopping.is_none();
+            if runs && self.spec_of(&slot.name).is_some_and(|it| differs(slot, it)) {
+                let name = slot.name.clone();
+                let message = format!("Container {name} {why}");
+                self.event(EventType::Normal, "Killing", message, Some(&name));
+                self.stop_to_restart(&name, self.grace(), now);
+            }
         }
     }
 
@@ -395,10 +403,9 @@ impl Machine {
 
     fn stop_failed(&mut self, name: &str, attempt: u32, now: Timestamp) {
         let Some(slot) = self.slot(name) else { return };
-        if !slot.runs_attempt(attempt) {
-            return;
-        }
-        if let Some(stopping) = &mut slot.stopping {
+        if slot.runs_attempt(attempt)
+            && let Some(stopping) = &mut slot.stopping
+        {
             stopping.retry_at = Some(later(now, STOP_RETRY));
         }
     }

@@ -116,14 +116,9 @@ impl Machine {
             .chain(status.container_statuses.iter().flatten())
             .chain(status.ephemeral_container_statuses.iter().flatten())
             .collect();
-        let specs: Vec<Option<Container>> = self
-            .slots
-            .iter()
-            .map(|slot| self.spec_of(&slot.name).cloned())
-            .collect();
         let mut out_of_memory = Vec::new();
+        let specs = crate::spec::containers(&self.pod).chain(&self.ephemeral);
         for (slot, spec) in self.slots.iter_mut().zip(specs) {
-            let Some(spec) = spec else { continue };
             slot.changed_at = now;
             let said = statuses.iter().find(|status| status.name == slot.name);
             if let Some(said) = said {
@@ -137,7 +132,7 @@ impl Machine {
                 .max_by_key(|found| found.attempt);
             if let Some(found) = found {
                 let told = oom_killed(slot);
-                from_runtime(slot, &spec, found, usable, now);
+                from_runtime(slot, spec, found, usable, now);
                 if oom_killed(slot).is_some_and(|attempt| told != Some(attempt)) {
                     out_of_memory.push(slot.name.clone());
                 }

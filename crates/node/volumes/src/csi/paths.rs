@@ -11,15 +11,11 @@ use std::path::{Path, PathBuf};
 const DESCRIPTION: &str = "vol_data.json";
 
 pub(super) fn make(directory: &Path) -> io::Result<()> {
-    let made = crate::files::make_directory(directory, 0o750);
-    // The mount of a driver that has died does not look like a directory.
-    made.or_else(|error| {
-        if error.kind() == ErrorKind::AlreadyExists {
-            Ok(())
-        } else {
-            Err(error)
-        }
-    })
+    match crate::files::make_directory(directory, 0o750) {
+        // The mount of a driver that has died does not look like a directory.
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
+        made => made,
+    }
 }
 
 /// Makes the directory in which a mount point will be.

@@ -2,17 +2,17 @@
 
 use super::mount::{Mount, is_ready};
 use super::records::{Records, Step};
-use super::source::{Source, may_have};
+use super::source::Source;
 use super::{Csi, unmount, warn};
 use crate::error::{VolumeError, of_volume};
 use crate::limits::{CSI_PATIENCE, CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
 use crate::metrics::Operation;
-use crate::plugin;
+use crate::{claims, plugin};
 use futures::future::join_all;
 use parking_lot::RwLock;
 use pontoon_csi::PodMount;
 use pontoon_csi::notes::unique_name;
-use pontoon_lifecycle::internal::PodObjects;
+use pontoon_lifecycle::internal::{PodObjects, volumes};
 use std::io::{self, Error};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -165,7 +165,7 @@ impl CsiVolumes {
     /// Unmounts the pod's volumes. Its containers and its directory are gone.
     pub(crate) async fn unmount(&self, uid: &str) -> io::Result<()> {
         let current = self.snapshot();
-        if !may_have(&current.pod) {
+        if !volumes(&current.pod).any(claims::is_linked) {
             return Ok(());
         }
         self.released.store(true, Ordering::SeqCst);

@@ -1,7 +1,7 @@
 //! The CSI volumes of a pod, and the paths that kubelet would give them. It is pure.
 
 use crate::claims;
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Volume};
 use pontoon_csi::notes::PodVolume;
 use pontoon_csi::{PodMount, Usage};
 use pontoon_lifecycle::internal::{PodObjects, security, volumes};
@@ -19,11 +19,6 @@ pub(super) struct Source<'a> {
     pub(super) usage: Usage,
     /// `None` for an inline volume.
     pub(super) bound: Option<(&'a PersistentVolumeClaim, &'a PersistentVolume)>,
-}
-
-/// Whether a pod has inline volumes or claims.
-pub(super) fn may_have(pod: &Pod) -> bool {
-    volumes(pod).any(claims::is_linked)
 }
 
 /// The directory with the targets of a pod.

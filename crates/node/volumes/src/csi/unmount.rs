@@ -14,13 +14,8 @@ use std::sync::Arc;
 pub(super) async fn pod(csi: &Csi, uid: &str) -> io::Result<()> {
     let records = Records::of(csi).await?;
     let own = records.select(|it| it.owner.uid == uid);
-    for (done, record) in join_all(own.iter().map(|it| one(csi, records, it)))
-        .await
-        .into_iter()
-        .zip(&own)
-    {
-        done.map_err(|error| Error::other(format!("volume {:?}: {error}", record.owner.volume)))?;
-    }
+    let undone = join_all(own.iter().map(|it| one(csi, records, it))).await;
+    undone.into_iter().collect::<io::Result<()>>()?;
     if let Some(root) = &csi.config.kubelet_dir
         && !own.is_empty()
     {
@@ -36,7 +31,7 @@ async fn one(csi: &Csi, records: &Records, seen: &Record) -> io::Result<()> {
     let operation = Operation::begin();
     let undone = Box::pin(undo(csi, records, seen)).await;
     operation.end_of_unmount(CSI, &undone);
-    undone
+    undone.map_err(|error| Error::other(format!("volume {:?}: {error}", seen.owner.volume)))
 }
 
 async fn undo(csi: &Csi, records: &Records, seen: &Record) -> io::Result<()> {

@@ -2,13 +2,13 @@
 //! that it only reads, so they are made before, as kubelet does.
 
 use super::Payload;
-use crate::mounts::{has_sub_path, is_made, mount_path};
-use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
+use crate::mounts::{has_sub_path, is_made, mount_path, volume_mounts};
+use k8s_openapi::api::core::v1::{Pod, VolumeMount};
 use pontoon_lifecycle::internal::{containers, volumes};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 /// Paths below the volume's root, and whether a file is mounted there.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -18,16 +18,13 @@ pub(super) struct MountPoints(BTreeMap<PathBuf, bool>);
 pub(super) fn mount_points(pod: &Pod, volume: &str) -> MountPoints {
     let mut found = MountPoints::default();
     for container in containers(pod) {
-        let own = mounts(container).filter(|mount| mount.name == volume);
+        let own = volume_mounts(container).filter(|mount| mount.name == volume);
         for outer in own.filter(|mount| !has_sub_path(mount)) {
-            for inner in mounts(container) {
+            for inner in volume_mounts(container) {
                 let path = mount_path(&inner.mount_path);
                 let below = path.strip_prefix(mount_path(&outer.mount_path));
-                let is_inside = |path: &&Path| {
-                    let mut parts = path.components();
-                    !path.as_os_str().is_empty() && parts.all(|p| matches!(p, Component::Normal(_)))
-                };
-                if let Some(below) = below.ok().filter(is_inside) {
+
+                if let Some(below) = below.ok().filter(|it| !it.as_os_str().is_empty()) {
                     let is_file = has_sub_path(inner) && is_of_files(pod, inner);
                     found.0.insert(below.to_owned(), is_file);
                 }
@@ -35,10 +32,6 @@ pub(super) fn mount_points(pod: &Pod, volume: &str) -> MountPoints {
         }
     }
     found
-}
-
-fn mounts(container: &Container) -> impl Iterator<Item = &VolumeMount> {
-    container.volume_mounts.iter().flatten()
 }
 
 /// Whether a part of the volume is a file: one key of a ConfigMap or Secret.

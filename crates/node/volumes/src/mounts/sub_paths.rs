@@ -4,7 +4,7 @@
 //! (CVE-2017-1002101). So a path is checked, then opened without following links, and the open file
 //! is mounted where only the agent writes. The runtime gets that *pin*.
 
-use super::has_sub_path;
+use super::{has_sub_path, volume_mounts};
 use k8s_openapi::api::core::v1::Container;
 use pontoon_runtime::{Device, Mount, mounts};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, mkdirat, openat2};
@@ -72,11 +72,7 @@ pub struct Pins {
 impl Pins {
     /// `volumes` is the pod's directory of volumes.
     pub fn of(volumes: &Path, container: &Container, attempt: u32) -> Self {
-        let parts = container
-            .volume_mounts
-            .iter()
-            .flatten()
-            .filter(|mount| has_sub_path(mount));
+        let parts = volume_mounts(container).filter(|mount| has_sub_path(mount));
         Self {
             directory: volumes
                 .with_file_name(PINS)

@@ -1,6 +1,6 @@
 //! What a service means for traffic from outside. Pure.
 
-use super::rule::{endpoints, is_ready, still_answers};
+use super::rule::{endpoints, is_ready, members, still_answers};
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
 use pontoon_network::dataplane::ServiceRule;
@@ -30,11 +30,7 @@ impl Balancer {
             .spec
             .as_ref()
             .filter(|spec| spec.type_.as_deref() == Some("LoadBalancer"))?;
-        let pods = || {
-            slices
-                .iter()
-                .flat_map(|slice| slice.endpoints.iter().flatten())
-        };
+        let pods = || members(slices);
         let serves: fn(&Endpoint) -> bool = if pods().any(is_ready) {
             is_ready
         } else {

@@ -67,11 +67,7 @@ impl Services {
             .table
             .get(&name)
             .map(|known| state.adjusted(&self.node, &name, known));
-        let endpoints = slices
-            .iter()
-            .flatten()
-            .flat_map(|it| it.endpoints.iter().flatten());
-        let ready: BTreeSet<IpAddr> = endpoints
+        let ready: BTreeSet<IpAddr> = rule::members(&slices.unwrap_or_default())
             .filter(|it| rule::is_ready(it))
             .filter_map(|it| it.addresses.first()?.parse().ok())
             .collect();
@@ -79,17 +75,8 @@ impl Services {
     }
 
     pub(crate) fn cluster_ip(&self, key: &ServiceKey) -> Option<IpAddr> {
-        let state = self.state.lock();
-        state
-            .table
-            .get(&name_of(key))?
-            .object()
-            .spec
-            .as_ref()?
-            .cluster_ip
-            .as_ref()?
-            .parse()
-            .ok()
+        let service = self.table().get(&name_of(key))?.object();
+        service.spec?.cluster_ip?.parse().ok()
     }
 
     /// Whether a load balancer has given one service this address.

@@ -64,15 +64,13 @@ async fn keep_health_ports(mut balancers: watch::Receiver<Balancers>) {
             .values()
             .filter_map(|one| Some(one.health?.0))
             .collect();
-        let mut before = std::mem::take(&mut open);
-        for port in ports {
-            open.entry(port).or_insert_with(|| {
-                before
-                    .remove(&port)
-                    .unwrap_or_else(|| tasks.spawn(keep_port(port, balancers.clone())))
-            });
+        for (_, task) in open.extract_if(.., |port, _| !ports.contains(port)) {
+            task.abort();
         }
-        before.values().for_each(AbortHandle::abort);
+        for port in ports {
+            let keep = || tasks.spawn(keep_port(port, balancers.clone()));
+            open.entry(port).or_insert_with(keep);
+        }
         while tasks.try_join_next().is_some() {}
     }
 }

@@ -25,12 +25,8 @@ pub(super) fn of(
     if spec.type_.as_deref() == Some("ExternalName") {
         return None;
     }
-    let own = spec.cluster_ips.clone().unwrap_or_default();
-    let own = if own.is_empty() {
-        spec.cluster_ip.clone().into_iter().collect()
-    } else {
-        own
-    };
+    let own = spec.cluster_ips.as_deref().filter(|all| !all.is_empty());
+    let own = own.unwrap_or(spec.cluster_ip.as_slice());
     let cluster_ips: Vec<IpAddr> = own.iter().filter_map(|ip| ip.parse().ok()).collect();
     if cluster_ips.is_empty() {
         return None;
@@ -147,4 +143,8 @@ pub(super) fn is_ready(endpoint: &ApiEndpoint) -> bool {
 pub(super) fn still_answers(endpoint: &ApiEndpoint) -> bool {
     let conditions = endpoint.conditions.as_ref();
     conditions.is_some_and(|c| c.serving == Some(true) && c.terminating == Some(true))
+}
+
+pub(super) fn members(slices: &[EndpointSlice]) -> impl Iterator<Item = &ApiEndpoint> {
+    slices.iter().flat_map(|it| it.endpoints.iter().flatten())
 }
