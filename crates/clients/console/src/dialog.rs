@@ -9,8 +9,7 @@ use maud::{Markup, html};
 use pontoon_cli::internal::{self as cli, Failure, Line, Purpose, Step, Style};
 use serde_json::json;
 use std::rc::Rc;
-
-const BUSY: &str = "Too many of your actions are running. Wait until one ends.";
+use tokio::sync::TryAcquireError;
 
 pub struct Proposal {
     pub id: String,
@@ -71,20 +70,14 @@ pub async fn confirm(tab: Rc<Tab>, visit: u64, proposal: Option<Proposal>) {
 
 async fn consider(tab: &Tab, place: &Place, form: &Form) -> Result<Markup, Failure> {
     let (user, action) = (tab.user(), Action::read(place, form)?);
-    let _turn = user
-        .actions
-        .try_acquire()
-        .map_err(|_| Problem::from(BUSY))?;
+    let _turn = user.actions.try_acquire().map_err(busy)?;
     let planned = plan(&user, &action).await?;
     Ok(propose(tab, action, &planned, None))
 }
 
 async fn run(tab: &Tab, visit: u64, proposal: &Proposal) -> Result<(), Failure> {
     let (user, action) = (tab.user(), &proposal.action);
-    let _turn = user
-        .actions
-        .try_acquire()
-        .map_err(|_| Problem::from(BUSY))?;
+    let _turn = user.actions.try_acquire().map_err(busy)?;
     let planned = plan(&user, action).await?;
     if premise(&planned.steps) != proposal.premise {
         let warning = "The cluster has changed since the last plan. This is the new one.";
@@ -95,6 +88,10 @@ async fn run(tab: &Tab, visit: u64, proposal: &Proposal) -> Result<(), Failure> 
     let text = widgets::visible(report.trim());
     tab.send(json!({"type": "done", "visit": visit, "id": proposal.id, "text": text, "go": action.next()})).await;
     Ok(())
+}
+
+fn busy(_: TryAcquireError) -> Problem {
+    "Too many of your actions are running. Wait until one ends.".into()
 }
 
 async fn plan(user: &User, action: &Action) -> Result<Plan, Failure> {

@@ -262,21 +262,16 @@ impl Reader {
         } else {
             format!("{pod}/{container}")
         };
-        let _ = self
-            .lines
-            .send((time.as_millisecond(), source, visible(text)))
-            .await;
+        self.send(time, source, text).await;
     }
 
     async fn note(&self, text: &str) {
-        let _ = self
-            .lines
-            .send((
-                Timestamp::now().as_millisecond(),
-                String::new(),
-                visible(text),
-            ))
-            .await;
+        self.send(Timestamp::now(), String::new(), text).await;
+    }
+
+    async fn send(&self, time: Timestamp, source: String, text: &str) {
+        let line = (time.as_millisecond(), source, visible(text));
+        let _ = self.lines.send(line).await;
     }
 }
 

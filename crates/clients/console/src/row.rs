@@ -15,6 +15,7 @@ use pontoon_diagnosis::{
     internal::{Object, Rollout},
 };
 use serde_json::Value;
+use std::sync::LazyLock;
 
 /// About what the map and the allocator take for a row.
 const OVERHEAD_BYTES: usize = 200;
@@ -35,7 +36,7 @@ pub struct Row {
     times: Box<[(usize, i64)]>,
     /// For kinds that have one.
     pub state: Option<(Tone, Box<str>)>,
-    pub links: Option<Box<Links>>,
+    links: Option<Box<Links>>,
 }
 
 impl Layout {
@@ -201,6 +202,12 @@ impl Row {
                 .is_some_and(|(_, word)| needle.is_in(word))
     }
 
+    /// Empty if none were kept.
+    pub fn links(&self) -> &Links {
+        static NONE: LazyLock<Links> = LazyLock::new(Links::default);
+        self.links.as_deref().unwrap_or(&*NONE)
+    }
+
     pub fn tone(&self) -> Tone {
         self.state.as_ref().map_or(Tone::Idle, |(tone, _)| *tone)
     }
@@ -217,7 +224,7 @@ impl Row {
 
     /// An estimate of its memory.
     pub fn bytes(&self) -> usize {
-        OVERHEAD_BYTES + 2 * self.cells.len() + self.links.as_ref().map_or(0, |it| it.bytes)
+        OVERHEAD_BYTES + 2 * self.cells.len() + self.links().bytes
     }
 
     fn text(&self, column: usize) -> &str {

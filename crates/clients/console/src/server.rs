@@ -27,33 +27,6 @@ pub const USER_AGENT: &str = concat!("pontoon-console/", env!("CARGO_PKG_VERSION
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const STYLE: &str = "text/css; charset=utf-8";
-const ASSETS: [(&str, &str, &str); 5] = [
-    (
-        "/assets/console.js",
-        SCRIPT,
-        include_str!("../assets/console.js"),
-    ),
-    (
-        "/assets/console.css",
-        STYLE,
-        include_str!("../assets/console.css"),
-    ),
-    (
-        "/assets/icon.svg",
-        "image/svg+xml",
-        include_str!("../assets/icon.svg"),
-    ),
-    (
-        "/assets/xterm.js",
-        SCRIPT,
-        include_str!("../assets/xterm/xterm.js"),
-    ),
-    (
-        "/assets/xterm.css",
-        STYLE,
-        include_str!("../assets/xterm/xterm.css"),
-    ),
-];
 const GUARDS: [(&str, &str); 6] = [
     (
         "content-security-policy",
@@ -262,8 +235,8 @@ async fn answer(connection: Rc<Connection>, request: Request<Incoming>) -> Reply
             let said = said.unwrap_or_else(|problem| serde_json::json!({"error": problem.text}));
             reply("application/json", said.to_string())
         }
-        ("GET" | "HEAD", path) => match ASSETS.iter().find(|asset| asset.0 == path) {
-            Some(&(_, media_type, text)) => reply(media_type, text),
+        ("GET" | "HEAD", path) => match asset(path) {
+            Some((media_type, text)) => reply(media_type, text),
             None => reply(
                 "text/html; charset=utf-8",
                 pages::frame::document().into_string(),
@@ -274,6 +247,18 @@ async fn answer(connection: Rc<Connection>, request: Request<Incoming>) -> Reply
             "The method is not allowed.\n",
         ),
     }
+}
+
+/// The media type and the text of a file.
+fn asset(path: &str) -> Option<(&'static str, &'static str)> {
+    Some(match path {
+        "/assets/console.js" => (SCRIPT, include_str!("../assets/console.js")),
+        "/assets/console.css" => (STYLE, include_str!("../assets/console.css")),
+        "/assets/icon.svg" => ("image/svg+xml", include_str!("../assets/icon.svg")),
+        "/assets/xterm.js" => (SCRIPT, include_str!("../assets/xterm/xterm.js")),
+        "/assets/xterm.css" => (STYLE, include_str!("../assets/xterm/xterm.css")),
+        _ => return None,
+    })
 }
 
 fn upgrade(connection: Rc<Connection>, request: Request<Incoming>) -> Option<Reply> {
@@ -347,7 +332,8 @@ mod tests {
 
     #[test]
     fn the_files_of_the_first_page_leave_room_for_its_content() {
-        let files: usize = ASSETS[..3].iter().map(|asset| asset.2.len()).sum();
+        let size = |name: &str| asset(&format!("/assets/{name}")).expect("a file").1.len();
+        let files = size("console.js") + size("console.css") + size("icon.svg");
         assert!(files + pages::frame::document().0.len() < 40_000);
     }
 }

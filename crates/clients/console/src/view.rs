@@ -1,7 +1,7 @@
 //! What a page may look at while it is made.
 
 use crate::cache::{Answer, Expiry};
-use crate::route::{Form, Place};
+use crate::route::{self, Form, Place};
 use crate::user::{self, Rights, User};
 use crate::{index::Index, limits, problem::Problem, tab::Visit};
 use jiff::Timestamp;
@@ -98,6 +98,18 @@ impl<'a> View<'a> {
         self.kinds
             .iter()
             .find(|it| it.plural == plural && it.group == group)
+    }
+
+    /// The page of an object that one in `namespace` refers to.
+    pub fn path(
+        &self,
+        is_kind: impl Fn(&Resource) -> bool,
+        namespace: &str,
+        name: &str,
+    ) -> Option<String> {
+        let kind = self.kinds.iter().find(|it| is_kind(it))?;
+        let namespace = if kind.namespaced { namespace } else { "" };
+        Some(route::path(&kind.qualified_plural(), namespace, name))
     }
 
     pub fn may(&self, verb: &str, what: &str, namespace: &str, name: &str) -> bool {

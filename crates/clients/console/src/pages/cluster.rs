@@ -115,7 +115,7 @@ fn authorities(listed: &ListCertificatesResponse, now: Timestamp) -> Markup {
 }
 
 fn certificate(secret: &Row) -> Option<&CertificateSummary> {
-    secret.links.as_ref()?.certificate.as_deref()
+    secret.links().certificate.as_deref()
 }
 
 /// The certificates in TLS Secrets that expire first.

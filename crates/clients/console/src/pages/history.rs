@@ -5,6 +5,7 @@ use crate::widgets::{self, link, quiet, section, short};
 use crate::{action, cache::Answer, edit, limits, problem::Problem, view::View};
 use maud::{Markup, html};
 use pontoon_api::kinds::duration::human;
+use pontoon_cli::embed::Resource;
 use pontoon_cli::internal::{self as cli, Style};
 use pontoon_client::messages::{HistoryChange, HistoryObject, HistoryRequest, HistoryResponse};
 use pontoon_client::{Client, Selection, messages::Target};
@@ -19,24 +20,13 @@ pub fn page(view: &View<'_>) -> Markup {
 
 /// The changes of an object, or of the chosen namespace.
 pub fn latest(view: &View<'_>, object: Option<&Address>, count: usize) -> Markup {
-    let everything = Address {
-        resource: String::new(),
-        namespace: view.scope.to_owned(),
-        name: String::new(),
-    };
-    let Address {
-        resource,
-        namespace,
-        name,
-    } = object.cloned().unwrap_or(everything);
-    let user = view.query.get("user").to_owned();
     let request = HistoryRequest {
         limit: count as u32,
         revision: 0,
-        namespace,
-        resource,
-        name,
-        user,
+        namespace: object.map_or(view.scope, |it| &*it.namespace).to_owned(),
+        resource: object.map(|it| it.resource.clone()).unwrap_or_default(),
+        name: object.map(|it| it.name.clone()).unwrap_or_default(),
+        user: view.query.get("user").to_owned(),
     };
     widgets::answered(read(view, request), |history| {
         if history.changes.is_empty() {
@@ -108,9 +98,7 @@ fn inverse(view: &View<'_>, revision: u64) -> Markup {
 
 /// How an object changed at a time. Unlike the plan of an undo, it needs only the right to read.
 fn recalled(view: &View<'_>, object: &HistoryObject, time: i64) -> Option<Markup> {
-    let target = view
-        .kind(&resource(view, object)?)?
-        .target(&object.namespace, &object.name);
+    let target = resource(view, object)?.target(&object.namespace, &object.name);
     let subject = Style::Subject.line(format!("{}/{}", object.r#type, object.name));
     let answer = view.ask(
         format!("{target:?} {time}"),
@@ -174,29 +162,24 @@ fn when(view: &View<'_>, change: &HistoryChange) -> Markup {
     html! { time datetime=(exact) title=(exact) { (age) " ago" } }
 }
 
-fn resource(view: &View<'_>, object: &HistoryObject) -> Option<String> {
+fn resource<'a>(view: &'a View<'_>, object: &HistoryObject) -> Option<&'a Resource> {
     let (kind, group) = object
         .r#type
         .split_once('.')
         .unwrap_or((&object.r#type, ""));
-    let found = view
-        .kinds
+    view.kinds
         .iter()
-        .find(|it| it.group == group && it.kind.eq_ignore_ascii_case(kind))?;
-    Some(found.qualified_plural())
+        .find(|it| it.group == group && it.kind.eq_ignore_ascii_case(kind))
 }
 
 fn named(view: &View<'_>, object: &HistoryObject) -> Markup {
     let is_gone = matches!(object.action.as_str(), "deleted" | "cascaded");
     let resource = resource(view, object);
-    let kind = resource
-        .as_ref()
-        .and_then(|it| view.kind(it))
-        .map_or(&object.r#type, |it| &it.kind);
+    let kind = resource.map_or(&object.r#type, |it| &it.kind);
     let name = short(&format!("{kind} {}", object.name));
     let path = resource
         .filter(|_| !is_gone)
-        .map(|it| route::path(&it, &object.namespace, &object.name));
+        .map(|it| route::path(&it.qualified_plural(), &object.namespace, &object.name));
     html! {
         @if is_gone { "deleted " } @else { (object.action) " " }
         @if let Some(path) = path { (link(&path, &name)) } @else { (name) }
@@ -211,6 +194,6 @@ fn may_undo(view: &View<'_>, object: &HistoryObject) -> bool {
         _ => "create",
     };
     // The kind may have gone with its definition. Then only a rule for all kinds can be told.
-    let resource = resource(view, object).unwrap_or_else(|| object.r#type.clone());
+    let resource = resource(view, object).map_or(object.r#type.clone(), Resource::qualified_plural);
     view.may(verb, &resource, &object.namespace, &object.name)
 }

@@ -193,14 +193,6 @@ fn cell(view: &View<'_>, heading: &str, text: &str, row: &Row, path: &str) -> Ma
 /// The page of an event's object, which is given as `pod/web`.
 fn involved(view: &View<'_>, event: &Row, object: &str) -> Option<String> {
     let (kind, name) = object.split_once('/')?;
-    let kind = view
-        .kinds
-        .iter()
-        .find(|it| it.kind.eq_ignore_ascii_case(kind))?;
-    let namespace = if kind.namespaced {
-        event.namespace()
-    } else {
-        ""
-    };
-    Some(route::path(&kind.qualified_plural(), namespace, name))
+    let is_kind = |it: &Resource| it.kind.eq_ignore_ascii_case(kind);
+    view.path(is_kind, event.namespace(), name)
 }

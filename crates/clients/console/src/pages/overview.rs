@@ -105,17 +105,13 @@ fn application(view: &View<'_>, resource: &str, row: &Row, problem: Option<&str>
             td.muted { (row.namespace()) }
             td { @if let Some(column) = ready { (row.cell(column, view.now)) } }
             td { @for address in addresses(view, row).iter().take(2) { div { (widgets::outside(address)) } } }
-            td.prose.muted { @if let Some(links) = &row.links { (widgets::short(&links.rollout)) } }
+            td.prose.muted { (widgets::short(&row.links().rollout)) }
         }
     }
 }
 
 fn serves(service: &Row, workload: &Row) -> bool {
-    service.namespace() == workload.namespace()
-        && service
-            .links
-            .as_ref()
-            .is_some_and(|it| it.selects(workload))
+    service.namespace() == workload.namespace() && service.links().selects(workload)
 }
 
 fn neighbours(view: &View<'_>, resource: &str, row: &Row) -> Vec<Rc<Row>> {
@@ -130,20 +126,12 @@ fn addresses(view: &View<'_>, workload: &Row) -> Vec<String> {
     let routes = [INGRESSES, HTTP_ROUTES]
         .map(|it| neighbours(view, it, workload))
         .concat();
-    let backends = routes
-        .iter()
-        .filter_map(|it| it.links.as_ref())
-        .flat_map(|it| &it.backends);
+    let backends = routes.iter().flat_map(|it| &it.links().backends);
     let ours = backends
         .filter(|(service, url)| !url.is_empty() && services.iter().any(|it| it.name() == service));
     let mut found: Vec<String> = ours.map(|(_, url)| url.clone()).collect();
     if found.is_empty() {
-        found.extend(
-            services
-                .iter()
-                .filter_map(|it| it.links.as_ref())
-                .flat_map(|it| it.addresses.clone()),
-        );
+        found.extend(services.iter().flat_map(|it| it.links().addresses.clone()));
     }
     found.dedup();
     found

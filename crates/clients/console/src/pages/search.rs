@@ -34,6 +34,9 @@ pub fn page(view: &View<'_>) -> Markup {
         }
     };
     let (needle, mut found, mut gap) = (Needle::new(name), Vec::new(), None::<Markup>);
+    let mut add = |is_exact: bool, path: &str, cells: [&str; 3], state: Markup| {
+        found.push((!is_exact, result(path, cells, state)));
+    };
     for kind in kinds {
         let resource = kind.qualified_plural();
         let Some(index) = view.list(&resource, view.scope) else {
@@ -47,25 +50,13 @@ pub fn page(view: &View<'_>) -> Markup {
             .partition(|it| it.name() == name);
         for row in exact.iter().chain(&partial).take(limits::SECTION_ROWS) {
             let path = route::path(&resource, row.namespace(), row.name());
-            found.push((
-                row.name() != name,
-                result(
-                    &path,
-                    [row.name(), &kind.kind, row.namespace()],
-                    widgets::state_of(row),
-                ),
-            ));
+            let cells = [row.name(), &kind.kind, row.namespace()];
+            add(row.name() == name, &path, cells, widgets::state_of(row));
         }
         if let count @ 1.. = (exact.len() + partial.len()).saturating_sub(limits::SECTION_ROWS) {
             let path = format!("/r/{resource}?q={}", route::escape(name));
-            found.push((
-                true,
-                result(
-                    &path,
-                    [format!("{count} more").as_str(), &kind.kind, ""],
-                    Markup::default(),
-                ),
-            ));
+            let more = format!("{count} more");
+            add(false, &path, [&*more, &kind.kind, ""], Markup::default());
         }
     }
     let needle = Needle::new(asked);
@@ -78,10 +69,8 @@ pub fn page(view: &View<'_>) -> Markup {
         .take(limits::SECTION_ROWS)
     {
         let path = format!("/r/{}", kind.qualified_plural());
-        found.push((
-            !is_called(kind, asked),
-            result(&path, [title(kind).as_str(), "List", ""], Markup::default()),
-        ));
+        let (is_exact, title) = (is_called(kind, asked), title(kind));
+        add(is_exact, &path, [&*title, "List", ""], Markup::default());
     }
     found.sort_by_key(|(is_partial, _)| *is_partial);
     let rows = html! { @for (_, row) in &found { (row) } };

@@ -105,19 +105,8 @@ fn facts<'a>(shown: &'a Shown<'_>) -> Vec<(&'a str, String)> {
         facts.push(("Target ports", targets.join(", ")));
         facts.extend(links::selector(object).map(|it| ("Selector", it.to_string())));
     }
-    facts.extend(
-        shown
-            .row
-            .links
-            .as_ref()
-            .map(|it| ("Rollout", short(&it.rollout))),
-    );
-    if let Some(found) = shown
-        .row
-        .links
-        .as_ref()
-        .and_then(|it| it.certificate.as_ref())
-    {
+    facts.push(("Rollout", short(&shown.row.links().rollout)));
+    if let Some(found) = &shown.row.links().certificate {
         facts.extend([
             ("Issued to", found.user.clone()),
             ("Issued by", found.issuer.clone()),
@@ -136,19 +125,9 @@ fn details(shown: &Shown<'_>) -> Markup {
     let owner = fields::controller(object).and_then(|owner| {
         let [version, kind, name] =
             ["/apiVersion", "/kind", "/name"].map(|it| fields::text(owner, it));
-        let found = view
-            .kinds
-            .iter()
-            .find(|it| it.kind == kind && it.api_version() == version)?;
-        let namespace = if found.namespaced {
-            fields::namespace(object)
-        } else {
-            ""
-        };
-        Some(link(
-            &route::path(&found.qualified_plural(), namespace, name),
-            &format!("{kind} {name}"),
-        ))
+        let is_kind = |it: &embed::Resource| it.kind == kind && it.api_version() == version;
+        let path = view.path(is_kind, fields::namespace(object), name)?;
+        Some(link(&path, &format!("{kind} {name}")))
     });
     html! {
         dl {

@@ -47,25 +47,13 @@ pub fn section(shown: &Shown<'_>) -> Markup {
 }
 
 fn leads(parent: &Node<'_>, child: &Node<'_>) -> bool {
-    if parent.resource == CRON_JOBS {
-        return child
-            .row
-            .links
-            .as_ref()
-            .is_some_and(|it| it.owner == parent.row.name());
+    let (links, name) = (parent.row.links(), child.row.name());
+    match child.resource {
+        _ if parent.resource == CRON_JOBS => child.row.links().owner == parent.row.name(),
+        "services" => links.backends.iter().any(|(service, _)| service == name),
+        CLAIMS => links.mounts(name),
+        _ => links.selects(&child.row),
     }
-    parent
-        .row
-        .links
-        .as_ref()
-        .is_some_and(|links| match child.resource {
-            "services" => links
-                .backends
-                .iter()
-                .any(|(service, _)| service == child.row.name()),
-            CLAIMS => links.mounts(child.row.name()),
-            _ => links.selects(&child.row),
-        })
 }
 
 impl<'a> Tree<'a> {
@@ -76,22 +64,12 @@ impl<'a> Tree<'a> {
         wanted: impl Fn(&Node<'a>) -> bool,
     ) -> Vec<Node<'a>> {
         let mut found = Vec::new();
+        let Shown { view, address, .. } = self.shown;
         for &resource in resources {
-            let index = self
-                .shown
-                .view
-                .select(resource, &self.shown.address.namespace, selection)
-                .unwrap_or_default();
-            found.extend(
-                index
-                    .borrow()
-                    .rows()
-                    .map(|row| Node {
-                        resource,
-                        row: row.clone(),
-                    })
-                    .filter(&wanted),
-            );
+            if let Some(index) = view.select(resource, &address.namespace, selection) {
+                let node = |row| Node { resource, row };
+                found.extend(index.borrow().rows().cloned().map(node).filter(&wanted));
+            }
         }
         found
     }
@@ -135,7 +113,7 @@ impl<'a> Tree<'a> {
             _ => Vec::new(),
         };
         if children.is_empty()
-            && let Some(selector) = node.row.links.as_ref().and_then(|it| it.selector.as_ref())
+            && let Some(selector) = &node.row.links().selector
         {
             children = self.find(&["pods"], &by_labels(selector.to_string()), |_| true);
         }
@@ -167,7 +145,7 @@ impl<'a> Tree<'a> {
             .view
             .kind(node.resource)
             .map_or("", |it| it.kind.as_str());
-        let backend = node.row.links.as_ref().and_then(|it| it.backends.first());
+        let backend = node.row.links().backends.first();
         html! {
             li {
                 p {

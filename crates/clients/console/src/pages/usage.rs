@@ -104,14 +104,9 @@ pub fn of_nodes(view: &View<'_>) -> Option<Rc<Used>> {
 /// The cells for a node's CPU and memory.
 pub fn meters(used: &Used, node: &Row) -> Markup {
     let meter = |at: usize| {
-        let (used, whole) = (
-            used.get(node.name())?[at],
-            node.links.as_ref()?.allocatable[at],
-        );
-        let (percent, whole_text) = (
-            format!("{:.0}", 100.0 * used / whole),
-            (MEASURES[at].text)(whole),
-        );
+        let (used, whole) = (used.get(node.name())?[at], node.links().allocatable[at]);
+        let percent = format!("{:.0}", 100.0 * used / whole);
+        let whole_text = (MEASURES[at].text)(whole);
         (whole > 0.0).then(|| {
             html! {
                 meter max="100" high="85" value=(percent) aria-label=(MEASURES[at].title) {}
