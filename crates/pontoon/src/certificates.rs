@@ -93,10 +93,7 @@ impl Certificates {
 
     /// Both sides of TLS between servers.
     pub(crate) fn of_member(&self, place: &ServerRecord) -> anyhow::Result<TlsParts> {
-        let presented = self.show(Subject::Member(Member {
-            cluster: place.cluster.clone(),
-            id: place.member,
-        }))?;
+        let presented = self.show(Subject::Member(place.identity()))?;
         Ok(TlsParts::new(
             &presented,
             self.generations.peer_roots(),

@@ -154,8 +154,8 @@ impl Config {
             snapshot_entries: values.number("snapshot-entries", SNAPSHOT_ENTRIES)?,
             history: values.duration("history-seconds", HISTORY_SECONDS, "")?,
             node_timing: node_timing::read(&values)?,
-            wrapping: wrapping(given, wrong)?,
-            access: access::Access::read(given, wrong)?,
+            wrapping: wrapping(&values)?,
+            access: access::Access::read(&values)?,
             repair: values.is("repair", "auto", "off")?,
             new_formats: values.is("new-formats", "auto", "off")?,
             node_name: node_name(&values)?,
@@ -204,12 +204,10 @@ impl Config {
 }
 
 /// What the keyring is wrapped with: each key comes from one place.
-fn wrapping(
-    given: impl Fn(&'static str) -> Option<String>,
-    wrong: impl Fn(&'static str, &str) -> ConfigError,
-) -> Result<Wrapping, ConfigError> {
+fn wrapping(values: &Values) -> Result<Wrapping, ConfigError> {
+    let given = |name: &str| values.given(name);
     let source = |file: &'static str, command: &'static str| match (given(file), given(command)) {
-        (Some(_), Some(_)) => Err(wrong(
+        (Some(_), Some(_)) => Err(values.wrong(
             command,
             &format!("and {file} are two sources of one key: give one of them"),
         )),
@@ -220,7 +218,7 @@ fn wrapping(
     let old_name = "encryption-old-key-file";
     let old_key = source(old_name, "encryption-old-key-command")?;
     if key.is_none() && old_key.is_some() {
-        return Err(wrong(
+        return Err(values.wrong(
             old_name,
             "needs the new key too: set encryption-key-file or encryption-key-command",
         ));

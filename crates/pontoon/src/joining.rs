@@ -100,13 +100,9 @@ async fn ask(
 
 /// The reason at the bottom: what is above it says only that a call failed.
 pub(crate) fn described(status: &tonic::Status) -> String {
-    let mut text = status.message().to_owned();
-    let mut source = std::error::Error::source(status);
-    while let Some(error) = source {
-        text = error.to_string();
-        source = error.source();
-    }
-    text
+    let causes = std::iter::successors(std::error::Error::source(status), |&it| it.source());
+    let last = causes.last().map(|it| it.to_string());
+    last.unwrap_or_else(|| status.message().to_owned())
 }
 
 /// Makes the answer durable, and ends what the file `ends` says is under way.

@@ -172,12 +172,7 @@ impl LocalBackups {
     }
 
     fn add(&self, directory: &mut Directory, view: Arc<View>, spare: u64) -> anyhow::Result<()> {
-        let Source {
-            place,
-            settings,
-            world,
-            ..
-        } = &self.source;
+        let Source { place, world, .. } = &self.source;
         let (now, digest) = (world.now(), view.objects_digest().to_string());
         directory.list()?;
         let newest = directory.files.first();
@@ -196,11 +191,7 @@ impl LocalBackups {
                 revision: 0,
                 digest,
                 last_member: place.peers.keys().copied().fold(place.member, u64::max),
-                settings: pontoon_archive::Settings {
-                    service_cidr: settings.service_cidr.clone(),
-                    pod_cidr: settings.pod_cidr.clone(),
-                    cluster_domain: settings.cluster_domain.clone(),
-                },
+                settings: self.source.settings.clone(),
             };
             let room = (size_of_backup(&view), spare);
             let backup = Backup::of_generations(view, header, &self.source.authorities.held());

@@ -15,8 +15,8 @@ use crate::{lock, restore, sealing};
 use anyhow::{Context as _, bail};
 use pontoon_consensus::limits::RESERVED_BYTES;
 use pontoon_consensus::{Disk, Held, dial_peer, is_majority};
+use pontoon_identity::Wrapping;
 use pontoon_identity::authority::generations::Generations;
-use pontoon_identity::{Member, Wrapping};
 use pontoon_storage::Identity;
 use pontoon_world::World;
 use serde::{Deserialize, Serialize};
@@ -57,10 +57,7 @@ impl Order {
         world: &World,
     ) -> anyhow::Result<BTreeSet<u64>> {
         let tls = &Certificates::new(authorities.clone(), world.clone()).of_member(place)?;
-        let me = &Member {
-            cluster: place.cluster.clone(),
-            id: place.member,
-        };
+        let me = &place.identity();
         let dials = self.peers.iter().map(|(id, address)| async move {
             dial_peer(me, tls, *id, address).await.ok().map(|_| *id)
         });
@@ -106,7 +103,7 @@ pub(crate) async fn resume(
             let aside = directory.with_file_name(aside);
             rename(directory, &aside)?;
             rename(&staged, directory)?;
-            withdraw(&aside)?;
+            server_record::remove(&aside, ORDER)?;
             eprintln!(
                 "Recovered: this server is member {} of the new cluster {}. The old files are in {}",
                 place.member,
@@ -120,7 +117,7 @@ pub(crate) async fn resume(
             tracing::error!("{why}");
             // What stays is removed by the next recovery.
             let _ = fs::remove_dir_all(&staged);
-            withdraw(directory)?;
+            server_record::remove(directory, ORDER)?;
             Some(why)
         }
     };
@@ -168,12 +165,6 @@ async fn stage(
     });
     let archive = backups.keep(held?.view, RESERVED_BYTES)?;
     restore::stage(&staged, archive, wrapping, world).await
-}
-
-fn withdraw(directory: &Path) -> anyhow::Result<()> {
-    let order = directory.join(ORDER);
-    let removed = fs::remove_file(&order).and_then(|()| File::open(directory)?.sync_all());
-    removed.with_context(|| format!("{} cannot be removed", order.display()))
 }
 
 fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {

@@ -19,8 +19,8 @@ use crate::server_record::{self, Repair, ServerRecord};
 use crate::wiring::{tell, waiting};
 use anyhow::{Context as _, anyhow};
 use pontoon_consensus::{TlsParts, dial_peer};
+use pontoon_identity::Wrapping;
 use pontoon_identity::authority::generations::Generations;
-use pontoon_identity::{Member, Wrapping};
 use pontoon_state::level::LEVEL;
 use pontoon_storage::damage;
 use pontoon_wire::pontoon::v1 as wire;
@@ -114,10 +114,7 @@ async fn ask(
         reason: repair.reason.clone(),
         level: LEVEL,
     };
-    let member = Member {
-        cluster: me.cluster.clone(),
-        id: me.member,
-    };
+    let member = me.identity();
     let mut told = None;
     loop {
         let mut reasons = Vec::new();

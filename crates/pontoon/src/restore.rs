@@ -271,11 +271,7 @@ impl Plan {
                 digest: header.digest.parse()?,
                 last_member: header.last_member,
             },
-            settings: Settings {
-                service_cidr: header.settings.service_cidr.clone(),
-                pod_cidr: header.settings.pod_cidr.clone(),
-                cluster_domain: header.settings.cluster_domain.clone(),
-            },
+            settings: header.settings.clone(),
             begin,
             since: now.to_string(),
             fetched: None,

@@ -16,6 +16,8 @@ use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+pub(crate) use pontoon_archive::Settings;
+
 /// What says that a join is under way.
 pub(crate) const JOINING: &str = "joining";
 
@@ -40,15 +42,6 @@ pub(crate) struct ServerRecord {
     pub(crate) founding: bool,
     /// The members that were known last, with their addresses.
     pub(crate) peers: BTreeMap<u64, String>,
-}
-
-/// What every server must be set to alike.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Settings {
-    pub(crate) service_cidr: String,
-    pub(crate) pod_cidr: String,
-    pub(crate) cluster_domain: String,
 }
 
 /// What is on disk before anything is done.
@@ -86,11 +79,8 @@ pub(crate) fn look(directory: &Path) -> anyhow::Result<Found> {
     );
     let peers = peers(directory);
     let place = |cluster, member, founding| ServerRecord {
-        directory: directory.to_owned(),
-        cluster,
-        member,
-        founding,
         peers,
+        ..ServerRecord::new(directory, cluster, member, founding)
     };
     match (cluster, member) {
         (Some(cluster), Some(member)) => {
@@ -144,13 +134,7 @@ fn peers(directory: &Path) -> BTreeMap<u64, String> {
 pub(crate) fn found(directory: &Path, world: &World) -> anyhow::Result<ServerRecord> {
     let cluster = world.entropy().uuid().to_string();
     write(directory, "cluster-id", &cluster)?;
-    Ok(ServerRecord {
-        directory: directory.to_owned(),
-        cluster,
-        member: FOUNDER,
-        founding: true,
-        peers: BTreeMap::new(),
-    })
+    Ok(ServerRecord::new(directory, cluster, FOUNDER, true))
 }
 
 /// The place in the directory; a cluster is founded where there is nothing.
@@ -173,6 +157,16 @@ pub(crate) fn begin(directory: &Path, world: &World) -> anyhow::Result<String> {
 }
 
 impl ServerRecord {
+    fn new(directory: &Path, cluster: String, member: u64, founding: bool) -> Self {
+        Self {
+            directory: directory.to_owned(),
+            cluster,
+            member,
+            founding,
+            peers: BTreeMap::new(),
+        }
+    }
+
     /// The place of a restored cluster's first member: of another cluster than the one that was
     /// backed up, so that no server of that one takes it for its own. The cluster's id has `begin`,
     /// its first revision. It founds, and is to be
@@ -184,13 +178,8 @@ impl ServerRecord {
         begin: u64,
         world: &World,
     ) -> anyhow::Result<Self> {
-        let place = Self {
-            directory: directory.to_owned(),
-            cluster: pontoon_identity::epoch::cluster_id(begin, world),
-            member,
-            founding: true,
-            peers: BTreeMap::new(),
-        };
+        let cluster = pontoon_identity::epoch::cluster_id(begin, world);
+        let place = Self::new(directory, cluster, member, true);
         write_json(directory, "settings.json", settings)?;
         write(directory, "cluster-id", &place.cluster)?;
         Ok(place)
@@ -205,20 +194,12 @@ impl ServerRecord {
         settings: &Settings,
         ends: &str,
     ) -> anyhow::Result<Self> {
-        let place = Self {
-            directory: directory.to_owned(),
-            cluster: cluster.to_owned(),
-            member,
-            founding: false,
-            peers: BTreeMap::new(),
-        };
+        let place = Self::new(directory, cluster.to_owned(), member, false);
         write_json(directory, "settings.json", settings)?;
         let place = place.remember(peers)?;
         write(directory, "cluster-id", cluster)?;
         place.confirm()?;
-        fs::remove_file(directory.join(ends))
-            .and_then(|()| File::open(directory)?.sync_all())
-            .with_context(|| format!("{} cannot be removed", directory.join(ends).display()))?;
+        remove(directory, ends)?;
         Ok(place)
     }
 
@@ -237,6 +218,14 @@ impl ServerRecord {
         };
         write_json(&self.directory, REPAIRING, &repair)?;
         Ok(repair)
+    }
+
+    /// Who it is among the servers.
+    pub(crate) fn identity(&self) -> pontoon_identity::Member {
+        pontoon_identity::Member {
+            cluster: self.cluster.clone(),
+            id: self.member,
+        }
     }
 
     /// Where everything of it lies.
@@ -310,6 +299,13 @@ pub(crate) fn write(directory: &Path, name: &str, content: &str) -> anyhow::Resu
         pontoon_files::replace(&path, content.as_bytes(), PUBLIC, Durability::Synced)
     };
     write().with_context(|| format!("{} cannot be written", path.display()))
+}
+
+/// Removes a small file durably.
+pub(crate) fn remove(directory: &Path, name: &str) -> anyhow::Result<()> {
+    let path = directory.join(name);
+    let removed = fs::remove_file(&path).and_then(|()| File::open(directory)?.sync_all());
+    removed.with_context(|| format!("{} cannot be removed", path.display()))
 }
 
 /// Makes a directory, and has its name and those above it survive a power cut: a server whose

@@ -30,32 +30,20 @@ pub(crate) struct Requests(watch::Receiver<u32>);
 impl Requests {
     /// Takes the signals from the system, whose answer is to end the process where it stands.
     pub(crate) fn heed() -> anyhow::Result<Self> {
-        let outlives = *OUTLIVES_TERMINAL;
-        let heed = |kind| signal(kind).context("signals cannot be waited for");
-        let mut interrupt = heed(SignalKind::interrupt())?;
-        let mut terminate = heed(SignalKind::terminate())?;
-        let mut hang_up = if outlives {
-            None
-        } else {
-            Some(heed(SignalKind::hangup())?)
-        };
-        let (count, counted) = watch::channel(0);
-        tokio::spawn(async move {
-            loop {
-                let hung_up = async {
-                    match &mut hang_up {
-                        Some(hang_up) => hang_up.recv().await,
-                        None => std::future::pending().await,
-                    }
-                };
-                tokio::select! {
-                    _ = interrupt.recv() => {}
-                    _ = terminate.recv() => {}
-                    _ = hung_up => {}
+        let mut kinds = vec![SignalKind::interrupt(), SignalKind::terminate()];
+        if !*OUTLIVES_TERMINAL {
+            kinds.push(SignalKind::hangup());
+        }
+        let (count, counted) = watch::channel(0_u32);
+        for kind in kinds {
+            let mut signals = signal(kind).context("signals cannot be waited for")?;
+            let count = count.clone();
+            tokio::spawn(async move {
+                while signals.recv().await.is_some() {
+                    count.send_modify(|count| *count += 1);
                 }
-                count.send_modify(|count| *count += 1);
-            }
-        });
+            });
+        }
         Ok(Self(counted))
     }
 

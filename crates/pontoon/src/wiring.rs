@@ -260,10 +260,7 @@ impl ControlPlane {
             certificates: certificates.clone(),
             consensus: consensus.clone(),
             local: local.clone(),
-            me: pontoon_identity::Member {
-                cluster: place.cluster.clone(),
-                id: place.member,
-            },
+            me: place.identity(),
             peer_tls: peer_tls.clone(),
         })));
         tasks.spawn(local.clone().keep_backups(stop.clone()));

@@ -78,7 +78,7 @@ impl Options {
             shutdown_grace: values.duration("shutdown-grace", 0..=840, "")?,
             token: values.given("token"),
             token_file: token_file(values)?,
-            credential_providers: values.paths(
+            credential_providers: values.pair(
                 "image-credential-provider-config",
                 "image-credential-provider-bin-dir",
             )?,

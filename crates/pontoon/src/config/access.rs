@@ -1,6 +1,6 @@
 //! The settings of sign-in and of the audit log.
 
-use super::ConfigError;
+use super::{ConfigError, Values};
 use anyhow::Context as _;
 use pontoon_apiserver::ApiServer;
 use pontoon_apiserver::audit::{AuditLog, Policy};
@@ -17,31 +17,25 @@ pub struct Access {
 }
 
 impl Access {
-    pub(super) fn read(
-        given: impl Fn(&'static str) -> Option<String>,
-        wrong: impl Fn(&'static str, &str) -> ConfigError,
-    ) -> Result<Self, ConfigError> {
+    pub(super) fn read(values: &Values) -> Result<Self, ConfigError> {
+        let given = |name: &str| values.given(name);
         let text = |name| given(name).unwrap_or_default();
-        let provider = match (given("oidc-issuer-url"), given("oidc-client-id")) {
-            (None, None) => None,
-            (Some(_), None) => return Err(wrong("oidc-issuer-url", "needs oidc-client-id too")),
-            (None, Some(_)) => return Err(wrong("oidc-client-id", "needs oidc-issuer-url too")),
-            (Some(issuer), Some(client)) => Some(Provider {
-                // These defaults are Kubernetes'.
-                user_prefix: match given("oidc-username-prefix") {
-                    Some(prefix) if prefix != "-" => prefix,
-                    None if text("oidc-username-claim") != "email" => format!("{issuer}#"),
-                    _ => String::new(),
-                },
-                issuer,
-                client,
-                user_claim: text("oidc-username-claim"),
-                groups_claim: text("oidc-groups-claim"),
-                groups_prefix: text("oidc-groups-prefix"),
-            }),
-        };
+        let named = values.pair::<String>("oidc-issuer-url", "oidc-client-id")?;
+        let provider = named.map(|(issuer, client)| Provider {
+            // These defaults are Kubernetes'.
+            user_prefix: match given("oidc-username-prefix") {
+                Some(prefix) if prefix != "-" => prefix,
+                None if text("oidc-username-claim") != "email" => format!("{issuer}#"),
+                _ => String::new(),
+            },
+            issuer,
+            client,
+            user_claim: text("oidc-username-claim"),
+            groups_claim: text("oidc-groups-claim"),
+            groups_prefix: text("oidc-groups-prefix"),
+        });
         if given("audit-policy-file").is_some() && given("audit-log-path").is_none() {
-            return Err(wrong("audit-policy-file", "needs audit-log-path too"));
+            return Err(values.wrong("audit-policy-file", "needs audit-log-path too"));
         }
         Ok(Self {
             provider,

@@ -19,7 +19,7 @@ impl Console {
         Ok(Self {
             listen: values.listener("console-listen")?,
             url: values.parsed("console-url", url)?,
-            tls: values.paths("console-tls-cert", "console-tls-key")?,
+            tls: values.pair("console-tls-cert", "console-tls-key")?,
         })
     }
 }

@@ -195,12 +195,12 @@ impl Values {
             .transpose()
     }
 
-    /// Two paths, each of which needs the other.
-    pub(crate) fn paths(
+    /// Two settings, each of which needs the other.
+    pub(crate) fn pair<T: From<String>>(
         &self,
         first: &'static str,
         second: &'static str,
-    ) -> Result<Option<(PathBuf, PathBuf)>, ConfigError> {
+    ) -> Result<Option<(T, T)>, ConfigError> {
         match (self.given(first), self.given(second)) {
             (Some(first), Some(second)) => Ok(Some((first.into(), second.into()))),
             (Some(_), None) => Err(self.wrong(first, &format!("needs {second} too"))),
