@@ -14,7 +14,6 @@ use k8s_openapi::api::certificates::v1::{
     CertificateSigningRequest, CertificateSigningRequestCondition, CertificateSigningRequestSpec,
 };
 use k8s_openapi::api::core::v1::Node;
-use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
 use pontoon_api::{Body, FieldError};
 use pontoon_state::View;
@@ -136,8 +135,7 @@ pub(crate) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
     };
     let [before, after] = [old, new].map(|it| it.status.as_ref()?.certificate.as_ref());
     let elsewhere = |field: &str, why: &str| {
-        let error = FieldError::forbidden(&Path::new(field), why);
-        Err(Stop::from(target.refused(Refusal::Invalid(vec![error]))))
+        review.refuse_if_any([FieldError::forbidden(&Path::new(field), why)])
     };
     let verb = match target.subresource.as_str() {
         "approval" if after != before => {
@@ -168,12 +166,10 @@ pub(crate) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
     if may(signer) || may(&domain) {
         return Ok(());
     }
-    Err(target
-        .forbidden(format!(
-            "User {:?} cannot {right} for the signer {signer}",
-            review.user.name
-        ))
-        .into())
+    let user = &review.user.name;
+    review.forbid(format!(
+        "User {user:?} cannot {right} for the signer {signer}"
+    ))
 }
 
 fn decisions(

@@ -7,6 +7,7 @@ mod inventory;
 mod selector;
 mod usage;
 
+use crate::json::has_label;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::api::resource;
 use pontoon_api::quantity::Quantity;
@@ -23,8 +24,7 @@ pub const ADMIN_ACCESS: &str = "resource.kubernetes.io/admin-access";
 #[must_use]
 pub fn allows_admin_access(view: &View, namespace: &str) -> bool {
     let found = view.of::<Namespace>().find("", namespace);
-    let label = found.and_then(|it| it.meta().labels.get(ADMIN_ACCESS));
-    label.is_some_and(|it| &**it == "true")
+    found.is_some_and(|it| has_label(it.meta(), ADMIN_ACCESS, "true"))
 }
 
 /// A stored amount. Validation accepts negative ones, which must not make room: they count as zero.

@@ -2,6 +2,7 @@
 //! Its transaction requires that the pods which must stay have not changed. So evictions at the same
 //! moment, through any servers, never take more than the budget allows.
 
+use crate::json::has_label;
 use crate::summaries::PodSummary;
 use crate::write::Current;
 use crate::{Catalogue, Cause, Draft, VerbError};
@@ -128,7 +129,7 @@ impl Budget {
             Some((label, value)) => view.of::<Pod>().labelled(namespace, label, value).collect(),
             None => view.of::<Pod>().list(namespace).collect(),
         };
-        pods.retain(|pod| self.selects(pod.meta()) && !has_successor_label(pod.meta()));
+        pods.retain(|pod| self.selects(pod.meta()) && !has_label(pod.meta(), SUCCESSOR, "true"));
         let expected = match (&self.spec.min_available, &self.spec.max_unavailable) {
             (None, None) => 0,
             (Some(IntOrString::Int(_)), _) => pods.len(),
@@ -176,13 +177,7 @@ impl Budget {
 /// Whether a pod has the label [`SUCCESSOR`].
 #[must_use]
 pub fn is_successor(pod: &Object) -> bool {
-    has_successor_label(&pod.meta)
-}
-
-fn has_successor_label(pod: &Meta) -> bool {
-    pod.labels
-        .get(SUCCESSOR)
-        .is_some_and(|value| &**value == "true")
+    has_label(&pod.meta, SUCCESSOR, "true")
 }
 
 /// Whether a pod is ready, and not being deleted.
@@ -209,12 +204,7 @@ pub fn guard(draft: &mut Draft<'_>, pod: &Current<'_>) -> Result<(), VerbError> 
             "the disruption budgets {} and {} both select this pod; an eviction allows only one",
             budget.key.name, other.key.name
         );
-        return Err(VerbError::Status {
-            code: 500,
-            reason: String::new(),
-            message,
-            causes: Vec::new(),
-        });
+        return Err(VerbError::with_code(500, "", message));
     }
     let is_sick = !is_healthy(pod.object);
     if is_sick && budget.spec.unhealthy_pod_eviction_policy.as_deref() == Some("AlwaysAllow") {

@@ -208,6 +208,16 @@ impl VerbError {
             detail: detail.into(),
         }
     }
+
+    /// A [`Self::Status`] without causes.
+    pub(crate) fn with_code(code: u16, reason: &str, message: String) -> Self {
+        Self::Status {
+            code,
+            reason: reason.into(),
+            message,
+            causes: Vec::new(),
+        }
+    }
 }
 
 impl From<ReadError> for VerbError {

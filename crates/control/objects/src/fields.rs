@@ -107,16 +107,10 @@ impl<'a> Tracker<'a> {
         let on_purpose = sent.is_some();
         let mut entries = sent.unwrap_or_else(|| entry::of(old));
         if live.is_none() || !entries.is_empty() {
-            self.take_over(&mut entries, old, new)?;
+            let written = self.hand_over(&mut entries, old, new, |_, _| {})?;
+            self.add_own(&mut entries, written);
         }
         Ok(Recorded::new(entries, on_purpose))
-    }
-
-    /// Gives the fields that change to this write's manager.
-    fn take_over(&self, entries: &mut Vec<Entry>, old: &Value, new: &Value) -> Result<(), Stop> {
-        let written = self.hand_over(entries, old, new, |_, _| {})?;
-        self.add_own(entries, written);
-        Ok(())
     }
 
     fn add_own(&self, entries: &mut Vec<Entry>, written: Set) {

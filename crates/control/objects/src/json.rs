@@ -7,7 +7,7 @@ use pontoon_api::kind::Refusal;
 use pontoon_api::limits::OBJECT_BYTES;
 use pontoon_api::validation::{FieldError, Path};
 use pontoon_state::encoding::Encoded;
-use pontoon_state::{Key, encode};
+use pontoon_state::{Key, Meta, encode};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 
@@ -42,6 +42,10 @@ pub fn namespace_key(name: &str) -> Key {
     Key::new("namespaces", "", name)
 }
 
+pub(crate) fn has_label(meta: &Meta, label: &str, value: &str) -> bool {
+    meta.labels.get(label).is_some_and(|it| &**it == value)
+}
+
 /// The text of a member of `metadata`, empty when absent.
 pub fn meta_text<'a>(object: &'a Value, member: &str) -> &'a str {
     object["metadata"][member].as_str().unwrap_or("")
@@ -56,9 +60,7 @@ pub fn meta_mut(object: &mut Value) -> Result<&mut Map<String, Value>, VerbError
         VerbError::BadRequest("the body of the request must be an object with metadata".to_owned())
     };
     let object = object.as_object_mut().ok_or_else(not_object)?;
-    let metadata = object
-        .entry("metadata")
-        .or_insert_with(|| Value::Object(Map::new()));
+    let metadata = object.entry("metadata").or_insert(Value::Null);
     if metadata.is_null() {
         *metadata = Value::Object(Map::new());
     }
@@ -155,12 +157,8 @@ pub fn fit_type(target: &Target, body: &mut Value) -> Result<(), VerbError> {
     }
     if !sent_kind.is_empty() && sent_kind != descriptor.kind {
         if is_custom {
-            let error = FieldError::invalid(
-                &Path::new("kind"),
-                sent_kind,
-                format!("must be {}", descriptor.kind),
-            );
-            return Err(target.refused(Refusal::Invalid(vec![error])));
+            let detail = format!("must be {}", descriptor.kind);
+            return Err(target.invalid(FieldError::invalid(&Path::new("kind"), sent_kind, detail)));
         }
         return Err(VerbError::BadRequest(format!(
             "{sent_kind} in version \"{}\" cannot be handled as a {}: the kind in the data ({sent_kind}) does not match \

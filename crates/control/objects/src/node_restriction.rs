@@ -57,9 +57,7 @@ pub(crate) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
         }
         _ => None,
     };
-    objection.map_or(Ok(()), |why| {
-        Err(target.forbidden(format!("node {node:?} {why}")).into())
-    })
+    objection.map_or(Ok(()), |why| review.forbid(format!("node {node:?} {why}")))
 }
 
 /// Whether a pod is bound to this node.

@@ -1,7 +1,7 @@
 //! The pools of addresses that a cluster has.
 
 use crate::outline::{self, Metadata};
-use crate::{Review, Stop, VerbError};
+use crate::{Review, Stop};
 use k8s_openapi::api::core::v1::{ConfigMap, ServiceSpec};
 use pontoon_api::Resource as _;
 use pontoon_api::pool::{self, Pool};
@@ -62,12 +62,7 @@ pub(crate) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
         && review.target.namespace == pool::NAMESPACE
         && review.target.name == pool::NAME
     {
-        pool::parse(&json!(map.data)).map_err(|error| VerbError::Invalid {
-            group: String::new(),
-            kind: "ConfigMap".into(),
-            name: pool::NAME.into(),
-            errors: vec![error],
-        })?;
+        pool::parse(&json!(map.data)).map_err(|error| review.target.invalid(error))?;
     }
     Ok(())
 }

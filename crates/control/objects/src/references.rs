@@ -76,8 +76,8 @@ struct ClaimSpec {
 pub fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
     let spec = pod.select::<Holder<PodSpec>>()?.spec;
     let mut keys = BTreeSet::new();
-    let mut add = |resource: &str, name: Option<String>| {
-        let name = name.filter(|name| !name.is_empty());
+    let mut add = |resource: &str, named: Option<Named>| {
+        let name = named.and_then(|it| it.name).filter(|name| !name.is_empty());
         keys.extend(name.map(|name| Key::new(resource, &pod.key.namespace, &name)));
     };
     let mut sources = spec.volumes.unwrap_or_default();
@@ -97,20 +97,12 @@ pub fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
         );
     }
     while let Some(source) = sources.pop() {
-        add(
-            ConfigMap::RESOURCE,
-            source.config_map.and_then(|it| it.name),
-        );
-        add(Secret::RESOURCE, source.secret.and_then(|it| it.name));
-        add(
-            CLAIMS,
-            source.persistent_volume_claim.and_then(|it| it.name),
-        );
+        add(ConfigMap::RESOURCE, source.config_map);
+        add(Secret::RESOURCE, source.secret);
+        add(CLAIMS, source.persistent_volume_claim);
         let volume = source.ephemeral.and(source.name);
-        add(
-            CLAIMS,
-            volume.map(|volume| format!("{}-{volume}", pod.key.name)),
-        );
+        let name = volume.map(|volume| format!("{}-{volume}", pod.key.name));
+        add(CLAIMS, Some(Named { name }));
         sources.extend(
             source
                 .projected
@@ -120,9 +112,10 @@ pub fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
         );
     }
     for secret in spec.image_pull_secrets.into_iter().flatten() {
-        add(Secret::RESOURCE, secret.name);
+        add(Secret::RESOURCE, Some(secret));
     }
-    add(ServiceAccount::RESOURCE, spec.service_account_name);
+    let name = spec.service_account_name;
+    add(ServiceAccount::RESOURCE, Some(Named { name }));
     let class = spec.runtime_class_name;
     keys.extend(class.map(|class| Key::of::<RuntimeClass>("", &class)));
     Ok(keys)

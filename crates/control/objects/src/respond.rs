@@ -95,51 +95,40 @@ fn details(error: &VerbError) -> Map<String, Value> {
             name_and_kind(&mut details, name, &resource.group, &resource.plural);
         }
         VerbError::Invalid {
-            group,
-            kind,
-            name,
-            errors,
-        } => {
-            name_and_kind(&mut details, name, group, kind);
-            let cause = |error: &pontoon_api::FieldError| json!({"reason": error.kind.as_str(), "message": error.message, "field": error.field});
-            details.insert("causes".into(), errors.iter().map(cause).collect());
-        }
-        VerbError::FutureRevision { .. } => {
-            details.insert(
-                "causes".into(),
-                json!([{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]),
-            );
-        }
-        VerbError::Status { causes, .. } if !causes.is_empty() => {
-            details.insert("causes".into(), json!(causes));
-        }
+            group, kind, name, ..
+        } => name_and_kind(&mut details, name, group, kind),
         _ => {}
     }
-    if let VerbError::Forbidden {
-        cause: Some((reason, field, message)),
-        ..
-    } = error
-    {
-        details.insert(
-            "causes".into(),
-            json!([{"reason": reason, "message": message, "field": field}]),
-        );
-    }
+    details.extend(causes(error).map(|it| ("causes".to_owned(), it)));
     if let Some(seconds) = retry_after(error) {
         details.insert("retryAfterSeconds".into(), json!(seconds));
     }
     details
 }
 
+fn causes(error: &VerbError) -> Option<Value> {
+    Some(match error {
+        VerbError::Invalid { errors, .. } => errors
+            .iter()
+            .map(|it| json!({"reason": it.kind.as_str(), "message": it.message, "field": it.field}))
+            .collect(),
+        VerbError::Forbidden { cause, .. } => {
+            let (reason, field, message) = cause.as_ref()?;
+            json!([{"reason": reason, "message": message, "field": field}])
+        }
+        VerbError::FutureRevision { .. } => {
+            json!([{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}])
+        }
+        VerbError::Status { causes, .. } if !causes.is_empty() => json!(causes),
+        _ => return None,
+    })
+}
+
 fn name_and_kind(details: &mut Map<String, Value>, name: &str, group: &str, kind: &str) {
-    if !name.is_empty() {
-        details.insert("name".into(), json!(name));
-    }
-    if !group.is_empty() {
-        details.insert("group".into(), json!(group));
-    }
-    if !kind.is_empty() {
-        details.insert("kind".into(), json!(kind));
+    for (member, text) in [("name", name), ("group", group), ("kind", kind)] {
+        if !text.is_empty() {
+            details.insert(member.into(), text.into());
+        }
     }
 }
 

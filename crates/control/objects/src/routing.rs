@@ -4,7 +4,7 @@ mod compat;
 
 pub use compat::compiled;
 
-use crate::json::meta_text;
+use crate::json::{has_label, meta_text};
 use crate::{Origin, Review, Stop, traffic};
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::{Node, Service};
@@ -83,7 +83,7 @@ pub fn may_touch(change: &Change) -> bool {
 #[must_use]
 pub fn touches(change: &Change, compiled: &Compiled) -> bool {
     let key = &change.object().key;
-    let has_label = |label: &str| {
+    let is_labelled = |label: &str| {
         change
             .before
             .iter()
@@ -95,7 +95,7 @@ pub fn touches(change: &Change, compiled: &Compiled) -> bool {
         pontoon_policy::RESOURCE | Service::RESOURCE if compiled.leads_into(&key.namespace) => true,
         resource if compiled.depends_on_custom(resource) => true,
         resource => Kind::of(resource)
-            .is_some_and(|kind| compiled.depends_on(kind, &key.namespace, &key.name, has_label)),
+            .is_some_and(|kind| compiled.depends_on(kind, &key.namespace, &key.name, is_labelled)),
     }
 }
 
@@ -118,10 +118,7 @@ pub fn certificate_refusal(view: &View, asker: &Value, host: &str) -> Option<Str
 /// Whether a node has the label that chooses it as a gateway.
 #[must_use]
 pub fn is_chosen(node: &Object) -> bool {
-    node.meta
-        .labels
-        .get(GATEWAY_LABEL)
-        .is_some_and(|value| &**value == "true")
+    has_label(&node.meta, GATEWAY_LABEL, "true")
 }
 
 /// Whether all nodes serve, because none is chosen.

@@ -7,16 +7,14 @@
 
 pub mod ranges;
 
-use crate::Target;
 use crate::error::VerbError;
-use crate::json::encoded;
+use crate::{Draft, Target};
 use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::Service;
 use pontoon_api::FieldError;
 use pontoon_api::claim::{self, address_claim, port_claim};
 use pontoon_api::validation::Path;
-use pontoon_state::{Key, Object, Precondition, Transaction, View};
-use pontoon_world::Entropy;
+use pontoon_state::{Key, Object, Transaction, View, Write};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -77,12 +75,6 @@ impl ServiceAddresses {
         Ipv4Addr::from(self.first() + DNS_OFFSET)
     }
 
-    /// Whether anything is allocated for objects of the target's kind.
-    #[allow(clippy::unused_self, reason = "reads as a question to the ranges")]
-    pub(crate) fn concern(&self, target: &Target) -> bool {
-        target.is_kind::<Service>() && target.subresource != "status"
-    }
-
     /// Gives a service what it needs and adds claims (and the release of what it no longer needs) to the
     /// transaction.
     ///
@@ -90,30 +82,34 @@ impl ServiceAddresses {
     /// 422 when an address or port asked for is outside the range or another's.
     pub(crate) fn allocate(
         &self,
-        view: &View,
+        draft: &mut Draft<'_>,
         target: &Target,
         service: &mut Value,
         old: Option<&Value>,
-        transaction: &mut Transaction,
-        entropy: &dyn Entropy,
     ) -> Result<(), VerbError> {
         let before = old.map(claims_of).unwrap_or_default();
         let desk = Desk {
             range: *self,
-            view,
+            draft,
             target,
             before: &before,
         };
-        desk.address(service, transaction, entropy)?;
-        desk.node_ports(service, old.is_none(), transaction, entropy)?;
+        desk.address(service)?;
+        desk.node_ports(service, old.is_none())?;
         let after = claims_of(service);
         for name in after.difference(&before) {
-            desk.claim(name, service, transaction)?;
+            let claim = json!({
+                "apiVersion": "claims.pontoon/v1", "kind": "Claim", "metadata": {"name": name},
+                "service": {
+                    "namespace": target.namespace, "name": service["metadata"]["name"], "uid": service["metadata"]["uid"],
+                },
+            });
+            draft.put_record(claim_key(name), &claim)?;
         }
         for name in before.difference(&after) {
             let key = claim_key(name);
-            if view.get(&key).is_some() {
-                transaction.writes.push(pontoon_state::Write::Delete(key));
+            if draft.view.get(&key).is_some() {
+                draft.transaction.writes.push(Write::Delete(key));
             }
         }
         Ok(())
@@ -129,7 +125,7 @@ impl ServiceAddresses {
             let key = claim_key(&name);
             let owned = view.get(&key).and_then(|claim| claim.value().ok());
             if owned.is_some_and(|claim| claim["service"]["uid"] == *service.meta.uid) {
-                transaction.writes.push(pontoon_state::Write::Delete(key));
+                transaction.writes.push(Write::Delete(key));
             }
         }
     }
@@ -138,27 +134,22 @@ impl ServiceAddresses {
 /// One allocation: what is known while it lasts.
 struct Desk<'a> {
     range: ServiceAddresses,
-    view: &'a View,
+    draft: &'a Draft<'a>,
     target: &'a Target,
     before: &'a BTreeSet<String>,
 }
 
 impl Desk<'_> {
     /// Families and policy are the kind's to settle.
-    fn address(
-        &self,
-        service: &mut Value,
-        transaction: &Transaction,
-        entropy: &dyn Entropy,
-    ) -> Result<(), VerbError> {
+    fn address(&self, service: &mut Value) -> Result<(), VerbError> {
         let spec = &mut service["spec"];
         if spec["type"] == "ExternalName" {
             return Ok(());
         }
-        let address = match text(&spec["clusterIP"]) {
+        let address = match spec["clusterIP"].as_str().filter(|it| !it.is_empty()) {
             Some("None") => return Ok(()),
             Some(asked) => self.asked_address(asked.to_owned())?,
-            None => self.free_address(transaction, entropy)?,
+            None => self.free_address()?,
         };
         spec["clusterIP"] = address.clone().into();
         spec["clusterIPs"] = json!([address]);
@@ -167,7 +158,7 @@ impl Desk<'_> {
 
     /// The cluster's own range comes first.
     fn ranges(&self) -> impl Iterator<Item = Ipv4Net> {
-        std::iter::once(self.range.0).chain(ranges::open(self.view))
+        std::iter::once(self.range.0).chain(ranges::open(self.draft.view))
     }
 
     fn asked_address(&self, asked: String) -> Result<String, VerbError> {
@@ -185,23 +176,18 @@ impl Desk<'_> {
             format!(
                 "the provided IP ({asked}) is not in the valid range. The range of valid IPs is {range}"
             )
-        } else if !self.is_free(&name) || ranges::is_reserved(self.view, &asked) {
+        } else if !ranges::is_free(self.draft.view, &asked) {
             "provided IP is already allocated".to_owned()
         } else {
             return Ok(asked);
         };
-        let path = Path::new("spec");
         let detail = format!("failed to allocate IP {asked}: {why}");
-        let field = path.child("clusterIPs");
-        Err(self.invalid(FieldError::invalid(&field, [asked], detail)))
+        let error = FieldError::invalid(&Path::new("spec.clusterIPs"), [asked], detail);
+        Err(self.target.invalid(error))
     }
 
-    fn free_address(
-        &self,
-        transaction: &Transaction,
-        entropy: &dyn Entropy,
-    ) -> Result<String, VerbError> {
-        let random = entropy.u64();
+    fn free_address(&self) -> Result<String, VerbError> {
+        let random = self.draft.request.entropy().u64();
         let kept = [self.range.api_address(), self.range.dns_address()];
         self.ranges()
             .flat_map(|range| {
@@ -214,12 +200,8 @@ impl Desk<'_> {
             })
             .filter(|address| !kept.contains(address))
             .map(|address| address.to_string())
-            .find(|address| {
-                let name = address_claim(address);
-                self.is_free(&name)
-                    && !is_claimed(transaction, &name)
-                    && !ranges::is_reserved(self.view, address)
-            })
+            .filter(|address| self.is_available(&address_claim(address)))
+            .find(|address| !ranges::is_reserved(self.draft.view, address))
             .ok_or_else(|| {
                 VerbError::Internal("failed to allocate a serviceIP: range is full".into())
             })
@@ -227,13 +209,7 @@ impl Desk<'_> {
 
     /// Gives node ports where they are missing. In a new service a port that speaks several protocols has one node port for all of
     /// them.
-    fn node_ports(
-        &self,
-        service: &mut Value,
-        is_new: bool,
-        transaction: &Transaction,
-        entropy: &dyn Entropy,
-    ) -> Result<(), VerbError> {
+    fn node_ports(&self, service: &mut Value, is_new: bool) -> Result<(), VerbError> {
         let spec = &mut service["spec"];
         let balanced = spec["type"] == "LoadBalancer";
         if !balanced && spec["type"] != "NodePort" {
@@ -243,8 +219,7 @@ impl Desk<'_> {
         let number = |port: &Value, member: &str| port[member].as_i64().unwrap_or(0);
         let mut ports = spec["ports"].as_array().cloned().unwrap_or_default();
         let mut given: BTreeMap<i64, u16> = BTreeMap::new();
-        let path = Path::new("spec");
-        let field = path.child("ports");
+        let field = Path::new("spec.ports");
         for (index, port) in ports.iter().enumerate() {
             let asked = number(port, "nodePort");
             if asked != 0 {
@@ -261,7 +236,7 @@ impl Desk<'_> {
             let shared = given.get(&number(port, "port")).filter(|_| is_new);
             let chosen = match shared {
                 Some(shared) => *shared,
-                None => self.free_port(&taken, transaction, entropy)?,
+                None => self.free_port(&taken)?,
             };
             taken.insert(chosen);
             given.insert(number(port, "port"), chosen);
@@ -270,24 +245,17 @@ impl Desk<'_> {
         if !ports.is_empty() {
             spec["ports"] = ports.into();
         }
-        self.health_port(spec, &taken, transaction, entropy)
+        self.health_port(spec, &taken)
     }
 
     /// The port at which a load balancer asks a node whether it has a pod of the service.
-    fn health_port(
-        &self,
-        spec: &mut Value,
-        taken: &BTreeSet<u16>,
-        transaction: &Transaction,
-        entropy: &dyn Entropy,
-    ) -> Result<(), VerbError> {
+    fn health_port(&self, spec: &mut Value, taken: &BTreeSet<u16>) -> Result<(), VerbError> {
         if spec["type"] != "LoadBalancer" || spec["externalTrafficPolicy"] != "Local" {
             return Ok(());
         }
-        let path = Path::new("spec");
         let port = match spec["healthCheckNodePort"].as_i64().unwrap_or(0) {
-            0 => self.free_port(taken, transaction, entropy)?,
-            asked => self.asked_port(&path.child("healthCheckNodePort"), asked)?,
+            0 => self.free_port(taken)?,
+            asked => self.asked_port(&Path::new("spec.healthCheckNodePort"), asked)?,
         };
         spec["healthCheckNodePort"] = port.into();
         Ok(())
@@ -306,24 +274,17 @@ impl Desk<'_> {
         } else {
             return Ok(port);
         };
-        Err(self.invalid(FieldError::invalid(field, number, why)))
+        Err(self.target.invalid(FieldError::invalid(field, number, why)))
     }
 
-    fn free_port(
-        &self,
-        taken: &BTreeSet<u16>,
-        transaction: &Transaction,
-        entropy: &dyn Entropy,
-    ) -> Result<u16, VerbError> {
+    fn free_port(&self, taken: &BTreeSet<u16>) -> Result<u16, VerbError> {
         let count = NODE_PORTS.end() - NODE_PORTS.start() + 1;
+        let random = self.draft.request.entropy().u64();
         let start =
-            u16::try_from(entropy.u64() % u64::from(count)).expect("less than the number of ports");
+            u16::try_from(random % u64::from(count)).expect("less than the number of ports");
         (0..count)
             .map(|step| NODE_PORTS.start() + (start + step) % count)
-            .find(|port| {
-                let name = port_claim(*port);
-                !taken.contains(port) && self.is_free(&name) && !is_claimed(transaction, &name)
-            })
+            .find(|port| !taken.contains(port) && self.is_available(&port_claim(*port)))
             .ok_or_else(|| {
                 VerbError::Internal("failed to allocate a nodePort: range is full".into())
             })
@@ -331,44 +292,13 @@ impl Desk<'_> {
 
     /// Whether nobody has it, or only a service that is gone.
     fn is_free(&self, name: &str) -> bool {
-        holder(self.view, name).is_none()
+        holder(self.draft.view, name).is_none()
     }
 
-    fn claim(
-        &self,
-        name: &str,
-        service: &Value,
-        transaction: &mut Transaction,
-    ) -> Result<(), VerbError> {
-        let key = claim_key(name);
-        transaction.preconditions.push(match self.view.get(&key) {
-            Some(stale) => Precondition::Revision(key.clone(), stale.revision),
-            None => Precondition::Absent(key.clone()),
-        });
-        let claim = json!({
-            "apiVersion": "claims.pontoon/v1", "kind": "Claim", "metadata": {"name": name},
-            "service": {
-                "namespace": self.target.namespace, "name": service["metadata"]["name"], "uid": service["metadata"]["uid"],
-            },
-        });
-        transaction
-            .writes
-            .push(pontoon_state::Write::Put(key, encoded(&claim)?));
-        Ok(())
+    /// Whether it is free, and no earlier write of this transaction has taken it.
+    fn is_available(&self, name: &str) -> bool {
+        self.is_free(name) && !is_claimed(&self.draft.transaction, name)
     }
-
-    fn invalid(&self, error: FieldError) -> VerbError {
-        VerbError::Invalid {
-            group: String::new(),
-            kind: "Service".into(),
-            name: self.target.name.clone(),
-            errors: vec![error],
-        }
-    }
-}
-
-fn text(value: &Value) -> Option<&str> {
-    value.as_str().filter(|text| !text.is_empty())
 }
 
 fn claim_key(name: &str) -> Key {

@@ -111,14 +111,12 @@ fn convert_built_in(kind: &KindRef, object: &Value, api_version: &str) -> Option
     );
     let mut object = object.clone();
     if object["apiVersion"] != api_version {
-        let steps = [
-            from.form().map(|form| form.store),
-            to.form().map(|form| form.show),
-        ];
-        object = steps
-            .into_iter()
-            .flatten()
-            .fold(object, |object, step| step(object));
+        if let Some(form) = from.form() {
+            object = (form.store)(object);
+        }
+        if let Some(form) = to.form() {
+            object = (form.show)(object);
+        }
     }
     Some((to.into(), object))
 }

@@ -3,7 +3,7 @@
 use crate::error::VerbError;
 use bytes::Bytes;
 use pontoon_api::kind::Refusal;
-use pontoon_api::{Descriptor, KindRef, Scope};
+use pontoon_api::{Descriptor, FieldError, KindRef, Scope};
 use pontoon_state::{Key, Object};
 use serde_json::Value;
 use std::borrow::Cow;
@@ -176,6 +176,11 @@ impl Target {
             Refusal::Malformed(detail) => VerbError::BadRequest(detail),
             invalid => VerbError::refused(invalid, &self.resource(), &self.name),
         }
+    }
+
+    /// 422, for one field.
+    pub(crate) fn invalid(&self, error: FieldError) -> VerbError {
+        self.refused(Refusal::Invalid(vec![error]))
     }
 
     /// Whether its kind has this group and plural.

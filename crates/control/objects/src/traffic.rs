@@ -10,7 +10,7 @@ pub(crate) use service_addresses::ServiceAddresses;
 use crate::json::{encoded, meta_text};
 use crate::{Draft, VerbError};
 use pontoon_routes::tenancy::{RESOURCE, Record};
-use pontoon_state::{Key, Precondition, View, Write};
+use pontoon_state::{Key, View};
 use serde_json::Value;
 
 /// The key of the record with this name.
@@ -41,14 +41,7 @@ impl Draft<'_> {
     }
 
     pub(crate) fn put_record(&mut self, key: Key, object: &Value) -> Result<Key, VerbError> {
-        self.transaction
-            .preconditions
-            .push(match self.view.get(&key) {
-                Some(stored) => Precondition::Revision(key.clone(), stored.revision),
-                None => Precondition::Absent(key.clone()),
-            });
-        let write = Write::Put(key.clone(), encoded(object)?);
-        self.transaction.writes.push(write);
+        self.put(&key, encoded(object)?);
         Ok(key)
     }
 }

@@ -24,7 +24,7 @@ use crate::json::{encoded_to_fit, items, meta_mut, meta_text, set_condition};
 use crate::quota::{Charges, rules::Quota};
 use crate::services::ServiceAddresses;
 use crate::{Operation, Origin, Question, Request, Review, Target, VerbError};
-use k8s_openapi::api::core::v1::ResourceQuota;
+use k8s_openapi::api::core::v1::{ResourceQuota, Service};
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::deletion::{self, Deletion};
 use pontoon_api::{Admitted, Body, Part, Validated, decode};
@@ -275,23 +275,19 @@ impl<'a> Draft<'a> {
         current: &Current<'_>,
         mut object: Value,
     ) -> Result<Drafted, VerbError> {
-        let key = current.object.key.clone();
+        let (key, old) = (current.object.key.clone(), &current.value);
         if key.is::<ResourceClaim>() {
             self.guard_allocation(target, current, &mut object)?;
         }
         let effect = if deletion::is_released(target.kind.built_in_name(), &object) {
             self.remove(current.object);
             Effect::Removed
-        } else if let Some(form) = changed(&mut object, &current.value)? {
-            self.charges
-                .add(self.view, target, Some(&current.value), &object)?;
+        } else if let Some(form) = changed(&mut object, old)? {
+            self.charges.add(self.view, target, Some(old), &object)?;
             if !(seeded::makes(Bug::UpdateUnconditional) && self.request.origin == Origin::Client) {
                 self.require(current.object);
             }
-            let (change, write) = (
-                (&key, &current.value, &object),
-                self.transaction.writes.len(),
-            );
+            let (change, write) = ((&key, old, &object), self.transaction.writes.len());
             self.recording
                 .changed((self.view, self.request), target, change, write);
             self.transaction.writes.push(Write::Put(key.clone(), form));
@@ -320,14 +316,8 @@ impl<'a> Draft<'a> {
         options: deletion::Options,
         condition: Option<&Value>,
     ) -> Result<Drafted, Stop> {
-        let old = &current.value;
-        let review = Review::new(
-            self.view,
-            self.request,
-            Operation::Delete,
-            target,
-            Some(old),
-        );
+        let (view, request, old) = (self.view, self.request, &current.value);
+        let review = Review::new(view, request, Operation::Delete, target, Some(old));
         review.plugin(None)?;
         review.validate(None)?;
         let stored = current.unconverted(target)?;
@@ -355,12 +345,8 @@ impl<'a> Draft<'a> {
         let mut finalizers = items(&drafted.object["metadata"]["finalizers"]);
         let orphans =
             drafted.effect == Effect::Changed && finalizers.any(|it| it == deletion::ORPHAN);
-        self.recording.deleted(
-            (self.view, self.request),
-            target,
-            (current.object, orphans),
-            write,
-        );
+        self.recording
+            .deleted((view, request), target, (current.object, orphans), write);
         drafted.warnings = review.into_warnings();
         Ok(drafted)
     }
@@ -378,6 +364,16 @@ impl<'a> Draft<'a> {
     pub fn require(&mut self, object: &Object) {
         let unchanged = Precondition::Revision(object.key.clone(), object.revision);
         self.transaction.preconditions.push(unchanged);
+    }
+
+    /// Writes under a key, provided that it still holds what the view shows, or still nothing.
+    pub(crate) fn put(&mut self, key: &Key, form: Encoded) {
+        let unchanged = match self.view.get(key) {
+            Some(stored) => Precondition::Revision(key.clone(), stored.revision),
+            None => Precondition::Absent(key.clone()),
+        };
+        self.transaction.preconditions.push(unchanged);
+        self.transaction.writes.push(Write::Put(key.clone(), form));
     }
 
     /// Admits a body that is not stored, such as an Eviction. Gives the warnings.
@@ -422,18 +418,12 @@ impl<'a> Draft<'a> {
         if old.is_some() {
             self.permit_ports(target, object, old)?;
         }
-        let Some(addresses) = self.request.addresses.filter(|it| it.concern(target)) else {
+        let is_service = target.is_kind::<Service>() && target.subresource != "status";
+        let Some(addresses) = self.request.addresses.filter(|_| is_service) else {
             return Ok(());
         };
         validated.new = None;
-        addresses.allocate(
-            self.view,
-            target,
-            object,
-            old,
-            &mut self.transaction,
-            self.request.entropy(),
-        )
+        addresses.allocate(self, target, object, old)
     }
 }
 

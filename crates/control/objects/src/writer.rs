@@ -213,14 +213,8 @@ impl Writer {
                 Err(refusal) => return Err(VerbError::Unavailable(refusal.to_string())),
             }
         }
-        Err(VerbError::Status {
-            code: 409,
-            reason: "Conflict".into(),
-            message:
-                "others changed the same objects too often, and nothing was written; try again"
-                    .into(),
-            causes: Vec::new(),
-        })
+        let why = "others changed the same objects too often, and nothing was written; try again";
+        Err(VerbError::with_code(409, "Conflict", why.into()))
     }
 
     async fn draft_steps(

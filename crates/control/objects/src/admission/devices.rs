@@ -12,6 +12,7 @@ use k8s_openapi::api::resource::v1::{
     ResourceClaimTemplate, ResourceSlice,
 };
 use pontoon_api::device_claim::{allocation, consumers, requests, results};
+use pontoon_api::internal::checks::Checks as _;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::{Errors, FieldErrorKind, Path};
 use pontoon_api::{Body, FieldError, Validated};
@@ -135,11 +136,8 @@ fn selectors(all: Option<&[DeviceSelector]>, parent: &Path<'_>, errors: &mut Err
         if let Some(cel) = &selector.cel
             && let Err(why) = Selector::compile(&cel.expression)
         {
-            errors.push(FieldError::invalid(
-                &field.index(index).child("cel.expression"),
-                &cel.expression,
-                why,
-            ));
+            let field = field.index(index);
+            errors.invalid(&field.child("cel.expression"), &cel.expression, why);
         }
     }
 }
@@ -178,10 +176,7 @@ fn rights(review: &Review<'_>, old: &ResourceClaim, new: &ResourceClaim, errors:
         && !may("", "binding", "", "")
     {
         let detail = "a change of allocation or reservedFor needs `update` or `patch` on resourceclaims/binding in the whole cluster";
-        errors.push(FieldError::forbidden(
-            &Path::new("status.allocation"),
-            detail,
-        ));
+        errors.forbidden(&Path::new("status.allocation"), detail);
     }
     if allocation(new).is_none() {
         return;
@@ -200,7 +195,7 @@ fn rights(review: &Review<'_>, old: &ResourceClaim, new: &ResourceClaim, errors:
                 "a change needs `arbitrary-node:update`, or on the claim's node \
                  `associated-node:update`, on resourceclaims/driver with the name {driver}"
             );
-            errors.push(FieldError::forbidden(&Path::new("status.devices"), detail));
+            errors.forbidden(&Path::new("status.devices"), detail);
         }
     }
 }

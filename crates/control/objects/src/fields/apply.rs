@@ -100,17 +100,15 @@ impl Tracker<'_> {
                 "metadata.managedFields must be nil".into(),
             ));
         }
-        check::check(&self.schema, sent).map_err(|why| VerbError::Status {
-            code: 500,
-            reason: String::new(),
-            message: format!(
+        check::check(&self.schema, sent).map_err(|why| {
+            let message = format!(
                 "failed to create typed patch object ({}/{}; {}, Kind={}): {why}",
                 self.target.namespace,
                 self.target.name,
                 self.version,
                 self.target.descriptor().kind
-            ),
-            causes: Vec::new(),
+            );
+            VerbError::with_code(500, "", message)
         })
     }
 

@@ -85,10 +85,6 @@ impl Entry {
             },
         })
     }
-
-    fn encode(self) -> Value {
-        json!(self)
-    }
 }
 
 /// The members are in the order of their names, as in every stored object.
@@ -144,7 +140,7 @@ impl Recorded {
         });
         let entries = match unchanged {
             Some(old) => stored(old).clone(),
-            None => self.entries.into_iter().map(Entry::encode).collect(),
+            None => json!(self.entries),
         };
         if let Some(Value::Object(metadata)) = object.get_mut("metadata")
             && entries.get(0).is_some()

@@ -4,7 +4,6 @@ use super::set::Set;
 use pontoon_api::schema::{Identity, List, Schema};
 use serde::Serializer as _;
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
 
 /// A value as its schema divides it.
 pub(super) enum Parts<'a> {
@@ -66,15 +65,6 @@ pub(super) fn item_step(list: &List, item: &Value) -> String {
     format!("k:{keys}")
 }
 
-/// The items by their steps. Items with the same key are managed together, as one atomic value.
-pub(super) fn by_step<'a>(list: &List, items: &'a [Value]) -> BTreeMap<String, Vec<&'a Value>> {
-    let mut steps: BTreeMap<String, Vec<&Value>> = BTreeMap::new();
-    for item in items {
-        steps.entry(item_step(list, item)).or_default().push(item);
-    }
-    steps
-}
-
 /// The fields that an apply configuration names. A declared field that only leads to others is not
 /// among them.
 pub(super) fn named(schema: &Schema, value: &Value) -> Set {
@@ -92,15 +82,12 @@ pub(super) fn named(schema: &Schema, value: &Value) -> Set {
             }
         }
         Parts::Items(list, items) => {
-            for (step, items) in by_step(list, items) {
-                let inner = match items[..] {
-                    [item] => Set {
-                        member: true,
-                        ..named(&list.items, item)
-                    },
-                    _ => Set::ITSELF,
-                };
-                set.put(step, inner);
+            for item in items {
+                let mut inner = named(&list.items, item);
+                inner.member = true;
+                // Items that share a key count as one value.
+                let known = set.children.entry(item_step(list, item));
+                known.and_modify(|it| *it = Set::ITSELF).or_insert(inner);
             }
         }
     }

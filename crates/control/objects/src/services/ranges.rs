@@ -1,5 +1,6 @@
 //! What ServiceCIDR and IPAddress objects mean for the addresses of services.
 
+use crate::json::has_label;
 use ipnet::Ipv4Net;
 use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
 use pontoon_api::{Resource as _, claim};
@@ -16,11 +17,7 @@ pub const MANAGED: (&str, &str) = ("ipaddress.kubernetes.io/managed-by", "ipallo
 /// Whether an IPAddress only shows the address of a service.
 #[must_use]
 pub fn is_managed(address: &Object) -> bool {
-    address
-        .meta
-        .labels
-        .get(MANAGED.0)
-        .is_some_and(|manager| **manager == *MANAGED.1)
+    has_label(&address.meta, MANAGED.0, MANAGED.1)
 }
 
 /// The service address that a key claims, if it does.

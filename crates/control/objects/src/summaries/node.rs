@@ -60,18 +60,13 @@ impl Summary for NodeSummary {
         let Node { spec, status } = object.select()?;
         let status = status.unwrap_or_default();
         let addresses = status.addresses.iter().flatten();
-        let mut internal = addresses.filter(|it| it.r#type == "InternalIP");
+        let mut internal = addresses.clone().filter(|it| it.r#type == "InternalIP");
         let mut conditions = status.conditions.iter().flatten();
         let ranges = spec
             .iter()
             .flat_map(|it| it.pod_cidrs.iter().flatten().chain(&it.pod_cidr));
         Ok(Self {
-            addresses: status
-                .addresses
-                .iter()
-                .flatten()
-                .map(|it| it.address.as_str().into())
-                .collect(),
+            addresses: addresses.map(|it| it.address.as_str().into()).collect(),
             pod_ranges: ranges.filter_map(|range| range.parse().ok()).collect(),
             address: internal.find_map(|it| it.address.parse().ok()),
             pod_cidr: spec.and_then(|spec| spec.pod_cidr),

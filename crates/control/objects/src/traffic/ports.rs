@@ -1,7 +1,7 @@
 //! The gateway's ports at the addresses of the nodes. A service or a pod that has one of them gets
 //! the requests of all teams, so it needs an administrator's word.
 
-use crate::json::{items, meta_text, namespace_key};
+use crate::json::{has_label, items, meta_text, namespace_key};
 use crate::outline::{self, Metadata, PodSpec};
 use crate::rbac::{self, Access};
 use crate::{Draft, Origin, Target, User, VerbError, pools, routing};
@@ -75,12 +75,7 @@ pub fn is_gateways(view: &View, port: Port) -> bool {
 #[must_use]
 pub fn are_open_to(view: &View, namespace: &str) -> bool {
     let stored = view.get(&namespace_key(namespace));
-    stored.is_some_and(|it| {
-        it.meta
-            .labels
-            .get(LABEL)
-            .is_some_and(|it| &**it == "allowed")
-    })
+    stored.is_some_and(|it| has_label(&it.meta, LABEL, "allowed"))
 }
 
 /// The command that opens the ports to a namespace.
@@ -170,7 +165,7 @@ pub(crate) fn is_administrator(view: &View, user: &User) -> bool {
         resource: "traffic",
         ..rbac::Request::default()
     };
-    user.in_group("system:masters") || Access::of(view).allows(user, &right)
+    Access::of(view).allows(user, &right)
 }
 
 /// The ports that a service asks Pontoon for at the addresses of the nodes.

@@ -11,7 +11,6 @@ use crate::{Origin, Target, VerbError};
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::device_claim::{FINALIZER, allocation};
 use pontoon_state::records::Record;
-use pontoon_state::{Precondition, Write};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -71,17 +70,11 @@ impl Draft<'_> {
         // Servers of all versions must compute the same name.
         let hash = |sum: u8, byte| sum.wrapping_mul(31).wrapping_add(byte);
         let name = device.pool.bytes().fold(0, hash).to_string();
-        let (key, transaction) = (PoolFence::key(&name), &mut self.transaction);
-        if transaction.writes.iter().any(|it| *it.key() == key) {
+        let key = PoolFence::key(&name);
+        if self.transaction.writes.iter().any(|it| *it.key() == key) {
             return;
         }
-        transaction.preconditions.push(match self.view.get(&key) {
-            Some(stored) => Precondition::Revision(key.clone(), stored.revision),
-            None => Precondition::Absent(key.clone()),
-        });
         let checked = self.view.revision().0;
-        transaction
-            .writes
-            .push(Write::Put(key, PoolFence { checked }.encoded(&name)));
+        self.put(&key, PoolFence { checked }.encoded(&name));
     }
 }

@@ -8,7 +8,7 @@ use crate::limits::{GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES};
 use crate::traffic::ports;
 use crate::{Operation, Review, Target, VerbError};
 use pontoon_api::Body;
-use pontoon_state::{Object, Precondition, Write, level};
+use pontoon_state::{Object, level};
 use serde_json::Value;
 use std::cell::LazyCell;
 
@@ -110,14 +110,10 @@ impl Draft<'_> {
             return Err(taken(&target, found).into());
         }
         self.charges.add(view, &target, None, &object)?;
-        let transaction = &mut self.transaction;
-        transaction
-            .preconditions
-            .push(Precondition::Absent(key.clone()));
-        transaction.preconditions.extend(namespace);
-        self.recording
-            .created(request, &target, &key, transaction.writes.len());
-        transaction.writes.push(Write::Put(key.clone(), form));
+        let write = self.transaction.writes.len();
+        self.recording.created(request, &target, &key, write);
+        self.put(&key, form);
+        self.transaction.preconditions.extend(namespace);
         Ok(Drafted {
             key,
             object,
@@ -176,15 +172,9 @@ impl Draft<'_> {
 }
 
 fn taken(target: &Target, found: &Object) -> VerbError {
+    let (resource, name) = (target.resource(), target.name.clone());
     if found.meta.deleting {
-        let resource = target.resource();
-        return VerbError::Deleting {
-            resource,
-            name: target.name.clone(),
-        };
+        return VerbError::Deleting { resource, name };
     }
-    VerbError::AlreadyExists {
-        resource: target.resource(),
-        name: target.name.clone(),
-    }
+    VerbError::AlreadyExists { resource, name }
 }
