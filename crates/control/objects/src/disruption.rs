@@ -2,6 +2,10 @@
 //! Its transaction requires that the pods which must stay have not changed. So evictions at the same
 //! moment, through any servers, never take more than the budget allows.
 
+mod compat;
+
+pub use compat::Balance;
+
 use crate::json::has_label;
 use crate::summaries::PodSummary;
 use crate::write::Current;
@@ -15,7 +19,6 @@ use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_api::selector::LabelSelector;
 use pontoon_state::{DecodeError, Key, Meta, Object, Precondition, Stored, Summary, View};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The resource that budgets are stored under.
 pub const BUDGETS: &str = PodDisruptionBudget::RESOURCE;
@@ -29,18 +32,7 @@ pub struct Budget {
     selector: Option<LabelSelector>,
 }
 
-/// How a budget's pods stand.
-#[derive(Debug, Default)]
-pub struct Balance<'a> {
-    /// How many there should be.
-    pub expected: usize,
-    /// How many must be healthy.
-    pub desired: usize,
-    /// Those that are ready, and not being deleted.
-    pub healthy: Vec<&'a Arc<Object>>,
-}
-
-/// As [`Balance`], with handles: packed pods stay packed.
+/// How a budget's pods stand. Packed pods stay packed.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct PodCount<'a> {
@@ -50,14 +42,6 @@ pub struct PodCount<'a> {
     pub desired: usize,
     /// Those that are ready, and not being deleted.
     pub healthy: Vec<Stored<'a, Pod>>,
-}
-
-impl Balance<'_> {
-    /// How many healthy pods may be evicted.
-    #[must_use]
-    pub fn allowed(&self) -> usize {
-        allowed(self.expected, self.desired, self.healthy.len())
-    }
 }
 
 impl PodCount<'_> {
@@ -147,19 +131,6 @@ impl Budget {
             expected,
             desired,
             healthy: pods,
-        })
-    }
-
-    /// As [`Budget::count`]. It unpacks the healthy pods.
-    ///
-    /// # Errors
-    /// Why the number of expected pods is not known.
-    pub fn balance<'a>(&self, view: &'a View) -> Result<Balance<'a>, String> {
-        let count = self.count(view)?;
-        Ok(Balance {
-            expected: count.expected,
-            desired: count.desired,
-            healthy: count.healthy.into_iter().map(Stored::as_object).collect(),
         })
     }
 

@@ -285,7 +285,7 @@ fn heed_budgets(draft: &mut Draft<'_>, moving: &Move) -> Result<(), Stop> {
         }
     }
     for (budget, count) in healthy.into_values().filter(|(_, count)| *count > 1) {
-        let balance = budget.balance(draft.view).map_err(refusal)?;
+        let balance = budget.count(draft.view).map_err(refusal)?;
         if balance.allowed() < count {
             return Err(refusal(format!(
                 "{count} pods must stop together, and the disruption budget {} allows {}",
@@ -293,7 +293,9 @@ fn heed_budgets(draft: &mut Draft<'_>, moving: &Move) -> Result<(), Stop> {
                 balance.allowed()
             )));
         }
-        balance.healthy.iter().for_each(|pod| draft.require(pod));
+        for pod in balance.healthy {
+            draft.require(&pod.object());
+        }
     }
     Ok(())
 }
