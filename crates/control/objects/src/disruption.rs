@@ -2,6 +2,11 @@
 //! Its transaction requires that the pods which must stay have not changed. So evictions at the same
 //! moment, through any servers, never take more than the budget allows.
 
+mod compat;
+
+pub use compat::Balance;
+
+use crate::json::has_label;
 use crate::summaries::PodSummary;
 use crate::write::Current;
 use crate::{Catalogue, Cause, Draft, VerbError};
@@ -14,7 +19,6 @@ use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_api::selector::LabelSelector;
 use pontoon_state::{DecodeError, Key, Meta, Object, Precondition, Stored, Summary, View};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The resource that budgets are stored under.
 pub const BUDGETS: &str = PodDisruptionBudget::RESOURCE;
@@ -28,18 +32,7 @@ pub struct Budget {
     selector: Option<LabelSelector>,
 }
 
-/// How a budget's pods stand.
-#[derive(Debug, Default)]
-pub struct Balance<'a> {
-    /// How many there should be.
-    pub expected: usize,
-    /// How many must be healthy.
-    pub desired: usize,
-    /// Those that are ready, and not being deleted.
-    pub healthy: Vec<&'a Arc<Object>>,
-}
-
-/// As [`Balance`], with handles: packed pods stay packed.
+/// How a budget's pods stand. Packed pods stay packed.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct PodCount<'a> {
@@ -49,14 +42,6 @@ pub struct PodCount<'a> {
     pub desired: usize,
     /// Those that are ready, and not being deleted.
     pub healthy: Vec<Stored<'a, Pod>>,
-}
-
-impl Balance<'_> {
-    /// How many healthy pods may be evicted.
-    #[must_use]
-    pub fn allowed(&self) -> usize {
-        allowed(self.expected, self.desired, self.healthy.len())
-    }
 }
 
 impl PodCount<'_> {
@@ -128,7 +113,7 @@ impl Budget {
             Some((label, value)) => view.of::<Pod>().labelled(namespace, label, value).collect(),
             None => view.of::<Pod>().list(namespace).collect(),
         };
-        pods.retain(|pod| self.selects(pod.meta()) && !has_successor_label(pod.meta()));
+        pods.retain(|pod| self.selects(pod.meta()) && !has_label(pod.meta(), SUCCESSOR, "true"));
         let expected = match (&self.spec.min_available, &self.spec.max_unavailable) {
             (None, None) => 0,
             (Some(IntOrString::Int(_)), _) => pods.len(),
@@ -149,19 +134,6 @@ impl Budget {
         })
     }
 
-    /// As [`Budget::count`]. It unpacks the healthy pods.
-    ///
-    /// # Errors
-    /// Why the number of expected pods is not known.
-    pub fn balance<'a>(&self, view: &'a View) -> Result<Balance<'a>, String> {
-        let count = self.count(view)?;
-        Ok(Balance {
-            expected: count.expected,
-            desired: count.desired,
-            healthy: count.healthy.into_iter().map(Stored::as_object).collect(),
-        })
-    }
-
     /// Whether a pod may go in the transaction in which a ready successor takes its place. That
     /// keeps a fixed number of pods available, so such a budget needs no room.
     #[must_use]
@@ -176,13 +148,7 @@ impl Budget {
 /// Whether a pod has the label [`SUCCESSOR`].
 #[must_use]
 pub fn is_successor(pod: &Object) -> bool {
-    has_successor_label(&pod.meta)
-}
-
-fn has_successor_label(pod: &Meta) -> bool {
-    pod.labels
-        .get(SUCCESSOR)
-        .is_some_and(|value| &**value == "true")
+    has_label(&pod.meta, SUCCESSOR, "true")
 }
 
 /// Whether a pod is ready, and not being deleted.
@@ -209,12 +175,7 @@ pub fn guard(draft: &mut Draft<'_>, pod: &Current<'_>) -> Result<(), VerbError> 
             "the disruption budgets {} and {} both select this pod; an eviction allows only one",
             budget.key.name, other.key.name
         );
-        return Err(VerbError::Status {
-            code: 500,
-            reason: String::new(),
-            message,
-            causes: Vec::new(),
-        });
+        return Err(VerbError::with_code(500, "", message));
     }
     let is_sick = !is_healthy(pod.object);
     if is_sick && budget.spec.unhealthy_pod_eviction_policy.as_deref() == Some("AlwaysAllow") {
