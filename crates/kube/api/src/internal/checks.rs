@@ -59,6 +59,20 @@ pub trait Checks: Extend<FieldError> {
         self.extend(problems.map(|it| FieldError::invalid(field, text, it)));
     }
 
+    /// Checks the field `name` of `parent`, if it is set.
+    fn check_member(&mut self, parent: &Path<'_>, name: &str, text: &Option<String>, rule: Rule) {
+        if let Some(text) = text {
+            self.check_format(&parent.child(name), text, rule);
+        }
+    }
+
+    /// Forbids each field of `parent` that is marked as set.
+    fn forbid_set(&mut self, parent: &Path<'_>, fields: &[(&str, bool)], detail: &str) {
+        for (name, _) in fields.iter().filter(|(_, is_set)| *is_set) {
+            self.forbidden(&parent.child(name), detail);
+        }
+    }
+
     fn require_format(&mut self, field: &Path<'_>, text: &str, rule: Rule) {
         match text {
             "" => self.required(field, ""),

@@ -10,12 +10,10 @@ mod webhooks;
 
 pub use webhooks::client_config;
 
-use super::duration::age;
 use super::typed::Definition;
 use crate::kind::{Behaviour, Column, Descriptor, Part, ScopeMarker, Subresource};
 use crate::validation::Errors;
 use cursor::Cursor;
-use jiff::Timestamp;
 use k8s_openapi::Resource;
 use k8s_openapi::api::admissionregistration::v1;
 use serde::Serialize;
@@ -67,11 +65,8 @@ macro_rules! shared {
             $validate(&Cursor::new(&content, stringify!($content)), $phase, errors);
         }
 
-        fn cells(object: &$object, now: Timestamp) -> Vec<Value> {
-            let mut cells = vec![object.metadata.name.clone().into()];
-            cells.extend($cells(&json!(object.$content)));
-            cells.push(age(&object.metadata, now));
-            cells
+        fn cells(object: &$object) -> Vec<Value> {
+            $cells(&json!(object.$content)).into()
         }
     };
 }

@@ -1,11 +1,9 @@
 //! APIService: who serves a group and version, the cluster itself or a service in it.
 
-use super::duration::age;
 use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::{
     APIService, APIServiceCondition, APIServiceSpec, APIServiceStatus,
 };
@@ -127,7 +125,7 @@ impl Definition for ApiServices {
         service.map(|_| text.to_owned()).collect()
     }
 
-    fn cells(object: &APIService, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &APIService) -> Vec<Value> {
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
         let service = match object.spec.as_ref().and_then(|spec| spec.service.as_ref()) {
             Some(service) => format!("{}/{}", text(&service.namespace), text(&service.name)),
@@ -143,12 +141,7 @@ impl Definition for ApiServices {
             Some(found) => format!("{} ({})", found.status, text(&found.reason)),
             None => "Unknown".to_owned(),
         };
-        vec![
-            object.metadata.name.clone().into(),
-            service.into(),
-            available.into(),
-            age(&object.metadata, now),
-        ]
+        vec![service.into(), available.into()]
     }
 }
 

@@ -1,10 +1,8 @@
 //! HorizontalPodAutoscaler: the number of a workload's pods follows their load.
 
-use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use crate::kind::{Column, Descriptor, Subresource};
 use crate::validation::{self, Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{
     HPAScalingPolicy, HPAScalingRules, HorizontalPodAutoscaler as Autoscaler, MetricSpec,
     MetricStatus, MetricTarget, MetricValueStatus, ResourceMetricSource,
@@ -74,7 +72,7 @@ impl Definition for Autoscalers {
         }
     }
 
-    fn cells(object: &Autoscaler, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Autoscaler) -> Vec<Value> {
         let (spec, status) = (&object.spec, object.status.clone().unwrap_or_default());
         let metrics = spec.metrics.as_deref().unwrap_or_default();
         let current = status.current_metrics.unwrap_or_default();
@@ -87,7 +85,6 @@ impl Definition for Autoscalers {
             more => format!("{} + {more} more...", first.join(", ")),
         };
         vec![
-            object.metadata.name.clone().into(),
             format!(
                 "{}/{}",
                 spec.scale_target_ref.kind, spec.scale_target_ref.name
@@ -97,7 +94,6 @@ impl Definition for Autoscalers {
             spec.min_replicas.unwrap_or(1).to_string().into(),
             spec.max_replicas.into(),
             status.current_replicas.unwrap_or(0).into(),
-            age(&object.metadata, now),
         ]
     }
 }

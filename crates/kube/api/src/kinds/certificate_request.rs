@@ -3,14 +3,13 @@
 //! The subresources `approval` and `status` both write the status. Admission knows the user and the
 //! subresource, and decides which of them may write what. The signer reads the content of a request.
 
-use super::duration::{age, human};
+use super::duration::human;
 use super::typed::{Definition, selectable};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource, Verb};
 use crate::validation::{Errors, Path, format};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use jiff::Timestamp;
 use k8s_openapi::api::certificates::v1::{
     CertificateSigningRequest as Request, CertificateSigningRequestCondition as Condition,
 };
@@ -160,7 +159,7 @@ impl Definition for CertificateRequests {
         }
     }
 
-    fn cells(object: &Request, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Request) -> Vec<Value> {
         let decision = ["Denied", "Approved"]
             .into_iter()
             .find(|name| has(object, name));
@@ -172,8 +171,6 @@ impl Definition for CertificateRequests {
             .expiration_seconds
             .map(|seconds| human(seconds.into()));
         vec![
-            object.metadata.name.clone().into(),
-            age(&object.metadata, now),
             object.spec.signer_name.clone().into(),
             object.spec.username.as_deref().unwrap_or("").into(),
             life.as_deref().unwrap_or("<none>").into(),

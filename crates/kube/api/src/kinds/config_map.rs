@@ -1,12 +1,10 @@
 //! ConfigMap: named texts and bytes for pods.
 
-use super::duration::age;
 use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::Value;
 
@@ -75,13 +73,9 @@ impl Definition for ConfigMaps {
         }
     }
 
-    fn cells(object: &ConfigMap, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &ConfigMap) -> Vec<Value> {
         let entries = object.data.as_ref().map_or(0, |data| data.len())
             + object.binary_data.as_ref().map_or(0, |data| data.len());
-        vec![
-            object.metadata.name.clone().into(),
-            entries.into(),
-            age(&object.metadata, now),
-        ]
+        vec![entries.into()]
     }
 }

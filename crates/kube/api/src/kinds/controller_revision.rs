@@ -1,11 +1,9 @@
 //! ControllerRevision: one version of a StatefulSet's or DaemonSet's template. Its data never changes.
 
-use super::duration::age;
 use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
 use crate::validation::{self, Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ControllerRevision;
 use serde_json::Value;
 
@@ -42,7 +40,7 @@ impl Definition for ControllerRevisions {
         validation::immutable(errors, &Path::new("data"), &new.data, &old.data);
     }
 
-    fn cells(object: &ControllerRevision, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &ControllerRevision) -> Vec<Value> {
         let mut owners = object.metadata.owner_references.iter().flatten();
         let controller = owners
             .find(|owner| owner.controller == Some(true))
@@ -54,10 +52,8 @@ impl Definition for ControllerRevisions {
                 }
             });
         vec![
-            object.metadata.name.clone().into(),
             controller.as_deref().unwrap_or("<none>").into(),
             object.revision.into(),
-            age(&object.metadata, now),
         ]
     }
 }

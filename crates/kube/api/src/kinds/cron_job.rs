@@ -122,7 +122,7 @@ impl Definition for CronJobs {
         warnings
     }
 
-    fn cells(object: &CronJob, now: Timestamp) -> Vec<Value> {
+    fn row(object: &CronJob, now: Timestamp) -> Vec<Value> {
         let (spec, status) = (&object.spec, object.status.clone().unwrap_or_default());
         let (names, images) =
             workload::containers(spec.job_template.spec.as_ref().map(|job| &job.template));

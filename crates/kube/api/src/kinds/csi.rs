@@ -1,13 +1,11 @@
 //! The records that CSI drivers keep: CSIDriver, CSINode, CSIStorageCapacity and VolumeAttachment.
 
-use super::duration::age;
 use super::pod::{defaults::set_absent, resources};
 use super::typed::{Definition, spec_and_status};
 use super::{label_selector, persistent_volume, storage};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, VolumeAttachment};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,14 +124,13 @@ impl Definition for Drivers {
         );
     }
 
-    fn cells(object: &CSIDriver, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &CSIDriver) -> Vec<Value> {
         let spec = object.spec.clone();
         let audiences = spec.token_requests.map(|requests| {
             let audiences = requests.into_iter().map(|request| request.audience);
             audiences.collect::<Vec<_>>().join(",")
         });
         vec![
-            object.metadata.name.clone().into(),
             spec.attach_required.into(),
             spec.pod_info_on_mount.into(),
             spec.storage_capacity.into(),
@@ -143,7 +140,6 @@ impl Definition for Drivers {
                 .unwrap_or_default()
                 .join(",")
                 .into(),
-            age(&object.metadata, now),
         ]
     }
 }
@@ -167,11 +163,8 @@ impl Definition for DriverNodes {
         for (index, driver) in object.spec.drivers.iter().enumerate() {
             let path = field.index(index);
             storage::driver_name(&driver.name, &path.child("name"), errors);
-            if driver.node_id.is_empty() {
-                errors.required(&path.child("nodeID"), "");
-            } else if driver.node_id.len() > NODE_ID_BYTES {
-                errors.too_long(&path.child("nodeID"), NODE_ID_BYTES);
-            }
+            errors.require_text(&path.child("nodeID"), &driver.node_id);
+            errors.check_length(&path.child("nodeID"), &driver.node_id, NODE_ID_BYTES);
             if let Some(count) = driver.allocatable.as_ref().and_then(|most| most.count) {
                 validation::non_negative(errors, &path.child("allocatable.count"), count.into());
             }
@@ -200,12 +193,8 @@ impl Definition for DriverNodes {
         }
     }
 
-    fn cells(object: &CSINode, now: Timestamp) -> Vec<Value> {
-        vec![
-            object.metadata.name.clone().into(),
-            object.spec.drivers.len().into(),
-            age(&object.metadata, now),
-        ]
+    fn cells(object: &CSINode) -> Vec<Value> {
+        vec![object.spec.drivers.len().into()]
     }
 }
 
@@ -252,9 +241,8 @@ impl Definition for Capacities {
         );
     }
 
-    fn cells(object: &Self::Object, _: Timestamp) -> Vec<Value> {
+    fn cells(object: &Self::Object) -> Vec<Value> {
         vec![
-            object.metadata.name.clone().into(),
             object.storage_class_name.clone().into(),
             storage::or_unset(object.capacity.as_ref().map(|size| size.0.as_str())),
         ]
@@ -301,13 +289,8 @@ impl Definition for Attachments {
             let (path, Some(error)) = (Path::new(name), error) else {
                 continue;
             };
-            if error
-                .message
-                .as_ref()
-                .is_some_and(|it| it.len() > ERROR_BYTES)
-            {
-                errors.too_long(&path.child("message"), ERROR_BYTES);
-            }
+            let message = error.message.as_deref().unwrap_or("");
+            errors.check_length(&path.child("message"), message, ERROR_BYTES);
             validation::non_negative(
                 errors,
                 &path.child("errorCode"),
@@ -347,10 +330,9 @@ impl Definition for Attachments {
         validation::immutable(errors, &Path::new("spec"), &new.spec, &old.spec);
     }
 
-    fn cells(object: &VolumeAttachment, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &VolumeAttachment) -> Vec<Value> {
         let spec = object.spec.clone();
         vec![
-            object.metadata.name.clone().into(),
             spec.attacher.into(),
             spec.source
                 .persistent_volume_name
@@ -362,7 +344,6 @@ impl Definition for Attachments {
                 .as_ref()
                 .is_some_and(|status| status.attached)
                 .into(),
-            age(&object.metadata, now),
         ]
     }
 }

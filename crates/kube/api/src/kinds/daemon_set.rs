@@ -1,6 +1,5 @@
 //! DaemonSet: one pod on each node.
 
-use super::duration::age;
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
@@ -8,7 +7,6 @@ use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::rollout;
 use crate::validation::{Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetUpdateStrategy};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::Value;
@@ -135,12 +133,11 @@ impl Definition for DaemonSets {
         }
     }
 
-    fn cells(object: &DaemonSet, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &DaemonSet) -> Vec<Value> {
         let status = object.status.clone().unwrap_or_default();
         let spec = object.spec.as_ref();
         let (names, images) = workload::containers(spec.map(|spec| &spec.template));
         vec![
-            object.metadata.name.clone().into(),
             status.desired_number_scheduled.into(),
             status.current_number_scheduled.into(),
             status.number_ready.into(),
@@ -149,7 +146,6 @@ impl Definition for DaemonSets {
             workload::shown(
                 spec.and_then(|spec| spec.template.spec.as_ref()?.node_selector.as_ref()),
             ),
-            age(&object.metadata, now),
             names.into(),
             images.into(),
             spec.map(|spec| label_selector::shown(&spec.selector))

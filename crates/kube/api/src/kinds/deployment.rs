@@ -1,6 +1,5 @@
 //! Deployment: a set of like pods that is changed step by step.
 
-use super::duration::age;
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
@@ -8,7 +7,6 @@ use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::rollout;
 use crate::validation::{self, Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{
     Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment,
 };
@@ -49,9 +47,7 @@ impl Definition for Deployments {
         spec.revision_history_limit.get_or_insert(10);
         spec.progress_deadline_seconds.get_or_insert(600);
         let strategy = spec.strategy.get_or_insert_default();
-        if strategy.type_.as_deref().unwrap_or("").is_empty() {
-            strategy.type_ = Some("RollingUpdate".to_owned());
-        }
+        pod::defaults::set(&mut strategy.type_, "RollingUpdate");
         if strategy.type_.as_deref() == Some("RollingUpdate") {
             let rolling = strategy.rolling_update.get_or_insert_default();
             let quarter = || IntOrString::String("25%".to_owned());
@@ -84,7 +80,8 @@ impl Definition for Deployments {
         let path = Path::new("spec");
         let field = path.child("replicas");
         validation::non_negative(errors, &field, spec.replicas.unwrap_or(0).into());
-        workload::selector_and_template(&spec.selector, Some(&spec.template), "deployment", errors);
+        workload::selector(&spec.selector, "deployment", errors);
+        workload::lasting_template(&spec.selector, Some(&spec.template), "ReplicaSet", errors);
         if let Some(strategy) = &spec.strategy {
             self::strategy(strategy, &path.child("strategy"), errors);
         }
@@ -138,17 +135,15 @@ impl Definition for Deployments {
         }
     }
 
-    fn cells(object: &Deployment, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Deployment) -> Vec<Value> {
         let status = object.status.clone().unwrap_or_default();
         let spec = object.spec.as_ref();
         let desired = spec.and_then(|spec| spec.replicas).unwrap_or(0);
         let (names, images) = workload::containers(spec.map(|spec| &spec.template));
         vec![
-            object.metadata.name.clone().into(),
             format!("{}/{desired}", status.ready_replicas.unwrap_or(0)).into(),
             status.updated_replicas.unwrap_or(0).into(),
             status.available_replicas.unwrap_or(0).into(),
-            age(&object.metadata, now),
             names.into(),
             images.into(),
             spec.map(|spec| label_selector::shown(&spec.selector))

@@ -1,12 +1,10 @@
 //! PodDisruptionBudget: how many pods evictions must leave.
 
-use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use super::{conditions, label_selector, workload};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::Value;
@@ -100,7 +98,7 @@ impl Definition for DisruptionBudgets {
         }
     }
 
-    fn cells(object: &PodDisruptionBudget, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &PodDisruptionBudget) -> Vec<Value> {
         let spec = object.spec.clone().unwrap_or_default();
         let shown = |value: Option<IntOrString>| match value {
             Some(IntOrString::Int(count)) => count.to_string().into(),
@@ -112,11 +110,9 @@ impl Definition for DisruptionBudgets {
             .as_ref()
             .and_then(|status| status.disruptions_allowed);
         vec![
-            object.metadata.name.clone().into(),
             shown(spec.min_available),
             shown(spec.max_unavailable),
             allowed.unwrap_or(0).into(),
-            age(&object.metadata, now),
         ]
     }
 }

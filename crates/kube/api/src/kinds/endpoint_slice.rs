@@ -1,12 +1,10 @@
 //! EndpointSlice: some of the addresses behind a service.
 
-use super::duration::age;
 use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, EndpointPort, EndpointSlice};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -87,7 +85,7 @@ impl Definition for EndpointSlices {
         );
     }
 
-    fn cells(object: &EndpointSlice, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &EndpointSlice) -> Vec<Value> {
         let ports =
             object
                 .ports
@@ -104,11 +102,9 @@ impl Definition for EndpointSlices {
             .flatten()
             .flat_map(|endpoint| endpoint.addresses.iter().cloned());
         vec![
-            object.metadata.name.clone().into(),
             object.address_type.clone().into(),
             shown(ports.collect()).into(),
             shown(addresses.collect()).into(),
-            age(&object.metadata, now),
         ]
     }
 }
@@ -142,12 +138,8 @@ fn endpoint(endpoint: &Endpoint, family: &str, path: &Path<'_>, errors: &mut Err
     for (index, address) in endpoint.addresses.iter().enumerate() {
         self::address(address, family, &field, &field.index(index), errors);
     }
-    if let Some(name) = &endpoint.node_name {
-        errors.check_format(&path.child("nodeName"), name, format::dns_subdomain);
-    }
-    if let Some(name) = &endpoint.hostname {
-        errors.check_format(&path.child("hostname"), name, format::dns_label);
-    }
+    errors.check_member(path, "nodeName", &endpoint.node_name, format::dns_subdomain);
+    errors.check_member(path, "hostname", &endpoint.hostname, format::dns_label);
     if let Some(hints) = &endpoint.hints {
         self::hints(hints, &path.child("hints"), errors);
     }

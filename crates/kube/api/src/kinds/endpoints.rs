@@ -1,11 +1,9 @@
 //! Endpoints: the addresses behind a service, in their older form.
 
-use super::duration::age;
 use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints};
 use serde_json::Value;
 
@@ -42,9 +40,7 @@ impl Definition for EndpointsKind {
             .flatten()
             .flat_map(|subset| subset.ports.iter_mut().flatten())
         {
-            if port.protocol.as_deref().unwrap_or("").is_empty() {
-                port.protocol = Some("TCP".to_owned());
-            }
+            super::pod::defaults::set(&mut port.protocol, "TCP");
         }
     }
 
@@ -58,12 +54,8 @@ impl Definition for EndpointsKind {
         }
     }
 
-    fn cells(object: &Endpoints, now: Timestamp) -> Vec<Value> {
-        vec![
-            object.metadata.name.clone().into(),
-            shown(object.subsets.as_deref().unwrap_or_default()).into(),
-            age(&object.metadata, now),
-        ]
+    fn cells(object: &Endpoints) -> Vec<Value> {
+        vec![shown(object.subsets.as_deref().unwrap_or_default()).into()]
     }
 }
 
@@ -100,9 +92,7 @@ fn address(address: &EndpointAddress, path: &Path<'_>, errors: &mut Errors) {
     if let Some(name) = address.hostname.as_deref().filter(|name| !name.is_empty()) {
         errors.check_format(&path.child("hostname"), name, format::dns_label);
     }
-    if let Some(name) = &address.node_name {
-        errors.check_format(&path.child("nodeName"), name, format::dns_subdomain);
-    }
+    errors.check_member(path, "nodeName", &address.node_name, format::dns_subdomain);
 }
 
 fn port(port: &EndpointPort, named: bool, path: &Path<'_>, errors: &mut Errors) {

@@ -11,8 +11,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use serde_json::Value;
 
 /// Most bytes of the instance that reports, the action and the reason, and of the message.
-pub(super) const WORD_BYTES: usize = 128;
-pub(super) const NOTE_BYTES: usize = 1024;
+const WORD_BYTES: usize = 128;
+const NOTE_BYTES: usize = 1024;
 
 pub(super) struct Events;
 
@@ -68,33 +68,16 @@ impl Definition for Events {
     fn validate(object: &Event, errors: &mut Errors) {
         let involved = object.involved_object.namespace.as_deref().unwrap_or("");
         let own = object.metadata.namespace.as_deref().unwrap_or("");
-        if !fits_namespace(involved, own, object.event_time.as_ref()) {
-            let path = Path::new("involvedObject");
-            let field = path.child("namespace");
-            let detail = "does not match event.namespace";
-            errors.invalid(&field, involved, detail);
-        }
+        namespace(involved, own, object.event_time.as_ref(), errors);
         if object.event_time.is_none() {
             return;
         }
-        let controller = object.reporting_component.as_deref().unwrap_or("");
-        let field = Path::new("reportingComponent");
-        errors.require_text(&field, controller);
-        errors.check_format(&field, controller, format::qualified_name);
-        for (name, text) in [
-            ("reportingInstance", &object.reporting_instance),
-            ("action", &object.action),
-            ("reason", &object.reason),
-        ] {
-            let text = text.as_deref().unwrap_or("");
-            errors.require_text(&Path::new(name), text);
-            length(text, name, WORD_BYTES, errors);
-        }
-        let message = object.message.as_deref().unwrap_or("");
-        length(message, "message", NOTE_BYTES, errors);
+        let controller = ("reportingComponent", &object.reporting_component);
+        let words = [&object.reporting_instance, &object.action, &object.reason];
+        report(controller, words, object.message.as_deref(), errors);
     }
 
-    fn cells(object: &Event, now: Timestamp) -> Vec<Value> {
+    fn row(object: &Event, now: Timestamp) -> Vec<Value> {
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
         let involved = &object.involved_object;
         let kind = text(&involved.kind).to_lowercase();
@@ -130,15 +113,37 @@ impl Definition for Events {
 }
 
 /// Events about what lives in no namespace are kept in the default one.
-pub(super) fn fits_namespace(involved: &str, own: &str, time: Option<&MicroTime>) -> bool {
-    match time {
+pub(super) fn namespace(involved: &str, own: &str, time: Option<&MicroTime>, errors: &mut Errors) {
+    let fits = match time {
         None => involved == own || (involved.is_empty() && own == "default"),
         Some(_) => !involved.is_empty() || matches!(own, "default" | "kube-system"),
+    };
+    if !fits {
+        let field = Path::new("involvedObject.namespace");
+        errors.invalid(&field, involved, "does not match event.namespace");
     }
 }
 
+/// Checks what an event with a time must tell. Each form has its own field for the controller.
+pub(super) fn report(
+    (field, controller): (&str, &Option<String>),
+    words: [&Option<String>; 3],
+    message: Option<&str>,
+    errors: &mut Errors,
+) {
+    let (field, controller) = (Path::new(field), controller.as_deref().unwrap_or(""));
+    errors.require_text(&field, controller);
+    errors.check_format(&field, controller, format::qualified_name);
+    for (name, text) in ["reportingInstance", "action", "reason"].iter().zip(words) {
+        let text = text.as_deref().unwrap_or("");
+        errors.require_text(&Path::new(name), text);
+        length(text, name, WORD_BYTES, errors);
+    }
+    length(message.unwrap_or(""), "message", NOTE_BYTES, errors);
+}
+
 /// Kubernetes counts bytes here, and says characters.
-pub(super) fn length(text: &str, name: &str, most: usize, errors: &mut Errors) {
+fn length(text: &str, name: &str, most: usize, errors: &mut Errors) {
     if text.len() > most {
         let detail = format!("can have at most {most} characters");
         errors.invalid(&Path::new(name), "", detail);

@@ -2,11 +2,11 @@
 //! Only some names of fields differ, and what is asked of new ones.
 
 use super::conditions::ZERO_TIME_SECONDS;
-use super::event::{self, Events, NOTE_BYTES, WORD_BYTES, length};
+use super::event::{self, Events};
 use super::typed::{Definition, selectable};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor, Form, Part};
-use crate::validation::{self, Errors, Path, format};
+use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1 as core;
 use k8s_openapi::api::events::v1::Event;
@@ -110,36 +110,14 @@ impl Definition for EventsV1 {
             .and_then(|regarding| regarding.namespace.as_deref())
             .unwrap_or("");
         let own = object.metadata.namespace.as_deref().unwrap_or("");
-        if !event::fits_namespace(regarding, own, object.event_time.as_ref()) {
-            errors.invalid(
-                &Path::new("involvedObject").child("namespace"),
-                regarding,
-                "does not match event.namespace",
-            );
-        }
+        event::namespace(regarding, own, object.event_time.as_ref(), errors);
         // An event that was written through the core group need not have the rest.
         if object.event_time.is_none() {
             return;
         }
-        let controller = object.reporting_controller.as_deref().unwrap_or("");
-        let path = Path::new("reportingController");
-        errors.require_text(&path, controller);
-        errors.check_format(&path, controller, format::qualified_name);
-        for (name, text) in [
-            ("reportingInstance", &object.reporting_instance),
-            ("action", &object.action),
-            ("reason", &object.reason),
-        ] {
-            let text = text.as_deref().unwrap_or("");
-            errors.require_text(&Path::new(name), text);
-            length(text, name, WORD_BYTES, errors);
-        }
-        length(
-            object.note.as_deref().unwrap_or(""),
-            "message",
-            NOTE_BYTES,
-            errors,
-        );
+        let controller = ("reportingController", &object.reporting_controller);
+        let words = [&object.reporting_instance, &object.action, &object.reason];
+        event::report(controller, words, object.note.as_deref(), errors);
     }
 
     fn validate_create(object: &Event, errors: &mut Errors) {
@@ -208,10 +186,10 @@ impl Definition for EventsV1 {
         }
     }
 
-    fn cells(object: &Event, now: Timestamp) -> Vec<Value> {
+    fn row(object: &Event, now: Timestamp) -> Vec<Value> {
         let stored = serde_json::to_value(object).map(store);
         let stored = stored.and_then(serde_json::from_value::<core::Event>);
-        stored.map_or_else(|_| Vec::new(), |event| Events::cells(&event, now))
+        stored.map_or_else(|_| Vec::new(), |event| Events::row(&event, now))
     }
 }
 

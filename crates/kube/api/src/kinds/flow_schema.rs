@@ -1,12 +1,10 @@
 //! FlowSchema: which requests belong to which priority level.
 
-use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, BuiltIn, CATCH_ALL, EXEMPT};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
 use crate::validation::{Errors, FieldError, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::flowcontrol::v1::{
     FlowSchema, FlowSchemaSpec, NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule,
     Subject,
@@ -84,7 +82,7 @@ impl Definition for FlowSchemas {
         conditions(all.map(|it| it.type_.as_deref()), errors);
     }
 
-    fn cells(object: &FlowSchema, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &FlowSchema) -> Vec<Value> {
         let spec = object.spec.clone().unwrap_or_default();
         let mut all = object
             .status
@@ -92,12 +90,10 @@ impl Definition for FlowSchemas {
             .flat_map(|status| status.conditions.iter().flatten());
         let dangling = all.find(|it| it.type_.as_deref() == Some("Dangling"));
         vec![
-            object.metadata.name.clone().into(),
             spec.priority_level_configuration.name.into(),
             spec.matching_precedence.into(),
             spec.distinguisher_method
                 .map_or("<none>".into(), |method| method.type_.into()),
-            age(&object.metadata, now),
             dangling
                 .and_then(|it| it.status.as_deref())
                 .unwrap_or("?")

@@ -1,11 +1,9 @@
 //! Ingress: which HTTP requests from outside go to which service.
 
-use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Subresource};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::{HTTPIngressPath, Ingress, IngressBackend, IngressRule};
 use serde_json::Value;
 use std::net::IpAddr;
@@ -67,9 +65,7 @@ impl Definition for Ingresses {
             for (index, name) in tls.hosts.iter().flatten().enumerate() {
                 host(name, &path.child("hosts").index(index), errors);
             }
-            if let Some(name) = &tls.secret_name {
-                errors.check_format(&path.child("secretName"), name, format::dns_subdomain);
-            }
+            errors.check_member(&path, "secretName", &tls.secret_name, format::dns_subdomain);
         }
         if let Some(name) = &spec.ingress_class_name {
             errors.check_format(&path.child("ingressClassName"), name, format::dns_subdomain);
@@ -87,9 +83,7 @@ impl Definition for Ingresses {
             .enumerate()
         {
             let path = field.index(index);
-            if let Some(ip) = &point.ip {
-                errors.check_format(&path.child("ip"), ip, format::ip_address);
-            }
+            errors.check_member(&path, "ip", &point.ip, format::ip_address);
             if let Some(name) = &point.hostname {
                 let mut problems = format::dns_subdomain(name);
                 if name.parse::<IpAddr>().is_ok() {
@@ -122,7 +116,7 @@ impl Definition for Ingresses {
         }
     }
 
-    fn cells(object: &Ingress, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Ingress) -> Vec<Value> {
         let spec = object.spec.clone().unwrap_or_default();
         let hosts: Vec<String> = spec
             .rules
@@ -132,8 +126,7 @@ impl Definition for Ingresses {
             .collect();
         let hosts = match hosts.len() {
             0 => "*".into(),
-            1..=3 => hosts.join(","),
-            count => format!("{} + {} more...", hosts[..3].join(","), count - 3),
+            _ => super::endpoints::abridged(&hosts),
         };
         let served = object
             .status
@@ -145,7 +138,6 @@ impl Definition for Ingresses {
             .filter_map(|at| at.ip.or(at.hostname))
             .collect();
         vec![
-            object.metadata.name.clone().into(),
             spec.ingress_class_name
                 .as_deref()
                 .unwrap_or("<none>")
@@ -153,7 +145,6 @@ impl Definition for Ingresses {
             hosts.into(),
             addresses.join(",").into(),
             spec.tls.map_or("80", |_| "80, 443").into(),
-            age(&object.metadata, now),
         ]
     }
 }
@@ -231,10 +222,7 @@ fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
         }
     };
     let field = path.child("service.name");
-    match service.name.as_str() {
-        "" => errors.required(&field, ""),
-        name => errors.check_format(&field, name, format::dns_label),
-    }
+    errors.require_format(&field, &service.name, format::dns_label);
     let port = service.port.clone().unwrap_or_default();
     match (port.name, port.number) {
         (Some(name), None) => {

@@ -1,12 +1,10 @@
 //! IngressClass: which controller serves an Ingress.
 
-use super::duration::age;
 use super::ingress;
 use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::IngressClass;
 use serde_json::Value;
 
@@ -83,17 +81,15 @@ impl Definition for IngressClasses {
         validation::immutable(errors, &Path::new("spec.controller"), &new, &old);
     }
 
-    fn cells(object: &IngressClass, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &IngressClass) -> Vec<Value> {
         let spec = object.spec.clone().unwrap_or_default();
         let parameters = spec.parameters.map(|found| {
             let group = found.api_group.map(|group| format!(".{group}"));
             format!("{}{}/{}", found.kind, group.unwrap_or_default(), found.name)
         });
         vec![
-            object.metadata.name.clone().into(),
             spec.controller.into(),
             parameters.as_deref().unwrap_or("<none>").into(),
-            age(&object.metadata, now),
         ]
     }
 }

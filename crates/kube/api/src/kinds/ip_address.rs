@@ -4,7 +4,6 @@ use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::{IPAddress, ParentReference};
 use serde_json::Value;
 use std::net::IpAddr;
@@ -65,7 +64,7 @@ impl Definition for IpAddresses {
         );
     }
 
-    fn cells(object: &IPAddress, _: Timestamp) -> Vec<Value> {
+    fn cells(object: &IPAddress) -> Vec<Value> {
         let parent = parent(object).cloned().unwrap_or_default();
         let part = |separator: char, text: Option<String>| {
             let text = text.filter(|text| !text.is_empty());
@@ -74,7 +73,7 @@ impl Definition for IpAddresses {
         };
         let (group, namespace) = (part('.', parent.group), part('/', parent.namespace));
         let shown = format!("{}{group}{namespace}/{}", parent.resource, parent.name);
-        vec![object.metadata.name.clone().into(), shown.into()]
+        vec![shown.into()]
     }
 }
 

@@ -155,7 +155,7 @@ impl Definition for Jobs {
         }
     }
 
-    fn cells(object: &Job, now: Timestamp) -> Vec<Value> {
+    fn row(object: &Job, now: Timestamp) -> Vec<Value> {
         let spec = object.spec.clone().unwrap_or_default();
         let status = object.status.clone().unwrap_or_default();
         let state = match batch::finished(&status) {

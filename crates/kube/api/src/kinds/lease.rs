@@ -1,11 +1,9 @@
 //! Lease: who holds a role, and until when.
 
-use super::duration::age;
 use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
 use serde_json::Value;
 
@@ -64,17 +62,13 @@ impl Definition for Leases {
         }
     }
 
-    fn cells(object: &Lease, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Lease) -> Vec<Value> {
         let holder = object
             .spec
             .as_ref()
             .and_then(|spec| spec.holder_identity.clone())
             .unwrap_or_default();
-        vec![
-            object.metadata.name.clone().into(),
-            holder.into(),
-            age(&object.metadata, now),
-        ]
+        vec![holder.into()]
     }
 }
 

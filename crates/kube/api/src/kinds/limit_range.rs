@@ -6,7 +6,6 @@ use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::quantity::Quantity;
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{LimitRange, LimitRangeItem};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -58,11 +57,8 @@ impl Definition for LimitRanges {
         }
     }
 
-    fn cells(object: &LimitRange, _now: Timestamp) -> Vec<Value> {
-        vec![
-            object.metadata.name.clone().into(),
-            serde_json::json!(object.metadata.creation_timestamp),
-        ]
+    fn cells(object: &LimitRange) -> Vec<Value> {
+        vec![serde_json::json!(object.metadata.creation_timestamp)]
     }
 }
 

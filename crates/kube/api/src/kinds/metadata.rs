@@ -1,5 +1,6 @@
 //! The rules for `metadata`, which are the same for every kind (apimachinery's `api/validation`).
 
+use super::typed::immutable_fields;
 use crate::deletion::{FOREGROUND, ORPHAN};
 use crate::internal::checks::Checks as _;
 use crate::kind::Scope;
@@ -89,12 +90,7 @@ pub(super) fn validate(
         Some(text) => errors.check_format(&path.child("name"), text, name),
     }
     namespace(metadata, scope, &path, errors);
-    if let Some(labels) = &metadata.labels {
-        self::labels(labels, &path.child("labels"), errors);
-    }
-    if let Some(annotations) = &metadata.annotations {
-        self::annotations(annotations, &path.child("annotations"), errors);
-    }
+    labels_and_annotations(metadata, &path, errors);
     if let Some(owners) = &metadata.owner_references {
         owner_references(owners, &path.child("ownerReferences"), errors);
     }
@@ -121,11 +117,7 @@ pub(super) fn labels(labels: &BTreeMap<String, String>, field: &Path<'_>, errors
 }
 
 /// Keys are qualified names in any case; values are free, but all together are limited.
-pub(super) fn annotations(
-    annotations: &BTreeMap<String, String>,
-    field: &Path<'_>,
-    errors: &mut Errors,
-) {
+fn annotations(annotations: &BTreeMap<String, String>, field: &Path<'_>, errors: &mut Errors) {
     let mut bytes = 0;
     for (key, value) in annotations {
         errors.check_format(field, key, name_in_any_case);
@@ -136,14 +128,18 @@ pub(super) fn annotations(
     }
 }
 
-/// A template of claims has labels and annotations, and nothing else.
-pub(super) fn of_claim_template(metadata: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn labels_and_annotations(metadata: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
     if let Some(given) = &metadata.labels {
         labels(given, &path.child("labels"), errors);
     }
     if let Some(given) = &metadata.annotations {
         annotations(given, &path.child("annotations"), errors);
     }
+}
+
+/// A template of claims has labels and annotations, and nothing else.
+pub(super) fn of_claim_template(metadata: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
+    labels_and_annotations(metadata, path, errors);
     let all = serde_json::to_value(metadata).unwrap_or_default();
     for name in all.as_object().into_iter().flat_map(|all| all.keys()) {
         let name = match name.as_str() {
@@ -259,30 +255,12 @@ pub(super) fn validate_update(new: &ObjectMeta, old: &ObjectMeta, errors: &mut E
             );
         }
     }
-    validation::immutable(errors, &path.child("name"), &new.name, &old.name);
-    validation::immutable(
-        errors,
-        &path.child("namespace"),
-        &new.namespace,
-        &old.namespace,
-    );
-    validation::immutable(errors, &path.child("uid"), &new.uid, &old.uid);
-    validation::immutable(
-        errors,
-        &path.child("creationTimestamp"),
-        &new.creation_timestamp,
-        &old.creation_timestamp,
-    );
-    validation::immutable(
-        errors,
-        &path.child("deletionTimestamp"),
-        &new.deletion_timestamp,
-        &old.deletion_timestamp,
-    );
-    validation::immutable(
-        errors,
-        &path.child("deletionGracePeriodSeconds"),
-        &new.deletion_grace_period_seconds,
-        &old.deletion_grace_period_seconds,
+    immutable_fields!(new, old, errors;
+        "metadata.name" => name,
+        "metadata.namespace" => namespace,
+        "metadata.uid" => uid,
+        "metadata.creationTimestamp" => creation_timestamp,
+        "metadata.deletionTimestamp" => deletion_timestamp,
+        "metadata.deletionGracePeriodSeconds" => deletion_grace_period_seconds,
     );
 }

@@ -1,12 +1,10 @@
 //! Namespace: a set of names.
 
-use super::duration::age;
 use super::metadata;
 use super::typed::{Definition, selectable};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource, Verb};
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -111,16 +109,12 @@ impl Definition for Namespaces {
         "status.phase" => "/status/phase",
     }
 
-    fn cells(object: &Namespace, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Namespace) -> Vec<Value> {
         let phase = object
             .status
             .as_ref()
             .and_then(|status| status.phase.clone());
-        vec![
-            object.metadata.name.clone().into(),
-            phase.unwrap_or_default().into(),
-            age(&object.metadata, now),
-        ]
+        vec![phase.unwrap_or_default().into()]
     }
 }
 

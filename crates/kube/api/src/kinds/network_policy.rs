@@ -1,13 +1,11 @@
 //! NetworkPolicy: which connections pods may take and make.
 
-use super::duration::age;
 use super::typed::Definition;
 use super::{label_selector, workload};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor};
 use crate::validation::{self, Errors, Path, format};
 use ipnet::IpNet;
-use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::{
     IPBlock, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort,
 };
@@ -97,16 +95,12 @@ impl Definition for NetworkPolicies {
         }
     }
 
-    fn cells(object: &NetworkPolicy, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &NetworkPolicy) -> Vec<Value> {
         let selector = object
             .spec
             .as_ref()
             .and_then(|spec| spec.pod_selector.as_ref());
-        vec![
-            object.metadata.name.clone().into(),
-            selector.map(label_selector::shown).into(),
-            age(&object.metadata, now),
-        ]
+        vec![selector.map(label_selector::shown).into()]
     }
 }
 
@@ -118,10 +112,8 @@ fn port(port: &NetworkPolicyPort, path: &Path<'_>, errors: &mut Errors) {
         errors,
     );
     let (first, last) = (path.child("port"), path.child("endPort"));
-    match &port.port {
-        Some(IntOrString::Int(number)) => errors.check_port(&first, *number),
-        Some(IntOrString::String(name)) => errors.check_format(&first, name, format::port_name),
-        None => {}
+    if let Some(port) = &port.port {
+        super::pod::probes::port(port, &first, errors);
     }
     match (&port.port, port.end_port) {
         (_, None) => {}

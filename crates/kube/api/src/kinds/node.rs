@@ -1,13 +1,11 @@
 //! Node: a machine that runs pods.
 
-use super::duration::age;
 use super::pod::resources;
 use super::typed::{Definition, selectable};
 use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeSpec, NodeStatus, Taint};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -126,7 +124,7 @@ impl Definition for Nodes {
         }
     }
 
-    fn cells(object: &Node, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Node) -> Vec<Value> {
         let empty_spec = NodeSpec::default();
         let empty_status = NodeStatus::default();
         let status = object.status.as_ref().unwrap_or(&empty_status);
@@ -139,10 +137,8 @@ impl Definition for Nodes {
             }
         };
         vec![
-            object.metadata.name.clone().into(),
             condition(object.spec.as_ref().unwrap_or(&empty_spec), status).into(),
             roles(object).into(),
-            age(&object.metadata, now),
             info.kubelet_version.clone().into(),
             address(status, "InternalIP").into(),
             address(status, "ExternalIP").into(),

@@ -1,6 +1,5 @@
 //! PersistentVolume: a piece of storage that outlives pods.
 
-use super::duration::age;
 use super::pod::{
     defaults::{set, set_absent},
     placement, resources, volumes,
@@ -13,7 +12,6 @@ use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, Path, format};
 use crate::volume;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
     PersistentVolume, PersistentVolumeSpec as Spec, PersistentVolumeStatus, SecretReference,
 };
@@ -210,7 +208,7 @@ impl Definition for PersistentVolumes {
         }
     }
 
-    fn cells(object: &PersistentVolume, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &PersistentVolume) -> Vec<Value> {
         let spec = object.spec.clone().unwrap_or_default();
         let status = object.status.clone().unwrap_or_default();
         let claim = spec.claim_ref.map(|claim| {
@@ -219,7 +217,6 @@ impl Definition for PersistentVolumes {
                 .join("/")
         });
         vec![
-            object.metadata.name.clone().into(),
             volume::capacity(object).to_string().into(),
             storage::modes_cell(spec.access_modes.as_deref()),
             spec.persistent_volume_reclaim_policy.into(),
@@ -228,7 +225,6 @@ impl Definition for PersistentVolumes {
             volume::class_of_volume(object).into(),
             storage::or_unset(spec.volume_attributes_class_name.as_deref()),
             status.reason.unwrap_or_default().into(),
-            age(&object.metadata, now),
             storage::or_unset(spec.volume_mode.as_deref()),
         ]
     }
@@ -238,7 +234,7 @@ impl Definition for PersistentVolumes {
 pub(super) fn validate_inline(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     let policy = spec.persistent_volume_reclaim_policy.as_deref();
     let mode = spec.volume_mode.as_deref();
-    for (name, is_set) in [
+    let fields = [
         ("claimRef", spec.claim_ref.is_some()),
         ("capacity", spec.capacity.is_some()),
         (
@@ -248,12 +244,9 @@ pub(super) fn validate_inline(spec: &Spec, path: &Path<'_>, errors: &mut Errors)
         ("nodeAffinity", spec.node_affinity.is_some()),
         ("storageClassName", spec.storage_class_name.is_some()),
         ("volumeMode", mode.is_some_and(|it| it != "Filesystem")),
-    ] {
-        if is_set {
-            let detail = "leave it out of an inline volume";
-            errors.forbidden(&path.child(name), detail);
-        }
-    }
+    ];
+    let detail = "leave it out of an inline volume";
+    errors.forbid_set(path, &fields, detail);
     if spec.csi.is_none() {
         errors.required(&path.child("csi"), "");
     }

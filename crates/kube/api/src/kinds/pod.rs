@@ -19,7 +19,7 @@ mod env;
 mod ephemeral;
 mod label_keys;
 pub(super) mod placement;
-mod probes;
+pub(super) mod probes;
 mod projected;
 pub(super) mod reported;
 mod resize;
@@ -216,7 +216,7 @@ impl Definition for Pods {
         "status.nominatedNodeName" => "/status/nominatedNodeName",
     }
 
-    fn cells(object: &Pod, now: Timestamp) -> Vec<Value> {
+    fn row(object: &Pod, now: Timestamp) -> Vec<Value> {
         table::cells(object, now)
     }
 }

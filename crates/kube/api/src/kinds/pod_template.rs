@@ -4,7 +4,6 @@ use super::typed::Definition;
 use super::{pod, workload};
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PodTemplate;
 use serde_json::Value;
 
@@ -50,11 +49,10 @@ impl Definition for PodTemplates {
         }
     }
 
-    fn cells(object: &PodTemplate, _now: Timestamp) -> Vec<Value> {
+    fn cells(object: &PodTemplate) -> Vec<Value> {
         let template = object.template.as_ref();
         let (names, images) = workload::containers(template);
         vec![
-            object.metadata.name.clone().into(),
             names.into(),
             images.into(),
             workload::shown(template.and_then(workload::labels)),

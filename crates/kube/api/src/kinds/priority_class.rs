@@ -1,12 +1,10 @@
 //! PriorityClass: which pods are placed first, and which give way.
 
-use super::duration::age;
 use super::typed::Definition;
 use crate::admission::{PREEMPTION, PRIORITIES};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
 use crate::validation::{self, Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::scheduling::v1::PriorityClass;
 use serde_json::Value;
 
@@ -75,12 +73,10 @@ impl Definition for PriorityClasses {
         );
     }
 
-    fn cells(object: &PriorityClass, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &PriorityClass) -> Vec<Value> {
         vec![
-            object.metadata.name.clone().into(),
             object.value.into(),
             object.global_default.unwrap_or(false).into(),
-            age(&object.metadata, now),
             object.preemption_policy.clone().into(),
         ]
     }

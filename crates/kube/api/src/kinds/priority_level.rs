@@ -1,13 +1,11 @@
 //! PriorityLevelConfiguration: a share of a server, and how many requests may wait for it.
 
-use super::duration::age;
 use super::flow_schema::{BEHAVIOUR, conditions, fixed, instead_of_zero};
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, CATCH_ALL, EXEMPT};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
 use crate::validation::{Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::flowcontrol::v1::{
     LimitedPriorityLevelConfiguration as Limited, PriorityLevelConfiguration as Level,
     PriorityLevelConfigurationSpec as Spec, QueuingConfiguration as Queuing,
@@ -125,19 +123,17 @@ impl Definition for PriorityLevels {
             .collect()
     }
 
-    fn cells(object: &Level, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Level) -> Vec<Value> {
         let spec = object.spec.clone().unwrap_or_default();
         let limited = spec.limited.unwrap_or_default();
         let queuing = queuing(&limited).cloned().unwrap_or_default();
         let shown = |number: Option<i32>| number.map_or(Value::from("<none>"), Value::from);
         vec![
-            object.metadata.name.clone().into(),
             spec.type_.into(),
             shown(limited.nominal_concurrency_shares),
             shown(queuing.queues),
             shown(queuing.hand_size),
             shown(queuing.queue_length_limit),
-            age(&object.metadata, now),
         ]
     }
 }

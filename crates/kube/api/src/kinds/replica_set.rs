@@ -1,12 +1,10 @@
 //! ReplicaSet: a number of like pods.
 
-use super::duration::age;
 use super::typed::{Definition, selectable, spec_and_status};
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use serde_json::Value;
 
@@ -56,13 +54,9 @@ impl Definition for ReplicaSets {
         validation::non_negative(errors, &path.child("replicas"), replicas.into());
         let ready = spec.min_ready_seconds.unwrap_or(0);
         validation::non_negative(errors, &path.child("minReadySeconds"), ready.into());
-        workload::selector_and_template(
-            &spec.selector,
-            spec.template.as_ref(),
-            // Kubernetes says so of ReplicaSets too.
-            "deployment",
-            errors,
-        );
+        // Kubernetes says so of ReplicaSets too.
+        workload::selector(&spec.selector, "deployment", errors);
+        workload::lasting_template(&spec.selector, spec.template.as_ref(), "ReplicaSet", errors);
     }
 
     fn validate_status(object: &ReplicaSet, errors: &mut Errors) {
@@ -93,16 +87,14 @@ impl Definition for ReplicaSets {
         }
     }
 
-    fn cells(object: &ReplicaSet, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &ReplicaSet) -> Vec<Value> {
         let status = object.status.clone().unwrap_or_default();
         let spec = object.spec.as_ref();
         let (names, images) = workload::containers(spec.and_then(|spec| spec.template.as_ref()));
         vec![
-            object.metadata.name.clone().into(),
             spec.and_then(|spec| spec.replicas).unwrap_or(0).into(),
             status.replicas.into(),
             status.ready_replicas.unwrap_or(0).into(),
-            age(&object.metadata, now),
             names.into(),
             images.into(),
             spec.map(|spec| label_selector::shown(&spec.selector))

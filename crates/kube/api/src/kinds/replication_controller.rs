@@ -1,13 +1,11 @@
 //! ReplicationController: the ReplicaSet's predecessor. Its selector is a map, and may change.
 
-use super::duration::age;
 use super::typed::{Definition, selectable, spec_and_status};
 use super::without_effect::Patterns;
 use super::{pod, replica_set, workload};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor, Subresource};
 use crate::validation::{Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ReplicationController;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::Value;
@@ -105,16 +103,14 @@ impl Definition for ReplicationControllers {
         workload::warnings(object.spec.as_ref().and_then(|spec| spec.template.as_ref()))
     }
 
-    fn cells(object: &ReplicationController, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &ReplicationController) -> Vec<Value> {
         let status = object.status.clone().unwrap_or_default();
         let spec = object.spec.as_ref();
         let (names, images) = workload::containers(spec.and_then(|spec| spec.template.as_ref()));
         vec![
-            object.metadata.name.clone().into(),
             spec.and_then(|spec| spec.replicas).unwrap_or(0).into(),
             status.replicas.into(),
             status.ready_replicas.unwrap_or(0).into(),
-            age(&object.metadata, now),
             names.into(),
             images.into(),
             workload::shown(spec.and_then(|spec| spec.selector.as_ref())),

@@ -1,12 +1,10 @@
 //! ResourceQuota: how much a namespace may use.
 
-use super::duration::age;
 use super::pod::resources;
 use super::typed::{Definition, spec_and_status};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, FieldError, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
     ResourceQuota, ResourceQuotaSpec, ScopedResourceSelectorRequirement,
 };
@@ -103,7 +101,7 @@ impl Definition for ResourceQuotas {
         validation::immutable(errors, &Path::new("spec.scopes"), &new, &old);
     }
 
-    fn cells(object: &ResourceQuota, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &ResourceQuota) -> Vec<Value> {
         let status = object.status.clone().unwrap_or_default();
         let used = status.used.unwrap_or_default();
         let lines = status.hard.iter().flatten().map(|(name, hard)| {
@@ -112,12 +110,7 @@ impl Definition for ResourceQuotas {
         });
         let (limits, requests): (Vec<String>, Vec<String>) =
             lines.partition(|line| line.starts_with("limits."));
-        vec![
-            object.metadata.name.clone().into(),
-            requests.join(", ").into(),
-            limits.join(", ").into(),
-            age(&object.metadata, now),
-        ]
+        vec![requests.join(", ").into(), limits.join(", ").into()]
     }
 }
 

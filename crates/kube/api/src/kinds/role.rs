@@ -5,7 +5,6 @@ use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Scope};
 use crate::validation::{Errors, FieldError, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::rbac::v1::{ClusterRole, PolicyRule, Role};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
@@ -43,7 +42,7 @@ impl Definition for Roles {
         rules(object.rules.as_deref(), Scope::Namespaced, errors);
     }
 
-    fn cells(object: &Role, _: Timestamp) -> Vec<Value> {
+    fn cells(object: &Role) -> Vec<Value> {
         cells(&object.metadata)
     }
 }
@@ -86,7 +85,7 @@ impl Definition for ClusterRoles {
         }
     }
 
-    fn cells(object: &ClusterRole, _: Timestamp) -> Vec<Value> {
+    fn cells(object: &ClusterRole) -> Vec<Value> {
         cells(&object.metadata)
     }
 }
@@ -131,5 +130,5 @@ fn cells(metadata: &ObjectMeta) -> Vec<Value> {
         .creation_timestamp
         .as_ref()
         .map(|time| time.0.to_string());
-    vec![metadata.name.clone().into(), created.into()]
+    vec![created.into()]
 }

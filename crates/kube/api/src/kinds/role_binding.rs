@@ -1,12 +1,10 @@
 //! RoleBinding and ClusterRoleBinding: who has a role.
 
-use super::duration::age;
 use super::role::{BEHAVIOUR, ROLE};
 use super::typed::Definition;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Scope};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::rbac::v1::{ClusterRoleBinding, RoleBinding, RoleRef, Subject};
 use serde_json::Value;
 
@@ -70,12 +68,10 @@ macro_rules! binding {
                 validation::immutable(errors, &Path::new("roleRef"), &new.role_ref, &old.role_ref);
             }
 
-            fn cells(object: &$object, now: Timestamp) -> Vec<Value> {
+            fn cells(object: &$object) -> Vec<Value> {
                 let subjects = object.subjects.as_deref().unwrap_or_default();
                 vec![
-                    object.metadata.name.clone().into(),
                     format!("{}/{}", object.role_ref.kind, object.role_ref.name).into(),
-                    age(&object.metadata, now),
                     names(subjects, "User"),
                     names(subjects, "Group"),
                     names(subjects, ACCOUNT),
@@ -99,23 +95,15 @@ fn default_group(group: &mut Option<String>, default: Option<&str>) {
     }
 }
 
-fn one_of(value: &str, choices: &[&str], path: &Path<'_>, errors: &mut Errors) -> bool {
-    let known = choices.contains(&value);
-    if !known {
-        errors.not_supported(path, value, choices);
-    }
-    known
-}
-
 fn role(role: &RoleRef, scope: Scope, errors: &mut Errors) {
     let path = Path::new("roleRef");
     let group = role.api_group.as_deref().unwrap_or("");
-    one_of(group, &[ROLE.group], &path.child("apiGroup"), errors);
+    errors.check_choice(&path.child("apiGroup"), group, &[ROLE.group]);
     let kinds: &[&str] = match scope {
         Scope::Cluster => &["ClusterRole"],
         Scope::Namespaced => &["ClusterRole", "Role"],
     };
-    one_of(&role.kind, kinds, &path.child("kind"), errors);
+    errors.check_choice(&path.child("kind"), &role.kind, kinds);
     let field = path.child("name");
     errors.require_text(&field, &role.name);
     errors.check_format(&field, &role.name, format::path_segment);
@@ -128,19 +116,12 @@ fn subject(subject: &Subject, scope: Scope, path: &Path<'_>, errors: &mut Errors
     } else if kind == ACCOUNT {
         errors.check_format(&path.child("name"), name, format::dns_subdomain);
     }
-    if one_of(
-        kind,
-        &[ACCOUNT, "User", "Group"],
-        &path.child("kind"),
-        errors,
-    ) {
+    let kinds = [ACCOUNT, "User", "Group"];
+    errors.check_choice(&path.child("kind"), kind, &kinds);
+    if kinds.contains(&kind.as_str()) {
         let group = subject.api_group.as_deref().unwrap_or("");
-        one_of(
-            group,
-            &[group_of(kind).unwrap_or("")],
-            &path.child("apiGroup"),
-            errors,
-        );
+        let wanted = group_of(kind).unwrap_or("");
+        errors.check_choice(&path.child("apiGroup"), group, &[wanted]);
     }
     if kind == ACCOUNT && scope == Scope::Cluster && subject.namespace.is_none() {
         errors.required(&path.child("namespace"), "");

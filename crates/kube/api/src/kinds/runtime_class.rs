@@ -1,6 +1,5 @@
 //! RuntimeClass: which runtime runs a pod.
 
-use super::duration::age;
 use super::metadata;
 use super::pod::{placement, resources};
 use super::typed::Definition;
@@ -8,7 +7,6 @@ use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::node::v1::RuntimeClass;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -64,11 +62,7 @@ impl Definition for RuntimeClasses {
         validation::immutable(errors, &Path::new("handler"), &new.handler, &old.handler);
     }
 
-    fn cells(object: &RuntimeClass, now: Timestamp) -> Vec<Value> {
-        vec![
-            object.metadata.name.clone().into(),
-            object.handler.clone().into(),
-            age(&object.metadata, now),
-        ]
+    fn cells(object: &RuntimeClass) -> Vec<Value> {
+        vec![object.handler.clone().into()]
     }
 }

@@ -1,13 +1,11 @@
 //! Secret: named bytes that are not shown.
 
 use super::config_map::{DATA_BYTES, SEALED};
-use super::duration::age;
 use super::typed::{Definition, selectable};
 use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use serde::de::IgnoredAny;
@@ -37,9 +35,7 @@ impl Definition for Secrets {
     }
 
     fn default(object: &mut Secret) {
-        if object.type_.as_deref().unwrap_or("").is_empty() {
-            object.type_ = Some("Opaque".to_owned());
-        }
+        super::pod::defaults::set(&mut object.type_, "Opaque");
         // Texts are only a convenience for writing: they are stored, and read, as bytes.
         for (key, text) in object.string_data.take().into_iter().flatten() {
             object
@@ -77,12 +73,10 @@ impl Definition for Secrets {
         }
     }
 
-    fn cells(object: &Secret, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Secret) -> Vec<Value> {
         vec![
-            object.metadata.name.clone().into(),
             object.type_.clone().into(),
             object.data.as_ref().map_or(0, |data| data.len()).into(),
-            age(&object.metadata, now),
         ]
     }
 }

@@ -1,11 +1,9 @@
 //! Service: one name and address for many pods.
 
-use super::duration::age;
 use super::typed::{Definition, selectable};
 use super::without_effect::Patterns;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{Errors, format};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Service, ServiceSpec, ServiceStatus};
 use serde_json::Value;
 
@@ -113,16 +111,14 @@ impl Definition for Services {
         object.spec.as_ref().map_or_else(Vec::new, rules::warnings)
     }
 
-    fn cells(object: &Service, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Service) -> Vec<Value> {
         let empty = ServiceSpec::default();
         let spec = object.spec.as_ref().unwrap_or(&empty);
         vec![
-            object.metadata.name.clone().into(),
             spec.type_.clone().into(),
             table::cluster_ip(spec).into(),
             table::external_ip(spec, object.status.as_ref()).into(),
             table::ports(spec).into(),
-            age(&object.metadata, now),
             table::selector(spec).into(),
         ]
     }

@@ -1,12 +1,9 @@
 //! ServiceAccount: who a pod is.
 
-use super::duration::age;
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use crate::kind::{Behaviour, Descriptor, Subresource, Verb};
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ObjectReference, ServiceAccount};
-use serde_json::Value;
 
 pub(super) struct ServiceAccounts;
 
@@ -40,12 +37,5 @@ impl Definition for ServiceAccounts {
                 ..Default::default()
             };
         }
-    }
-
-    fn cells(object: &ServiceAccount, now: Timestamp) -> Vec<Value> {
-        vec![
-            object.metadata.name.clone().into(),
-            age(&object.metadata, now),
-        ]
     }
 }

@@ -1,11 +1,9 @@
 //! ServiceCIDR: a range from which services get their cluster addresses.
 
-use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use serde_json::Value;
 
@@ -68,12 +66,8 @@ impl Definition for ServiceCidrs {
             .collect()
     }
 
-    fn cells(object: &ServiceCIDR, now: Timestamp) -> Vec<Value> {
-        vec![
-            object.metadata.name.clone().into(),
-            cidrs(object).join(",").into(),
-            age(&object.metadata, now),
-        ]
+    fn cells(object: &ServiceCIDR) -> Vec<Value> {
+        vec![cidrs(object).join(",").into()]
     }
 }
 

@@ -2,7 +2,6 @@
 //!
 //! Unlike Kubernetes, it lets a claim template ask for more storage than before.
 
-use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use super::without_effect::Patterns;
 use super::{pod, volume_claim, workload};
@@ -10,7 +9,6 @@ use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::rollout;
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy};
 use k8s_openapi::api::core::v1::{
     PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, PodTemplateSpec, Volume,
@@ -213,7 +211,7 @@ impl Definition for StatefulSets {
         }
     }
 
-    fn cells(object: &StatefulSet, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &StatefulSet) -> Vec<Value> {
         let ready = object
             .status
             .as_ref()
@@ -223,9 +221,7 @@ impl Definition for StatefulSets {
         let desired = spec.and_then(|spec| spec.replicas).unwrap_or(0);
         let (names, images) = workload::containers(spec.map(|spec| &spec.template));
         vec![
-            object.metadata.name.clone().into(),
             format!("{ready}/{desired}").into(),
-            age(&object.metadata, now),
             names.into(),
             images.into(),
         ]

@@ -3,11 +3,11 @@
 use super::duration::age;
 use super::pod::defaults::{set, set_absent};
 use super::storage;
-use super::typed::Definition;
+use super::typed::{Definition, immutable_fields};
 use super::without_effect::Patterns;
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
-use crate::validation::{self, Errors, Path, format};
+use crate::validation::{Errors, Path, format};
 use crate::volume;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::TopologySelectorTerm;
@@ -75,31 +75,15 @@ impl Definition for StorageClasses {
     }
 
     fn validate_update(new: &StorageClass, old: &StorageClass, _: Part, errors: &mut Errors) {
-        validation::immutable(
-            errors,
-            &Path::new("parameters"),
-            &new.parameters,
-            &old.parameters,
+        immutable_fields!(new, old, errors;
+            "parameters" => parameters,
+            "provisioner" => provisioner,
+            "reclaimPolicy" => reclaim_policy,
+            "volumeBindingMode" => volume_binding_mode,
         );
-        validation::immutable(
-            errors,
-            &Path::new("provisioner"),
-            &new.provisioner,
-            &old.provisioner,
-        );
-        for (name, new, old) in [
-            ("reclaimPolicy", &new.reclaim_policy, &old.reclaim_policy),
-            (
-                "volumeBindingMode",
-                &new.volume_binding_mode,
-                &old.volume_binding_mode,
-            ),
-        ] {
-            validation::immutable(errors, &Path::new(name), new, old);
-        }
     }
 
-    fn cells(object: &StorageClass, now: Timestamp) -> Vec<Value> {
+    fn row(object: &StorageClass, now: Timestamp) -> Vec<Value> {
         let mut name = object.metadata.name.clone().unwrap_or_default();
         if volume::is_default_class(&object.metadata) {
             name.push_str(" (default)");
@@ -155,12 +139,8 @@ impl Definition for AttributesClasses {
         }
     }
 
-    fn cells(object: &Self::Object, now: Timestamp) -> Vec<Value> {
-        vec![
-            object.metadata.name.clone().into(),
-            object.driver_name.clone().into(),
-            age(&object.metadata, now),
-        ]
+    fn cells(object: &Self::Object) -> Vec<Value> {
+        vec![object.driver_name.clone().into()]
     }
 }
 

@@ -1,11 +1,12 @@
 //! The adapter between a kind's definition, written on k8s-openapi's types, and [`Kind`], which
 //! works on JSON. What is the same for every kind (metadata, generation, who owns status) is here.
 
+use super::duration::age;
 use super::metadata;
 use super::reader::{self, ManagedFields, Reading};
 use super::without_effect::{self, Patterns};
 use crate::body::{Body, Decoded, Validated};
-use crate::kind::{Admitted, Behaviour, Descriptor, Form, Kind, Part, Refusal};
+use crate::kind::{Admitted, Behaviour, Column, Descriptor, Form, Kind, Part, Refusal};
 use crate::schema::{Definitions, Zeros};
 use crate::validation::{Errors, FieldError, format};
 use jiff::Timestamp;
@@ -119,8 +120,24 @@ pub(super) trait Definition: Sized + 'static {
         Vec::new()
     }
 
-    /// The Table cells in the order of the columns.
-    fn cells(object: &Self::Object, now: Timestamp) -> Vec<Value>;
+    /// The Table cells in the order of the columns, without Name and Age.
+    fn cells(_object: &Self::Object) -> Vec<Value> {
+        Vec::new()
+    }
+
+    /// The cells of all columns. Written in place of [`Definition::cells`] by a kind that needs the
+    /// time, or adds to its name.
+    fn row(object: &Self::Object, now: Timestamp) -> Vec<Value> {
+        let mut own = Self::cells(object).into_iter();
+        let cell = |column: &Column| match column.name {
+            "Name" => Some(object.metadata().name.clone().into()),
+            "Age" => Some(age(object.metadata(), now)),
+            _ => own.next(),
+        };
+        let mut row: Vec<Value> = Self::DESCRIPTOR.columns.iter().filter_map(cell).collect();
+        row.extend(own);
+        row
+    }
 }
 
 /// A kind made of its definition.
@@ -197,12 +214,8 @@ impl<D: Definition> Typed<D> {
     }
 
     fn read(body: &Value, managed: ManagedFields) -> Result<Reading<D::Object>, Refusal> {
-        reader::read_with(D::repaired(body).as_ref().unwrap_or(body), managed).map_err(|error| {
-            let Descriptor { kind, version, .. } = D::DESCRIPTOR;
-            Refusal::Malformed(format!(
-                "{kind} in version {version:?} cannot be handled as a {kind}: {error}"
-            ))
-        })
+        reader::read_with(D::repaired(body).as_ref().unwrap_or(body), managed)
+            .map_err(|error| super::untyped::malformed(D::DESCRIPTOR, &error))
     }
 
     /// What is wrong with the part of an object that was written.
@@ -384,7 +397,7 @@ impl<D: Definition> Kind for Typed<D> {
 
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value> {
         match Self::read(object, ManagedFields::Read) {
-            Ok(reading) => D::cells(&reading.object, now),
+            Ok(reading) => D::row(&reading.object, now),
             Err(_) => D::DESCRIPTOR
                 .columns
                 .iter()
@@ -435,6 +448,15 @@ macro_rules! spec_and_status {
     };
 }
 pub(super) use spec_and_status;
+
+/// Refuses a change of these fields, each given as `"path" => field`.
+macro_rules! immutable_fields {
+    ($new:ident, $old:ident, $errors:ident; $($path:literal => $($field:ident).+,)+) => {$(
+        let path = $crate::validation::Path::new($path);
+        $crate::validation::immutable($errors, &path, &$new$(.$field)+, &$old$(.$field)+);
+    )+};
+}
+pub(super) use immutable_fields;
 
 /// The text at a JSON pointer, empty when absent: what field selectors compare with.
 pub(super) fn text_at(object: &Value, pointer: &str) -> String {

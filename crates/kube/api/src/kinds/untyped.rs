@@ -50,18 +50,7 @@ pub fn prune_metadata(metadata: &mut Value) -> Result<Vec<String>, String> {
 pub fn label_errors(metadata: &Value, path: &str) -> Errors {
     let (path, mut errors) = (Path::new(path), Errors::new());
     match reader::read::<ObjectMeta>(metadata) {
-        Ok((read, _)) => {
-            metadata::labels(
-                &read.labels.unwrap_or_default(),
-                &path.child("labels"),
-                &mut errors,
-            );
-            metadata::annotations(
-                &read.annotations.unwrap_or_default(),
-                &path.child("annotations"),
-                &mut errors,
-            );
-        }
+        Ok((read, _)) => metadata::labels_and_annotations(&read, &path, &mut errors),
         Err(why) => errors.invalid(&path, "", why),
     }
     errors

@@ -1,6 +1,5 @@
 //! PersistentVolumeClaim: a request for storage.
 
-use super::duration::age;
 use super::typed::Definition;
 use super::{label_selector, pod, storage};
 use crate::internal::checks::Checks as _;
@@ -8,7 +7,6 @@ use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, Path};
 use crate::volume;
-use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
     PersistentVolumeClaim as Claim, PersistentVolumeClaimSpec as Spec, PersistentVolumeClaimStatus,
     TypedLocalObjectReference, TypedObjectReference,
@@ -181,7 +179,7 @@ impl Definition for VolumeClaims {
         validation::immutable(errors, &field, &spec.volume_mode, &before.volume_mode);
     }
 
-    fn cells(object: &Claim, now: Timestamp) -> Vec<Value> {
+    fn cells(object: &Claim) -> Vec<Value> {
         let spec = object.spec.clone().unwrap_or_default();
         let status = object.status.clone().unwrap_or_default();
         let size = spec
@@ -189,14 +187,12 @@ impl Definition for VolumeClaims {
             .as_ref()
             .map(|_| volume::granted(object).to_string());
         vec![
-            object.metadata.name.clone().into(),
             storage::phase_cell(&object.metadata, status.phase.as_deref()),
             spec.volume_name.unwrap_or_default().into(),
             size.unwrap_or_default().into(),
             storage::modes_cell(status.access_modes.as_deref()),
             volume::class_of_claim(object).unwrap_or("").into(),
             storage::or_unset(spec.volume_attributes_class_name.as_deref()),
-            age(&object.metadata, now),
             storage::or_unset(spec.volume_mode.as_deref()),
         ]
     }

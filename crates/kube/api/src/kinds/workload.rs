@@ -17,17 +17,6 @@ pub(super) const IMAGES: Column = Column::text("Images", "Images of its containe
 pub(super) const SELECTOR: Column =
     Column::text("Selector", "Labels of the pods it selects.").wide();
 
-/// Checks the selector and the template of a Deployment or ReplicaSet.
-pub(super) fn selector_and_template(
-    selector: &LabelSelector,
-    template: Option<&PodTemplateSpec>,
-    what: &str,
-    errors: &mut Errors,
-) {
-    self::selector(selector, what, errors);
-    lasting_template(selector, template, "ReplicaSet", errors);
-}
-
 /// Checks a selector that must not select everything.
 pub(super) fn selector(selector: &LabelSelector, what: &str, errors: &mut Errors) {
     let field = Path::new("spec.selector");
@@ -97,12 +86,7 @@ pub(super) fn lasting_template(
 pub(super) fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut Errors) {
     // Kubernetes leaves the metadata out of these paths.
     if let Some(metadata) = &template.metadata {
-        if let Some(labels) = &metadata.labels {
-            metadata::labels(labels, &path.child("labels"), errors);
-        }
-        if let Some(annotations) = &metadata.annotations {
-            metadata::annotations(annotations, &path.child("annotations"), errors);
-        }
+        metadata::labels_and_annotations(metadata, path, errors);
     }
     let empty = PodSpec::default();
     let pod = template.spec.as_ref().unwrap_or(&empty);

@@ -7,7 +7,6 @@ use crate::kind::{Descriptor, Form, Part};
 use crate::kinds::reader;
 use crate::kinds::typed::Definition;
 use crate::validation::{Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v1::HorizontalPodAutoscaler as Autoscaler;
 use k8s_openapi::api::autoscaling::v2;
 use serde_json::{Value, json};
@@ -96,8 +95,8 @@ impl Definition for AutoscalersV1 {
         check(object, Autoscalers::validate_status, errors);
     }
 
-    fn cells(object: &Autoscaler, now: Timestamp) -> Vec<Value> {
-        Autoscalers::cells(&stored(object).unwrap_or_default(), now)
+    fn cells(object: &Autoscaler) -> Vec<Value> {
+        Autoscalers::cells(&stored(object).unwrap_or_default())
     }
 }
 

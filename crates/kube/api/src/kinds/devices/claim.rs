@@ -3,11 +3,9 @@
 use super::{claim_status, requests};
 use crate::device_claim::{allocation, consumers};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
-use crate::kinds::duration::age;
 use crate::kinds::metadata;
 use crate::kinds::typed::Definition;
 use crate::validation::{self, Errors, FieldError, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimStatus, ResourceClaimTemplate};
 use serde_json::Value;
 
@@ -47,11 +45,7 @@ impl Definition for Claims {
             return claim.status.clone_from(&old.status);
         }
         claim.spec.clone_from(&old.spec);
-        let (new, kept) = (&mut claim.metadata, &old.metadata);
-        new.labels.clone_from(&kept.labels);
-        new.annotations.clone_from(&kept.annotations);
-        new.finalizers.clone_from(&kept.finalizers);
-        new.owner_references.clone_from(&kept.owner_references);
+        metadata::keep(&mut claim.metadata, &old.metadata);
         claim_status::drop_deallocated(claim, old);
     }
 
@@ -66,7 +60,7 @@ impl Definition for Claims {
         }
     }
 
-    fn cells(claim: &ResourceClaim, now: Timestamp) -> Vec<Value> {
+    fn cells(claim: &ResourceClaim) -> Vec<Value> {
         let is_deleted = claim.metadata.deletion_timestamp.is_some();
         let states = [
             is_deleted.then_some("deleted"),
@@ -76,11 +70,7 @@ impl Definition for Claims {
             consumers(claim).first().map(|_| "reserved"),
         ];
         let states: Vec<&str> = states.into_iter().flatten().collect();
-        vec![
-            claim.metadata.name.clone().into(),
-            states.join(",").into(),
-            age(&claim.metadata, now),
-        ]
+        vec![states.join(",").into()]
     }
 }
 
@@ -114,12 +104,5 @@ impl Definition for ClaimTemplates {
 
     fn validate_update(new: &Self::Object, old: &Self::Object, _: Part, errors: &mut Errors) {
         validation::immutable(errors, &Path::new("spec"), &new.spec, &old.spec);
-    }
-
-    fn cells(template: &Self::Object, now: Timestamp) -> Vec<Value> {
-        vec![
-            template.metadata.name.clone().into(),
-            age(&template.metadata, now),
-        ]
     }
 }

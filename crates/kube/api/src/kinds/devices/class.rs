@@ -3,13 +3,10 @@
 use super::rules::{self, ENTRIES};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor};
-use crate::kinds::duration::age;
 use crate::kinds::pod::resources::is_extended;
 use crate::kinds::typed::Definition;
 use crate::validation::{Errors, Path, format};
-use jiff::Timestamp;
 use k8s_openapi::api::resource::v1::DeviceClass;
-use serde_json::Value;
 
 pub(in crate::kinds) struct Classes;
 
@@ -53,12 +50,5 @@ impl Definition for Classes {
             .iter()
             .map(warning)
             .collect()
-    }
-
-    fn cells(class: &DeviceClass, now: Timestamp) -> Vec<Value> {
-        vec![
-            class.metadata.name.clone().into(),
-            age(&class.metadata, now),
-        ]
     }
 }

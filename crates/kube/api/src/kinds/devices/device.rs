@@ -144,8 +144,6 @@ fn is_semantic_version(text: &str) -> bool {
 
 fn taint(it: &DeviceTaint, path: &Path<'_>, errors: &mut Errors) {
     errors.check_format(&path.child("key"), &it.key, format::qualified_name);
-    if let Some(value) = &it.value {
-        errors.check_format(&path.child("value"), value, format::label_value);
-    }
+    errors.check_member(path, "value", &it.value, format::label_value);
     errors.require_choice(&path.child("effect"), &it.effect, EFFECTS);
 }

@@ -158,9 +158,7 @@ fn exact(request: &ExactDeviceRequest, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn toleration(it: &DeviceToleration, path: &Path<'_>, errors: &mut Errors) {
-    if let Some(key) = &it.key {
-        errors.check_format(&path.child("key"), key, format::qualified_name);
-    }
+    errors.check_member(path, "key", &it.key, format::qualified_name);
     let field = path.child("value");
     match (it.operator.as_deref(), &it.value) {
         (Some("Equal"), Some(value)) => errors.check_format(&field, value, format::label_value),

@@ -4,11 +4,9 @@ use super::device::{self, Nodes};
 use super::{capacity, rules};
 use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
-use crate::kinds::duration::age;
 use crate::kinds::storage::driver_name;
-use crate::kinds::typed::{Definition, selectable};
+use crate::kinds::typed::{Definition, immutable_fields, selectable};
 use crate::validation::{self, Errors, Path};
-use jiff::Timestamp;
 use k8s_openapi::api::resource::v1::{Device, ResourceSlice};
 use serde_json::Value;
 
@@ -108,19 +106,11 @@ impl Definition for Slices {
     }
 
     fn validate_update(new: &ResourceSlice, old: &ResourceSlice, _: Part, errors: &mut Errors) {
-        let (path, new, old) = (Path::new("spec"), &new.spec, &old.spec);
-        validation::immutable(
-            errors,
-            &path.child("pool.name"),
-            &new.pool.name,
-            &old.pool.name,
-        );
-        validation::immutable(errors, &path.child("driver"), &new.driver, &old.driver);
-        validation::immutable(
-            errors,
-            &path.child("nodeName"),
-            &new.node_name,
-            &old.node_name,
+        let (new, old) = (&new.spec, &old.spec);
+        immutable_fields!(new, old, errors;
+            "spec.pool.name" => pool.name,
+            "spec.driver" => driver,
+            "spec.nodeName" => node_name,
         );
     }
 
@@ -143,13 +133,11 @@ impl Definition for Slices {
         all
     }
 
-    fn cells(ResourceSlice { metadata, spec }: &ResourceSlice, now: Timestamp) -> Vec<Value> {
+    fn cells(ResourceSlice { spec, .. }: &ResourceSlice) -> Vec<Value> {
         vec![
-            metadata.name.clone().into(),
             spec.node_name.clone().unwrap_or_default().into(),
             spec.driver.clone().into(),
             spec.pool.name.clone().into(),
-            age(metadata, now),
         ]
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::batch;
 use crate::internal::checks::Checks as _;
+use crate::kinds::typed::immutable_fields;
 use crate::validation::{Errors, IMMUTABLE, Path, immutable};
 use k8s_openapi::api::batch::v1::{JobSpec, JobStatus};
 use k8s_openapi::api::core::v1::PodSpec;
@@ -37,35 +38,12 @@ pub(super) fn validate(new: &JobSpec, old: &JobSpec, status: &JobStatus, errors:
     } else if fixed_part(new) != fixed_part(old) {
         errors.invalid(&path.child("template.spec"), &new.template.spec, IMMUTABLE);
     }
-    immutable(
-        errors,
-        &path.child("completionMode"),
-        &new.completion_mode,
-        &old.completion_mode,
-    );
-    immutable(
-        errors,
-        &path.child("podFailurePolicy"),
-        &new.pod_failure_policy,
-        &old.pod_failure_policy,
-    );
-    immutable(
-        errors,
-        &path.child("backoffLimitPerIndex"),
-        &new.backoff_limit_per_index,
-        &old.backoff_limit_per_index,
-    );
-    immutable(
-        errors,
-        &path.child("managedBy"),
-        &new.managed_by,
-        &old.managed_by,
-    );
-    immutable(
-        errors,
-        &path.child("successPolicy"),
-        &new.success_policy,
-        &old.success_policy,
+    immutable_fields!(new, old, errors;
+        "spec.completionMode" => completion_mode,
+        "spec.podFailurePolicy" => pod_failure_policy,
+        "spec.backoffLimitPerIndex" => backoff_limit_per_index,
+        "spec.managedBy" => managed_by,
+        "spec.successPolicy" => success_policy,
     );
 }
 

@@ -29,10 +29,7 @@ pub(in crate::kinds) fn validate(
     errors: &mut Errors,
 ) {
     let names = std::cell::LazyCell::new(|| {
-        let lasting = spec
-            .containers
-            .iter()
-            .chain(spec.init_containers.iter().flatten());
+        let lasting = super::containers::all(spec);
         let ephemeral = spec
             .ephemeral_containers
             .iter()
@@ -93,11 +90,7 @@ pub(in crate::kinds) fn agree(
         pod.and_then(|it| it.seccomp_profile.as_ref()),
         path,
     ));
-    let init = spec.init_containers.as_deref().unwrap_or_default();
-    for (list, containers) in [
-        ("initContainers", init),
-        ("containers", &spec.containers[..]),
-    ] {
+    for (list, containers) in super::containers::lists(spec) {
         let list = path.child(list);
         for (index, container) in containers.iter().enumerate() {
             let (path, name) = (list.index(index), &container.name);

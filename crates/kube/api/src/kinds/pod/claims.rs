@@ -34,11 +34,7 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             }
         }
     }
-    let init = spec.init_containers.as_deref().unwrap_or_default();
-    for (list, containers) in [
-        ("containers", &spec.containers[..]),
-        ("initContainers", init),
-    ] {
+    for (list, containers) in super::containers::lists(spec).into_iter().rev() {
         for (index, container) in containers.iter().enumerate() {
             let list = path.child(list);
             uses(

@@ -11,10 +11,7 @@ pub(super) fn validate(pod: &Pod, errors: &mut Errors) {
         return;
     };
     let asked = std::cell::LazyCell::new(|| {
-        let all = spec
-            .containers
-            .iter()
-            .chain(spec.init_containers.iter().flatten());
+        let all = super::containers::all(spec);
         all.map(|it| (&it.name, resource_names(it)))
             .collect::<BTreeMap<_, _>>()
     });

@@ -50,11 +50,7 @@ pub(super) fn validate(
 
 /// Finds what a pod may not have in an image's name, and a template may.
 pub(super) fn images(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
-    let init = spec.init_containers.as_deref().unwrap_or_default();
-    for (name, list) in [
-        ("containers", spec.containers.as_slice()),
-        ("initContainers", init),
-    ] {
+    for (name, list) in lists(spec).into_iter().rev() {
         let field = path.child(name);
         for (index, container) in list.iter().enumerate() {
             image(container, &field.index(index), errors);
@@ -103,10 +99,7 @@ fn restart_rule(rule: &ContainerRestartRule, path: &Path<'_>, errors: &mut Error
     let known = ["In", "NotIn"];
     errors.check_choice(&field.child("operator"), &codes.operator, &known);
     let given = codes.values.as_ref().map_or(0, Vec::len);
-    if given > EXIT_CODES {
-        let field = field.child("values");
-        errors.too_many(&field, given, EXIT_CODES);
-    }
+    errors.check_count(&field.child("values"), given, EXIT_CODES);
 }
 
 /// An init container runs to its end; only one that keeps running beside the pod (a sidecar) can be
@@ -116,17 +109,14 @@ fn init(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Err
         probes::validate(container, spec, path, errors);
         return;
     }
-    for (name, set) in [
+    let fields = [
         ("lifecycle", container.lifecycle.is_some()),
         ("livenessProbe", container.liveness_probe.is_some()),
         ("readinessProbe", container.readiness_probe.is_some()),
         ("startupProbe", container.startup_probe.is_some()),
-    ] {
-        if set {
-            let detail = "may not be set for init containers without restartPolicy=Always";
-            errors.forbidden(&path.child(name), detail);
-        }
-    }
+    ];
+    let detail = "may not be set for init containers without restartPolicy=Always";
+    errors.forbid_set(path, &fields, detail);
     let field = path.child("resizePolicy");
     for (index, policy) in container.resize_policy.iter().flatten().enumerate() {
         if policy.restart_policy == "RestartContainer" {
@@ -273,4 +263,16 @@ fn host_ports(containers: &[Container], field: &Path<'_>, errors: &mut Errors) {
             taken.insert(key);
         }
     }
+}
+
+/// The init containers and then the others, each list with the name of its field.
+pub(super) fn lists(spec: &PodSpec) -> [(&'static str, &[Container]); 2] {
+    let init = spec.init_containers.as_deref().unwrap_or_default();
+    [("initContainers", init), ("containers", &spec.containers)]
+}
+
+/// The containers and then the init containers.
+pub(super) fn all(spec: &PodSpec) -> impl Iterator<Item = &Container> {
+    let init = spec.init_containers.iter().flatten();
+    spec.containers.iter().chain(init)
 }

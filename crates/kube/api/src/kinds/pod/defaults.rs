@@ -2,8 +2,8 @@
 
 use super::ephemeral;
 use k8s_openapi::api::core::v1::{
-    Container, EnvVar, LifecycleHandler, ObjectFieldSelector, Pod, PodIP, PodSpec, PodStatus,
-    PodTemplateSpec, Probe, ResourceFieldSelector, Volume,
+    Container, DownwardAPIVolumeFile, EnvVar, LifecycleHandler, ObjectFieldSelector, Pod, PodIP,
+    PodSpec, PodStatus, PodTemplateSpec, Probe, ResourceFieldSelector, Volume,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
@@ -192,6 +192,13 @@ fn variable(variable: &mut EnvVar) {
     }
 }
 
+fn downward_file(file: &mut DownwardAPIVolumeFile) {
+    file.field_ref.iter_mut().for_each(field_selector);
+    file.resource_field_ref
+        .iter_mut()
+        .for_each(resource_selector);
+}
+
 fn field_selector(field: &mut ObjectFieldSelector) {
     set(&mut field.api_version, "v1");
 }
@@ -230,12 +237,7 @@ fn volume(volume: &mut Volume) {
     }
     if let Some(source) = &mut volume.downward_api {
         source.default_mode.get_or_insert(FILE_MODE);
-        for file in source.items.iter_mut().flatten() {
-            file.field_ref.iter_mut().for_each(field_selector);
-            file.resource_field_ref
-                .iter_mut()
-                .for_each(resource_selector);
-        }
+        source.items.iter_mut().flatten().for_each(downward_file);
     }
     if let Some(source) = &mut volume.projected {
         source.default_mode.get_or_insert(FILE_MODE);
@@ -244,16 +246,8 @@ fn volume(volume: &mut Volume) {
             if let Some(token) = &mut projection.service_account_token {
                 token.expiration_seconds.get_or_insert(3600);
             }
-            for file in projection
-                .downward_api
-                .iter_mut()
-                .filter_map(|source| source.items.as_mut())
-                .flatten()
-            {
-                file.field_ref.iter_mut().for_each(field_selector);
-                file.resource_field_ref
-                    .iter_mut()
-                    .for_each(resource_selector);
+            if let Some(source) = &mut projection.downward_api {
+                source.items.iter_mut().flatten().for_each(downward_file);
             }
         }
     }

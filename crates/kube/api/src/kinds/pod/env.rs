@@ -129,11 +129,7 @@ fn file_reference(file: &FileKeySelector, path: &Path<'_>, errors: &mut Errors) 
 /// Files that variables come from are written by an init container, so they lie in an emptyDir.
 pub(super) fn files(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let volumes = volumes::by_name(spec);
-    let init = spec.init_containers.as_deref().unwrap_or_default();
-    for (name, list) in [
-        ("initContainers", init),
-        ("containers", spec.containers.as_slice()),
-    ] {
+    for (name, list) in super::containers::lists(spec) {
         let field = path.child(name);
         for (index, container) in list.iter().enumerate() {
             let path = field.index(index);

@@ -41,8 +41,7 @@ pub(super) fn validate(
 ) {
     let field = path.child("ephemeralContainers");
     let all = spec.ephemeral_containers.as_deref().unwrap_or_default();
-    let init = spec.init_containers.iter().flatten();
-    let others = spec.containers.iter().chain(init);
+    let others = containers::all(spec);
     let others: BTreeSet<&str> = others.map(|other| &*other.name).collect();
     let mut names = others.clone();
     for (index, ephemeral) in all.iter().enumerate() {
@@ -67,7 +66,7 @@ fn services(container: &EphemeralContainer, path: &Path<'_>, errors: &mut Errors
     let resources = container.resources.as_ref();
     let asks = resources.is_some_and(|resources| *resources != Default::default());
     let ports = container.ports.as_ref();
-    for (name, set) in [
+    let fields = [
         ("ports", ports.is_some_and(|ports| !ports.is_empty())),
         ("resources", asks),
         ("resizePolicy", container.resize_policy.is_some()),
@@ -80,11 +79,8 @@ fn services(container: &EphemeralContainer, path: &Path<'_>, errors: &mut Errors
         ("readinessProbe", container.readiness_probe.is_some()),
         ("startupProbe", container.startup_probe.is_some()),
         ("lifecycle", container.lifecycle.is_some()),
-    ] {
-        if set {
-            errors.forbidden(&path.child(name), NOT_HERE);
-        }
-    }
+    ];
+    errors.forbid_set(path, &fields, NOT_HERE);
     let field = path.child("volumeMounts");
     for (index, mount) in container.volume_mounts.iter().flatten().enumerate() {
         let path = field.index(index);

@@ -5,7 +5,7 @@ use crate::kinds::{label_selector, metadata};
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{
     Affinity, NodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm,
-    PodAffinityTerm, PodSpec, Toleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
+    PodAffinityTerm, PodSpec, Toleration, TopologySpreadConstraint,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,26 +22,12 @@ pub(super) fn affinity(affinity: &Affinity, path: &Path<'_>, errors: &mut Errors
     if let Some(node) = &affinity.node_affinity {
         node_affinity(node, &path.child("nodeAffinity"), errors);
     }
-    if let Some(pods) = &affinity.pod_affinity {
-        pod_terms(
-            pods.required_during_scheduling_ignored_during_execution
-                .as_deref(),
-            pods.preferred_during_scheduling_ignored_during_execution
-                .as_deref(),
-            &path.child("podAffinity"),
-            errors,
-        );
-    }
-    if let Some(pods) = &affinity.pod_anti_affinity {
-        pod_terms(
-            pods.required_during_scheduling_ignored_during_execution
-                .as_deref(),
-            pods.preferred_during_scheduling_ignored_during_execution
-                .as_deref(),
-            &path.child("podAntiAffinity"),
-            errors,
-        );
-    }
+    each_pod_term(affinity, path, |term, weighted, path| {
+        if let Some((number, item)) = weighted {
+            weight(number, item, errors);
+        }
+        pod_term(term, path, errors);
+    });
 }
 
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -145,25 +131,32 @@ fn node_field(requirement: &NodeSelectorRequirement, path: &Path<'_>, errors: &m
     }
 }
 
-fn pod_terms(
-    required: Option<&[PodAffinityTerm]>,
-    preferred: Option<&[WeightedPodAffinityTerm]>,
+/// Visits each term about other pods. A preferred one has a weight, and the path of its list item.
+pub(super) fn each_pod_term(
+    affinity: &Affinity,
     path: &Path<'_>,
-    errors: &mut Errors,
+    mut visit: impl FnMut(&PodAffinityTerm, Option<(i32, &Path<'_>)>, &Path<'_>),
 ) {
-    let field = path.child(REQUIRED);
-    for (index, term) in required.unwrap_or_default().iter().enumerate() {
-        pod_term(term, &field.index(index), errors);
-    }
-    let field = path.child(PREFERRED);
-    for (index, term) in preferred.unwrap_or_default().iter().enumerate() {
-        let path = field.index(index);
-        weight(term.weight, &path, errors);
-        pod_term(
-            &term.pod_affinity_term,
-            &path.child("podAffinityTerm"),
-            errors,
-        );
+    let near = affinity.pod_affinity.iter().map(|it| {
+        let required = &it.required_during_scheduling_ignored_during_execution;
+        let preferred = &it.preferred_during_scheduling_ignored_during_execution;
+        (path.child("podAffinity"), required, preferred)
+    });
+    let apart = affinity.pod_anti_affinity.iter().map(|it| {
+        let required = &it.required_during_scheduling_ignored_during_execution;
+        let preferred = &it.preferred_during_scheduling_ignored_during_execution;
+        (path.child("podAntiAffinity"), required, preferred)
+    });
+    for (path, required, preferred) in near.chain(apart) {
+        for (index, term) in required.iter().flatten().enumerate() {
+            visit(term, None, &path.child(REQUIRED).index(index));
+        }
+        let field = path.child(PREFERRED);
+        for (index, it) in preferred.iter().flatten().enumerate() {
+            let item = field.index(index);
+            let path = item.child("podAffinityTerm");
+            visit(&it.pod_affinity_term, Some((it.weight, &item)), &path);
+        }
     }
 }
 

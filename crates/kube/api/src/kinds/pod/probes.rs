@@ -245,7 +245,7 @@ fn actions(
     exec.is_some() || http.is_some() || tcp.is_some()
 }
 
-fn port(port: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
+pub(in crate::kinds) fn port(port: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
     match port {
         IntOrString::Int(number) => errors.check_port(field, *number),
         IntOrString::String(name) => errors.check_format(field, name, format::port_name),

@@ -14,18 +14,9 @@ type Resources = BTreeMap<String, resource::Quantity>;
 /// What the names of huge pages begin with; the size of a page follows.
 const HUGE_PAGES: &str = "hugepages-";
 
-/// Names without a domain that exist for quotas and nodes but not for containers.
+/// Names without a domain that exist for quotas and nodes but not for containers, beside [`COUNTED`].
 const STANDARD: &[&str] = &[
-    "pods",
-    "services",
-    "replicationcontrollers",
-    "resourcequotas",
-    "secrets",
-    "configmaps",
-    "persistentvolumeclaims",
     "storage",
-    "services.nodeports",
-    "services.loadbalancers",
     "requests.cpu",
     "requests.memory",
     "requests.ephemeral-storage",
@@ -42,7 +33,9 @@ pub(in crate::kinds) fn amount(quantity: &resource::Quantity) -> Quantity {
 
 /// Whether Kubernetes itself defines a name without a domain.
 pub(in crate::kinds) fn is_standard(name: &str) -> bool {
-    STANDARD.contains(&name) || is_container_resource(name.trim_start_matches("requests."))
+    STANDARD.contains(&name)
+        || COUNTED.contains(&name)
+        || is_container_resource(name.trim_start_matches("requests."))
 }
 
 /// Finds what is wrong with the name of a resource in a quota or a limit range.
@@ -145,7 +138,7 @@ pub(in crate::kinds) fn quantity(
 pub(in crate::kinds) fn container_name(name: &str, field: &Path<'_>, errors: &mut Errors) {
     errors.check_format(field, name, format::qualified_name);
     if !name.contains('/') && !is_container_resource(name) {
-        if !STANDARD.contains(&name) {
+        if !STANDARD.contains(&name) && !COUNTED.contains(&name) {
             errors.invalid(
                 field,
                 name,

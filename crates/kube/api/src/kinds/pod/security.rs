@@ -111,11 +111,7 @@ pub(super) fn host_users(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             errors.forbidden(&path.child(name), detail);
         }
     }
-    let init = spec.init_containers.as_deref().unwrap_or_default();
-    for (name, list) in [
-        ("initContainers", init),
-        ("containers", spec.containers.as_slice()),
-    ] {
+    for (name, list) in super::containers::lists(spec) {
         let field = path.child(name);
         for (index, container) in list.iter().enumerate() {
             if container

@@ -33,75 +33,60 @@ fn linux(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn windows(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
-    refuse(
-        &[
-            ("hostUsers", spec.host_users.is_some()),
-            ("hostPID", spec.host_pid == Some(true)),
-            ("hostIPC", spec.host_ipc == Some(true)),
-            (
-                "shareProcessNamespace",
-                spec.share_process_namespace.is_some(),
-            ),
-            ("resources", spec.resources.is_some()),
-        ],
-        path,
-        errors,
-    );
+    let fields = [
+        ("hostUsers", spec.host_users.is_some()),
+        ("hostPID", spec.host_pid == Some(true)),
+        ("hostIPC", spec.host_ipc == Some(true)),
+        (
+            "shareProcessNamespace",
+            spec.share_process_namespace.is_some(),
+        ),
+        ("resources", spec.resources.is_some()),
+    ];
+    errors.forbid_set(path, &fields, WINDOWS);
     if let Some(context) = &spec.security_context {
         let sysctls = context.sysctls.as_ref();
-        refuse(
-            &[
-                ("appArmorProfile", context.app_armor_profile.is_some()),
-                ("seLinuxOptions", context.se_linux_options.is_some()),
-                ("seccompProfile", context.seccomp_profile.is_some()),
-                ("fsGroup", context.fs_group.is_some()),
-                (
-                    "fsGroupChangePolicy",
-                    context.fs_group_change_policy.is_some(),
-                ),
-                ("sysctls", sysctls.is_some_and(|list| !list.is_empty())),
-                ("runAsUser", context.run_as_user.is_some()),
-                ("runAsGroup", context.run_as_group.is_some()),
-                ("supplementalGroups", context.supplemental_groups.is_some()),
-                (
-                    "supplementalGroupsPolicy",
-                    context.supplemental_groups_policy.is_some(),
-                ),
-                (
-                    "seLinuxChangePolicy",
-                    context.se_linux_change_policy.is_some(),
-                ),
-            ],
-            &path.child("securityContext"),
-            errors,
-        );
+        let fields = [
+            ("appArmorProfile", context.app_armor_profile.is_some()),
+            ("seLinuxOptions", context.se_linux_options.is_some()),
+            ("seccompProfile", context.seccomp_profile.is_some()),
+            ("fsGroup", context.fs_group.is_some()),
+            (
+                "fsGroupChangePolicy",
+                context.fs_group_change_policy.is_some(),
+            ),
+            ("sysctls", sysctls.is_some_and(|list| !list.is_empty())),
+            ("runAsUser", context.run_as_user.is_some()),
+            ("runAsGroup", context.run_as_group.is_some()),
+            ("supplementalGroups", context.supplemental_groups.is_some()),
+            (
+                "supplementalGroupsPolicy",
+                context.supplemental_groups_policy.is_some(),
+            ),
+            (
+                "seLinuxChangePolicy",
+                context.se_linux_change_policy.is_some(),
+            ),
+        ];
+        errors.forbid_set(&path.child("securityContext"), &fields, WINDOWS);
     }
     each_context(spec, path, |context, path| {
         let escalation = context.allow_privilege_escalation.is_some();
         let read_only = context.read_only_root_filesystem.is_some();
-        refuse(
-            &[
-                ("appArmorProfile", context.app_armor_profile.is_some()),
-                ("seLinuxOptions", context.se_linux_options.is_some()),
-                ("seccompProfile", context.seccomp_profile.is_some()),
-                ("capabilities", context.capabilities.is_some()),
-                ("readOnlyRootFilesystem", read_only),
-                ("privileged", context.privileged.is_some()),
-                ("allowPrivilegeEscalation", escalation),
-                ("procMount", context.proc_mount.is_some()),
-                ("runAsUser", context.run_as_user.is_some()),
-                ("runAsGroup", context.run_as_group.is_some()),
-            ],
-            path,
-            errors,
-        );
+        let fields = [
+            ("appArmorProfile", context.app_armor_profile.is_some()),
+            ("seLinuxOptions", context.se_linux_options.is_some()),
+            ("seccompProfile", context.seccomp_profile.is_some()),
+            ("capabilities", context.capabilities.is_some()),
+            ("readOnlyRootFilesystem", read_only),
+            ("privileged", context.privileged.is_some()),
+            ("allowPrivilegeEscalation", escalation),
+            ("procMount", context.proc_mount.is_some()),
+            ("runAsUser", context.run_as_user.is_some()),
+            ("runAsGroup", context.run_as_group.is_some()),
+        ];
+        errors.forbid_set(path, &fields, WINDOWS);
     });
-}
-
-fn refuse(fields: &[(&str, bool)], path: &Path<'_>, errors: &mut Errors) {
-    for (name, _) in fields.iter().filter(|(_, set)| *set) {
-        errors.forbidden(&path.child(name), WINDOWS);
-    }
 }
 
 fn each_context(

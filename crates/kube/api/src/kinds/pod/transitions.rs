@@ -8,11 +8,7 @@ use k8s_openapi::api::core::v1::{Container, ContainerStatus, PodSpec, PodStatus}
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn validate(spec: &PodSpec, new: &PodStatus, old: &PodStatus, errors: &mut Errors) {
-    let all = || {
-        spec.containers
-            .iter()
-            .chain(spec.init_containers.iter().flatten())
-    };
+    let all = || super::containers::all(spec);
     let mut rules = all().flat_map(|it| it.restart_policy_rules.iter().flatten());
     let may_restart_all = rules.any(|rule| rule.action == "RestartAllContainers");
     let containers: BTreeMap<_, _> = all().map(|it| (&it.name, it)).collect();

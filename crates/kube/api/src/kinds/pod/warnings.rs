@@ -3,9 +3,7 @@
 use super::resources::amount;
 use crate::limits::PORT_CLASHES;
 use crate::validation::Path;
-use k8s_openapi::api::core::v1::{
-    Affinity, Container, ContainerPort, PodAffinityTerm, PodSpec, WeightedPodAffinityTerm,
-};
+use k8s_openapi::api::core::v1::{Container, ContainerPort, PodSpec};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Labels of nodes that have other names by now, and since when.
@@ -62,7 +60,11 @@ pub(in crate::kinds) fn of(spec: &PodSpec, path: &Path<'_>) -> Vec<String> {
     pull_secrets(spec, &path.child("imagePullSecrets"), &mut found);
     containers(spec, path, &mut found);
     if let Some(affinity) = &spec.affinity {
-        self::affinity(affinity, &path.child("affinity"), &mut found);
+        super::placement::each_pod_term(affinity, &path.child("affinity"), |term, _, at| {
+            if term.label_selector.is_none() {
+                found.push(format!("{}: {NO_SELECTOR}", at.child("labelSelector")));
+            }
+        });
     }
     found
 }
@@ -108,22 +110,17 @@ struct Ports<'a> {
 
 fn containers(spec: &PodSpec, path: &Path<'_>, found: &mut Vec<String>) {
     let mut seen = Ports::default();
-    let field = path.child("initContainers");
-    for (index, container) in spec.init_containers.iter().flatten().enumerate() {
-        let path = field.index(index);
-        env(container, &path, found);
-        fractions(container, &path, found);
-        // One that ends before the next begins shares its ports with nobody.
-        if container.restart_policy.as_deref() == Some("Always") {
-            ports(container, &path, &mut seen, found);
+    for (name, list) in super::containers::lists(spec) {
+        let field = path.child(name);
+        for (index, container) in list.iter().enumerate() {
+            let path = field.index(index);
+            env(container, &path, found);
+            fractions(container, &path, found);
+            // One that ends before the next begins shares its ports with nobody.
+            if name == "containers" || container.restart_policy.as_deref() == Some("Always") {
+                ports(container, &path, &mut seen, found);
+            }
         }
-    }
-    let field = path.child("containers");
-    for (index, container) in spec.containers.iter().enumerate() {
-        let path = field.index(index);
-        env(container, &path, found);
-        fractions(container, &path, found);
-        ports(container, &path, &mut seen, found);
     }
 }
 
@@ -214,51 +211,5 @@ fn clash(one: &ContainerPort, other: &ContainerPort) -> Option<&'static str> {
         Some("dangerously ambiguous")
     } else {
         None
-    }
-}
-
-fn affinity(affinity: &Affinity, path: &Path<'_>, found: &mut Vec<String>) {
-    if let Some(pods) = &affinity.pod_affinity {
-        terms(
-            pods.required_during_scheduling_ignored_during_execution
-                .as_deref(),
-            pods.preferred_during_scheduling_ignored_during_execution
-                .as_deref(),
-            &path.child("podAffinity"),
-            found,
-        );
-    }
-    if let Some(pods) = &affinity.pod_anti_affinity {
-        terms(
-            pods.required_during_scheduling_ignored_during_execution
-                .as_deref(),
-            pods.preferred_during_scheduling_ignored_during_execution
-                .as_deref(),
-            &path.child("podAntiAffinity"),
-            found,
-        );
-    }
-}
-
-fn terms(
-    required: Option<&[PodAffinityTerm]>,
-    preferred: Option<&[WeightedPodAffinityTerm]>,
-    path: &Path<'_>,
-    found: &mut Vec<String>,
-) {
-    let field = path.child("requiredDuringSchedulingIgnoredDuringExecution");
-    for (index, term) in required.unwrap_or_default().iter().enumerate() {
-        if term.label_selector.is_none() {
-            let at = field.index(index);
-            found.push(format!("{}: {NO_SELECTOR}", at.child("labelSelector")));
-        }
-    }
-    let field = path.child("preferredDuringSchedulingIgnoredDuringExecution");
-    for (index, term) in preferred.unwrap_or_default().iter().enumerate() {
-        if term.pod_affinity_term.label_selector.is_none() {
-            let at = field.index(index);
-            let term = at.child("podAffinityTerm");
-            found.push(format!("{}: {NO_SELECTOR}", term.child("labelSelector")));
-        }
     }
 }

@@ -3,9 +3,9 @@
 use super::{has_cluster_ip, is_balanced, is_external, is_headless, needs_health_check};
 use crate::internal::checks::Checks as _;
 use crate::kinds::metadata;
+use crate::kinds::pod::probes;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
-use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use std::collections::{BTreeMap, BTreeSet};
 
 const TYPES: &[&str] = &["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
@@ -87,16 +87,13 @@ pub(super) fn validate(spec: &ServiceSpec, errors: &mut Errors) {
 
 fn external_name(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     let given = |list: &Option<Vec<String>>| list.as_ref().is_some_and(|list| !list.is_empty());
-    for (name, set) in [
+    let fields = [
         ("clusterIPs", given(&spec.cluster_ips)),
         ("ipFamilies", given(&spec.ip_families)),
         ("ipFamilyPolicy", spec.ip_family_policy.is_some()),
-    ] {
-        if set {
-            let detail = "may not be set for ExternalName services";
-            errors.forbidden(&path.child(name), detail);
-        }
-    }
+    ];
+    let detail = "may not be set for ExternalName services";
+    errors.forbid_set(path, &fields, detail);
     let field = path.child("externalName");
     let name = spec.external_name.as_deref().unwrap_or("");
     let bare = name.strip_suffix('.').unwrap_or(name);
@@ -123,19 +120,11 @@ fn ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn port(port: &ServicePort, path: &Path<'_>, errors: &mut Errors) {
-    let number = |number: i32, name: &str, errors: &mut Errors| {
-        errors.check_port(&path.child(name), number);
-    };
-    number(port.port, "port", errors);
+    errors.check_port(&path.child("port"), port.port);
     let protocol = port.protocol.as_deref().unwrap_or("");
     errors.check_choice(&path.child("protocol"), protocol, PROTOCOLS);
-    match &port.target_port {
-        Some(IntOrString::Int(target)) => number(*target, "targetPort", errors),
-        Some(IntOrString::String(name)) => {
-            let field = path.child("targetPort");
-            errors.check_format(&field, name, format::port_name);
-        }
-        None => {}
+    if let Some(target) = &port.target_port {
+        probes::port(target, &path.child("targetPort"), errors);
     }
     if let Some(protocol) = &port.app_protocol {
         let field = path.child("appProtocol");
