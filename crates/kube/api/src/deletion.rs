@@ -102,31 +102,21 @@ pub fn ended(pod: &Value, now: Timestamp) -> Value {
 #[must_use]
 pub fn is_released(kind: &str, object: &Value) -> bool {
     let deleting = object.pointer("/metadata/deletionTimestamp").is_some();
-    let grace = object
-        .pointer("/metadata/deletionGracePeriodSeconds")
-        .and_then(Value::as_i64)
-        .unwrap_or(0);
-    deleting && grace == 0 && !holds(kind, object)
+    let grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
+    deleting && grace.unwrap_or(0) == 0 && !holds(kind, object)
 }
 
 fn holds(kind: &str, object: &Value) -> bool {
-    let any = |path: &str| {
-        object
-            .pointer(path)
-            .and_then(Value::as_array)
-            .is_some_and(|list| !list.is_empty())
-    };
-    any("/metadata/finalizers") || (kind == "Namespace" && any("/spec/finalizers"))
+    let any = |part: &str| object[part]["finalizers"].get(0).is_some();
+    any("metadata") || (kind == "Namespace" && any("spec"))
 }
 
 fn set_propagation(object: &mut Value, propagation: Option<Propagation>) {
-    let Some(propagation) = propagation else {
-        return;
-    };
     let wanted = match propagation {
-        Propagation::Background => None,
-        Propagation::Foreground => Some(FOREGROUND),
-        Propagation::Orphan => Some(ORPHAN),
+        None => return,
+        Some(Propagation::Background) => None,
+        Some(Propagation::Foreground) => Some(FOREGROUND),
+        Some(Propagation::Orphan) => Some(ORPHAN),
     };
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else {
         return;

@@ -15,6 +15,10 @@ use serde_json::Value;
 #[error("{0}")]
 pub struct JsonPathError(String);
 
+fn wrong<T>(why: impl Into<String>) -> Result<T, JsonPathError> {
+    Err(JsonPathError(why.into()))
+}
+
 /// A template that was read.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Template {
@@ -101,12 +105,9 @@ impl Template {
             .strip_prefix('{')
             .and_then(|inner| inner.strip_suffix('}'))
             .unwrap_or(text);
-        let dotted = if inner.starts_with(['.', '[', '$', '@']) {
-            inner.to_owned()
-        } else {
-            format!(".{inner}")
-        };
-        Self::parse(&format!("{{{dotted}}}"))
+        let has_start = inner.starts_with(['.', '[', '$', '@']);
+        let dot = if has_start { "" } else { "." };
+        Self::parse(&format!("{{{dot}{inner}}}"))
     }
 
     /// The same, with its results as one JSON list.
@@ -127,7 +128,9 @@ impl Template {
             let found: Vec<Value> = self.find(value)?.into_iter().cloned().collect();
             return Ok(crate::pretty::pretty(&Value::from(found)));
         }
-        evaluate::render(&self.nodes, value)
+        let mut text = String::new();
+        evaluate::write(&self.nodes, value, &mut text)?;
+        Ok(text)
     }
 
     /// What its paths find.

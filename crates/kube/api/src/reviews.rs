@@ -41,13 +41,8 @@ impl Review {
     /// Adds the schema of its objects. Gives its name.
     pub fn define(&self, definitions: &mut Definitions) -> String {
         let name = (self.define)(definitions);
-        let Descriptor {
-            group,
-            version,
-            kind,
-            ..
-        } = self.descriptor;
-        definitions.of_kind(&name, group, version, kind);
+        let names = &self.descriptor;
+        definitions.of_kind(&name, names.group, names.version, names.kind);
         name
     }
 }
@@ -61,8 +56,7 @@ pub fn all() -> &'static [Review] {
 /// By group, version and plural, as URLs name it.
 #[must_use]
 pub fn by_plural(group: &str, version: &str, plural: &str) -> Option<&'static Descriptor> {
-    let descriptors = all().iter().map(|review| &review.descriptor);
+    let mut descriptors = all().iter().map(|review| &review.descriptor);
     descriptors
-        .into_iter()
         .find(|found| found.group == group && found.version == version && found.plural == plural)
 }

@@ -197,11 +197,12 @@ impl Definition {
     /// The kind of a version, served or not.
     #[must_use]
     pub fn kind(self: &Arc<Self>, version: &str) -> Option<KindRef> {
-        let index = self
-            .versions
-            .iter()
-            .position(|found| found.descriptor.version == version)?;
-        Some(CustomKind::make(self, index))
+        Some(CustomKind::make(self, self.index_of(version)?))
+    }
+
+    fn index_of(&self, version: &str) -> Option<usize> {
+        let mut versions = self.versions.iter();
+        versions.position(|found| found.descriptor.version == version)
     }
 
     /// The kind of the version that objects are written in.
@@ -214,10 +215,7 @@ impl Definition {
     /// The schema of the version that an object says it has.
     pub(crate) fn schema_of(&self, object: &Value) -> Option<&Compiled> {
         let (_, name) = text(&object["apiVersion"]).split_once('/')?;
-        self.versions
-            .iter()
-            .find(|version| version.descriptor.version == name)
-            .map(Version::compiled)
+        Some(self.versions[self.index_of(name)?].compiled())
     }
 
     /// Prunes and defaults a stored object by the present schema of its own version.

@@ -58,14 +58,9 @@ pub fn version2(kind: &CustomKind) -> Value {
         });
         standard_members(&mut root, &metadata);
     }
-    let Descriptor {
-        group,
-        version,
-        kind,
-        ..
-    } = kind.descriptor();
+    let names = kind.descriptor();
     root["x-kubernetes-group-version-kind"] =
-        json!([{"group": group, "version": version, "kind": kind}]);
+        json!([{"group": names.group, "version": names.version, "kind": names.kind}]);
     root
 }
 

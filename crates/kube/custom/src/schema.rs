@@ -9,6 +9,7 @@ pub(crate) mod shape;
 pub(crate) mod values;
 
 use crate::limits::{ERRORS, MESSAGE_BYTES, PATTERN_BYTES, PATTERNS_BYTES, STEPS};
+use pontoon_api::internal::checks::Checks;
 use pontoon_api::schema::Schema;
 use pontoon_api::validation::{Errors, FieldError, FieldErrorKind, Path};
 use pontoon_expression::{Budget, Pattern, Program};
@@ -98,7 +99,7 @@ impl Compiled {
             if check.errors.iter().any(blocks_rules) {
                 let detail = "some validation rules were not checked because the object was invalid; \
                               correct the existing errors to complete validation";
-                check.report(FieldError::invalid(&root, Value::Null, detail));
+                check.invalid(&root, Value::Null, detail);
             } else {
                 check.rules(&self.root, object, rules::Before::of(old), &root);
             }
@@ -108,7 +109,7 @@ impl Compiled {
                 "validation takes more than {STEPS} steps; make the object smaller or the schema simpler"
             );
             check.errors.clear();
-            check.report(FieldError::forbidden(&root, detail));
+            check.forbidden(&root, detail);
         }
         errors.append(&mut check.errors);
         check.warnings
@@ -206,6 +207,14 @@ impl<'a> Check<'a> {
         }
     }
 }
+
+impl Extend<FieldError> for Check<'_> {
+    fn extend<I: IntoIterator<Item = FieldError>>(&mut self, errors: I) {
+        errors.into_iter().for_each(|error| self.report(error));
+    }
+}
+
+impl Checks for Check<'_> {}
 
 /// Paths in objects start at a root without a name, which Kubernetes calls `<nil>`.
 fn worded(error: FieldError) -> FieldError {

@@ -96,17 +96,9 @@ impl Schedule {
             Rule::EverySeconds(period) => {
                 Timestamp::from_second(after.as_second().checked_add(*period)?).ok()
             }
-            Rule::Calendar(calendar) => successors(Some(zone.to_datetime(after).date()), |day| {
-                day.tomorrow().ok()
-            })
-            .take(SCHEDULE_DAYS)
-            .find_map(|day| {
-                calendar
-                    .runs(day, zone)
-                    .into_iter()
-                    .filter(|run| *run > after)
-                    .min()
-            }),
+            Rule::Calendar(calendar) => calendar
+                .days(after, zone, Date::tomorrow)
+                .find_map(|runs| runs.into_iter().filter(|run| *run > after).min()),
         }
     }
 
@@ -118,23 +110,28 @@ impl Schedule {
                 let passed = now.as_second() - after.as_second();
                 Timestamp::from_second(now.as_second() - passed % period).ok()
             }
-            Rule::Calendar(calendar) => successors(Some(zone.to_datetime(now).date()), |day| {
-                day.yesterday().ok()
-            })
-            .take(SCHEDULE_DAYS)
-            .find_map(|day| {
-                calendar
-                    .runs(day, zone)
-                    .into_iter()
-                    .filter(|run| *run <= now)
-                    .max()
-            }),
+            Rule::Calendar(calendar) => calendar
+                .days(now, zone, Date::yesterday)
+                .find_map(|runs| runs.into_iter().filter(|run| *run <= now).max()),
         };
         run.filter(|run| *run > after)
     }
 }
 
 impl Calendar {
+    /// The runs of each day, beginning with the day of `from`.
+    fn days(
+        &self,
+        from: Timestamp,
+        zone: &TimeZone,
+        step: fn(Date) -> Result<Date, jiff::Error>,
+    ) -> impl Iterator<Item = Vec<Timestamp>> {
+        let first = zone.to_datetime(from).date();
+        let days = successors(Some(first), move |day| step(*day).ok());
+        days.take(SCHEDULE_DAYS)
+            .map(move |day| self.runs(day, zone))
+    }
+
     fn runs(&self, day: Date, zone: &TimeZone) -> Vec<Timestamp> {
         let of_month = self.days.has(day.day());
         let of_week = self.weekdays.has(day.weekday().to_sunday_zero_offset());

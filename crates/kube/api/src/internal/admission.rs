@@ -286,31 +286,15 @@ pub(crate) fn merge(all: Vec<Toleration>) -> Vec<Toleration> {
 
 /// Whether what `one` tolerates is tolerated by `wide` too, for at least as long.
 fn covers(wide: &Toleration, one: &Toleration) -> bool {
-    let text = |text: &Option<String>| text.clone().unwrap_or_default();
-    let exists = text(&wide.operator) == "Exists";
-    if wide == one {
-        return true;
-    }
-    if text(&one.key) != text(&wide.key) && !(text(&wide.key).is_empty() && exists) {
-        return false;
-    }
-    let effect = text(&wide.effect);
-    if !effect.is_empty() && text(&one.effect) != effect {
-        return false;
-    }
-    if effect == "NoExecute"
-        && let Some(longest) = wide.toleration_seconds
-        && one
-            .toleration_seconds
-            .is_none_or(|seconds| seconds > longest)
-    {
-        return false;
-    }
-    let equal = |operator: &str| operator.is_empty() || operator == "Equal";
-    exists
-        || (equal(&text(&wide.operator))
-            && equal(&text(&one.operator))
-            && text(&one.value) == text(&wide.value))
+    let exists = named(&wide.operator) == Some("Exists");
+    let is_equal = |it: &Toleration| matches!(named(&it.operator), None | Some("Equal"));
+    let (key, effect) = (named(&wide.key), named(&wide.effect));
+    let lasts = |longest: i64| one.toleration_seconds.is_some_and(|it| it <= longest);
+    let has_key = key == named(&one.key) || (key.is_none() && exists);
+    let has_effect = effect.is_none() || effect == named(&one.effect);
+    let has_time = effect != Some("NoExecute") || wide.toleration_seconds.is_none_or(lasts);
+    let has_value = is_equal(wide) && is_equal(one) && named(&one.value) == named(&wide.value);
+    wide == one || (has_key && has_effect && has_time && (exists || has_value))
 }
 
 fn tolerates(spec: &PodSpec, taint: &str) -> bool {

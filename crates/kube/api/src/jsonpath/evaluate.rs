@@ -1,24 +1,18 @@
 //! What a template finds and says.
 
-use super::{Comparison, Condition, JsonPathError, Node, Operand, Path, Slice, Step};
+use super::{Comparison, Condition, JsonPathError, Node, Operand, Path, Slice, Step, wrong};
 use crate::limits::{TEMPLATE_BYTES, TEMPLATE_RESULTS};
 use serde_json::Value;
 use std::cmp::Ordering;
 
 type Found<'v> = Result<Vec<&'v Value>, JsonPathError>;
 
-fn wrong<T>(why: String) -> Result<T, JsonPathError> {
-    Err(JsonPathError(why))
-}
-
-/// The text of a template for a value.
-pub(super) fn render(nodes: &[Node], value: &Value) -> Result<String, JsonPathError> {
-    let mut text = String::new();
-    write(nodes, value, &mut text)?;
-    Ok(text)
-}
-
-fn write(nodes: &[Node], current: &Value, text: &mut String) -> Result<(), JsonPathError> {
+/// Adds the text of a template for a value.
+pub(super) fn write(
+    nodes: &[Node],
+    current: &Value,
+    text: &mut String,
+) -> Result<(), JsonPathError> {
     for node in nodes {
         match node {
             Node::Text(content) => text.push_str(content),
@@ -69,7 +63,6 @@ fn walk<'v>(steps: &[Step], from: Vec<&'v Value>) -> Found<'v> {
                 check(&next)?;
             }
         }
-        check(&next)?;
         found = next;
     }
     Ok(found)
@@ -193,10 +186,8 @@ fn holds(condition: &Condition, current: &Value) -> Result<bool, JsonPathError> 
         Condition::Compare(left, comparison, right) => {
             let left = operand(left, current)?;
             let right = operand(right, current)?;
-            match (left, right) {
-                (Some(left), Some(right)) => Ok(compares(left, *comparison, right)),
-                _ => Ok(false),
-            }
+            let both = left.zip(right);
+            Ok(both.is_some_and(|(left, right)| compares(left, *comparison, right)))
         }
     }
 }
@@ -210,7 +201,7 @@ fn operand<'v>(
         Operand::Path(found) => match path(found, current)?.as_slice() {
             [] => Ok(None),
             [only] => Ok(Some(*only)),
-            _ => wrong("can only compare one element at a time".to_owned()),
+            _ => wrong("can only compare one element at a time"),
         },
     }
 }

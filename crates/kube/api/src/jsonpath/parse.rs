@@ -1,6 +1,6 @@
 //! Reading templates.
 
-use super::{Comparison, Condition, JsonPathError, Node, Operand, Path, Slice, Step};
+use super::{Comparison, Condition, JsonPathError, Node, Operand, Path, Slice, Step, wrong};
 use crate::limits::TEMPLATE_DEPTH;
 use serde_json::Value;
 
@@ -19,10 +19,6 @@ pub(super) fn template(text: &str) -> Result<Vec<Node>, JsonPathError> {
 struct Parser<'a> {
     rest: &'a str,
     depth: usize,
-}
-
-fn wrong<T>(why: impl Into<String>) -> Result<T, JsonPathError> {
-    Err(JsonPathError(why.into()))
 }
 
 impl<'a> Parser<'a> {
@@ -73,7 +69,7 @@ impl<'a> Parser<'a> {
                 }
                 Some(c) if c.is_ascii_alphabetic() => match self.word() {
                     "end" => {
-                        self.close()?;
+                        self.expect('}')?;
                         return Ok(true);
                     }
                     "range" => {
@@ -91,52 +87,37 @@ impl<'a> Parser<'a> {
     fn range(&mut self) -> Result<Node, JsonPathError> {
         self.spaces();
         let path = self.path()?;
-        self.close()?;
+        self.expect('}')?;
         match self.nodes()? {
             (body, true) => Ok(Node::Range(path, body)),
             (_, false) => wrong("unterminated range"),
         }
     }
 
-    fn close(&mut self) -> Result<(), JsonPathError> {
-        self.spaces();
-        self.expect('}')
-    }
-
     fn path(&mut self) -> Result<Path, JsonPathError> {
-        match self.peek() {
-            Some('$' | '@') => {
-                self.bump();
-            }
-            Some('.' | '[') => {}
-            _ => return wrong("expected a path"),
+        if !(self.eat('$') || self.eat('@') || self.rest.starts_with(['.', '['])) {
+            return wrong("expected a path");
         }
         let mut steps = Vec::new();
         loop {
-            match self.peek() {
-                Some('.') => {
-                    self.bump();
-                    self.dotted(&mut steps)?;
-                }
-                Some('[') => {
-                    self.bump();
-                    steps.push(self.bracketed()?);
-                }
-                _ => return Ok(steps),
+            if self.eat('.') {
+                self.dotted(&mut steps)?;
+            } else if self.eat('[') {
+                steps.push(self.bracketed()?);
+            } else {
+                return Ok(steps);
             }
         }
     }
 
     fn dotted(&mut self, steps: &mut Path) -> Result<(), JsonPathError> {
-        if self.peek() == Some('.') {
-            self.bump();
+        if self.eat('.') {
             if steps.last() == Some(&Step::Descend) {
                 return wrong("invalid multiple recursive descent");
             }
             steps.push(Step::Descend);
         }
-        if self.peek() == Some('*') {
-            self.bump();
+        if self.eat('*') {
             steps.push(Step::Every);
             return Ok(());
         }
@@ -164,14 +145,10 @@ impl<'a> Parser<'a> {
     /// What stands between `[` and `]`.
     fn bracketed(&mut self) -> Result<Step, JsonPathError> {
         self.spaces();
-        if self.peek() == Some('?') {
-            self.bump();
-            self.spaces();
+        if self.eat('?') {
             self.expect('(')?;
             let condition = self.condition()?;
-            self.spaces();
             self.expect(')')?;
-            self.spaces();
             self.expect(']')?;
             return Ok(Step::Filter(Box::new(condition)));
         }
@@ -235,12 +212,10 @@ impl<'a> Parser<'a> {
             by: 1,
             single: true,
         };
-        if self.peek() == Some(':') {
-            self.bump();
+        if self.eat(':') {
             slice.single = false;
             slice.to = self.integer()?;
-            if self.peek() == Some(':') {
-                self.bump();
+            if self.eat(':') {
                 slice.by = self.integer()?.unwrap_or(1);
             }
         }
@@ -255,23 +230,12 @@ impl<'a> Parser<'a> {
 
     fn integer(&mut self) -> Result<Option<i64>, JsonPathError> {
         self.spaces();
-        let sign = usize::from(self.peek() == Some('-'));
-        let unsigned = &self.rest[sign..];
-        let digits = unsigned
-            .find(|c: char| !c.is_ascii_digit())
-            .unwrap_or(unsigned.len());
-        if digits == 0 {
-            return if sign > 0 {
-                wrong("invalid array index -")
-            } else {
-                Ok(None)
-            };
-        }
-        let (text, rest) = self.rest.split_at(sign + digits);
-        self.rest = rest;
+        let sign = if self.eat('-') { "-" } else { "" };
+        let text = format!("{sign}{}", self.take(|c| c.is_ascii_digit()));
         self.spaces();
         match text.parse() {
             Ok(number) => Ok(Some(number)),
+            Err(_) if text.is_empty() => Ok(None),
             Err(_) => wrong(format!("invalid array index {text}")),
         }
     }
@@ -393,7 +357,14 @@ impl<'a> Parser<'a> {
         c
     }
 
+    /// Takes the next character if it is this one.
+    fn eat(&mut self, wanted: char) -> bool {
+        self.peek() == Some(wanted) && self.bump().is_some()
+    }
+
+    /// Takes this character, and the spaces before it.
     fn expect(&mut self, wanted: char) -> Result<(), JsonPathError> {
+        self.spaces();
         match self.bump() {
             Some(c) if c == wanted => Ok(()),
             Some(c) => wrong(format!("expected {wanted:?}, found {c:?}")),

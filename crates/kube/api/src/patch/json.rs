@@ -69,17 +69,18 @@ fn run(object: &Value, patch: &Value, is_conditional: bool) -> Result<Value, Pat
 /// `replace` of a member that is missing adds it, as in the implementation that Kubernetes uses
 /// (RFC 6902 would have it fail).
 fn upsert(object: &Value, operation: PatchOperation) -> PatchOperation {
-    let PatchOperation::Replace(replace) = &operation else {
-        return operation;
-    };
-    let parent = replace.path.as_str().rsplit_once('/');
-    if !parent.is_some_and(|(parent, _)| object.pointer(parent).is_some_and(Value::is_object)) {
-        return operation;
+    match operation {
+        PatchOperation::Replace(it) if is_in_object(object, it.path.as_str()) => {
+            let (path, value) = (it.path, it.value);
+            PatchOperation::Add(AddOperation { path, value })
+        }
+        other => other,
     }
-    PatchOperation::Add(AddOperation {
-        path: replace.path.clone(),
-        value: replace.value.clone(),
-    })
+}
+
+fn is_in_object(root: &Value, pointer: &str) -> bool {
+    let parent = pointer.rsplit_once('/');
+    parent.is_some_and(|(parent, _)| root.pointer(parent).is_some_and(Value::is_object))
 }
 
 /// `test` for null holds where there is nothing, as in the implementation that Kubernetes uses (RFC
@@ -88,12 +89,8 @@ fn is_test_for_absence(object: &Value, operation: &PatchOperation) -> bool {
     let PatchOperation::Test(test) = operation else {
         return false;
     };
-    let Some((parent, _)) = test.path.as_str().rsplit_once('/') else {
-        return false;
-    };
-    test.value.is_null()
-        && object.pointer(parent).is_some_and(Value::is_object)
-        && object.pointer(test.path.as_str()).is_none()
+    let path = test.path.as_str();
+    test.value.is_null() && is_in_object(object, path) && object.pointer(path).is_none()
 }
 
 /// What an operation copies, or moves to a deeper place. Both make work that grows with its size.

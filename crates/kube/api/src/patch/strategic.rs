@@ -55,16 +55,12 @@ fn merge_map(
     patch: &Map<String, Value>,
     shape: &Schema,
 ) -> Result<Map<String, Value>, PatchError> {
-    match patch.get(PATCH) {
-        None => {}
-        Some(Value::String(directive)) if directive == "replace" => {
-            return merge_members(Map::new(), patch, shape);
-        }
-        Some(Value::String(directive)) if directive == "delete" => return Ok(Map::new()),
-        Some(Value::String(directive)) if directive == "merge" => {}
-        Some(other) => return Err(PatchError::Malformed(format!("{PATCH} cannot be {other}"))),
+    match patch.get(PATCH).filter(|directive| *directive != "merge") {
+        None => merge_members(current, patch, shape),
+        Some(directive) if directive == "replace" => merge_members(Map::new(), patch, shape),
+        Some(directive) if directive == "delete" => Ok(Map::new()),
+        Some(other) => Err(PatchError::Malformed(format!("{PATCH} cannot be {other}"))),
     }
-    merge_members(current, patch, shape)
 }
 
 /// Merges a map, whatever its `$patch` says.
@@ -180,11 +176,7 @@ fn merge_list(
     key: &str,
     shape: &Schema,
 ) -> Result<Vec<Value>, PatchError> {
-    let directive = |item: &Value| item.get(PATCH).and_then(Value::as_str).map(str::to_owned);
-    if patch
-        .iter()
-        .any(|item| directive(item).as_deref() == Some("replace"))
-    {
+    if patch.iter().any(|item| item[PATCH] == "replace") {
         list.clear();
     }
     let mut places: HashMap<Value, VecDeque<usize>> = HashMap::new();
@@ -202,8 +194,7 @@ fn merge_list(
                 "items of a list that merges by {key} are objects"
             )));
         };
-        let directive = directive(item);
-        if directive.as_deref() == Some("replace") && map.len() == 1 {
+        if item[PATCH] == "replace" && map.len() == 1 {
             continue;
         }
         let id = map.get(key).ok_or_else(|| {
@@ -212,7 +203,7 @@ fn merge_list(
             ))
         })?;
         let places = places.entry(id.clone()).or_default();
-        if directive.as_deref() == Some("delete") {
+        if item[PATCH] == "delete" {
             if let Some(at) = places.pop_front() {
                 list[at] = None;
             }
@@ -253,36 +244,18 @@ fn order_of<'a>(order: Option<&'a Value>, patch: &'a [Value]) -> Result<&'a [Val
     }
 }
 
-/// Puts the items that `order` names in its order, among the others, which keep theirs. An item
-/// goes before one of `order` only if it stood before it already, so that what is new comes first.
+/// A merged list, [`ordered`] by the places that its items had `before`.
 fn arranged(
     merged: Vec<Value>,
     order: &[Value],
     before: &[Value],
     id: impl Fn(&Value) -> Option<&Value>,
 ) -> Value {
-    let places = |list: &[Value]| first_places(list, |item| id(item).cloned());
-    let (wanted, stood) = (places(order), places(before));
-    let place = |places: &HashMap<Value, usize>, item: &Value| places.get(id(item)?).copied();
-    let (mut named, others): (Vec<Value>, Vec<Value>) = merged
-        .into_iter()
-        .partition(|item| place(&wanted, item).is_some());
-    named.sort_by_cached_key(|item| place(&wanted, item));
-    let others = others.into_iter().map(|item| (place(&stood, &item), item));
-    let mut others = others.peekable();
-    let mut arranged = Vec::with_capacity(named.len() + others.len());
-    for item in named {
-        if let Some(at) = place(&stood, &item) {
-            let stood_before =
-                |(other, _): &(Option<usize>, Value)| other.is_some_and(|other| other < at);
-            while let Some((_, other)) = others.next_if(stood_before) {
-                arranged.push(other);
-            }
-        }
-        arranged.push(item);
-    }
-    arranged.extend(others.map(|(_, other)| other));
-    Value::Array(arranged)
+    let id = |item: &Value| id(item).cloned();
+    let stood = first_places(before, id);
+    let place = |item: &Value| stood.get(&id(item)?).copied();
+    let items = merged.into_iter().map(|item| (place(&item), item));
+    ordered(items, order, id)
 }
 
 /// Where each id first stands in a list.
@@ -296,34 +269,28 @@ pub(super) fn first_places(
         .collect()
 }
 
-/// Puts the items that `order` names in its order, for the three-way merge. The others keep their
-/// place before what stood behind them.
+/// Puts the items that `order` names in its order, among the others, which keep theirs. Each item
+/// comes with the place where it stood. It goes before one of `order` only if it stood before it
+/// already, so that what is new comes first.
 pub(super) fn ordered(
-    list: Vec<Value>,
+    items: impl Iterator<Item = (Option<usize>, Value)>,
     order: &[Value],
     id: impl Fn(&Value) -> Option<Value>,
-) -> Vec<Value> {
+) -> Value {
     let ranks = first_places(order, &id);
-    let place = |item: &Value| ranks.get(&id(item)?).copied();
-    let mut named: Vec<(usize, usize)> = Vec::new();
-    let mut others: Vec<usize> = Vec::new();
-    for (at, item) in list.iter().enumerate() {
-        match place(item) {
-            Some(rank) => named.push((rank, at)),
-            None => others.push(at),
-        }
-    }
-    named.sort_unstable();
+    let rank = |item: &Value| ranks.get(&id(item)?).copied();
+    let (mut named, others): (Vec<_>, Vec<_>) = items.partition(|(_, item)| rank(item).is_some());
+    named.sort_by_cached_key(|(_, item)| rank(item));
     let mut others = others.into_iter().peekable();
-    let mut sorted = Vec::with_capacity(list.len());
-    for (_, at) in named {
-        while let Some(other) = others.next_if(|other| *other < at) {
-            sorted.push(list[other].clone());
+    let mut sorted = Vec::with_capacity(named.len() + others.len());
+    for (at, item) in named {
+        while let Some((_, other)) = others.next_if(|(stood, _)| stood.is_some() && *stood < at) {
+            sorted.push(other);
         }
-        sorted.push(list[at].clone());
+        sorted.push(item);
     }
-    sorted.extend(others.map(|other| list[other].clone()));
-    sorted
+    sorted.extend(others.map(|(_, other)| other));
+    Value::Array(sorted)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 
 use super::strategic::{Merge, first_places, ordered};
 use crate::schema::{List, Schema};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use std::collections::HashMap;
 
 /// The stored object of `kind` with `sent` applied to it. `last` is what was applied before, or
@@ -20,18 +20,9 @@ pub fn three_way(kind: &str, last: &Value, sent: &Value, stored: &Value) -> Valu
 /// [`three_way`] for an object that has the type `schema`.
 #[must_use]
 pub fn three_way_with(schema: &Schema, last: &Value, sent: &Value, stored: &Value) -> Value {
-    match sent {
-        Value::Object(sent) => Value::Object(object(schema, last, sent, stored)),
-        other => other.clone(),
-    }
-}
-
-fn object(
-    shape: &Schema,
-    last: &Value,
-    sent: &Map<String, Value>,
-    stored: &Value,
-) -> Map<String, Value> {
+    let Value::Object(sent) = sent else {
+        return sent.clone();
+    };
     let mut merged = stored.as_object().cloned().unwrap_or_default();
     let dropped = last.as_object().into_iter().flatten();
     for (name, _) in dropped.filter(|(name, _)| !sent.contains_key(*name)) {
@@ -44,8 +35,8 @@ fn object(
         }
         let stored = merged.get(name).unwrap_or(&Value::Null);
         let last = last.get(name).unwrap_or(&Value::Null);
-        let mut value = field(Merge::of(shape, name), last, sent, stored);
-        let union = shape
+        let mut value = field(Merge::of(schema, name), last, sent, stored);
+        let union = schema
             .field(name)
             .is_some_and(|field| field.patches_by("retainKeys"));
         if union && value != *stored {
@@ -53,14 +44,12 @@ fn object(
         }
         merged.insert(name.clone(), value);
     }
-    merged
+    Value::Object(merged)
 }
 
 fn field(merge: Merge<'_>, last: &Value, sent: &Value, stored: &Value) -> Value {
     match (merge, sent) {
-        (Merge::Default(shape), Value::Object(sent)) => {
-            Value::Object(object(shape, last, sent, stored))
-        }
+        (Merge::Default(shape), _) => three_way_with(shape, last, sent, stored),
         (Merge::Keyed(key, of), Value::Array(sent)) => {
             let merge = |last: &Value, sent: &Value, stored: &Value| {
                 three_way_with(&of.items, last, sent, stored)
@@ -111,7 +100,7 @@ fn list(
             None => merged.push(value),
         }
     }
-    Value::Array(ordered(merged, sent, id))
+    ordered((0..).map(Some).zip(merged), sent, id)
 }
 
 /// What tells an item of a list from the others. One port may have two protocols, and one topology

@@ -69,12 +69,7 @@ impl Definitions {
     }
 
     fn with_list(&mut self, descriptor: &Descriptor, name: String) -> String {
-        let Descriptor {
-            group,
-            version,
-            kind,
-            ..
-        } = *descriptor;
+        let (group, version, kind) = (descriptor.group, descriptor.version, descriptor.kind);
         self.of_kind(&name, group, version, kind);
         let metadata = self.add::<ListMeta>();
         let list = format!("{name}List");
@@ -155,17 +150,13 @@ impl Default for Definitions {
 }
 
 fn without_required(schema: &mut Value, field: &str) {
-    let Some(required) = schema["required"].as_array_mut() else {
-        if let Some(schema) = schema.as_object_mut() {
-            schema.retain(|name, value| name != "required" || !value.is_null());
-        }
-        return;
-    };
-    required.retain(|name| name != field);
-    if required.is_empty()
-        && let Some(schema) = schema.as_object_mut()
+    if let Some(schema) = schema.as_object_mut()
+        && let Some(Value::Array(required)) = schema.get_mut("required")
     {
-        schema.remove("required");
+        required.retain(|name| name != field);
+        if required.is_empty() {
+            schema.remove("required");
+        }
     }
 }
 
@@ -186,18 +177,13 @@ fn wide_types(name: &str, schema: &mut Value) {
     if schema.remove("x-kubernetes-int-or-string").is_none() {
         return;
     }
-    if name.ends_with(".IntOrString") {
+    let types = if name.ends_with(".IntOrString") {
         schema.insert("format".into(), "int-or-string".into());
-        schema.insert(
-            "oneOf".into(),
-            json!([{"type": "integer"}, {"type": "string"}]),
-        );
+        json!([{"type": "integer"}, {"type": "string"}])
     } else {
-        schema.insert(
-            "oneOf".into(),
-            json!([{"type": "string"}, {"type": "number"}]),
-        );
-    }
+        json!([{"type": "string"}, {"type": "number"}])
+    };
+    schema.insert("oneOf".into(), types);
 }
 
 /// `meta.v1.ObjectMeta` of `io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta`: how the table names types.

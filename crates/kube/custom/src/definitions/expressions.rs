@@ -4,8 +4,9 @@ use super::structure::below;
 use crate::limits::SCHEMA_COST;
 use crate::schema::rules::{REASONS, resolve};
 use crate::schema::{Check, EMBEDDED, LIST_TYPE, RULES, list, members, text};
+use pontoon_api::internal::checks::Checks as _;
 use pontoon_api::limits::BODY_BYTES;
-use pontoon_api::validation::{FieldError, FieldErrorKind, Path};
+use pontoon_api::validation::{FieldErrorKind, Path};
 use pontoon_expression::Type;
 use pontoon_expression::limits::MAX_ESTIMATED_COST;
 use serde_json::Value;
@@ -38,7 +39,7 @@ impl Check<'_> {
             let detail = format!(
                 "the estimated cost of all rules exceeds budget: {cost} of {SCHEMA_COST}; {ADVICE}"
             );
-            self.report(FieldError::forbidden(path, detail));
+            self.forbidden(path, detail);
         }
     }
 
@@ -86,19 +87,10 @@ impl Check<'_> {
 
     fn rule_members(&mut self, rule: &Value, node: &Value, position: Position, path: &Path<'_>) {
         if rule["rule"].is_null() {
-            self.report(FieldError::required(&path.child("rule"), ""));
+            self.required(&path.child("rule"), "");
         }
         let reasons = REASONS.map(FieldErrorKind::as_str);
-        if rule["reason"]
-            .as_str()
-            .is_some_and(|reason| !reasons.contains(&reason))
-        {
-            self.report(FieldError::not_supported(
-                &path.child("reason"),
-                &rule["reason"],
-                &reasons,
-            ));
-        }
+        self.check_optional_choice(&path.child("reason"), rule["reason"].as_str(), &reasons);
         let is_transition = self
             .programs
             .expression(&rule["rule"])
@@ -117,7 +109,7 @@ impl Check<'_> {
                 }
                 _ => continue,
             };
-            self.report(FieldError::invalid(&path.child(member), value, detail));
+            self.invalid(&path.child(member), value, detail);
         }
     }
 
@@ -148,17 +140,9 @@ impl Check<'_> {
             match program
                 .and_then(|program| program.check(&variables).map_err(|why| why.to_string()))
             {
-                Err(why) => self.report(FieldError::invalid(
-                    &path,
-                    source,
-                    format!("compilation failed: {why}"),
-                )),
+                Err(why) => self.invalid(&path, source, format!("compilation failed: {why}")),
                 Ok(checked) if !checked.result.may_be(&result) => {
-                    self.report(FieldError::invalid(
-                        &path,
-                        source,
-                        format!("must evaluate to a {word}"),
-                    ));
+                    self.invalid(&path, source, format!("must evaluate to a {word}"));
                 }
                 Ok(checked) => {
                     let cost = checked
@@ -170,7 +154,7 @@ impl Check<'_> {
                         let detail = format!(
                             "estimated {member} cost exceeds budget: {cost} of {MAX_ESTIMATED_COST}; {ADVICE}"
                         );
-                        self.report(FieldError::forbidden(&path, detail));
+                        self.forbidden(&path, detail);
                     }
                 }
             }

@@ -41,15 +41,11 @@ pub(super) fn validate(object: &Value, old: Option<&Value>, errors: &mut Errors)
         }
         None => identity(object, errors),
     }
-    choice(
-        &spec["scope"],
-        &["Cluster", "Namespaced"],
-        &Path::new("spec.scope"),
-        errors,
-    );
+    let scopes = ["Cluster", "Namespaced"];
+    errors.require_choice(&Path::new("spec.scope"), text(&spec["scope"]), &scopes);
     let path = Path::new("spec.names");
     for member in ["plural", "singular", "kind", "listKind"] {
-        required(&spec["names"][member], &path.child(member), errors);
+        errors.require_text(&path.child(member), text(&spec["names"][member]));
     }
     names(&spec["names"], &path, errors);
     if is_reserved(
@@ -81,40 +77,16 @@ pub(super) fn validate(object: &Value, old: Option<&Value>, errors: &mut Errors)
     }
 }
 
-/// The text, or an error if it is empty.
-pub(super) fn required<'a>(
-    value: &'a Value,
-    path: &Path<'_>,
-    errors: &mut Errors,
-) -> Option<&'a str> {
-    if text(value).is_empty() {
-        errors.required(path, "");
-        return None;
-    }
-    value.as_str()
-}
-
 pub(super) fn is_short(items: &Value, path: &Path<'_>, errors: &mut Errors) -> bool {
     let count = list(items).len();
     errors.check_count(path, count, LISTED);
     count <= LISTED
 }
 
-fn choice(value: &Value, choices: &[&str], path: &Path<'_>, errors: &mut Errors) {
-    if required(value, path, errors).is_some_and(|found| !choices.contains(&found)) {
-        errors.not_supported(path, value, choices);
-    }
-}
-
 fn identity(object: &Value, errors: &mut Errors) {
     let (name, spec) = (text(&object["metadata"]["name"]), &object["spec"]);
-    if name
-        != format!(
-            "{}.{}",
-            text(&spec["names"]["plural"]),
-            text(&spec["group"])
-        )
-    {
+    let (plural, group) = (text(&spec["names"]["plural"]), text(&spec["group"]));
+    if name != format!("{plural}.{group}") {
         errors.invalid(
             &Path::new("metadata.name"),
             name,
@@ -129,41 +101,27 @@ fn identity(object: &Value, errors: &mut Errors) {
         );
     }
     let path = Path::new("spec.group");
-    if let Some(group) = required(&spec["group"], &path, errors) {
-        validation::each(errors, &path, group, format::dns_subdomain(group));
-        if !group.contains('.') {
-            errors.invalid(&path, group, "should be a domain with at least one dot");
-        }
+    errors.require_format(&path, group, format::dns_subdomain);
+    if !group.is_empty() && !group.contains('.') {
+        errors.invalid(&path, group, "should be a domain with at least one dot");
     }
 }
 
 fn names(names: &Value, path: &Path<'_>, errors: &mut Errors) {
     for member in ["plural", "singular", "kind", "listKind"] {
         let name = text(&names[member]);
-        let checked = if matches!(member, "kind" | "listKind") {
-            name.to_ascii_lowercase()
-        } else {
-            name.to_owned()
+        let rule: fn(&str) -> Vec<String> = match member {
+            _ if name.is_empty() => continue,
+            "kind" | "listKind" => |name| format::dns1035_label(&name.to_ascii_lowercase()),
+            _ => format::dns1035_label,
         };
-        if !name.is_empty() {
-            validation::each(
-                errors,
-                &path.child(member),
-                name,
-                format::dns1035_label(&checked),
-            );
-        }
+        errors.check_format(&path.child(member), name, rule);
     }
     for member in ["shortNames", "categories"] {
         let path = path.child(member);
         if is_short(&names[member], &path, errors) {
             for (index, name) in list(&names[member]).iter().map(text).enumerate() {
-                validation::each(
-                    errors,
-                    &path.index(index),
-                    name,
-                    format::dns1035_label(name),
-                );
+                errors.check_format(&path.index(index), name, format::dns1035_label);
             }
         }
     }
@@ -192,12 +150,9 @@ fn approval(object: &Value, errors: &mut Errors) {
 
 /// The paths of these errors are those of Kubernetes' internal type.
 fn conversion(conversion: &Value, errors: &mut Errors) {
-    choice(
-        &conversion["strategy"],
-        &["None", "Webhook"],
-        &Path::new("spec.conversion.strategy"),
-        errors,
-    );
+    let strategy = text(&conversion["strategy"]);
+    let path = Path::new("spec.conversion.strategy");
+    errors.require_choice(&path, strategy, &["None", "Webhook"]);
     let client = (
         &conversion["webhook"]["clientConfig"],
         Path::new("spec.conversion.webhookClientConfig"),
@@ -208,7 +163,7 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
     );
     for (value, path) in [&client, &reviews] {
         match (
-            conversion["strategy"] == "Webhook",
+            strategy == "Webhook",
             value.is_null() || value.as_array().is_some_and(Vec::is_empty),
         ) {
             (true, true) => errors.required(path, "required when strategy is set to Webhook"),
@@ -219,7 +174,7 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
             _ => {}
         }
     }
-    if conversion["strategy"] != "Webhook" {
+    if strategy != "Webhook" {
         return;
     }
     if !list(reviews.0).is_empty()
@@ -246,23 +201,21 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
 
 fn stored_versions(object: &Value, errors: &mut Errors) {
     let path = Path::new("status.storedVersions");
-    if list(&object["status"]["storedVersions"]).is_empty() {
+    let stored = &object["status"]["storedVersions"];
+    let versions = list(&object["spec"]["versions"]);
+    if list(stored).is_empty() {
         errors.invalid(&path, Value::Null, "must have at least one stored version");
     }
-    let stored = &object["status"]["storedVersions"];
     let mut left: BTreeSet<&str> = list(stored).iter().map(text).collect();
-    for version in list(&object["spec"]["versions"]) {
+    for version in versions {
         let name = text(&version["name"]);
         if !left.remove(name) && version["storage"] == true {
             let detail = format!("must have the storage version {name}");
             errors.invalid(&path, stored, detail);
         }
     }
-    for (index, stored) in list(&object["status"]["storedVersions"]).iter().enumerate() {
-        if !list(&object["spec"]["versions"])
-            .iter()
-            .any(|version| version["name"] == *stored)
-        {
+    for (index, stored) in list(stored).iter().enumerate() {
+        if !versions.iter().any(|version| version["name"] == *stored) {
             let detail = "missing from spec.versions; objects may still be stored in this version: write them \
                           again, then remove it from status.storedVersions";
             errors.invalid(&path.index(index), stored, detail);

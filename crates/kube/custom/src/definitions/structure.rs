@@ -6,7 +6,8 @@ use crate::schema::{
     Check, EMBEDDED, INT_OR_STRING, JUNCTORS, LIST_KEYS, LIST_TYPE, MAP_TYPE, PRESERVE, RULES,
     list, members, text,
 };
-use pontoon_api::validation::{FieldError, Path};
+use pontoon_api::internal::checks::Checks as _;
+use pontoon_api::validation::Path;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -74,17 +75,15 @@ impl Check<'_> {
 
     fn forbid(&mut self, path: &Path<'_>, keyword: &str, detail: &str) {
         if self.spend(1) {
-            self.report(FieldError::forbidden(&path.child(keyword), detail));
+            self.forbidden(&path.child(keyword), detail);
         }
     }
 
     fn must_be(&mut self, node: &Value, keyword: &str, wanted: &str, path: &Path<'_>, when: &str) {
         let (path, detail) = (path.child(keyword), format!("must be {wanted} {when}"));
         match node.get(keyword) {
-            None => self.report(FieldError::required(&path, &detail)),
-            Some(found) if found != wanted => {
-                self.report(FieldError::invalid(&path, found, detail))
-            }
+            None => self.required(&path, &detail),
+            Some(found) if found != wanted => self.invalid(&path, found, detail),
             Some(_) => {}
         }
     }
@@ -97,29 +96,19 @@ impl Check<'_> {
             self.must_be(node, "type", "object", path, "for an embedded resource");
             self.resource(node, path);
             if node[PRESERVE] != true && node["properties"].is_null() {
-                self.report(FieldError::required(
+                self.required(
                     &path.child("properties"),
                     &format!("an embedded resource needs them, or {PRESERVE}"),
-                ));
+                );
             }
         } else if node["type"].is_null() && node[INT_OR_STRING] != true && node[PRESERVE] != true {
-            self.report(FieldError::required(
-                &path.child("type"),
-                "must not be empty",
-            ));
+            self.required(&path.child("type"), "must not be empty");
         }
         if node["type"] == "array" && node["items"].is_null() {
-            self.report(FieldError::required(
-                &path.child("items"),
-                "must be specified",
-            ));
+            self.required(&path.child("items"), "must be specified");
         }
         if node[PRESERVE] == false {
-            self.report(FieldError::invalid(
-                &path.child(PRESERVE),
-                false,
-                "must be true or undefined",
-            ));
+            self.invalid(&path.child(PRESERVE), false, "must be true or undefined");
         }
         if node["properties"].is_object()
             && node
@@ -148,7 +137,7 @@ impl Check<'_> {
                 _ => &[],
             };
             if !choices.is_empty() && !choices.contains(&text(value)) {
-                self.report(FieldError::not_supported(&here, value, choices));
+                self.not_supported(&here, value, choices);
             }
             match keyword.as_str() {
                 "id" | "$ref" | "additionalItems" | "patternProperties" | "definitions"
@@ -161,7 +150,7 @@ impl Check<'_> {
                 }
                 "pattern" => {
                     if let Some(Err(why)) = self.programs.patterns.get(text(value)) {
-                        self.report(FieldError::invalid(&here, value, why));
+                        self.invalid(&here, value, why);
                     }
                 }
                 "not" => self.branch(value, &here),
@@ -249,11 +238,11 @@ impl Check<'_> {
                     (LIST_TYPE, "atomic")
                 };
                 if items[keyword].as_str().unwrap_or(default) != "atomic" {
-                    self.report(FieldError::invalid(
+                    self.invalid(
                         &inside.child(keyword),
                         &items[keyword],
                         "must be atomic for the items of a set",
-                    ));
+                    );
                 }
             }
             _ => return,
@@ -270,10 +259,7 @@ impl Check<'_> {
     fn keys(&mut self, node: &Value, path: &Path<'_>) {
         let (items, inside, keys) = (&node["items"], path.child("items"), path.child(LIST_KEYS));
         if node[LIST_KEYS].is_null() {
-            self.report(FieldError::required(
-                &keys,
-                &format!("must not be empty if {LIST_TYPE} is map"),
-            ));
+            self.required(&keys, &format!("must not be empty if {LIST_TYPE} is map"));
         }
         self.must_be(
             items,
@@ -286,25 +272,19 @@ impl Check<'_> {
         let (mut seen, properties) = (BTreeSet::new(), inside.child("properties"));
         for name in list(&node[LIST_KEYS]).iter().map(text) {
             let (key, path) = (&items["properties"][name], properties.key(name));
-            let error = if key.is_null() || !seen.insert(name) {
-                FieldError::invalid(&keys, name, "must name properties of the items, each once")
+            return if key.is_null() || !seen.insert(name) {
+                self.invalid(&keys, name, "must name properties of the items, each once")
             } else if matches!(text(&key["type"]), "object" | "array") {
-                FieldError::invalid(
-                    &path.child("type"),
-                    &key["type"],
-                    "a key must have a scalar type",
-                )
+                let detail = "a key must have a scalar type";
+                self.invalid(&path.child("type"), &key["type"], detail)
             } else if key["default"].is_null() && !required.contains(name) {
-                FieldError::required(
-                    &path.child("default"),
-                    "a key must have a default or be required",
-                )
+                let detail = "a key must have a default or be required";
+                self.required(&path.child("default"), detail)
             } else if key["nullable"] == true {
-                FieldError::forbidden(&path.child("nullable"), "a key cannot be null")
+                self.forbidden(&path.child("nullable"), "a key cannot be null")
             } else {
                 continue;
             };
-            return self.report(error);
         }
     }
 
@@ -316,11 +296,7 @@ impl Check<'_> {
             let path = path.child("default");
             let unknown = shape::prune(node, &mut default.clone(), Nesting::Inside);
             if !is_metadata && !unknown.is_ok_and(|unknown| unknown.is_empty()) {
-                self.report(FieldError::invalid(
-                    &path,
-                    default,
-                    "must not have unknown fields",
-                ));
+                self.invalid(&path, default, "must not have unknown fields");
             }
             self.value(node, default, None, &path);
             if self.errors.is_empty() {

@@ -1,11 +1,11 @@
 //! Validation of a definition's versions.
 
-use super::spec::{is_short, required};
+use super::spec::is_short;
 use crate::limits::{PATH_BYTES, PATH_COMMAS, SELECTABLE_FIELDS, STEPS, WARNING_BYTES};
 use crate::schema::rules::resolve;
 use crate::schema::{Check, Programs, list, text};
 use pontoon_api::internal::checks::Checks as _;
-use pontoon_api::validation::{self, Errors, Path, format};
+use pontoon_api::validation::{Errors, Path, format};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -44,20 +44,10 @@ pub(super) fn validate(versions: &[Value], errors: &mut Errors) {
     }
     for (index, (version, name)) in versions.iter().zip(names).enumerate() {
         let path = path.index(index);
-        validation::each(
-            errors,
-            &path.child("name"),
-            name,
-            format::dns1035_label(name),
-        );
+        errors.check_format(&path.child("name"), name, format::dns1035_label);
         if index == 0 && !name.is_empty() {
             // Kubernetes' internal type has the first name twice.
-            validation::each(
-                errors,
-                &Path::new("spec.version"),
-                name,
-                format::dns1035_label(name),
-            );
+            errors.check_format(&Path::new("spec.version"), name, format::dns1035_label);
         }
         if let Some(warning) = version["deprecationWarning"].as_str()
             && (version["deprecated"] != true
@@ -99,17 +89,11 @@ pub(super) fn schema(version: &Value) -> &Value {
 pub(super) fn distinct<'a>(versions: &'a [Value], member: &str) -> Vec<(&'a Value, String)> {
     match versions {
         [first, rest @ ..] if rest.iter().all(|other| other[member] == first[member]) => {
-            vec![(
-                first,
-                format!(
-                    "spec.{}",
-                    if member == "schema" {
-                        "validation"
-                    } else {
-                        member
-                    }
-                ),
-            )]
+            let shared = match member {
+                "schema" => "validation",
+                _ => member,
+            };
+            vec![(first, format!("spec.{shared}"))]
         }
         _ => versions
             .iter()
@@ -140,26 +124,17 @@ fn schemas(versions: &[Value], errors: &mut Errors) {
 }
 
 fn json_path(value: &Value, starts: &[&str], path: &Path<'_>, errors: &mut Errors) {
-    match required(value, path, errors) {
-        Some(given) if given.len() > PATH_BYTES => errors.too_long(path, PATH_BYTES),
-        Some(given)
-            if given.matches("..").count() > 1 || given.matches(',').count() > PATH_COMMAS =>
-        {
-            errors.invalid(
-                path,
-                given,
-                format!("may have one '..' and {PATH_COMMAS} commas at most"),
-            );
+    let given = text(value);
+    let detail = match given {
+        "" => return errors.required(path, ""),
+        _ if given.len() > PATH_BYTES => return errors.too_long(path, PATH_BYTES),
+        _ if given.matches("..").count() > 1 || given.matches(',').count() > PATH_COMMAS => {
+            format!("may have one '..' and {PATH_COMMAS} commas at most")
         }
-        Some(given) if !starts.iter().any(|start| given.starts_with(start)) => {
-            errors.invalid(
-                path,
-                given,
-                format!("must be a json path starting with {}", starts.join(" or ")),
-            );
-        }
-        _ => {}
-    }
+        _ if starts.iter().any(|start| given.starts_with(start)) => return,
+        _ => format!("must be a json path starting with {}", starts.join(" or ")),
+    };
+    errors.invalid(path, given, detail);
 }
 
 fn scale(scale: &Value, path: &Path<'_>, errors: &mut Errors) {
@@ -186,13 +161,11 @@ fn columns(columns: &Value, path: &Path<'_>, errors: &mut Errors) {
     for (index, column) in list(columns).iter().enumerate() {
         let path = path.index(index);
         for member in ["name", "type"] {
-            required(&column[member], &path.child(member), errors);
+            errors.require_text(&path.child(member), text(&column[member]));
         }
         for (member, choices) in [("type", &COLUMN_TYPES[..]), ("format", &COLUMN_FORMATS)] {
-            if let Some(given) = column[member]
-                .as_str()
-                .filter(|given| !given.is_empty() && !choices.contains(given))
-            {
+            let given = text(&column[member]);
+            if !given.is_empty() && !choices.contains(&given) {
                 errors.invalid(
                     &path.child(member),
                     given,
@@ -215,9 +188,11 @@ fn selectable(version: &Value, path: &Path<'_>, errors: &mut Errors) {
     for (index, field) in fields.iter().enumerate() {
         let item = path.index(index);
         let path = item.child("jsonPath");
-        let Some(given) = required(&field["jsonPath"], &path, errors) else {
+        let given = text(&field["jsonPath"]);
+        if given.is_empty() {
+            errors.required(&path, "");
             continue;
-        };
+        }
         if fields[..index].contains(field) {
             errors.duplicate(&path, given);
         }

@@ -45,39 +45,20 @@ impl Check<'_> {
         }
         let old = before.value.filter(|old| !old.is_null());
         let unchanged = before.unchanged || old == Some(value);
+        let past = |value| Before { value, unchanged };
         for rule in list(&node[RULES]) {
             if !self.spend(4 + text(&rule["rule"]).len() / 64)
                 || (self.budget.is_spent() && !self.errors.is_empty())
             {
                 return;
             }
-            self.rule(
-                rule,
-                node,
-                value,
-                Before {
-                    value: old,
-                    unchanged,
-                },
-                path,
-            );
+            self.rule(rule, node, value, past(old), path);
         }
         for (index, (item, old)) in correlated(node, list(value), old).enumerate() {
-            self.rules(
-                &node["items"],
-                item,
-                Before {
-                    value: old,
-                    unchanged,
-                },
-                &path.index(index),
-            );
+            self.rules(&node["items"], item, past(old), &path.index(index));
         }
         for (name, value) in members(value) {
-            let before = Before {
-                value: old.and_then(|old| old.get(name)),
-                unchanged,
-            };
+            let before = past(old.and_then(|old| old.get(name)));
             match node["properties"].get(name) {
                 Some(below) => self.rules(below, value, before, &path.child(name)),
                 None => self.rules(

@@ -4,6 +4,7 @@ use super::shape::dotted;
 use super::{
     Check, EMBEDDED, INT_OR_STRING, LIST_KEYS, correlated, field, formats, identity, list, text,
 };
+use pontoon_api::internal::checks::Checks as _;
 use pontoon_api::kinds::untyped;
 use pontoon_api::validation::{FieldError, FieldErrorKind, Path};
 use serde::Serialize;
@@ -51,17 +52,13 @@ impl Check<'_> {
         self.junctors(node, value, path);
     }
 
-    fn invalid(&mut self, path: &Path<'_>, value: impl Serialize, rule: &str) {
-        self.report(FieldError::invalid(
-            path,
-            value,
-            format!("{} in body {rule}", dotted(path)),
-        ));
+    fn violates(&mut self, path: &Path<'_>, value: impl Serialize, rule: &str) {
+        self.invalid(path, value, format!("{} in body {rule}", dotted(path)));
     }
 
     /// An error that Kubernetes reports without a field.
     fn unplaced(&mut self, detail: &str) {
-        self.report(FieldError::invalid(&Path::new(""), "", detail));
+        self.invalid(&Path::new(""), "", detail);
     }
 
     fn mistyped(&mut self, path: &Path<'_>, found: &str, wanted: &str) {
@@ -121,9 +118,9 @@ impl Check<'_> {
                 _ => number.as_f64().partial_cmp(&bound.as_f64()),
             };
             if node[exclusive] == true && order != Some(side) {
-                self.invalid(path, number, &format!("should be {word} than {bound}"));
+                self.violates(path, number, &format!("should be {word} than {bound}"));
             } else if order == Some(side.reverse()) {
-                self.invalid(
+                self.violates(
                     path,
                     number,
                     &format!("should be {word} than or equal to {bound}"),
@@ -133,7 +130,7 @@ impl Check<'_> {
         if let Some(step) = node["multipleOf"].as_number()
             && !is_multiple(number, step)
         {
-            self.invalid(path, number, &format!("should be a multiple of {step}"));
+            self.violates(path, number, &format!("should be a multiple of {step}"));
         }
     }
 
@@ -141,9 +138,9 @@ impl Check<'_> {
         self.spend(string.len() / 16);
         let length = string.chars().count();
         if let Some(most) = size(node, "maxLength").filter(|most| length > *most) {
-            self.report(FieldError::too_long(path, most));
+            self.too_long(path, most);
         } else if let Some(least) = size(node, "minLength").filter(|least| length < *least) {
-            self.invalid(
+            self.violates(
                 path,
                 string,
                 &format!("should be at least {least} chars long"),
@@ -159,7 +156,7 @@ impl Check<'_> {
             if self.spend((source.len() + string.len() * weight) / 16)
                 && !pattern.is_some_and(|(pattern, _)| pattern.is_match(string))
             {
-                self.invalid(path, string, &format!("should match '{source}'"));
+                self.violates(path, string, &format!("should match '{source}'"));
             }
         }
         if let Some(format) = node["format"].as_str()
@@ -177,10 +174,10 @@ impl Check<'_> {
         path: &Path<'_>,
     ) {
         if let Some(least) = size(node, least).filter(|least| count < *least) {
-            self.invalid(path, count, &format!("should have at least {least} {noun}"));
+            self.violates(path, count, &format!("should have at least {least} {noun}"));
         }
         if let Some(most) = size(node, most).filter(|most| count > *most) {
-            self.report(FieldError::too_many(path, count, most));
+            self.too_many(path, count, most);
         }
     }
 
@@ -222,7 +219,7 @@ impl Check<'_> {
             match field(node, name) {
                 _ if !self.spend(1) => return,
                 Some(Value::Bool(false)) => {
-                    self.invalid(&path.child(name), name, "is a forbidden property")
+                    self.violates(&path.child(name), name, "is a forbidden property")
                 }
                 Some(below) => self.value(
                     below,
@@ -235,28 +232,24 @@ impl Check<'_> {
         }
         for name in list(&node["required"]).iter().map(text) {
             if self.spend(1) && !fields.contains_key(name) {
-                self.report(FieldError::required(&path.child(name), ""));
+                self.required(&path.child(name), "");
             }
         }
     }
 
     fn embedded(&mut self, object: &Value, path: &Path<'_>) {
         for member in ["apiVersion", "kind"] {
+            let path = path.child(member);
             match object.get(member) {
-                None => self.report(FieldError::required(&path.child(member), "")),
+                None => self.required(&path, ""),
                 Some(value) if text(value).is_empty() => {
-                    self.report(FieldError::invalid(
-                        &path.child(member),
-                        value,
-                        "must be a string that is not empty",
-                    ));
+                    self.invalid(&path, value, "must be a string that is not empty");
                 }
                 Some(_) => {}
             }
         }
-        for error in untyped::label_errors(&object["metadata"], &dotted(&path.child("metadata"))) {
-            self.report(error);
-        }
+        let field = dotted(&path.child("metadata"));
+        self.extend(untyped::label_errors(&object["metadata"], &field));
     }
 
     fn junctors(&mut self, node: &Value, value: &Value, path: &Path<'_>) {

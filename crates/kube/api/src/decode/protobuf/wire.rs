@@ -2,6 +2,8 @@
 
 use super::Fault;
 
+const TRUNCATED: Fault = Fault::Wire("the bytes end too early");
+
 /// What a field holds on the wire.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Payload<'a> {
@@ -51,7 +53,7 @@ impl<'a> Reader<'a> {
             1 => Payload::Fixed64(u64::from_le_bytes(self.array()?)),
             2 => {
                 let length = usize::try_from(self.varint()?).unwrap_or(usize::MAX);
-                Payload::Bytes(self.take(length)?)
+                Payload::Bytes(self.rest.split_off(..length).ok_or(TRUNCATED)?)
             }
             5 => Payload::Fixed32(u32::from_le_bytes(self.array()?)),
             // Groups, 3 and 4, are in none of Kubernetes' messages.
@@ -64,14 +66,10 @@ impl<'a> Reader<'a> {
     pub(super) fn varint(&mut self) -> Result<u64, Fault> {
         let mut value = 0;
         for shift in (0..64).step_by(7) {
-            let (byte, rest) = self
-                .rest
-                .split_first()
-                .ok_or(Fault::Wire("the bytes end too early"))?;
-            self.rest = rest;
+            let [byte] = self.array::<1>()?;
             value |= u64::from(byte & 0x7f) << shift;
             if byte & 0x80 == 0 {
-                return if shift == 63 && *byte > 1 {
+                return if shift == 63 && byte > 1 {
                     Err(Fault::Wire("a number is too large"))
                 } else {
                     Ok(value)
@@ -81,20 +79,8 @@ impl<'a> Reader<'a> {
         Err(Fault::Wire("a number is too long"))
     }
 
-    fn take(&mut self, length: usize) -> Result<&'a [u8], Fault> {
-        let (taken, rest) = self
-            .rest
-            .split_at_checked(length)
-            .ok_or(Fault::Wire("the bytes end too early"))?;
-        self.rest = rest;
-        Ok(taken)
-    }
-
     fn array<const N: usize>(&mut self) -> Result<[u8; N], Fault> {
-        let (taken, rest) = self
-            .rest
-            .split_first_chunk()
-            .ok_or(Fault::Wire("the bytes end too early"))?;
+        let (taken, rest) = self.rest.split_first_chunk().ok_or(TRUNCATED)?;
         self.rest = rest;
         Ok(*taken)
     }
