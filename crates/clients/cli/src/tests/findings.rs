@@ -51,18 +51,17 @@ async fn only_the_clusters_own_event_makes_a_fault() {
     let at = Harness::new().await;
     let alias = "{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {type: ExternalName, externalName: db.test}}";
     at.run_with("apply -f -", alias).await.fine();
-    let node =
-        json!({"kind": "Node", "name": "one", "fieldPath": "gateway.externalNames{default/db}"});
+    let node = json!({"kind": "Node", "name": "one", "fieldPath": "gateway.externalNames{default/db}=db.test"});
     let event = |name: &str, level: &str| {
         json!({
             "apiVersion": "v1", "kind": "Event", "metadata": {"namespace": "default", "name": name},
-            "involvedObject": node, "type": level, "reason": "GatewayProblem", "message": "db.test",
+            "involvedObject": node, "type": level, "reason": "GatewayProblem", "message": "kein Weg",
             "lastTimestamp": "2999-01-01T00:00:00Z",
         })
     };
     let newer = json!({
         "apiVersion": "events.k8s.io/v1", "kind": "Event", "metadata": {"name": "newer"},
-        "regarding": node, "type": "Warning", "reason": "GatewayProblem", "note": "db.test", "action": "Look",
+        "regarding": node, "type": "Warning", "reason": "GatewayProblem", "note": "kein Weg", "action": "Look",
         "eventTime": "2999-01-01T00:00:00.000000Z", "reportingController": "a.test/b", "reportingInstance": "b",
     });
     for (line, input) in [

@@ -9,12 +9,14 @@ pub(crate) fn unreached(message: &str) -> Vec<&str> {
     listed.iter().flat_map(|it| it.0.split(", ")).collect()
 }
 
-/// What an Event `GatewayProblem` is about.
-pub(crate) fn gateway_part(message: &str) -> Option<GatewayPart<'_>> {
+/// What an Event `GatewayProblem` is about, and the target of an ExternalName.
+pub(crate) fn gateway_part(message: &str) -> Option<(GatewayPart<'_>, &str)> {
     let message = message.trim_start_matches("(combined from similar events): ");
     if let Some(rest) = message.strip_prefix("Service ") {
-        let (namespace, name) = rest.split_once(": externalName ")?.0.split_once('/')?;
-        return Some(GatewayPart::ExternalName(namespace, name));
+        let (service, problem) = rest.split_once(": externalName ")?;
+        let (namespace, name) = service.split_once('/')?;
+        let target = problem.split([' ', ':', ',']).next()?;
+        return Some((GatewayPart::ExternalName(namespace, name), target));
     }
     let (tried, _) = message
         .strip_prefix("port ")?
@@ -22,7 +24,7 @@ pub(crate) fn gateway_part(message: &str) -> Option<GatewayPart<'_>> {
     // A node may have moved the port, and then names the one that was meant in its advice.
     let meant = message.rsplit_once("--gateway-ports ");
     let meant = meant.and_then(|(_, advice)| advice.strip_suffix("=PORT"));
-    meant.unwrap_or(tried).parse().ok().map(GatewayPart::Port)
+    Some((GatewayPart::Port(meant.unwrap_or(tried).parse().ok()?), ""))
 }
 
 /// Whether `PodScheduled` says that the start order needs a person to act.

@@ -5,22 +5,24 @@ use crate::{
     command::Command,
     compat,
     lookup::Lookup,
-    object::{Items as _, Pod, Text as _},
+    object::{Items as _, Object, Pod, Text as _},
     reports::START_BLOCKED,
     upstream,
     verdict::Verdict,
     wording::{Demand, Evidence, State},
 };
-use pontoon_api::start_order::{Dependency, GATE};
+use pontoon_api::start_order::{self, GATE, START_AFTER};
 
-/// A pod with a start order. Its condition names each object that it waits for as `KIND/NAME`.
+/// A pod with a start order, which is its own or that of its owners.
 fn awaiting_turn(look: &Lookup<'_>, pod: &Pod) -> Verdict {
     let why = pod.condition("PodScheduled").map(|it| it.message.text());
     let Some(why) = why.filter(|it| !["", upstream::GATED].contains(it)) else {
         return Verdict::unhealthy(State::StartOrderPending);
     };
-    let existing = why.split([' ', ',', ';']).filter_map(|word| {
-        let it = Dependency::parse(word).ok()?;
+    let owners = look.owners(pod).into_iter().map(Object::head);
+    let heads = owners.chain([&pod.head]);
+    let orders = heads.filter_map(|it| start_order::parse(it.annotation(START_AFTER)?).ok());
+    let existing = orders.flatten().filter_map(|it| {
         let kind = match it.resource {
             "deployments.apps" => ("apps/v1", "Deployment"),
             "statefulsets.apps" => ("apps/v1", "StatefulSet"),

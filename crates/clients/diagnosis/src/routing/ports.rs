@@ -24,7 +24,7 @@ pub(crate) fn taken_ports(service: &Service) -> impl Iterator<Item = i32> {
 
 /// The port of which a node's event says that the gateway could not open it.
 pub(crate) fn unopened_port(event: &Event) -> Option<i32> {
-    match failing_part(event)? {
+    match failing_part(event)?.0 {
         GatewayPart::Port(port) => Some(port.into()),
         GatewayPart::ExternalName(..) => None,
     }
@@ -65,13 +65,8 @@ pub(crate) fn external_name(look: &Lookup<'_>, service: &Service) -> Verdict {
     let lists = look.events_of(Node::NAME.1, "").into_iter();
     let report = lists
         .flat_map(|all| all.iter::<Event>())
-        .filter(|it| failing_part(it) == Some(part))
         // The service may have got another target since.
-        .filter(|it| {
-            it.message()
-                .split([' ', ':', ','])
-                .any(|word| word == target)
-        })
+        .filter(|it| failing_part(it) == Some((part, target)))
         .find_map(|it| recent(look, it));
     match report {
         Some(evidence) => Verdict::unhealthy(State::AliasNotFollowed).because(evidence),
@@ -79,10 +74,14 @@ pub(crate) fn external_name(look: &Lookup<'_>, service: &Service) -> Verdict {
     }
 }
 
-fn failing_part(event: &Event) -> Option<GatewayPart<'_>> {
+/// The part, and for an ExternalName the target that the node tried: `PART[=TARGET]`.
+fn failing_part(event: &Event) -> Option<(GatewayPart<'_>, &str)> {
     match &event.spec.involved_object.field_path {
         _ if !event.has_reason("GatewayProblem") || !event.is_trusted() => None,
-        Some(path) => GatewayPart::parse(path),
+        Some(path) => {
+            let (part, target) = path.split_once('=').unwrap_or((path.as_str(), ""));
+            Some((GatewayPart::parse(part)?, target))
+        }
         None => compat::reports::gateway_part(event.message()),
     }
 }

@@ -32,7 +32,7 @@ struct Feeder {
     supervisor: Arc<Mutex<Supervisor>>,
     table: watch::Receiver<Known>,
     /// The problems that last, and when each was reported.
-    reported: BTreeMap<String, Instant>,
+    reported: BTreeMap<Problem, Instant>,
 }
 
 /// Call it before the session starts.
@@ -81,13 +81,13 @@ async fn call<T: Send + 'static>(
     tokio::task::spawn_blocking(move || work(&mut supervisor.lock())).await?
 }
 
-/// A message, and the part of the gateway that it is about.
-type Problem<'a> = (String, Option<GatewayPart<'a>>);
+/// A message, and the `fieldPath` of the part of the gateway that it is about.
+type Problem = (String, Option<String>);
 
-fn check(supervisor: &mut Supervisor) -> io::Result<Vec<Problem<'static>>> {
+fn check(supervisor: &mut Supervisor) -> io::Result<Vec<Problem>> {
     let problems = supervisor.check()?.into_iter().map(|message| {
         let port = supervisor.port_of(&message);
-        (message, port.map(GatewayPart::Port))
+        (message, port.map(|it| GatewayPart::Port(it).to_string()))
     });
     Ok(problems.collect())
 }
@@ -182,16 +182,17 @@ impl Feeder {
         }
     }
 
-    fn report(&mut self, mut problems: Vec<Problem<'_>>) {
+    fn report(&mut self, mut problems: Vec<Problem>) {
         problems.truncate(GATEWAY_PROBLEMS_COUNT);
         self.reported.retain(|problem, at| {
-            problems.iter().any(|it| it.0 == *problem) && at.elapsed() < GATEWAY_REMINDER_PERIOD
+            problems.contains(problem) && at.elapsed() < GATEWAY_REMINDER_PERIOD
         });
-        for (problem, part) in problems {
-            self.reported.entry(problem).or_insert_with_key(|problem| {
+        for problem in problems {
+            self.reported.entry(problem).or_insert_with_key(|key| {
+                let (problem, path) = key;
                 tracing::warn!(problem, "the gateway has a problem");
                 let reporter = &self.network.cluster.reporter;
-                let path = part.map_or("gateway".to_owned(), |it| it.to_string());
+                let path = path.as_deref().unwrap_or("gateway").to_owned();
                 reporter.node_warning_at(Some(path), "GatewayProblem", problem.clone());
                 Instant::now()
             });

@@ -34,7 +34,7 @@ enum Reach {
 
 /// Resolves a name again and again, until it is dropped.
 pub(super) struct Lookup {
-    name: String,
+    pub(super) name: String,
     found: watch::Receiver<Found>,
     _task: AbortOnDropHandle<()>,
     waited: bool,

@@ -94,7 +94,7 @@ impl Told {
         (change.all || !change.entries.is_empty() || !change.endpoints.is_empty()).then_some(change)
     }
 
-    pub(super) fn problems(&self) -> impl Iterator<Item = super::Problem<'_>> {
+    pub(super) fn problems(&self) -> impl Iterator<Item = super::Problem> {
         let names = self.external.iter().filter_map(|(target, lookup)| {
             let (namespace, problem) = (&target.namespace, lookup.problem()?);
             let part = super::GatewayPart::ExternalName(namespace, &target.service);
@@ -105,7 +105,8 @@ impl Told {
                     target.service
                 ),
             };
-            Some((message, target.host().is_none().then_some(part)))
+            let path = format!("{part}={}", lookup.name);
+            Some((message, target.host().is_none().then_some(path)))
         });
         names.chain(
             self.unreadable
