@@ -13,7 +13,7 @@ mod spdy;
 /// The frames do not depend on how the connection cuts the bytes.
 pub(crate) fn spdy(input: &[u8]) -> bool {
     let read = |size: usize| {
-        let (mut decoder, mut frames) = (spdy::Decoder::new(), Vec::new());
+        let (mut decoder, mut frames) = (spdy::Decoder::default(), Vec::new());
         for piece in input.chunks(size) {
             decoder.push(piece);
             while let Some(frame) = decoder.next().ok()? {

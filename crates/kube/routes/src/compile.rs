@@ -120,9 +120,15 @@ impl Compiled {
             && (reads.isolations.iter()).all(|(alias, policy)| store.isolation(alias) == *policy)
     }
 
-    /// Whether each object of a resource can change the result.
+    /// Whether each object of a resource that no [`Query`](crate::Query) can name can change the result.
     #[must_use]
     pub fn depends_on_custom(&self, resource: &str) -> bool {
+        crate::Kind::of(resource).is_none()
+            && resource != crate::tenancy::RESOURCE
+            && self.has_listed(resource)
+    }
+
+    fn has_listed(&self, resource: &str) -> bool {
         (self.reads.answers).contains_key(&Selection::All(resource.to_owned()))
     }
 
@@ -144,7 +150,7 @@ impl Compiled {
     ) -> bool {
         let kind: Kind = kind.into();
         let one = Selection::One(Name::new(kind, namespace, name));
-        self.depends_on_custom(kind.resource())
+        self.has_listed(kind.resource())
             || self.reads.answers.contains_key(&one)
             || (kind == Kind::Secret && has_label(CHALLENGE_LABEL))
     }

@@ -43,7 +43,7 @@ fn backup(directory: &Path, view: &View) -> PathBuf {
         revision: view.revision().0,
         digest: view.objects_digest().to_string(),
         last_member: 4,
-        settings: pontoon_archive::Settings {
+        settings: Settings {
             service_cidr: "10.97.0.0/16".into(),
             pod_cidr: "10.245.0.0/16".into(),
             cluster_domain: "c.example".into(),

@@ -23,7 +23,6 @@ pub(super) fn mount_points(pod: &Pod, volume: &str) -> MountPoints {
             for inner in volume_mounts(container) {
                 let path = mount_path(&inner.mount_path);
                 let below = path.strip_prefix(mount_path(&outer.mount_path));
-
                 if let Some(below) = below.ok().filter(|it| !it.as_os_str().is_empty()) {
                     let is_file = has_sub_path(inner) && is_of_files(pod, inner);
                     found.0.insert(below.to_owned(), is_file);
