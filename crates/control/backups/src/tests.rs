@@ -3,7 +3,7 @@
 
 pub(crate) mod mishaps;
 mod namespace;
-mod stage;
+pub(crate) mod stage;
 
 use crate::records::{self, Backup, Job, Restore, Series};
 use crate::service::ForNodes;

@@ -62,9 +62,11 @@ impl Leader<'_> {
     }
 
     /// Whether this is the archive of a failed backup: its upload reported an error, but arrived.
-    fn is_abandoned(&self, view: &View, archive: &Snapshot) -> bool {
+    /// A change of the target removes the records of sound backups too.
+    pub(super) fn is_abandoned(&self, view: &View, archive: &Snapshot) -> bool {
         let id = catalog::tag(archive, "backup");
-        catalog::tag(archive, "cluster") == self.setting.cluster
+        records::get(view, ONLY).as_ref() == Some(&self.setting)
+            && catalog::tag(archive, "cluster") == self.setting.cluster
             && catalog::epoch(archive) == self.setting.epoch
             && view.get(&Backup::key(id)).is_none()
             && (records::state(view).backup.running).is_none_or(|run| run.id != id)
