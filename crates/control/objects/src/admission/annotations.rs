@@ -74,7 +74,11 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         let duration = if is_of_deployment {
             durations::of_deployment(review.view, name, text)
         } else if pod_place == Some(place) {
-            durations::of_pod(review.view, name, text)
+            durations::of_pod(review.view, name, text).map(|warning| {
+                if let Some(why) = warning {
+                    review.warn(format!("{}: {why}", field()));
+                }
+            })
         } else {
             Ok(())
         };

@@ -30,16 +30,24 @@ pub(super) fn of_deployment(view: &View, name: &str, text: &str) -> Result<(), &
     }
 }
 
-pub(super) fn of_pod(view: &View, name: &str, text: &str) -> Result<(), &'static str> {
+/// A wrong backup timeout only gets a warning: restore and undo must bring back what 0.2.0 stored.
+pub(super) fn of_pod(
+    view: &View,
+    name: &str,
+    text: &str,
+) -> Result<Option<&'static str>, &'static str> {
     if name == MAX_RESTART_PERIOD {
         max_restart_period(text).ok_or("must be a duration from 1s to 5m, such as 10s")?;
         check_form(view, text)?;
     } else if BACKUP_TIMEOUTS.contains(&name) && !matches!(text.trim(), "" | "0") {
-        let timeout = duration::parse(text).filter(|it| *it <= BACKUP_TIMEOUT_MAX);
-        timeout.ok_or("must be a duration up to 1h, such as 30s")?;
+        if duration::parse(text).is_none_or(|it| it > BACKUP_TIMEOUT_MAX) {
+            return Ok(Some(
+                "backups of the pod's volumes will fail; use a duration up to 1h, such as 30s",
+            ));
+        }
         check_form(view, text.trim())?;
     }
-    Ok(())
+    Ok(None)
 }
 
 /// Refuses a form in whose place an older leader would use the default.
@@ -57,7 +65,7 @@ fn check_form(view: &View, text: &str) -> Result<(), &'static str> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::admission::host_image::tests::Who::{Ann, Controller};
+    use crate::admission::host_image::tests::Who::Ann;
     use crate::admission::host_image::tests::{Cluster, holder, refused, running};
     use pontoon_state::records::{Member, Record as _, Wish};
     use pontoon_state::{Replica as _, Transaction};
@@ -102,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_backup_timeout_is_refused_only_where_a_client_adds_or_changes_it() {
+    fn a_wrong_backup_timeout_gets_a_warning_only_where_a_client_adds_or_changes_it() {
         for (kind, place) in [
             ("Pod", ""),
             ("PodTemplate", "/template"),
@@ -113,19 +121,19 @@ mod tests {
                 let (cluster, mut db) = (Cluster::new(), holder(kind, "db", running("app")));
                 annotate(&mut db, place, name, "30");
                 let field = format!("{place}/metadata").replace('/', ".");
-                refused(
-                    cluster.create(Ann, &db),
-                    &format!("{}.annotations[{name}]", &field[1..]),
-                );
-                cluster.create(Controller, &db).unwrap();
+                let expected = format!("{}.annotations[{name}]: backups of", &field[1..]);
+                let warns = |written: Result<crate::Drafted, String>| {
+                    written.unwrap().warnings.concat().contains(&expected)
+                };
+                assert!(warns(cluster.create(Ann, &db)));
                 let label = |it: &mut Value| it["metadata"]["labels"]["a"] = json!("b");
-                cluster.change(Ann, &db, label).unwrap();
+                assert!(!warns(cluster.change(Ann, &db, label)));
                 let set = |text| cluster.change(Ann, &db, |it| annotate(it, place, name, text));
                 for wrong in ["junk", "-1s", "61m"] {
-                    refused(set(wrong), "must be a duration up to 1h");
+                    assert!(warns(set(wrong)), "{wrong}");
                 }
                 for right in ["1h", "0", ""] {
-                    set(right).unwrap();
+                    assert!(!warns(set(right)), "{right}");
                 }
             }
         }
