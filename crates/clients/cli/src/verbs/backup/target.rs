@@ -123,7 +123,8 @@ impl TargetArgs {
 async fn show(session: &Session, console: &mut Console) -> Result<u8, CliError> {
     let status = super::status(session, "").await?.unwrap_or_default();
     let Some(target) = &status.target else {
-        console.line("The cluster has no backup target. Name one: pontoon backup target DIRECTORY | s3://BUCKET/PREFIX")?;
+        let pontoon = session.program();
+        console.line(&format!("The cluster has no backup target. Name one: {pontoon} backup target DIRECTORY | s3://BUCKET/PREFIX"))?;
         return Ok(exit::OK);
     };
     console.print(&described(target))?;
