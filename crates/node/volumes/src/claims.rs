@@ -4,7 +4,6 @@
 //! Claims and volumes come with the assignment and are in the ledger: no server is needed here.
 
 use crate::files::entries;
-use crate::mounts::volume_mounts;
 use crate::ownership::{self, GroupMay};
 use k8s_openapi::api::core::v1::{Container, PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use pontoon_lifecycle::internal::{ConfigError, References, security};
@@ -22,9 +21,14 @@ pub(crate) fn is_linked(source: &Volume) -> bool {
 
 /// Whether the pod asks for a claim or a CSI volume as read-only.
 pub fn is_read_only(source: &Volume) -> bool {
-    let claim = source.persistent_volume_claim.as_ref();
-    claim.and_then(|it| it.read_only) == Some(true)
-        || source.csi.as_ref().and_then(|it| it.read_only) == Some(true)
+    source
+        .persistent_volume_claim
+        .as_ref()
+        .is_some_and(|claim| claim.read_only == Some(true))
+        || source
+            .csi
+            .as_ref()
+            .is_some_and(|inline| inline.read_only == Some(true))
 }
 
 /// The `volumeDevices` of a container.
@@ -44,7 +48,13 @@ pub(crate) fn devices(
     let mut devices = Vec::new();
     for (source, _) in volume::claims_of(pod) {
         let name = &source.name;
-        if volume_mounts(container).any(|it| it.name == *name) && device_of(name).is_some() {
+        if container
+            .volume_mounts
+            .iter()
+            .flatten()
+            .any(|it| it.name == *name)
+            && device_of(name).is_some()
+        {
             return Err(misplaced(name, "Block", "volumeDevices"));
         }
         for device in container
