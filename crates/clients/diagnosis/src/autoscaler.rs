@@ -12,7 +12,8 @@ use crate::{
 pub(crate) fn verdict(look: &Lookup<'_>, hpa: &HorizontalPodAutoscaler) -> Verdict {
     let target = &hpa.spec.scale_target_ref;
     let lacks_metrics = hpa.reason("ScalingActive").starts_with("FailedGet");
-    let waits = lacks_metrics && look.is_recent(hpa.created, FIRST_METRICS_SECONDS);
+    let since = hpa.condition("ScalingActive").and_then(|it| it.since);
+    let waits = lacks_metrics && look.is_recent(since.or(hpa.created), FIRST_METRICS_SECONDS);
     let mut verdict = match hpa.holds("ScalingActive") {
         Some(it) => Verdict::healthy(State::reported_healthy(&it.r#type)),
         None if waits => Verdict::unknown(State::MetricsPending),

@@ -55,7 +55,7 @@ pub(crate) const OPEN_ALERTS_COUNT: usize = 1_000;
 /// How long nodes may take to confirm that a Deployment is idle. They repeat their answer each second.
 pub(crate) const SLEEP_ANSWER_SECONDS: i64 = 30;
 
-/// How long a new HPA may lack metrics: its pods must start, and a rate takes two samples.
+/// How long an HPA may lack metrics: new pods must start, and a rate takes two samples.
 pub(crate) const FIRST_METRICS_SECONDS: i64 = 120;
 
 /// A certificate that ends sooner is a fault: a week is time enough to get another.

@@ -26,7 +26,7 @@ codes! {
     AdverseConditions = "has conditions that may tell of a fault.";
 
     // HorizontalPodAutoscalers.
-    MetricsPending = "waits for its first metrics.";
+    MetricsPending = "waits for metrics.";
     CannotScale(kind, name) = "cannot scale {kind} {name}.";
 
     // Nodes and servers.
