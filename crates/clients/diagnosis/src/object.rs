@@ -53,7 +53,7 @@ pub(crate) struct Condition {
     pub(crate) status: String,
     pub(crate) reason: Option<String>,
     pub(crate) message: Option<String>,
-    /// Custom kinds write times in any form, and no rule needs theirs.
+    /// Custom kinds write times in any form. One that is not RFC 3339 counts as absent.
     #[serde(skip)]
     pub(crate) since: Option<Timestamp>,
 }

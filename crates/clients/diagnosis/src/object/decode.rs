@@ -212,7 +212,7 @@ fn custom_condition(condition: &Value) -> Option<Condition> {
         status: text("status").unwrap_or_default(),
         reason: text("reason"),
         message: text("message"),
-        since: None,
+        since: text("lastTransitionTime").and_then(|it| it.parse().ok()),
     })
 }
 
