@@ -209,6 +209,11 @@ impl Disk {
 
     fn unmount(&mut self) -> Result<()> {
         self.wait_until_idle();
+        if self.session.is_some() {
+            // Each mount namespace that was made meanwhile has a copy of the mount. Only force ends the session then.
+            nix::mount::umount2(&self.mount_point, nix::mount::MntFlags::MNT_FORCE)
+                .context("unmount the disk")?;
+        }
         let ended = self.session.take().map(BackgroundSession::umount_and_join);
         match ended {
             // So a thread's read of /dev/fuse ends that had just taken a request (a file's release) when the kernel closed the

@@ -12,6 +12,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Write};
 use std::net::UdpSocket;
 use std::path::Path;
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 fn sync_directory(path: &Path) {
@@ -226,14 +227,14 @@ fn the_switch_carries_cuts_one_way_delays_doubles_and_holds() {
 #[test]
 fn what_a_killed_run_left_is_removed_by_the_next_and_nothing_else() {
     let parent = tempfile::tempdir().unwrap();
-    let mut gone = std::process::Command::new("true").spawn().unwrap();
+    let mut gone = Command::new("true").spawn().unwrap();
     let (dead, mine) = (gone.id(), std::process::id());
     gone.wait().unwrap();
     let left = format!("pontoon-chaos-{dead}-left");
     let own = format!("pontoon-chaos-{mine}-own");
     for name in [&left, &own] {
         fs::create_dir(parent.path().join(name)).unwrap();
-        let made = std::process::Command::new("ip")
+        let made = Command::new("ip")
             .args(["netns", "add", name])
             .status()
             .unwrap();
@@ -242,7 +243,7 @@ fn what_a_killed_run_left_is_removed_by_the_next_and_nothing_else() {
     sweep(parent.path()).unwrap();
     assert!(!namespace_file(&left).exists() && !parent.path().join(&left).exists());
     assert!(namespace_file(&own).exists() && parent.path().join(&own).exists());
-    let removed = std::process::Command::new("ip")
+    let removed = Command::new("ip")
         .args(["netns", "del", &own])
         .status()
         .unwrap();
@@ -322,4 +323,19 @@ fn damage_is_done_where_it_was_asked_for() {
         damage(place.path(), &["nothing"], Damage::FlipBit, &mut random).unwrap(),
         None
     );
+}
+
+#[test]
+fn a_power_cut_does_not_wait_for_another_mount_namespace_that_has_the_disk() {
+    let place = tempfile::tempdir().unwrap();
+    let mut disk = Disk::new(place.path(), 1).unwrap();
+    let mut other = Command::new("unshare")
+        .args(["--mount", "sh", "-c", "echo; exec sleep 60"])
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+    other.stdout.take().unwrap().read_exact(&mut [0]).unwrap();
+    disk.lose_unsynced().unwrap();
+    other.kill().unwrap();
+    assert_eq!(other.wait().unwrap().code(), None, "it had ended by itself");
 }
