@@ -214,7 +214,7 @@ impl Disk {
             nix::mount::umount2(&self.mount_point, nix::mount::MntFlags::MNT_FORCE)
                 .context("unmount the disk")?;
         }
-        let ended = self.session.take().map(BackgroundSession::umount_and_join);
+        let ended = self.session.take().map(BackgroundSession::join);
         match ended {
             // So a thread's read of /dev/fuse ends that had just taken a request (a file's release) when the kernel closed the
             // connection; the others get ENODEV, which is no error to the session. All threads have ended by then.
