@@ -328,6 +328,50 @@ async fn a_stopped_zygote_is_replaced() {
     containers_start_after_the_zygote_got(nix::sys::signal::SIGSTOP, "(stopped)").await;
 }
 
+/// The kernel gives the number of an ended mount namespace to the next one that is made.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_end_of_a_container_that_shares_processes_kills_no_stranger() {
+    use nix::sys::signal::{SIGCONT, SIGKILL, SIGSTOP, kill};
+    use std::io::Write;
+    let mut case = case().await;
+    case.runtime().remove_sandbox(&case.sandbox).await.unwrap();
+    case.sandbox_spec.attempt += 1;
+    case.sandbox_spec.processes = pontoon_runtime::ProcessScope::Pod;
+    case.sandbox = (case.runtime().create_sandbox(&case.sandbox_spec).await).unwrap();
+    let mut spec = case.container(&Program::Forever);
+    (spec.command, spec.args) = (sh("exec sleep 1000"), Vec::new());
+    let started = case.start(&spec).await.unwrap();
+    let ContainerState::Running { pid: Some(pid), .. } = started.state else {
+        panic!("{started:?}");
+    };
+    let shim = nix::unistd::Pid::from_raw(shim_of(&case));
+    kill(shim, SIGSTOP).unwrap();
+    kill(nix::unistd::Pid::from_raw(pid.cast_signed()), SIGKILL).unwrap();
+    let ended = async {
+        while !(fs::read_to_string(format!("/proc/{pid}/status")).unwrap()).contains("(zombie)") {
+            tokio::task::yield_now().await;
+        }
+    };
+    in_time("end of the program", ended).await;
+
+    let echoes = |cat: &mut std::process::Child| {
+        let mut output = std::io::BufReader::new(cat.stdout.as_mut().unwrap());
+        cat.stdin.as_mut().unwrap().write_all(b"\n").is_ok()
+            && output.read_line(&mut String::new()).unwrap() == 1
+    };
+    let mut command = Command::new("unshare");
+    (command.args(["--mount", "cat"]).stdin(Stdio::piped())).stdout(Stdio::piped());
+    let mut strangers: Vec<_> = (0..16).map(|_| command.spawn().unwrap()).collect();
+    assert!(strangers.iter_mut().all(echoes));
+    kill(shim, SIGCONT).unwrap();
+    case.exit_of(&started.id).await;
+    for mut stranger in strangers {
+        assert!(echoes(&mut stranger), "a stranger was killed");
+        stranger.wait().unwrap();
+    }
+    case.finish().await;
+}
+
 async fn containers_start_after_the_zygote_got(signal: nix::sys::signal::Signal, then: &str) {
     let case = case().await;
     let first = case.run(&Program::Forever).await;
