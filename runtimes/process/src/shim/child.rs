@@ -25,8 +25,8 @@ pub(super) struct Child {
     pub pid: Pid,
     /// Its number on the node.
     pub on_node: i32,
-    /// The number of its mount namespace.
-    pub mounts: u64,
+    /// Its mount namespace, after [`Link::send_mounts`].
+    pub mounts: Option<OwnedFd>,
     /// The master of its terminal.
     pub terminal: Option<OwnedFd>,
 }
@@ -40,6 +40,8 @@ enum Message {
     Born(Birth),
     /// The master comes with it.
     Terminal,
+    /// The mount namespace comes with it.
+    Mounts,
     /// The child waits for the answer: the number of the program, or 0 if it must not go on.
     Paused,
     Failed(StartFailure),
@@ -48,8 +50,15 @@ enum Message {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Birth {
     pid: i32,
-    mounts: u64,
     is_sibling: bool,
+}
+
+/// What the children have sent.
+struct Messages {
+    birth: Option<Birth>,
+    mounts: Option<OwnedFd>,
+    terminal: Option<OwnedFd>,
+    failure: Option<StartFailure>,
 }
 
 /// Runs `work` in a child, which ends with it. Returns when the program has been executed.
@@ -82,7 +91,12 @@ pub(super) fn spawn_with(
         }
     };
     drop(theirs);
-    let (birth, terminal, failure) = listen(&ours, interlude);
+    let Messages {
+        birth,
+        mounts,
+        terminal,
+        failure,
+    } = listen(&ours, interlude);
     let sibling = birth.filter(|birth| birth.is_sibling);
     let pid = sibling.map_or(first, |birth| Pid::from_raw(birth.pid));
     if pid != first {
@@ -92,7 +106,7 @@ pub(super) fn spawn_with(
         return Ok(Child {
             pid,
             on_node: birth.pid,
-            mounts: birth.mounts,
+            mounts,
             terminal,
         });
     }
@@ -104,21 +118,26 @@ pub(super) fn spawn_with(
 }
 
 /// Reads to the end. Of several failures the first is the cause of the others.
-fn listen(
-    socket: &OwnedFd,
-    interlude: Interlude<'_>,
-) -> (Option<Birth>, Option<OwnedFd>, Option<StartFailure>) {
-    let (mut birth, mut terminal, mut failure) = (None, None, None);
+fn listen(socket: &OwnedFd, interlude: Interlude<'_>) -> Messages {
+    let (mut birth, mut mounts, mut terminal, mut failure) = (None, None, None, None);
     let mut buffer = [0; PIPE_READ_BYTES];
     loop {
         let (message, file) = match descriptors::receive(socket, &mut buffer) {
             Err(Errno::EINTR) => continue,
-            Ok((0, _)) | Err(_) => return (birth, terminal, failure),
+            Ok((0, _)) | Err(_) => {
+                return Messages {
+                    birth,
+                    mounts,
+                    terminal,
+                    failure,
+                };
+            }
             Ok((length, file)) => (serde_json::from_slice(&buffer[..length]), file),
         };
         match message {
             Ok(Message::Born(born)) => birth = Some(born),
             Ok(Message::Terminal) => terminal = file,
+            Ok(Message::Mounts) => mounts = file,
             Ok(Message::Paused) => {
                 let pid = birth.map_or(0, |born: Birth| born.pid);
                 failure = failure.or_else(|| interlude(pid).err());
@@ -137,20 +156,18 @@ fn reap(child: Pid) {
 }
 
 impl Link {
-    /// Says that this process becomes the program, in the mount namespace that it has.
+    /// Says that this process becomes the program.
     pub(super) fn introduce(&self) -> Result<(), StartFailure> {
         self.tell(&Message::Born(Birth {
             pid: procfs::own_pid().step("/proc")?,
-            mounts: procfs::mounts_of("self").step("/proc")?,
             is_sibling: false,
         }));
         Ok(())
     }
 
-    /// Runs `program` in a new child of this process's parent. `mounts` is as in [`Child`].
+    /// Runs `program` in a new child of this process's parent.
     pub(super) fn sibling(
         &self,
-        mounts: u64,
         program: impl FnOnce() -> Result<Infallible, StartFailure>,
     ) -> Result<(), StartFailure> {
         let Some(pid) = syscall::fork_sibling().step("fork")? else {
@@ -159,7 +176,6 @@ impl Link {
         };
         self.tell(&Message::Born(Birth {
             pid: pid.as_raw(),
-            mounts,
             is_sibling: true,
         }));
         Ok(())
@@ -174,6 +190,12 @@ impl Link {
             0 => Err(StartFailure::preparation("start", "the shim gave it up")),
             pid => Ok(pid),
         }
+    }
+
+    /// Gives the parent the mount namespace of this process, which must be the container's own.
+    pub(super) fn send_mounts(&self) -> Result<(), StartFailure> {
+        let mounts = std::fs::File::open("/proc/self/ns/mnt").step("/proc")?;
+        descriptors::send(self, &encode(&Message::Mounts), mounts).step("socket")
     }
 
     /// Gives the parent the master of the program's terminal.

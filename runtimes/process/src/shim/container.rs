@@ -32,7 +32,7 @@ use super::host::Command;
 use super::{execute, hooks, mounts, namespaces};
 use crate::layout::{self, ContainerDirectory, Durability};
 use crate::plan::{FirstProcess, ImagePlan, LaunchPlan, ProcessIdentity, StartFailure, Step};
-use crate::{procfs, syscall};
+use crate::syscall;
 use library::Init;
 
 /// Starts the container's program, in a child of the shim.
@@ -61,8 +61,10 @@ pub(super) fn start(
     if plan.isolation.pid && plan.first_process == FirstProcess::Program {
         unshare(CloneFlags::CLONE_NEWPID).step("pid namespace")?;
     }
-    let mounts = procfs::mounts_of("self").step("/proc")?;
-    link.sibling(mounts, || init.create(&description, &root, link))?;
+    if matches!(plan.first_process, FirstProcess::Pod(_)) {
+        link.send_mounts()?;
+    }
+    link.sibling(|| init.create(&description, &root, link))?;
     init.before_pivot(|| {
         volumes::attach(&root, volumes, plan, process_of(&description)?)?;
         if plan.options.edits.hooks.is_empty() {
@@ -100,7 +102,7 @@ pub(super) fn exec(
     if let Some(users) = &users {
         namespaces::become_root_of(users).step("user namespace")?;
     }
-    link.sibling(0, || init.enter(&description, link))
+    link.sibling(|| init.enter(&description, link))
 }
 
 fn begin(plan: &LaunchPlan) -> Result<(), StartFailure> {

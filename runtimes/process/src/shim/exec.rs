@@ -130,7 +130,7 @@ fn start(
         command.env.extend(marker);
         execute::join_container(plan)?;
         namespaces::join(joined)?;
-        link.sibling(0, || host::run(plan, command, link))
+        link.sibling(|| host::run(plan, command, link))
     })
 }
 

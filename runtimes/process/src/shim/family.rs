@@ -3,7 +3,7 @@
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 
 use crate::limits::KILL_WAIT_MILLIS;
 use crate::{procfs, syscall};
@@ -25,8 +25,11 @@ pub(super) fn kill_children() -> bool {
 }
 
 /// Kills every process with this mount namespace, and waits for their ends. False when there was
-/// none.
-pub(super) fn kill_with_mounts(mounts: u64) -> bool {
+/// none. The namespace must be open: the kernel gives the number of an ended one to the next.
+pub(super) fn kill_with_mounts(namespace: &OwnedFd) -> bool {
+    let Ok(mounts) = nix::sys::stat::fstat(namespace).map(|it| it.st_ino) else {
+        return false;
+    };
     let members = procfs::all().filter(|process| {
         process.state != 'Z' && procfs::mounts_of(process.pid).is_ok_and(|own| own == mounts)
     });

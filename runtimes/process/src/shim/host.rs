@@ -19,7 +19,7 @@ use super::execute::{self, Program, UNSIZED};
 use super::{mounts, namespaces};
 use crate::layout::ContainerDirectory;
 use crate::plan::{FirstProcess, LaunchPlan, StartFailure, Step};
-use crate::{procfs, syscall};
+use crate::syscall;
 
 /// What runs: the container's own program, or a command beside it.
 pub(super) struct Command {
@@ -61,7 +61,10 @@ pub(super) fn start(
     };
     if let (FirstProcess::Pod(first), true) = (&plan.first_process, plan.isolation.pid) {
         namespaces::join(namespaces::of(first, &["pid"])?)?;
-        return link.sibling(procfs::mounts_of("self").step("/proc")?, program);
+        if plan.isolation.mount {
+            link.send_mounts()?;
+        }
+        return link.sibling(program);
     }
     link.introduce()?;
     let Err(failure) = program();

@@ -42,7 +42,7 @@ pub(super) fn start(directory: &SandboxDirectory, joined: &[&str]) -> Result<(),
             setns(namespace, CloneFlags::empty()).step("namespaces")?;
         }
         unshare(CloneFlags::CLONE_NEWPID).step("pid namespace")?;
-        link.sibling(0, || stay(link))
+        link.sibling(|| stay(link))
     })?;
     let record = ProcessIdentity::of(first.on_node).step("/proc")?;
     layout::write_record(&directory.pids(), &record, Durability::UntilReboot).step("pids.json")

@@ -9,7 +9,7 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 use pontoon_runtime::{Exit, ExitReason};
 use std::io;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::path::PathBuf;
 
 use super::family;
@@ -48,14 +48,14 @@ pub(super) struct Supervisor {
 }
 
 /// How the processes of the container are found.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 enum Family {
     /// The shim is the first process of their pid namespace.
     OfShim,
     /// The program is. The kernel ends them with it.
     OfProgram,
     /// Others are in their pid namespace. They are those with this mount namespace.
-    InPod { mounts: u64 },
+    InPod { mounts: OwnedFd },
     /// They are the shim's descendants.
     OnNode,
 }
@@ -63,7 +63,7 @@ enum Family {
 impl Supervisor {
     pub(super) fn new(
         program: Pid,
-        mounts: u64,
+        mounts: Option<OwnedFd>,
         ends: ShimEnds,
         mask: SigSet,
         plan: &LaunchPlan,
@@ -77,7 +77,9 @@ impl Supervisor {
                 _ if !plan.isolation.pid => Family::OnNode,
                 FirstProcess::Shim => Family::OfShim,
                 FirstProcess::Program => Family::OfProgram,
-                FirstProcess::Pod(_) => Family::InPod { mounts },
+                FirstProcess::Pod(_) => {
+                    mounts.map_or(Family::OnNode, |mounts| Family::InPod { mounts })
+                }
             },
             stop_signal: plan
                 .image
@@ -187,7 +189,7 @@ impl Supervisor {
     /// Such a program is killed instead, which is what the signal does elsewhere. The driver asks
     /// only when the program has no clients left.
     fn ask_to_end(&mut self) {
-        let is_spared = self.family == Family::OfProgram
+        let is_spared = matches!(self.family, Family::OfProgram)
             && !pontoon_runtime::signals::is_expected(self.program.as_raw(), self.stop_signal);
         syscall::send_signal(self.program, self.stop_signal);
         if is_spared {
@@ -230,7 +232,7 @@ impl Supervisor {
     /// generation's orphans becoming children in turn.
     fn kill_all(&self) {
         for _ in 0..KILL_ROUNDS {
-            match self.family {
+            match &self.family {
                 // ESRCH means that nothing is left, which `waitpid` says as well.
                 Family::OfShim => drop(kill(Pid::from_raw(-1), Signal::SIGKILL)),
                 Family::OfProgram => {}
