@@ -346,7 +346,7 @@ async fn the_end_of_a_container_that_shares_processes_kills_no_stranger() {
     };
     let shim = nix::unistd::Pid::from_raw(shim_of(&case));
     kill(shim, SIGSTOP).unwrap();
-    kill(nix::unistd::Pid::from_raw(pid.cast_signed()), SIGKILL).unwrap();
+    kill(nix::unistd::Pid::from_raw(pid), SIGKILL).unwrap();
     let ended = async {
         while !(fs::read_to_string(format!("/proc/{pid}/status")).unwrap()).contains("(zombie)") {
             tokio::task::yield_now().await;
