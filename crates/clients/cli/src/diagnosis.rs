@@ -140,11 +140,43 @@ fn add_cluster_flags(session: &Session, finding: &mut Finding) {
 
 async fn answers(session: &Session, queries: Vec<Query>) -> Result<Vec<(Query, Answer)>, CliError> {
     let end = Instant::now() + limits::NODES_WAIT;
-    let answered = futures::stream::iter(queries).map(async |query| {
-        let answer = unless_forbidden(answer(session, &query, end).await)?;
+    let answered = futures::stream::iter(in_turns(queries)).map(async |query| {
+        let answer = match answer(session, &query, end).await {
+            Err(CliError::Server(error)) if concerns_one_kind(&error) => {
+                Answer::Unavailable(Unavailable::failed(error.to_string()))
+            }
+            answer => unless_forbidden(answer)?,
+        };
         Ok((query, answer))
     });
     answered.buffer_unordered(limits::READS).try_collect().await
+}
+
+/// Nodes have one deadline for all queries, so the pods of one namespace must not all come first.
+fn in_turns(queries: Vec<Query>) -> Vec<Query> {
+    let (mut counts, mut turns) = (
+        BTreeMap::<String, usize>::new(),
+        BTreeMap::<usize, Vec<Query>>::new(),
+    );
+    for query in queries {
+        let mut turn = 0;
+        if let Query::Log { namespace, .. } | Query::Listeners { namespace, .. } = &query {
+            let count = counts.entry(namespace.clone()).or_default();
+            *count += 1;
+            turn = *count;
+        }
+        turns.entry(turn).or_default().push(query);
+    }
+    turns.into_values().flatten().collect()
+}
+
+/// Any object may name an owner of a kind that cannot be read, as when its conversion webhook is
+/// down. That must not end a survey, and with it the alerts of all namespaces.
+fn concerns_one_kind(error: &ClientError) -> bool {
+    matches!(
+        error.reason(),
+        Some("BadRequest" | "InternalError" | "MethodNotAllowed" | "NotFound")
+    )
 }
 
 async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer, CliError> {

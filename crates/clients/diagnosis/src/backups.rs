@@ -4,6 +4,7 @@
 
 use crate::{
     collection::{Collection, Key},
+    command::Command,
     finding::Finding,
     lookup::Lookup,
     object::{Backup, Head},
@@ -61,6 +62,19 @@ pub(crate) fn of_claim(look: &Lookup<'_>, mut verdict: Verdict, claim: &Head) ->
         }
     }
     verdict
+}
+
+/// The command that restores the volumes of a node, if the servers advise it for a claim.
+pub(crate) fn node_restore(look: &Lookup<'_>, namespace: &str, node: &str) -> Option<Command> {
+    let command = Command::new(["restore", &format!("node/{node}")]);
+    let (line, all) = (command.to_string(), statuses(look, namespace)?);
+    let mut problems = all.iter::<Backup>().flat_map(|it| &it.spec.problems);
+    problems.any(|it| it.next == line).then_some(command)
+}
+
+/// Whether the cluster is known to have no target.
+pub(crate) fn lacks_target(look: &Lookup<'_>, namespace: &str) -> bool {
+    statuses(look, namespace).is_some_and(|all| all.items.is_empty())
 }
 
 /// The finding for the backups of the cluster, if it has a target.

@@ -43,6 +43,7 @@ pub mod server;
 mod sessions;
 mod tool;
 pub mod verbs;
+mod volume_usage;
 
 pub use bootstrap::bootstrap;
 pub use compat::{node_service, registrar};

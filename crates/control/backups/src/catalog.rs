@@ -1,7 +1,7 @@
 //! The layout of a target, and what can be read from it without the cluster that wrote it.
 //! Whatever reads the target blocks.
 
-use crate::records::{Backup, Outcome, Series, Setting};
+use crate::records::{Backup, Entry, Origin, Outcome, Series, Setting};
 use crate::repositories::Snapshot;
 use crate::{Error, claims};
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
@@ -9,7 +9,7 @@ use pontoon_archive::Reader;
 use pontoon_repository::{Repository, Target};
 use pontoon_state::records::Record;
 use pontoon_state::{Key, Meta, Object};
-use pontoon_wire::pontoon::v1::{BackupSummary, VolumeBackup};
+use pontoon_wire::internal::pontoon::v1::{BackupSummary, VolumeBackup};
 use std::collections::BTreeMap;
 use std::io::{BufReader, Read};
 
@@ -84,6 +84,7 @@ pub(crate) fn backup_of(snapshot: &Snapshot) -> Backup {
         time: snapshot.time,
         snapshot: snapshot.id.clone(),
         cluster: tag(snapshot, "cluster").to_owned(),
+        completes: tag(snapshot, "completes").to_owned(),
         bytes: snapshot.bytes,
         added_bytes: snapshot.added_bytes,
         ..Backup::default()
@@ -101,6 +102,8 @@ pub(crate) fn summary(id: &str, backup: &Backup, cluster: &str) -> BackupSummary
         failed: backup.failed,
         not_covered: backup.not_covered,
         is_inherited: backup.cluster != cluster,
+        pending: backup.pending,
+        completes: backup.completes.clone(),
     }
 }
 
@@ -111,19 +114,15 @@ pub(crate) fn volume(path: &str, series: &Series, backup: &str) -> Option<Volume
         Outcome::Copied(copy) if copy.not_at_one_moment.is_empty() => {
             ("copied", copy.warning.clone())
         }
-        Outcome::Copied(copy) => ("not at one moment", copy.not_at_one_moment.clone()),
+        Outcome::Copied(copy) => (
+            "not at one moment",
+            with_fallback(&copy.not_at_one_moment, series, entry),
+        ),
         Outcome::NotCovered(why) => ("not covered", why.clone()),
-        Outcome::Failed(why) => {
-            let mut own = series
-                .entries
-                .iter()
-                .filter(|it| it.claim_uid == entry.claim_uid);
-            let earlier = own.rfind(|it| *it.backup < *backup && it.copy().is_some());
-            let instead = earlier.map_or("there is no earlier copy".to_owned(), |it| {
-                format!("a restore takes the copy of {}", it.backup)
-            });
-            ("failed", format!("{why}; {instead}"))
+        Outcome::Failed(why) if entry.origin == Origin::Pending => {
+            ("pending", with_fallback(why, series, entry))
         }
+        Outcome::Failed(why) => ("failed", with_fallback(why, series, entry)),
     };
     let (copy, (namespace, claim)) = (
         entry.copy().cloned().unwrap_or_default(),
@@ -137,7 +136,21 @@ pub(crate) fn volume(path: &str, series: &Series, backup: &str) -> Option<Volume
         snapshot: copy.snapshot,
         bytes: copy.bytes,
         added_bytes: copy.added_bytes,
+        pause_micros: copy.pause_micros,
     })
+}
+
+/// Adds what a restore takes instead of an entry that has no good copy.
+fn with_fallback(why: &str, series: &Series, entry: &Entry) -> String {
+    let mut earlier = series.clone();
+    earlier.entries.retain(|it| it.backup < entry.backup);
+    match earlier.newest_copy(&entry.claim_uid) {
+        Some((id, copy)) if copy.not_at_one_moment.is_empty() => {
+            format!("{why}; a restore takes the copy of {id}")
+        }
+        Some(_) => format!("{why}; no earlier copy is crash-consistent"),
+        None => format!("{why}; there is no earlier copy"),
+    }
 }
 
 /// The backup that a user names: by id, as `latest`, or by a time, which means the last one until
@@ -238,7 +251,7 @@ impl Catalog {
             };
             for entry in &series.entries {
                 if let Some(backup) = catalog.backups.get_mut(&entry.backup) {
-                    backup.count(&entry.outcome);
+                    backup.count(entry);
                 }
             }
             catalog.series.insert(object.key.name.to_string(), series);

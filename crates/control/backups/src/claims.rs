@@ -1,10 +1,14 @@
 //! Claims as backups see them. Pure.
+//!
+//! The leader learns what to back up only from [`subjects`], [`find`] and [`uid`]. To add a kind of
+//! subject, extend these, and `series_of` in `groups.rs` if pods write to it.
 
 use crate::error::readable;
 use crate::records::{Outcome, Series, Source};
+use crate::restore::belongs_to;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
-use pontoon_api::kinds;
 use pontoon_api::volume::{self, local};
+use pontoon_api::{Resource as _, kinds};
 use pontoon_objects::Target;
 use pontoon_state::{Key, Object, View};
 
@@ -27,6 +31,32 @@ pub(crate) struct Place {
     pub(crate) volume: String,
 }
 
+impl Subject {
+    pub(crate) fn node(&self) -> Option<&str> {
+        Some(&self.place.as_ref().ok()?.node)
+    }
+
+    pub(crate) const fn is_covered(&self) -> bool {
+        !matches!(self.place, Err(Outcome::NotCovered(_)))
+    }
+}
+
+/// All that a backup lists.
+pub(crate) fn subjects(view: &View) -> impl Iterator<Item = Subject> {
+    let claims = view.list(PersistentVolumeClaim::RESOURCE, None);
+    claims.filter_map(move |claim| subject(view, claim))
+}
+
+/// The subject of a series.
+pub(crate) fn find(view: &View, path: &str) -> Option<Subject> {
+    subject(view, view.get(&key(path))?)
+}
+
+/// The uid of the present owner of a series, also while that has no data.
+pub(crate) fn uid<'a>(view: &'a View, path: &str) -> Option<&'a str> {
+    Some(&*view.get(&key(path))?.meta.uid)
+}
+
 /// `None` for a claim that has no volume yet, or that goes with its pod.
 pub(crate) fn subject(view: &View, object: &Object) -> Option<Subject> {
     if object.controller().is_some_and(|it| &*it.kind == "Pod") {
@@ -45,7 +75,7 @@ pub(crate) fn subject(view: &View, object: &Object) -> Option<Subject> {
     if !matches!(phase, Some("Bound" | "Lost")) {
         return None;
     }
-    let place = match volume_of(view, &claim) {
+    let place = match volume_of(view, &claim).filter(|it| belongs_to(it, object)) {
         _ if volume::annotation(&claim.metadata, WANTED) == Some("false") => {
             Err(Outcome::NotCovered(format!("it has {WANTED}: false")))
         }

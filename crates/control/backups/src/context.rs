@@ -9,6 +9,7 @@ use pontoon_objects::{Draft, Origin, Request, Start, Stop, User, VerbError, Writ
 use pontoon_repository::Progress;
 use pontoon_state::{Replica, View};
 use pontoon_world::World;
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +54,12 @@ pub trait Server: Send + Sync + 'static {
 
     /// The other servers by their member ids.
     async fn peers(&self) -> Vec<(u64, Result<Channel, Status>)>;
+
+    /// The used bytes of the PVCs of a node's pods, by `NAMESPACE/CLAIM`, as far as they are known.
+    #[doc(hidden)]
+    async fn volume_usage(&self, _node: &str) -> BTreeMap<String, u64> {
+        BTreeMap::new()
+    }
 }
 
 /// The backups of one server. A clone shares them.

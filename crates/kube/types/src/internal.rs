@@ -19,3 +19,5 @@ pub fn domain_and_path(text: &str) -> Vec<String> {
         _ => vec!["must be a domain-prefixed path (such as \"acme.io/foo\")".to_owned()],
     }
 }
+
+pub use crate::decode::pasted::{PASTED_BYTES, check_pasted, memory_of};

@@ -55,7 +55,8 @@ macro_rules! conformance_suite {
                 an_exec_needs_a_running_container, a_dropped_exec_is_killed, an_exec_ends_with_its_container,
                 what_an_exec_started_goes_with_its_caller, what_an_exec_leaves_running_stays;
             attach: a_terminal_can_be_attached_to, input_ends_with_the_first_who_had_some;
-            limits: too_much_memory_is_oom_killed, a_cpu_limit_throttles, a_pids_limit_holds, usage_is_measured;
+            limits: too_much_memory_is_oom_killed, a_cpu_limit_throttles, a_pids_limit_holds, usage_is_measured,
+                a_container_can_be_frozen;
             mounts: a_volume_appears_at_any_path, a_read_only_volume_refuses_writes, network_files_are_the_pods_own,
                 a_volume_inside_another_is_shown_whatever_the_order;
             users: a_user_has_the_groups_of_its_account, a_user_has_a_home, any_user_can_open_its_output;

@@ -62,6 +62,7 @@ pub use error::RuntimeError;
 
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::cgroup::freezer::Freezer;
     pub use crate::changes::Changes;
     pub mod machine {
         pub use crate::machine::*;

@@ -156,7 +156,7 @@ impl PodVolumes {
         self.csi.unmount(uid).await?;
         if pontoon_types::volume::claims_of(&pod).count() > 0 {
             let local = self.storage.local.clone();
-            tokio::task::spawn_blocking(move || local.release_unused()).await?;
+            tokio::task::spawn_blocking(move || local.unmount_unused()).await?;
         }
         Ok(())
     }

@@ -5,6 +5,7 @@ use futures::future::BoxFuture;
 use imbl::OrdMap;
 use pontoon_client::transport::Connection;
 use pontoon_lifecycle::internal::PodObjects;
+use pontoon_runtime::cgroup::Group;
 use pontoon_runtime::{ContainerId, PodIdentity};
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
@@ -40,6 +41,8 @@ pub trait Workloads: Send + Sync {
         container: &'a ContainerId,
         command: Vec<String>,
     ) -> BoxFuture<'a, io::Result<(i32, String)>>;
+    /// The cgroup of a running container, if it has one.
+    fn cgroup(&self, handler: &str, id: &ContainerId) -> Option<Group>;
     /// Stops a container without a grace period.
     fn kill<'a>(&'a self, handler: &'a str, id: &'a ContainerId) -> BoxFuture<'a, io::Result<()>>;
 }

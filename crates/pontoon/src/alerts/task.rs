@@ -4,6 +4,8 @@ use super::{Alerts, Record, Timers, Webhook};
 use crate::limits::ALERT_PERIOD;
 use futures::future::BoxFuture;
 use pontoon_leader::internal::{Next, StepError, Task, async_trait};
+use pontoon_objects::internal::trial::is_trial;
+use pontoon_state::Replica as _;
 use serde_json::Value;
 use std::sync::Arc;
 use tokio::sync::Mutex;
@@ -34,6 +36,10 @@ impl AlertTask {
 #[async_trait]
 impl Task for AlertTask {
     async fn step(&mut self) -> Result<Next, StepError> {
+        // The webhook is the original's.
+        if is_trial(&self.server.replica.view()) {
+            return Ok(Next::ON_CHANGE);
+        }
         let mut memory = self.memory.clone().lock_owned().await;
         let (server, webhook) = match &self.webhook {
             Some(Ok(webhook)) => (self.server.clone(), webhook.clone()),

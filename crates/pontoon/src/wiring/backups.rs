@@ -8,6 +8,7 @@ use pontoon_identity::Identity;
 use pontoon_objects::{Request, Writer};
 use pontoon_state::Replica;
 use pontoon_world::World;
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -82,6 +83,13 @@ impl Server for Host {
 
     fn heard(&self, node: &str) -> Option<Duration> {
         self.liveness.last(node)
+    }
+
+    async fn volume_usage(&self, node: &str) -> BTreeMap<String, u64> {
+        match self.api.upgrade() {
+            Some(api) => api.volume_usage(node).await,
+            None => BTreeMap::new(),
+        }
     }
 
     async fn peers(&self) -> Vec<(u64, Result<Channel, Status>)> {

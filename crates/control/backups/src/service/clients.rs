@@ -4,11 +4,11 @@ use crate::context::{Context, Right};
 use crate::error::conflict;
 use crate::limits::{FOLLOW, FOLLOW_PAUSE};
 use crate::records::{self, Backup, Job, ONLY, Restore, Series, Setting, Stage, State, Task};
-use crate::{Error, catalog, claims, restore, status, target};
+use crate::{Error, catalog, claims, compat, restore, rounds, status, target};
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::backups_server::Backups;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::backups_server::Backups;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
@@ -25,7 +25,8 @@ impl ForClients {
 
     /// The setting, if this cluster may write to its target.
     async fn own_setting(&self) -> Result<Setting, Error> {
-        let (_, setting) = self.0.setting().await?;
+        let (view, setting) = self.0.setting().await?;
+        crate::recovery::refuse_in_trial(&view)?;
         if setting.cluster != self.0.cluster {
             return Err(Error::Refused(
                 "this cluster was restored, and only reads the target of the cluster that it came \
@@ -127,6 +128,28 @@ impl Backups for ForClients {
         Ok(Response::new(wire::StartBackupTaskResponse { ticket }))
     }
 
+    async fn cancel(
+        &self,
+        request: Request<wire::CancelBackupRequest>,
+    ) -> Answer<wire::CancelBackupResponse> {
+        self.permitted(request).await?;
+        let setting = self.own_setting().await?;
+        let written = self.0.write(|draft| {
+            target::require(draft, Some(&setting))?;
+            if !compat::is_upgraded(draft.view) {
+                return Err(conflict(
+                    "a server of this cluster cannot cancel backups: upgrade all servers first",
+                ));
+            }
+            Ok(rounds::cancel(draft, self.0.now()))
+        });
+        let round = written.await?;
+        Ok(Response::new(wire::CancelBackupResponse {
+            is_cancelled: round.is_some(),
+            backup: round.unwrap_or_default(),
+        }))
+    }
+
     async fn remove(
         &self,
         request: Request<wire::RemoveBackupRequest>,
@@ -190,16 +213,30 @@ impl Backups for ForClients {
 fn progress(view: &View, namespace: &str) -> wire::BackupProgress {
     let state = records::state(view);
     let mut backup = task(state.backup);
+    if let Some(verdict) = state.verdict {
+        (backup.id, backup.error) = (verdict.backup, verdict.error);
+        backup.failed_volumes = verdict.failed_volumes;
+    }
     for (_, job) in Job::all(view).filter(|(_, job)| job.fill.is_none()) {
         backup.done_bytes = backup.done_bytes.saturating_add(job.done_bytes);
         backup.total_bytes = backup.total_bytes.saturating_add(job.total_bytes);
+        if backup.target_error.is_empty() {
+            backup.target_error = job.target_error;
+        }
     }
     let restores = Restore::all(view).filter_map(|(path, restore)| {
         let (own, claim) = claims::split(&path);
         let total_bytes = restore.source.copy.bytes;
+        let mut waiting = restore.waiting;
         let done_bytes = match &restore.stage {
             _ if !namespace.is_empty() && own != namespace => return None,
-            Stage::Filling(id) => records::get::<Job>(view, id).map_or(0, |job| job.done_bytes),
+            Stage::Filling(id) => {
+                let job: Job = records::get(view, id).unwrap_or_default();
+                if !job.target_error.is_empty() {
+                    waiting = format!("the target fails: {}", job.target_error);
+                }
+                job.done_bytes
+            }
             Stage::Switched { .. } => total_bytes,
             Stage::Open | Stage::GivenUp => 0,
         };
@@ -208,7 +245,7 @@ fn progress(view: &View, namespace: &str) -> wire::BackupProgress {
             claim: claim.to_owned(),
             done_bytes: done_bytes.min(total_bytes),
             total_bytes,
-            waiting: restore.waiting,
+            waiting,
             error: restore.error,
             is_given_up: restore.stage == Stage::GivenUp,
         })
@@ -231,6 +268,7 @@ fn task(task: Task) -> wire::BackupTaskProgress {
         error: last.error,
         done: running.done,
         total: running.total,
+        target_error: task.target_error,
         ..wire::BackupTaskProgress::default()
     }
 }

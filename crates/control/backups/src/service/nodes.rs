@@ -57,6 +57,14 @@ fn kind(kind: Kind) -> Result<FileKind, Status> {
     }
 }
 
+/// A failure stays one, whatever its text is made of.
+fn reason(text: &str) -> String {
+    match stored(text) {
+        kept if kept.is_empty() && !text.is_empty() => "the node gave no reason".into(),
+        kept => kept,
+    }
+}
+
 /// Runs work on the target, and tells its errors as `backups.proto` says.
 async fn at_target<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, Error> + Send + 'static,
@@ -183,6 +191,8 @@ impl ForNodes {
             contents.extend_from_slice(&data);
             part = next_part(&mut parts).await?;
         }
+        // A prune may follow a job that ended during the upload.
+        self.job(node, &file.job).await?;
         at_target(move || Ok(store.write(kind, &file.name, contents.freeze())?)).await
     }
 }
@@ -203,7 +213,11 @@ impl Backups for ForNodes {
     async fn begin(&self, request: Request<wire::BeginBackupJob>) -> Answer<wire::BackupJob> {
         let (node, id) = (node_of(&request)?, request.into_inner().job);
         let (job, _) = self.job(&node, &id).await?;
-        self.change(&node, &id, |job| job.is_begun = true).await?;
+        // An agent that has restarted captures the whole group again.
+        let begun = self.change(&node, &id, |job| {
+            (job.is_begun, job.member_result) = (true, None)
+        });
+        begun.await?;
         let (namespace, claim) = claims::split(&job.claim);
         Ok(Response::new(wire::BackupJob {
             volume: job.volume,
@@ -215,7 +229,9 @@ impl Backups for ForNodes {
                 snapshot: fill.snapshot,
                 bytes: fill.bytes,
                 enforce_size: fill.enforce_size,
+                replaces: fill.replaces,
             }),
+            group: job.group,
         }))
     }
 
@@ -268,24 +284,34 @@ impl Backups for ForNodes {
         let (node, report) = (node_of(&request)?, request.into_inner());
         let ((job, _), now) = (self.job(&node, &report.job).await?, self.context.now());
         let result = report.result.map(|result| JobResult {
-            // A failure stays one, whatever its text is made of.
-            error: match (result.error.is_empty(), stored(&result.error)) {
-                (false, error) if error.is_empty() => "the node gave no reason".into(),
-                (_, error) => error,
-            },
+            error: reason(&result.error),
             is_damaged: result.is_damaged,
             snapshot: stored(result.snapshot),
-            not_at_one_moment: stored(result.not_at_one_moment),
+            not_at_one_moment: reason(&result.not_at_one_moment),
             warning: stored(result.warning),
             directory: result.directory.chars().take(4_096).collect(),
+            capture: stored(result.capture),
+            pause_micros: result.pause_micros,
         });
         let bytes = (report.done_bytes, report.total_bytes);
-        let is_news = bytes != (job.done_bytes, job.total_bytes)
+        let waits = match result {
+            None => (stored(report.target_error), report.is_in_hook),
+            Some(_) => (String::new(), false),
+        };
+        let is_news = (bytes != (job.done_bytes, job.total_bytes)
+            || waits != (job.target_error, job.is_in_hook))
             && now.abs_diff(job.reported) >= PROGRESS_SECONDS;
         if is_news || result.is_some() {
             let changed = self.change(&node, &report.job, |job| {
+                if job.member_result.is_some() {
+                    return;
+                }
                 ((job.done_bytes, job.total_bytes), job.reported) = (bytes, now);
-                job.result.clone_from(&result);
+                (job.target_error, job.is_in_hook) = waits.clone();
+                match job.group.is_empty() {
+                    true => job.result.clone_from(&result),
+                    false => job.member_result.clone_from(&result),
+                }
             });
             changed.await?;
         }

@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
+mod trial;
+
 use super::*;
 use crate::encryption::Standing;
 use crate::feed::{Capabilities, NodeFeed};

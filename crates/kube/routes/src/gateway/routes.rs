@@ -122,7 +122,35 @@ impl OpenParent {
         if let Some(fault) = rules.dropped.as_ref().filter(|_| rules.ranked.is_empty()) {
             return Err(fault.clone());
         }
-        serve_all(compiler, &self.parent, listeners, route, rules)
+        let unserved = listeners.iter().filter(|it| it.1.place.is_none());
+        let unserved = Vec::from_iter(unserved.map(|it| it.0));
+        let served = serve_all(compiler, &self.parent, listeners, route, rules);
+        for listener in unserved {
+            self.close_unserved(compiler, listener, route, rules);
+        }
+        served
+    }
+
+    fn close_unserved(
+        &self,
+        compiler: &mut Compiler<'_>,
+        listener: &ListenerSpec,
+        route: &RouteSpec,
+        rules: &Rules<'_>,
+    ) {
+        let address = match self.address {
+            Ok(address) => address,
+            Err(_) if self.parent.is_on_nodes(&mut compiler.reader) == Some(true) => None,
+            Err(_) => return,
+        };
+        for host in common_hosts(&listener.hostname, &route.hostnames) {
+            let place = SiteAddress {
+                address,
+                port: listener.port,
+                host: host.to_owned(),
+            };
+            close(compiler, &self.parent, listener, place, rules);
+        }
     }
 }
 
@@ -170,13 +198,34 @@ fn serve_all(
                 continue;
             }
             is_wanted = true;
-            lost = lost.or(serve(compiler, &parent.name, place, host, &by, &allowed).err());
+            let served = serve(compiler, &parent.name, place, host, &by, &allowed);
+            if served.is_err() || compiler.sites.nearest(&own).as_ref() != Some(place) {
+                close(compiler, parent, spec, own, rules);
+            }
+            lost = lost.or(served.err());
         }
     }
     match foreign {
         Some(objection) if !is_wanted => Err(Fault::new("HostnameConflict", objection)),
         foreign => Ok((foreign.or(lost))
             .map(|problem| Fault::new("UnsupportedValue", format!("Dropped Rules: {problem}")))),
+    }
+}
+
+/// Keeps the requests of guarded rules from whatever serves their host in place of the listener.
+fn close(
+    compiler: &mut Compiler<'_>,
+    parent: &Parent,
+    listener: &ListenerSpec,
+    place: SiteAddress,
+    rules: &Rules<'_>,
+) {
+    let needs_mtls = listener.protocol == "HTTPS" && parent.gateway.spec.tls.frontend.is_some();
+    let by = parent.author(rules.route, listener);
+    if let Some(paths) = rules.guarded_paths(needs_mtls)
+        && compiler.tenancy.allows(&by, &place)
+    {
+        compiler.sites.close_later(place, paths, &by);
     }
 }
 

@@ -177,7 +177,10 @@ impl Tunnels {
         };
         match request {
             Some(open_tunnel::Request::Logs(request)) => serve_logs(&view, request, tunnel).await,
-            Some(open_tunnel::Request::Exec(request)) => serve_exec(&view, request, tunnel).await,
+            Some(open_tunnel::Request::Exec(request)) => {
+                self.pods.unpaused(&view.pod.uid).await;
+                serve_exec(&view, request, tunnel).await
+            }
             Some(open_tunnel::Request::Forward(request)) => {
                 serve_forward(&view, &request, tunnel).await
             }

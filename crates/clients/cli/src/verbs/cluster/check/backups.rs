@@ -4,7 +4,7 @@ use super::{Check, Findings};
 use crate::limits::CLAIMS_NAMED;
 use crate::session::Session;
 use crate::verbs::backup;
-use pontoon_client::messages::{BackupStatus, ClaimBackup};
+use pontoon_client::internal::messages::{BackupStatus, ClaimBackup};
 
 const SUBJECT: &str = "target";
 
@@ -44,6 +44,9 @@ fn judge(status: &BackupStatus, now: i64, findings: &mut Findings) {
             findings.otherwise(SUBJECT, check);
         }
         None => findings.warning(SUBJECT, Check::no_backup_yet(&target.location)),
+    }
+    if let Some(claims) = named(status.claims.iter().filter(|it| it.is_pending)) {
+        findings.warning(SUBJECT, Check::ClaimsPending { claims });
     }
     if let Some(claims) = named(status.claims.iter().filter(|it| !it.is_covered)) {
         findings.warning(SUBJECT, Check::ClaimsNotCovered { claims });
