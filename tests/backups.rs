@@ -1,6 +1,7 @@
 //! Objects and volumes go to a target, and come back: a claim, a namespace, a whole cluster.
 
-mod site;
+mod images;
+pub(crate) mod site;
 
 use pontoon_tests::{binary, eventually};
 use site::Site;

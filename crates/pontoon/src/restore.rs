@@ -515,6 +515,9 @@ async fn put_all(
     }
     let mut warnings = Vec::new();
     if let Some(fetched) = &plan.fetched {
+        for transaction in fetched.recovery.corrections() {
+            commit(consensus, transaction).await?;
+        }
         warnings = fetched.recovery.warnings(&*consensus.read().await?);
         let transactions = fetched.transactions(&*consensus.read().await?);
         for transaction in transactions {

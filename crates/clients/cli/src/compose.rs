@@ -3,9 +3,11 @@
 
 mod docker;
 
-use crate::{console::Console, error::CliError, fields, files, limits, session::Session};
+use crate::session::{Found, Session, found};
+use crate::{console::Console, error::CliError, fields, files, limits, resources::Resource};
 use futures::{StreamExt as _, stream};
 use k8s_openapi::api::core::v1::Node;
+use pontoon_client::api::Patch;
 use pontoon_compose::{Choices, Entry, Machine, Manifests, Model, PROJECT_LABEL, Remark, Target};
 use pontoon_compose::{Place, internal::SecretVersions};
 use pontoon_types::internal::PASTED_BYTES;
@@ -181,11 +183,14 @@ impl Project {
             session.builtin("secrets"),
             Vec::from_iter(self.of_kind("Secret")),
         );
-        let reads = Vec::from_iter(
-            secrets
-                .iter()
-                .map(|it| session.find_in(&resource, &self.namespace, fields::name(&it.0))),
-        );
+        let reads = Vec::from_iter(secrets.iter().map(|it| {
+            Box::pin(stored(
+                session,
+                &resource,
+                &self.namespace,
+                fields::name(&it.0),
+            ))
+        }));
         let (mut answers, mut unread) = (
             stream::iter(reads).buffered(limits::READS).enumerate(),
             None,
@@ -201,7 +206,7 @@ impl Project {
         if let Some(at) = unread {
             versions.assume_changes(&session.now().to_string());
             warnings.insert(
-                at.says("you may not get Secrets, so each apply replaces the pods that use one"),
+                at.says("you may not get Secrets, so the pods that use one count as changed"),
             );
         }
         Ok(versions)
@@ -321,6 +326,31 @@ impl Project {
         for address in &self.manifests.addresses {
             console.note(address);
         }
+    }
+}
+
+/// An object that an apply will write. An account that may only write it asks by an empty dry run,
+/// which answers with the stored object as the apply does.
+async fn stored(
+    session: &Session,
+    resource: &Resource,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<Found>, CliError> {
+    let refusal = match session.find_in(resource, namespace, name).await {
+        Err(error) if error.is_forbidden() => error,
+        answer => return answer,
+    };
+    let (target, nothing) = (resource.target(namespace, name), Patch::Merge("{}".into()));
+    match session
+        .client
+        .patch(target, nothing, session.write_options(true))
+        .await
+    {
+        Ok(answer) => found(resource, &answer.object.unwrap_or_default()).map(Some),
+        Err(error) if error.is_not_found() => Ok(None),
+        Err(error) if error.is_transient() => Err(error.into()),
+        Err(_) => Err(refusal),
     }
 }
 

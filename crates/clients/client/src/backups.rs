@@ -60,6 +60,30 @@ impl Backups<'_> {
     ) -> Result<messages::CancelBackupResponse, ClientError> {
         send!(self.0, messages, Write, cancel, request).await
     }
+
+    /// Asks for a rehearsal, or schedules it.
+    pub async fn rehearse(
+        self,
+        request: messages::RehearseRequest,
+    ) -> Result<messages::RehearseResponse, ClientError> {
+        send!(self.0, messages, Write, rehearse, request).await
+    }
+
+    /// Ends a rehearsal, or removes its schedule.
+    pub async fn cancel_rehearsal(
+        self,
+        request: messages::CancelRehearsalRequest,
+    ) -> Result<messages::CancelRehearsalResponse, ClientError> {
+        send!(self.0, messages, Write, cancel_rehearsal, request).await
+    }
+
+    /// The running and the last rehearsal of each namespace.
+    pub async fn list_rehearsals(
+        self,
+        request: messages::ListRehearsalsRequest,
+    ) -> Result<messages::ListRehearsalsResponse, ClientError> {
+        send!(self.0, messages, Read, list_rehearsals, request).await
+    }
 }
 
 calls! {

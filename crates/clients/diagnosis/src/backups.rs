@@ -16,6 +16,10 @@ use serde::Deserialize;
 /// The `apiVersion` and `kind` of these queries. The API serves no such kind.
 pub const KIND: (&str, &str) = ("pontoon/v1", "Backup");
 
+/// The name of a further object in each namespace with rehearsals. No claim can have it.
+#[doc(hidden)]
+pub const REHEARSAL: &str = "Rehearsal";
+
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct BackupStatus {
@@ -81,4 +85,14 @@ pub(crate) fn lacks_target(look: &Lookup<'_>, namespace: &str) -> bool {
 pub(crate) fn finding(look: &Lookup<'_>, namespace: &str) -> Option<Finding> {
     let backup = of_cluster(statuses(look, namespace)?)?;
     Some(with_problems(Verdict::open(), backup).about(backup.subject()))
+}
+
+/// A finding for the rehearsals of each namespace, so that their alerts hide no failed backup.
+pub(crate) fn rehearsals(look: &Lookup<'_>, namespace: &str) -> Vec<Finding> {
+    let all = statuses(look, namespace)
+        .into_iter()
+        .flat_map(|it| it.iter::<Backup>());
+    all.filter(|it| it.name == REHEARSAL)
+        .map(|it| with_problems(Verdict::open(), it).about(it.subject()))
+        .collect()
 }

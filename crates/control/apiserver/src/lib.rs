@@ -33,6 +33,7 @@ mod metrics;
 mod outage;
 mod outbound;
 pub mod planner;
+mod pod_output;
 pub mod request;
 pub mod respond;
 pub mod rest;

@@ -1,12 +1,13 @@
 //! The layout of a target, and what can be read from it without the cluster that wrote it.
 //! Whatever reads the target blocks.
 
+use crate::images;
 use crate::records::{Backup, Entry, Origin, Outcome, Series, Setting};
 use crate::repositories::Snapshot;
 use crate::{Error, claims};
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use pontoon_archive::Reader;
-use pontoon_repository::{Repository, Target};
+use pontoon_repository::{FileKind, Repository, Target};
 use pontoon_state::records::Record;
 use pontoon_state::{Key, Meta, Object};
 use pontoon_wire::internal::pontoon::v1::{BackupSummary, VolumeBackup};
@@ -27,7 +28,13 @@ pub(crate) struct Catalog {
 
 /// The repository of the claim `NAMESPACE/CLAIM`.
 pub(crate) fn repository_of(path: &str) -> String {
-    format!("volumes/{path}")
+    if let Some(name) = images::repository_of(path) {
+        return name;
+    }
+    match crate::host_paths::name_of(path) {
+        Some(name) => format!("hostpaths/{}/{name}", claims::split(path).0),
+        None => format!("volumes/{path}"),
+    }
 }
 
 pub(crate) fn open(target: &Target, name: &str, master_key: &str) -> Result<Repository, Error> {
@@ -109,7 +116,7 @@ pub(crate) fn summary(id: &str, backup: &Backup, cluster: &str) -> BackupSummary
 
 /// What a backup has of a claim, if it knew the claim.
 pub(crate) fn volume(path: &str, series: &Series, backup: &str) -> Option<VolumeBackup> {
-    let entry = series.entry(backup)?;
+    let entry = series.entry(backup).filter(|_| !images::is_image(path))?;
     let (result, detail) = match &entry.outcome {
         Outcome::Copied(copy) if copy.not_at_one_moment.is_empty() => {
             ("copied", copy.warning.clone())
@@ -123,6 +130,11 @@ pub(crate) fn volume(path: &str, series: &Series, backup: &str) -> Option<Volume
             ("pending", with_fallback(why, series, entry))
         }
         Outcome::Failed(why) => ("failed", with_fallback(why, series, entry)),
+    };
+    let detail = match &series.host_path {
+        Some(place) if detail.is_empty() => place.to_string(),
+        Some(place) => format!("{place}: {detail}"),
+        None => detail,
     };
     let (copy, (namespace, claim)) = (
         entry.copy().cloned().unwrap_or_default(),
@@ -223,6 +235,39 @@ pub(crate) fn unreadable(id: &str, error: impl std::fmt::Display) -> Error {
     Error::Refused(format!(
         "backup {id} cannot be read: {error}. --backup names another one"
     ))
+}
+
+/// Drops the copies that the target lacks, if a later one is there that is not crash-consistent.
+/// Retention of 0.2.0 removed those, but its archives name them and a restore would prefer them.
+/// Tells whether it has dropped any.
+pub(crate) fn drop_removed_copies(
+    target: &Target,
+    path: &str,
+    series: &mut Series,
+) -> Result<bool, Error> {
+    let is_torn = |it: &Entry| it.copy().is_some() && it.outcome.is_failure();
+    if !series.entries.iter().any(is_torn) {
+        return Ok(false);
+    }
+    let listed = target.store(&repository_of(path))?.list(FileKind::Snapshot);
+    let files: BTreeMap<String, u64> = match listed.map_err(Error::from) {
+        Err(error) if !error.is_general() => return Ok(false),
+        listed => listed?.into_iter().collect(),
+    };
+    let is_gone = |it: &Entry| {
+        it.copy()
+            .is_some_and(|it| !files.contains_key(&it.snapshot))
+    };
+    let torn = series
+        .entries
+        .iter()
+        .rfind(|it| is_torn(it) && !is_gone(it));
+    let until = torn.map(|it| it.backup.clone()).unwrap_or_default();
+    let before = series.entries.len();
+    series
+        .entries
+        .retain(|it| it.backup >= until || !is_gone(it));
+    Ok(series.entries.len() < before)
 }
 
 impl Catalog {

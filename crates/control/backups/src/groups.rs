@@ -11,8 +11,10 @@ use pontoon_state::{Stored, View};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A copy that the target has.
+#[derive(Default)]
 pub(crate) struct Captured {
-    pub(crate) copy: VolumeCopy,
+    /// `None` for a host path that is no directory.
+    pub(crate) copy: Option<VolumeCopy>,
     /// As in `BackupJobResult`.
     pub(crate) capture: String,
 }
@@ -76,7 +78,8 @@ fn links(view: &View, subjects: &[Subject]) -> Vec<Vec<usize>> {
         found.copied().collect()
     };
     let (mut present, mut former) = (Vec::new(), Vec::new());
-    for (paths, has_ended) in view.of::<Pod>().list(None).filter_map(series_of) {
+    let pods = view.of::<Pod>().list(None);
+    for (paths, has_ended) in pods.filter_map(|it| series_of(view, it)) {
         match has_ended {
             true => former.push(positions(&paths)),
             false => present.push(positions(&paths)),
@@ -97,11 +100,14 @@ fn links(view: &View, subjects: &[Subject]) -> Vec<Vec<usize>> {
 }
 
 /// The series that a pod may write to, and whether it has ended.
-fn series_of(pod: Stored<'_, Pod>) -> Option<(Vec<String>, bool)> {
+fn series_of(view: &View, pod: Stored<'_, Pod>) -> Option<(Vec<String>, bool)> {
     let summary = readable(pod.summary::<PodSummary>())?;
     let namespace = &pod.key().namespace;
     let paths = summary.claims.iter().map(|it| format!("{namespace}/{it}"));
-    (!summary.claims.is_empty()).then(|| (paths.collect(), summary.is_terminal()))
+    let paths: Vec<String> = paths
+        .chain(crate::host_paths::index::series_of(view, pod))
+        .collect();
+    (!paths.is_empty()).then(|| (paths, summary.is_terminal()))
 }
 
 /// Whether one transaction can record the copies.
@@ -115,7 +121,10 @@ fn fits(view: &View, members: &[Subject]) -> bool {
 pub(crate) fn outsider(view: &View, node: &str, members: &[&str]) -> Option<String> {
     let is_member = |path: &String| members.contains(&path.as_str());
     let is_here = |path: &str| claims::find(view, path).is_some_and(|it| it.node() == Some(node));
-    let pods = view.of::<Pod>().on_node(node).filter_map(series_of);
+    let pods = view
+        .of::<Pod>()
+        .on_node(node)
+        .filter_map(|it| series_of(view, it));
     pods.filter(|(paths, has_ended)| !has_ended && paths.iter().any(is_member))
         .flat_map(|(paths, _)| paths)
         .find(|path| !is_member(path) && is_here(path))
@@ -138,8 +147,15 @@ pub(crate) fn copied(
     outsider: Option<&str>,
 ) -> Vec<Outcome> {
     let flaw = inconsistency(members, &copies, outsider);
+    let with_copy = members.iter().zip(&copies).filter(|it| it.1.copy.is_some());
+    let with_copy: Vec<&str> = with_copy.map(|it| *it.0).collect();
     let outcomes = members.iter().zip(copies).map(|(own, captured)| {
-        let (mut copy, others) = (captured.copy, members.iter().filter(|it| *it != own));
+        let Some(mut copy) = captured.copy else {
+            return Outcome::NotCovered(
+                "it is a single file; mount its directory to include it".into(),
+            );
+        };
+        let others = with_copy.iter().filter(|it| *it != own);
         match &flaw {
             None => copy.captured_with = others.map(|it| (*it).to_owned()).collect(),
             Some(why) if copy.not_at_one_moment.is_empty() => copy.not_at_one_moment = stored(why),
@@ -151,7 +167,9 @@ pub(crate) fn copied(
 }
 
 fn inconsistency(members: &[&str], copies: &[Captured], outsider: Option<&str>) -> Option<String> {
-    let reasons = copies.iter().map(|it| &it.copy.not_at_one_moment);
+    let reasons = copies
+        .iter()
+        .map(|it| it.copy.as_ref().map_or("", |it| &it.not_at_one_moment));
     if let Some((path, why)) = members.iter().zip(reasons).find(|it| !it.1.is_empty()) {
         let name = claims::split(path).1;
         return Some(format!("it is captured with {name}, where {why}"));
@@ -162,6 +180,7 @@ fn inconsistency(members: &[&str], copies: &[Captured], outsider: Option<&str>) 
              needs an upgrade, or pods share too many volumes"
         ));
     }
+    let copies = Vec::from_iter(copies.iter().filter(|it| it.copy.is_some()));
     let captures: BTreeSet<&str> = copies.iter().map(|it| &*it.capture).collect();
     if copies.len() > 1 && captures.contains("") {
         return Some("its node captures one volume at a time; the agent needs an upgrade".into());

@@ -4,6 +4,7 @@
 mod backup;
 mod check;
 mod handover;
+mod images;
 mod jobs;
 mod outage;
 mod places;

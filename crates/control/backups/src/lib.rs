@@ -23,6 +23,8 @@ mod compat;
 mod context;
 mod error;
 mod groups;
+mod host_paths;
+mod images;
 #[doc(hidden)]
 pub mod internal;
 mod leader;
@@ -30,6 +32,7 @@ mod limits;
 mod metrics;
 mod records;
 mod recovery;
+mod rehearsal;
 mod repositories;
 mod restore;
 mod retention;

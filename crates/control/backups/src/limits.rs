@@ -63,6 +63,18 @@ pub(crate) const JOBS_IN_HOOKS: usize = 16;
 /// Volumes in one group. Each of their jobs and copies names all the others.
 pub(crate) const GROUP_VOLUMES: usize = 64;
 
+/// Workloads of one namespace that are listed with data in no backup. Each costs a write per backup.
+pub(crate) const UNCOVERED_WORKLOADS: usize = 32;
+
+/// Volumes that are named for each of them. More would not fit into [`MESSAGE_BYTES`].
+pub(crate) const UNCOVERED_VOLUMES: usize = 16;
+
+/// Problems of host paths in one status. A DaemonSet can have one on each node.
+pub(crate) const HOST_PATH_PROBLEMS: usize = 8;
+
+/// The part of a directory's name that its series repeats. A change would rename repositories.
+pub(crate) const HOST_PATH_NAME_BYTES: usize = 24;
+
 /// The series of one group. With their new entries they fit into a transaction of 8 MB.
 pub(crate) const GROUP_RECORD_BYTES: usize = 4 << 20;
 
@@ -118,6 +130,24 @@ pub(crate) const PREVIEW_COPIES: usize = 4;
 /// An image keeps about this part of its size for ext4's journal and tables.
 pub(crate) const IMAGE_OVERHEAD_DIVISOR: i64 = 32;
 
+/// Names of loaded images in the cluster. Each report of a node is compared with all of them.
+pub(crate) const IMAGE_NAMES: usize = 4_096;
+
+/// The longest of these: a host, a repository and a tag at their limits.
+pub(crate) const IMAGE_NAME_BYTES: usize = 650;
+
+/// Digests that nodes have for one name. Architectures and runtimes each have their own.
+pub(crate) const IMAGE_VERSIONS: usize = 16;
+
+/// Nodes that are remembered for one digest. So a load on a thousand nodes takes few writes.
+pub(crate) const IMAGE_HOLDERS: usize = 32;
+
+/// Records of images in one transaction. Each is below 200 kB.
+pub(crate) const IMAGES_PER_WRITE: usize = 32;
+
+/// Images that one message names.
+pub(crate) const IMAGES_NAMED: usize = 8;
+
 /// Owners of owners that a restore follows. Real chains have three.
 pub(crate) const OWNER_DEPTH: usize = 8;
 
@@ -135,6 +165,34 @@ pub(crate) const TRANSFER_PAUSE: Duration = Duration::from_secs(60);
 
 /// Bytes of a file in one message, and names of files in one. Both stay below gRPC's 4 MiB.
 pub(crate) const MESSAGE_PARTS: (usize, usize) = (1 << 20, 10_000);
+
+/// The default time for a rehearsal. At 50 MB/s it restores about 80 GB.
+pub(crate) const REHEARSAL_SECONDS: u64 = 1_800;
+
+/// The longest that a user may give it. Other rehearsals wait meanwhile.
+pub(crate) const REHEARSAL_MAX_SECONDS: u64 = 2 * 86_400;
+
+/// How long its pods must stay Ready: with readiness probes, and where a container has none or has
+/// restarted. A node is heard twice in the shorter time.
+pub(crate) const REHEARSAL_SETTLE: (Duration, Duration) =
+    (Duration::from_secs(10), Duration::from_secs(30));
+
+/// Restarts of a container, and attempts to create objects or fill a volume, that fail a rehearsal.
+/// A single one may be bad luck.
+pub(crate) const REHEARSAL_ATTEMPTS: u32 = 3;
+
+/// A cleanup takes seconds. After this time it is a problem, and holds up no other rehearsal.
+pub(crate) const REHEARSAL_CLEANUP_SECONDS: i64 = 120;
+
+/// How long the results of a namespace that is gone stay, so that its client gets them.
+pub(crate) const REHEARSAL_KEPT_SECONDS: i64 = 3_600;
+
+/// How long a failed rehearsal waits for a log, which only explains it.
+pub(crate) const REHEARSAL_LOG: Duration = Duration::from_secs(10);
+
+/// The notes of a rehearsal, and the bytes of its options. A record has up to four of each.
+pub(crate) const REHEARSAL_NOTES: usize = 40;
+pub(crate) const REHEARSAL_OPTION_BYTES: usize = 16 << 10;
 
 /// How long another server may take to try a target.
 pub(crate) const PROBE: Duration = Duration::from_secs(60);

@@ -3,7 +3,7 @@
 use crate::context::{Context, news};
 use crate::limits::{IDLE_TICK, TICK};
 use crate::records::{self, ONLY, Setting};
-use crate::status;
+use crate::{rehearsal, status};
 use metrics::{describe_gauge, gauge};
 
 const TARGETS: &str = "pontoon_backup_targets";
@@ -13,8 +13,13 @@ const FAILED: &str = "pontoon_backup_failed_volumes";
 const INCONSISTENT: &str = "pontoon_backup_inconsistent_volumes";
 const PENDING: &str = "pontoon_backup_pending_volumes";
 const PAUSE: &str = "pontoon_backup_pause_seconds";
+const REHEARSAL_PROBLEMS: &str = "pontoon_backup_rehearsal_problems";
 
 pub(crate) fn describe() {
+    describe_gauge!(
+        REHEARSAL_PROBLEMS,
+        "Namespaces whose scheduled rehearsal failed or is late, or whose rehearsal is not cleaned up."
+    );
     describe_gauge!(TARGETS, "1 if the cluster has a backup target.");
     describe_gauge!(
         PROBLEMS,
@@ -50,7 +55,10 @@ pub(crate) async fn keep(context: &Context) {
         let (_, last) = records::backups(&view).pop().unwrap_or_default();
         // A volume that fails slowly is only pending in the first backup of each round.
         let failing = records::state(&view).failing_volumes;
+        let mut rehearsals = rehearsal::status::summaries(&view, "", context.now());
+        rehearsals.retain(|it| !it.problems.is_empty());
         drop(view);
+        gauge!(REHEARSAL_PROBLEMS).set(rehearsals.len() as f64);
         gauge!(TARGETS).set(u8::from(setting.is_some()));
         gauge!(PROBLEMS).set(problems as f64);
         gauge!(LAST).set(last.time as f64);

@@ -53,6 +53,8 @@ pub(crate) struct State {
     pub(crate) verdict: Option<Verdict>,
     /// Volumes whose last attempt had failed when the last run ended.
     pub(crate) failing_volumes: u32,
+    /// The names of some such images.
+    pub(crate) failing_images: Vec<String>,
 }
 
 /// The answer to the requests for a backup that were served last.
@@ -93,6 +95,8 @@ pub(crate) struct Run {
     pub(crate) cursor: Option<String>,
     /// Its prunes delete at once.
     pub(crate) frees: bool,
+    /// Why they could not. A lock fails the request, but is no problem of the cluster.
+    pub(crate) locked: Option<String>,
     /// A prune has begun, and is not known to have ended.
     pub(crate) is_pruning: bool,
     /// Of a check: the series whose repository it has, and those that had a job at their turn.
@@ -138,6 +142,8 @@ pub(crate) struct Backup {
 pub(crate) struct Series {
     /// Empty while the claim has no repository.
     pub(crate) master_key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) host_path: Option<HostPath>,
     /// The oldest first.
     pub(crate) entries: Vec<Entry>,
     pub(crate) damage: String,
@@ -146,6 +152,9 @@ pub(crate) struct Series {
     /// How many attempts in a row have failed, and when the last one ended.
     pub(crate) failures: u32,
     pub(crate) ended: i64,
+    /// Of an image: one of its names.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) image: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -156,6 +165,23 @@ pub(crate) struct Entry {
     pub(crate) outcome: Outcome,
     #[serde(default)]
     pub(crate) origin: Origin,
+}
+
+/// A directory of a node.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct HostPath {
+    pub(crate) node: String,
+    pub(crate) path: String,
+    /// `KIND/NAME` of a workload that includes it.
+    pub(crate) workload: String,
+}
+
+/// As `HostPathOrder`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PathOrder {
+    pub(crate) path: String,
+    pub(crate) is_nested: bool,
 }
 
 /// Where the outcome of an entry comes from.
@@ -203,6 +229,9 @@ pub(crate) struct VolumeCopy {
 pub(crate) struct Job {
     pub(crate) node: String,
     pub(crate) volume: String,
+    /// Instead of a volume.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) host_path: Option<PathOrder>,
     /// `NAMESPACE/CLAIM`.
     pub(crate) claim: String,
     pub(crate) claim_uid: String,
@@ -250,6 +279,7 @@ pub(crate) struct JobResult {
     pub(crate) warning: String,
     pub(crate) directory: String,
     pub(crate) capture: String,
+    pub(crate) is_not_directory: bool,
     pub(crate) pause_micros: u64,
 }
 
@@ -267,6 +297,9 @@ pub(crate) struct Restore {
     /// The volume to fill, and its node once that is chosen.
     pub(crate) volume: String,
     pub(crate) node: Option<String>,
+    /// Instead of a claim and a volume. The record then has the name of its series.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) host_path: Option<PathOrder>,
     pub(crate) stage: Stage,
     pub(crate) waiting: String,
     pub(crate) error: String,
@@ -409,6 +442,7 @@ impl Series {
 impl Backup {
     pub(crate) fn count(&mut self, entry: &Entry) {
         match &entry.outcome {
+            _ if entry.claim_uid == crate::images::UID => {}
             _ if entry.origin == Origin::Pending => self.pending += 1,
             Outcome::Copied(copy) => {
                 self.copied += 1;

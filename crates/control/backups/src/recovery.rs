@@ -4,6 +4,7 @@
 mod copies;
 
 use crate::catalog::{self, ARCHIVE, Catalog, OBJECTS};
+use crate::images::release;
 use crate::records::{self, ONLY, Purpose, Restore, Series, Setting, Stage};
 use crate::{Error, claims, target};
 use bytes::Bytes;
@@ -27,6 +28,7 @@ pub struct Recovery {
     catalog: Catalog,
     summary: wire::BackupSummary,
     archive: Bytes,
+    corrections: Vec<Write>,
     volumes: Vec<wire::VolumeBackup>,
 }
 
@@ -73,19 +75,28 @@ impl Recovery {
             .read_to_end(&mut archive);
         read.map_err(|it| catalog::unreadable(&id, it))?;
         let series = catalog::objects_in(&archive[..], &id, |it| it.resource == Series::RESOURCE)?;
-        let volumes = series
+        let (mut volumes, mut corrections) = (Vec::new(), Vec::new());
+        for (key, mut series) in series
             .iter()
-            .filter_map(|it| catalog::volume(&it.key.name, &Series::read(it)?, &id));
+            .filter_map(|it| Some((&it.key, Series::read(it)?)))
+        {
+            if catalog::drop_removed_copies(&target, &key.name, &mut series)? {
+                corrections.push(Write::Put(key.clone(), series.encoded(&key.name)));
+            }
+            volumes.extend(catalog::volume(&key.name, &series, &id));
+        }
         Ok(Self {
             target,
             passphrase: passphrase.to_owned(),
             summary: transcode(&catalog::summary(&id, &backup, &backup.cluster))
                 .expect(SAME_MESSAGE),
             volumes: volumes
+                .into_iter()
                 .map(|it| transcode(&it).expect(SAME_MESSAGE))
                 .collect(),
             catalog,
             archive: archive.into(),
+            corrections,
         })
     }
 
@@ -107,6 +118,13 @@ impl Recovery {
         self.archive.clone()
     }
 
+    /// What to commit before the copies are chosen: it drops those that the target lacks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn corrections(&self) -> Vec<Transaction> {
+        restored::batches(self.corrections.clone())
+    }
+
     /// What to commit, in this order, to a store with the objects of the archive. The setting keeps
     /// the former cluster's id, so the new one only reads the target.
     #[must_use]
@@ -121,6 +139,7 @@ impl Recovery {
             let restore = restore_of(view, claim);
             writes.extend(restore.map(|it| Write::Put(Restore::key(&path), it.encoded(&path))));
         }
+        writes.extend(release::of_cluster(view).iter().map(|it| it.put(view)));
         if forgets_nodes {
             writes.extend(restored::forget_nodes(view));
         }
@@ -129,8 +148,8 @@ impl Recovery {
         parts.into_iter().flat_map(restored::batches).collect()
     }
 
-    /// A sentence for each PVC that gets no crash-consistent copy from this backup. `view` is the
-    /// one that [`Recovery::transactions`] takes.
+    /// A sentence for each PVC that gets no crash-consistent copy from this backup, and for each
+    /// image without a copy. `view` is the one that [`Recovery::transactions`] takes.
     #[doc(hidden)]
     #[must_use]
     pub fn warnings(&self, view: &View) -> Vec<String> {
@@ -140,7 +159,11 @@ impl Recovery {
             let flaw = copies::flaw(view, &path, &uid, &self.summary.id)?;
             Some(format!("PVC {path} {flaw}."))
         });
-        warnings.collect()
+        let images = release::of_cluster(view).into_iter();
+        let images =
+            images.filter_map(|it| it.warning(|path| self.catalog.series.get(path).cloned()));
+        let paths = crate::restore::host_paths::advice::of_cluster(view, &self.summary.id);
+        warnings.chain(images).chain(paths).collect()
     }
 }
 

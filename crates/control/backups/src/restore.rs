@@ -11,6 +11,7 @@
 
 mod contents;
 mod copies;
+pub(crate) mod host_paths;
 mod items;
 mod lineage;
 mod lost_node;
@@ -21,6 +22,7 @@ mod placement;
 pub(crate) mod plan;
 mod preflight;
 pub(crate) mod request;
+pub(crate) mod scratch;
 mod space;
 mod step;
 mod volumes;
@@ -61,6 +63,7 @@ impl Restore {
             wished_node: String::new(),
             volume,
             node: None,
+            host_path: None,
             stage: Stage::Open,
             waiting: String::new(),
             error: String::new(),

@@ -181,6 +181,17 @@ mod tests {
     }
 
     #[test]
+    fn a_round_whose_backups_have_expired_still_waits_for_a_copy_that_began_in_it() {
+        let mut series = series([(0, 2), (0, 2), (0, 0)]);
+        series.entries[0].origin = Origin::Pending;
+        series.entries[1].origin = Origin::Pending;
+        series.entries[2].origin = Origin::Late("000".into());
+        series.entries = kept_entries(&series, |id| id == "002", true);
+        assert!(!series.is_awaited("0", "000"));
+        assert!(series.is_awaited("0", "001"));
+    }
+
+    #[test]
     fn follow_ups_push_no_backup_out_and_go_when_the_last_has_their_copies() {
         let first = Backup::default();
         let follow_up = Backup {

@@ -3,9 +3,10 @@
 //! A round is one scheduled or requested backup with its follow-ups, and has that backup's id. It is
 //! complete when each of its subjects has the result of an attempt that began in it, or later.
 
+use crate::images;
 use crate::limits::AWAITED_ROUNDS;
 use crate::records::{self, Backup, Job, ONLY, Run, Series, State, Verdict};
-use crate::{claims, compat, schedule};
+use crate::{catalog, claims, compat, schedule};
 use pontoon_objects::Draft;
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
@@ -70,8 +71,10 @@ pub(crate) fn begin(draft: &mut Draft<'_>, every_seconds: u64, now: i64) {
 pub(crate) fn retry(view: &View, now: i64) -> Option<Run> {
     let state = records::state(view);
     let last = state.backup.last.filter(|it| it.error.is_empty())?;
-    (state.backup.running.is_none() && state.failing_volumes > 0 && compat::is_upgraded(view))
-        .then(|| last.follow_up(now))
+    (state.backup.running.is_none()
+        && (state.failing_volumes > 0 || !state.failing_images.is_empty())
+        && compat::is_upgraded(view))
+    .then(|| last.follow_up(now))
 }
 
 /// Ends a run, serves the requests of complete rounds, and begins a follow-up if work is left.
@@ -83,12 +86,17 @@ pub(crate) fn finish(draft: &mut Draft<'_>, run: Run, backup: Option<&Backup>, n
     complete.insert(run.round().to_owned(), run.serves);
     let mut has_work = Job::all(view).any(|(_, job)| job.fill.is_none());
     state.failing_volumes = 0;
+    let mut damaged = (!state.damage.is_empty()).then(|| catalog::OBJECTS.to_owned());
     for subject in claims::subjects(view) {
         let series: Series = records::get(view, &subject.path).unwrap_or_default();
         complete.retain(|round, _| !series.is_awaited(&subject.uid, round));
         has_work |= series.result_since(&subject.uid, run.round()).is_none();
-        let last = (series.last_result(&subject.uid)).filter(|_| subject.is_covered());
+        let last = (series.last_result(&subject.uid))
+            .filter(|_| subject.is_covered() && !images::is_image(&subject.path));
         state.failing_volumes += u32::from(last.is_some_and(|it| it.outcome.is_failure()));
+        if last.is_some() && !series.damage.is_empty() {
+            damaged = Some(catalog::repository_of(&subject.path));
+        }
     }
     if let Some((_, served)) = complete.pop_last() {
         state.backup.served = served;
@@ -98,7 +106,7 @@ pub(crate) fn finish(draft: &mut Draft<'_>, run: Run, backup: Option<&Backup>, n
                 Some(_) => run.id.clone(),
                 None => records::backups(view).pop().unwrap_or_default().0,
             },
-            error: String::new(),
+            error: damaged.as_deref().map(shared_damage).unwrap_or_default(),
             failed_volumes: state.failing_volumes,
         });
     }
@@ -106,9 +114,17 @@ pub(crate) fn finish(draft: &mut Draft<'_>, run: Run, backup: Option<&Backup>, n
         records::put(draft, &run.id, backup);
     }
     state.must_thin = true;
+    state.failing_images = images::failing(view);
     state.backup.running = (has_work && compat::is_upgraded(view)).then(|| run.follow_up(now));
     state.backup.last = Some(run);
     records::put(draft, ONLY, &state);
+}
+
+fn shared_damage(repository: &str) -> String {
+    format!(
+        "it is stored, but shares data with the damaged repository {repository}. Run `pontoon \
+         backup check`"
+    )
 }
 
 /// Ends a run that has an error, with all its jobs. Whoever waits gets that error.

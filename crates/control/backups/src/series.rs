@@ -58,7 +58,7 @@ impl Series {
     /// Whether a round is incomplete without this PVC. It does not wait for one that came later.
     pub(crate) fn is_awaited(&self, uid: &str, round: &str) -> bool {
         self.result_since(uid, round).is_none()
-            && self.entries_of(uid).any(|it| it.backup.as_str() <= round)
+            && self.entries_of(uid).any(|it| it.as_of() <= round)
     }
 
     /// The newest crash-consistent copy, or else the newest other one, and the id of its backup.

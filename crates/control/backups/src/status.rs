@@ -2,6 +2,8 @@
 //!
 //! The answer for one namespace has nothing of other namespaces, or of earlier PVCs of a name.
 
+mod host_paths;
+
 use crate::limits::LATE_SLACK_SECONDS;
 use crate::records::{self, Backup, Job, ONLY, Outcome, Purpose, Restore, Series, Setting, Stage};
 use crate::{catalog, claims, schedule};
@@ -65,7 +67,12 @@ pub(crate) fn of(
         }
         claims.extend(claim(view, object, series, &all));
     }
+    let of_paths = host_paths::add(view, &all, &mut claims, &mut own);
+    claims.retain(|it: &wire::ClaimBackup| {
+        !pontoon_objects::internal::scratch::is_scratch(&it.namespace)
+    });
     wire::BackupStatus {
+        rehearsals: crate::rehearsal::status::summaries(view, &asked.namespace, now),
         target: setting.as_ref().map(info),
         last: last.as_ref().map(|(id, whole)| {
             (own.time, own.cluster) = (whole.time, whole.cluster.clone());
@@ -73,6 +80,7 @@ pub(crate) fn of(
         }),
         problems: (setting.iter())
             .flat_map(|setting| problems(view, setting, cluster, now, &asked.namespace))
+            .chain(of_paths)
             .collect(),
         claims,
     }
@@ -158,6 +166,10 @@ pub(crate) fn problems(
             reason(&checked, namespace)
         );
         found.push(problem(summary, "pontoon backup check"));
+    }
+    if !state.failing_images.is_empty() && namespace.is_empty() {
+        let summary = format!("lacks loaded images: {}.", state.failing_images.join(", "));
+        found.push(problem(summary, "pontoon backup list latest"));
     }
     if !state.thinning_error.is_empty() {
         let why = reason(&state.thinning_error, namespace);

@@ -231,7 +231,10 @@ fn claim_target(
         return Ok((setting, None));
     }
     setting.epoch = newest.max(same.map_or(0, |same| same.epoch)) + 1;
-    let catalog = Catalog::read(&repository, &snapshots)?;
+    let mut catalog = Catalog::read(&repository, &snapshots)?;
+    for (path, series) in &mut catalog.series {
+        catalog::drop_removed_copies(&setting.target, path, series)?;
+    }
     Ok((setting, Some(catalog)))
 }
 

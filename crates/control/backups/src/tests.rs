@@ -2,10 +2,14 @@
 #![allow(clippy::unwrap_used)]
 
 mod groups;
+mod host_paths;
+mod images;
 pub(crate) mod mishaps;
 mod namespace;
+mod older;
 mod outage;
 mod ownership;
+mod rehearsals;
 mod restores;
 mod rounds;
 pub(crate) mod stage;

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::admission;
 use pontoon_api::volume::{VOLUMES, local};
-use pontoon_objects::internal::trial;
+use pontoon_objects::internal::{scratch, trial};
 use pontoon_objects::references;
 use pontoon_services::Digests;
 use pontoon_state::{Key, Object, View};
@@ -28,6 +28,8 @@ pub(super) struct Capabilities {
     pub(super) tokens: bool,
     /// It prepares the ResourceClaims of pods.
     pub(super) claims: bool,
+    /// It isolates the pods of rehearsals, or refuses to start them.
+    pub(super) rehearsals: bool,
     pub(super) encryption: Standing,
 }
 
@@ -166,6 +168,9 @@ impl NodeFeed {
             .ok()?
             .is_some()
         {
+            return None;
+        }
+        if !self.capabilities.rehearsals && scratch::is_scratch(&pod.key.namespace) {
             return None;
         }
         let mut json = pod.json.clone();

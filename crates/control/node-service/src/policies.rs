@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{Namespace, Node, Pod};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
-use pontoon_objects::internal::trial;
+use pontoon_objects::internal::{scratch, trial};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_policy::{Cluster, Endpoint, Evaluator, Labels, Name, Policy, Snapshot, Touched};
 use pontoon_state::{Change, ChangeSet, Key, Stored, View};
@@ -38,6 +38,10 @@ impl Policies {
             let key = &change.object().key;
             match &*key.resource {
                 NetworkPolicy::RESOURCE => touched.policies.insert(key.namespace.clone()),
+                Namespace::RESOURCE if scratch::is_scratch(&key.name) => {
+                    touched.namespaces.insert(key.name.clone());
+                    touched.policies.insert(key.name.clone())
+                }
                 _ if !is_active => continue,
                 Pod::RESOURCE if may_be_another_endpoint(change, view) => {
                     touched.endpoints.insert(name_of(key))
@@ -111,7 +115,9 @@ impl Objects<'_> {
 
 impl Cluster for Objects<'_> {
     fn has_policies(&self) -> bool {
-        self.0.of::<NetworkPolicy>().list(None).next().is_some() || trial::is_trial(self.0)
+        self.0.of::<NetworkPolicy>().list(None).next().is_some()
+            || trial::is_trial(self.0)
+            || scratch::any_exists(self.0)
     }
 
     fn egress_limit(&self) -> Option<Arc<[Ipv4Net]>> {
@@ -119,6 +125,11 @@ impl Cluster for Objects<'_> {
     }
 
     fn policies(&self, namespace: &str) -> Vec<Policy> {
+        if scratch::is_scratch(namespace) {
+            // The evaluator forgets a namespace only when it has no policy.
+            let has_pods = self.0.count(Pod::RESOURCE, Some(namespace)) > 0;
+            return Vec::from_iter(has_pods.then(|| Policy::isolation(namespace)));
+        }
         self.0
             .of::<NetworkPolicy>()
             .list(Some(namespace))

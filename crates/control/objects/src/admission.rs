@@ -32,6 +32,7 @@ mod pod_security;
 mod pod_view;
 mod pods;
 mod runtimes;
+mod scratch;
 mod traffic;
 mod two_writers;
 
@@ -93,6 +94,7 @@ const VALIDATIONS: &[Validation] = &[
     crate::access::certificates::validate,
     crate::notes::validate,
     folders::validate,
+    scratch::validate,
     // Growth that a storage class does not allow.
     claims::validate,
     devices::validate,
@@ -259,7 +261,9 @@ impl<'a> Review<'a> {
         let mut steps = MUTATIONS
             .iter()
             .chain(self.configured(CONFIGURED_MUTATIONS));
-        steps.try_for_each(|step| step(self, object))
+        steps.try_for_each(|step| step(self, object))?;
+        // It comes last, so that no webhook undoes it.
+        scratch::mutate(self, object)
     }
 
     pub(crate) fn validate(&self, object: Option<&Value>) -> Result<(), Stop> {

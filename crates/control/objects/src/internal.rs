@@ -4,6 +4,7 @@ pub mod folder;
 pub mod memory;
 pub mod namespaces;
 pub mod restored;
+pub mod scratch;
 pub mod trial;
 
 pub use crate::admission::client_events::is_altered_event;

@@ -1,6 +1,7 @@
 //! A NetworkPolicy, with its defaults and empty lists resolved.
 
 mod confine;
+mod isolate;
 
 use crate::endpoint::Labels;
 use ipnet::Ipv4Net;

@@ -8,11 +8,16 @@ use crate::{Filter, Match, Text};
 /// Begins the expression of an Ingress's path.
 pub(crate) const ANY_CASE: &str = "(?i)^";
 
-fn restricts(filter: &Filter) -> bool {
-    matches!(
-        filter,
-        Filter::AllowSources(_) | Filter::DenySources(_) | Filter::Respond(403 | 500)
-    )
+/// Follows the reason why a guarded object is not served.
+pub(crate) const CLOSED: &str =
+    "; it restricts access, so what would reach an open rule of its namespace gets 403";
+
+pub(crate) fn restricts(filter: &Filter) -> bool {
+    match filter {
+        // cert-manager gives such a list to the Ingress of each challenge.
+        Filter::AllowSources(ranges) => !ranges.iter().any(|it| it == "0.0.0.0/0"),
+        other => matches!(other, Filter::DenySources(_) | Filter::Respond(403 | 500)),
+    }
 }
 
 impl Step {
@@ -105,7 +110,10 @@ fn has_alternatives(pattern: &str) -> bool {
         match next {
             '\\' => _ = rest.next(),
             // A class can hide parentheses.
-            '[' => return rest.as_str().contains('|'),
+            '[' => match rest.as_str().split_once(']') {
+                Some((class, after)) if is_whole_class(class) => rest = after.chars(),
+                _ => return rest.as_str().contains('|'),
+            },
             '(' => depth += 1,
             ')' => depth = depth.saturating_sub(1),
             '|' if depth == 0 => return true,
@@ -113,4 +121,9 @@ fn has_alternatives(pattern: &str) -> bool {
         }
     }
     false
+}
+
+/// Whether a `]` after this text certainly ends the class.
+fn is_whole_class(text: &str) -> bool {
+    !matches!(text, "" | "^") && !text.contains('[') && !text.ends_with('\\')
 }

@@ -128,7 +128,7 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
         claims.retain(|claim| {
             // A path that an older Ingress has is not served today, so it needs no excuse.
             let is_idle = !compiler.tenancy.is_enforced() && hosts.is_taken(claim);
-            is_idle || one.may_use(compiler, claim.host, &json!([claim.path]).to_string())
+            is_idle || claim.admit(compiler)
         });
         hosts.secure(compiler, one, &claims);
         for claim in claims {

@@ -1,9 +1,11 @@
 //! Sites while they are built. Ingresses and Gateways with the same address share them.
 
 mod closing;
+mod own_rules;
 mod separate;
 
 pub(crate) use closing::ClosedPaths;
+pub(crate) use own_rules::RefusedPaths;
 
 use crate::entry::{self, Entry, Rule, Site};
 use crate::limits::{OBJECT_BYTES, SITE_BYTES, SITE_SPARE_BYTES, SPARE_BYTES};
@@ -64,6 +66,7 @@ pub(crate) struct Sites {
     bytes_by_source: BTreeMap<String, usize>,
     closing_bytes_by_source: BTreeMap<String, usize>,
     unserved: Vec<(SiteAddress, Rc<ClosedPaths>, Author)>,
+    pub(crate) refused: Vec<RefusedPaths>,
 }
 
 impl Draft {

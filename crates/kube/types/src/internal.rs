@@ -2,6 +2,7 @@
 
 pub mod duration;
 pub mod reports;
+pub mod scratch;
 pub mod version;
 
 use crate::validation::format::dns_subdomain;

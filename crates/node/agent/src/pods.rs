@@ -52,6 +52,7 @@ pub(crate) struct Facilities {
     pub(crate) cluster: Arc<crate::cluster::Cluster>,
     pub(crate) network: Arc<crate::network::Network>,
     pub(crate) storage: Arc<pontoon_volumes::internal::Storage>,
+    pub(crate) images: Arc<pontoon_volumes::internal::ImageBackups>,
     pub(crate) plugins: Arc<crate::devices::Plugins>,
     pub(crate) past: Arc<crate::past::Past>,
     pub(crate) admission: admission::Admission,

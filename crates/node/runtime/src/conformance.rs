@@ -65,6 +65,7 @@ macro_rules! conformance_suite {
                 an_image_has_a_stop_signal, layers_lie_on_each_other, attempts_do_not_see_each_others_files,
                 a_read_only_root_refuses_writes, capabilities_are_the_pods_choice,
                 a_profile_filters_system_calls, the_nodes_files_are_out_of_reach, devices_are_the_usual_ones, images_are_listed_and_removed,
+                a_loaded_image_comes_back_from_its_export,
                 a_mounted_device_can_be_opened, containers_share_memory;
             rights: an_exec_has_the_rights_of_the_program, no_visible_process_has_more_rights,
                 a_numeric_user_is_never_a_name;

@@ -15,6 +15,8 @@ mod error;
 mod freeze;
 mod group;
 mod hooks;
+pub(crate) mod host_path;
+pub(crate) mod images;
 pub(crate) mod pauses;
 mod remote;
 pub(crate) mod scratch;
@@ -169,12 +171,20 @@ impl Jobs {
 
     fn restore(
         &self,
-        volume: &str,
+        job: &BackupJob,
         order: &RestoreOrder,
         repository: &Repository,
         progress: &Progress,
     ) -> Result<BackupJobResult, JobError> {
-        let volumes = &self.volumes;
+        let fill = |data: &std::path::Path| {
+            threads::gently(|| repository.restore_directory(&order.snapshot, data, progress))
+        };
+        if let Some(path) = &job.host_path {
+            let node = (&*self.config, &*self.pods);
+            host_path::restore::run(node, path, order.bytes, |data| Ok(fill(data)?))?;
+            return Ok(BackupJobResult::default());
+        }
+        let (volumes, volume) = (&self.volumes, job.volume.as_str());
         if !order.replaces.is_empty()
             && let Err(error) = volumes.release_unused(&order.replaces)
         {
@@ -182,10 +192,7 @@ impl Jobs {
             tracing::warn!(volume = order.replaces, %error, "a replaced volume keeps its disk space");
         }
         let limit = order.enforce_size.then_some(order.bytes);
-        let made = volumes.make_from(volume, limit, |data| {
-            threads::gently(|| repository.restore_directory(&order.snapshot, data, progress))
-                .map_err(io::Error::other)
-        });
+        let made = volumes.make_from(volume, limit, |data| fill(data).map_err(io::Error::other));
         let typed = |it: io::Error| {
             it.downcast()
                 .map_or_else(JobError::Disk, JobError::Repository)

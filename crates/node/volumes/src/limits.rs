@@ -77,6 +77,10 @@ pub(crate) const NFS_WAIT: Duration = Duration::from_secs(20);
 /// The smallest image of a volume: the journal of ext4 alone takes 4 MiB.
 pub const VOLUME_IMAGE_MIN_BYTES: u64 = 16 << 20;
 
+/// How long a restore waits for the volume that it replaces: twice the default grace period. A pod
+/// that was deleted by force or has no grace period leaves the API before it leaves its node.
+pub(crate) const VOLUME_RELEASE_WAIT: Duration = Duration::from_secs(60);
+
 /// With less free space a volume counts as full. ext4 can refuse a write while 2 MiB are free.
 pub(crate) const VOLUME_FULL_BYTES: u64 = 4 << 20;
 
@@ -131,6 +135,15 @@ pub const BACKUP_CALL_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// One call that does not wait for the target.
 pub const BACKUP_REPORT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a pull, or a person's `image load`, waits for a server's word about loaded images.
+pub const IMAGE_CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often loaded images are reported without a known change. Docker is asked about each image.
+pub const IMAGE_REPORT_PERIOD: Duration = Duration::from_secs(600);
+
+/// The pause after such a report has failed, as each does until all servers are upgraded.
+pub const IMAGE_REPORT_RETRY: Duration = Duration::from_secs(15);
 
 /// How long a failed call for a file is repeated at least. The crate `repository` has the schedule.
 pub const BACKUP_CALL_PATIENCE: Duration = Duration::from_secs(15 * 60);

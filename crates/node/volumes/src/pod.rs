@@ -5,6 +5,7 @@ mod attach;
 #[doc(hidden)]
 pub(crate) mod usage;
 
+use crate::backups::host_path::hold;
 use crate::csi::CsiVolumes;
 use crate::ephemeral::{self, Inputs};
 use crate::error::{VolumeError, of_volume};
@@ -60,6 +61,9 @@ impl PodVolumes {
 
     /// Mounts the volumes that wait for another program or machine: those of CSI and NFS.
     pub async fn attach(&self, objects: &PodObjects) -> Result<(), VolumeError> {
+        if !self.is_set_up() {
+            hold::check(&*self.storage.servers, &objects.pod).await?;
+        }
         self.csi.mount(objects).await?;
         for share in nfs::shares(objects) {
             let operation = Operation::begin();

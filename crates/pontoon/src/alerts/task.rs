@@ -80,3 +80,37 @@ impl Task for AlertTask {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use k8s_openapi::ByteString;
+    use pontoon_leader::internal::Runner;
+    use pontoon_objects::internal::trial::Trial;
+    use pontoon_state::records::Record as _;
+    use pontoon_state::{Solo, Transaction};
+
+    #[tokio::test]
+    async fn a_trial_does_not_call_the_webhook() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let (store, address) = (Solo::new(), listener.local_addr().unwrap());
+        let put = Transaction::default().put(
+            Trial::key(Trial::NAME),
+            Trial::default().encoded(Trial::NAME),
+        );
+        store.propose(put).await.unwrap();
+        let mut task = AlertTask::new(Alerts {
+            replica: Runner::new(store).current_term().unwrap(),
+            world: pontoon_world::World::real(),
+            api: address,
+            kubeconfig: Default::default(),
+        });
+        let url = ByteString(format!("http://{address}").into_bytes());
+        let webhook = Webhook::read(serde_json::json!({"data": {"url": url}})).unwrap();
+        task.webhook = Some(Ok(Arc::new(webhook)));
+        assert_eq!(task.step().await.unwrap(), Next::ON_CHANGE);
+        assert!(listener.accept().is_err());
+    }
+}

@@ -229,3 +229,32 @@ impl Store for Leading {
         *watch = self.replica.watch(self.replica.view().revision()).ok();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use pontoon_objects::internal::trial::Trial;
+    use pontoon_state::records::Record as _;
+    use pontoon_state::{Solo, Transaction};
+
+    #[tokio::test]
+    async fn a_trial_never_runs_the_driver() {
+        let store = Solo::new();
+        let replica = Runner::new(store.clone()).current_term().unwrap();
+        let leading = Leading {
+            replica: replica.clone(),
+            world: World::real(),
+            watch: Mutex::new(None),
+        };
+        let driver = Driver::new(Box::new(leading), World::real());
+        let mut task = Acme { driver, replica };
+        assert_ne!(task.step().await.unwrap(), Next::ON_CHANGE);
+        let put = Transaction::default().put(
+            Trial::key(Trial::NAME),
+            Trial::default().encoded(Trial::NAME),
+        );
+        store.propose(put).await.unwrap();
+        assert_eq!(task.step().await.unwrap(), Next::ON_CHANGE);
+    }
+}

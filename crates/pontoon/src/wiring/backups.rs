@@ -6,7 +6,7 @@ use pontoon_apiserver::{ApiServer, NodeLiveness, Others, RegistrarError, VerbErr
 use pontoon_backups::{Backups, Right, Server};
 use pontoon_identity::Identity;
 use pontoon_objects::{Request, Writer};
-use pontoon_state::Replica;
+use pontoon_state::{Object, Replica};
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -90,6 +90,24 @@ impl Server for Host {
             Some(api) => api.volume_usage(node).await,
             None => BTreeMap::new(),
         }
+    }
+
+    async fn run_in(
+        &self,
+        pod: &Object,
+        container: &str,
+        command: &[String],
+    ) -> Result<(i32, Vec<u8>), VerbError> {
+        self.api()?.run_in(pod, container, command).await
+    }
+
+    async fn log_tail(
+        &self,
+        pod: &Object,
+        container: &str,
+        previous: bool,
+    ) -> Result<Vec<u8>, VerbError> {
+        self.api()?.log_tail(pod, container, previous).await
     }
 
     async fn peers(&self) -> Vec<(u64, Result<Channel, Status>)> {

@@ -23,6 +23,7 @@ pub fn verify_snapshot(
     let session = repository.session(progress);
     let (snapshot, indexed) = (session.named_snapshot(snapshot)?, session.indexed()?);
     let (mut read, mut disk_bytes) = (BTreeSet::new(), 0_u64);
+    let mut linked = BTreeSet::new();
     verify_each(&session, &indexed, &[snapshot], |node, size| {
         let (blobs, mut zeros) = (node.content.as_deref().unwrap_or_default(), 0_u64);
         for run in blobs.chunk_by(|one, next| one == next) {
@@ -40,7 +41,9 @@ pub fn verify_snapshot(
                 zeros += run.len() as u64 * WRITTEN_ZEROS as u64;
             }
         }
-        disk_bytes = disk_bytes.saturating_add(size.data_bytes.saturating_sub(zeros));
+        if node.meta.links < 2 || linked.insert((node.meta.device_id, node.meta.inode)) {
+            disk_bytes = disk_bytes.saturating_add(size.data_bytes.saturating_sub(zeros));
+        }
         Ok(())
     })?;
     Ok(disk_bytes)

@@ -2,6 +2,8 @@
 
 mod access;
 pub(super) mod follow;
+mod images;
+pub(crate) mod rehearse;
 mod target;
 
 pub use access::AccessArgs;
@@ -36,6 +38,8 @@ pub enum Backup {
     Prune,
     /// End the backup that runs, and those that were asked for.
     Cancel,
+    /// Restore the latest backup of a namespace into an isolated one, test it, and remove it.
+    Rehearse(rehearse::RehearseArgs),
 }
 
 /// Arguments of `backup now`.
@@ -82,6 +86,7 @@ impl Backup {
             Self::Target(args) => args.run(session, console).await,
             Self::Now(args) => now(&args, session, console).await,
             Self::Cancel => cancel(session, console).await,
+            Self::Rehearse(args) => Box::pin(args.run(session, console)).await,
             Self::List(args) => list(args, session, console).await,
             Self::Check(args) => {
                 check(session, console, args.read_data, false).await?;
@@ -193,7 +198,7 @@ async fn now(args: &NowArgs, session: &Session, console: &mut Console) -> Result
         .failed_volumes
         .max(backup.failed + backup.not_at_one_moment)
     {
-        0 => Ok(exit::OK),
+        0 => images::exit_code(&listed.images),
         count => Err(CliError::hinted(
             format!("the backup has no crash-consistent copy of {count} of its volumes"),
             "their earlier copies stay; `pontoon why` says what to do",
@@ -228,12 +233,16 @@ async fn list(args: ListArgs, session: &Session, console: &mut Console) -> Resul
         let mut shown = json!({"backups": Vec::from_iter(listed.backups.iter().map(backup_json))});
         if args.backup.is_some() {
             shown["volumes"] = listed.volumes.iter().map(volume_json).collect();
+            shown["images"] = listed.images.iter().map(images::as_json).collect();
         }
         console.print(&json::pretty(&shown))?;
     } else if let (Some(_), [backup]) = (&args.backup, &listed.backups[..]) {
         console.print(&overview(backup, &[]))?;
         if !listed.volumes.is_empty() {
             console.print(&volume_table(listed.volumes.iter()))?;
+        }
+        for image in &listed.images {
+            console.line(&images::line(image))?;
         }
     } else if listed.backups.is_empty() {
         console.note("The target has no backup yet.");
@@ -399,7 +408,13 @@ pub(crate) async fn status_objects(
     let claims = status.claims.iter();
     let claims = claims.map(|it| object(&it.namespace, &it.name, it.problem.as_slice(), &it.notes));
     let location = status.target.as_ref().map_or("", |it| &it.location);
+    let name = pontoon_diagnosis::backups::REHEARSAL;
+    let rehearsals = status
+        .rehearsals
+        .iter()
+        .map(|it| object(&it.namespace, name, &it.problems, &[]));
     Ok(claims
+        .chain(rehearsals)
         .chain([object("", location, &status.problems, &[])])
         .collect())
 }

@@ -1,4 +1,4 @@
-//! `restore`: a PVC, a namespace or the volumes of a lost node from the backup target.
+//! `restore`: a PVC, a host path, a namespace or the volumes of a lost node from the backup target.
 
 use super::backup::follow::{self, Follower};
 use crate::limits::{TARGET_DEADLINE, VERIFY_DEADLINE};
@@ -12,16 +12,19 @@ use pontoon_client::internal::messages::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
+/// How the name of a host path begins. It is no kind of the API.
+const HOST_PATH: &str = "hostpath/";
+
 /// Arguments of `restore`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreArgs {
-    /// pvc/NAME, namespace/NAME, or node/NAME for all volumes of a lost node. Without it: wait for the restores that are under way.
-    #[arg(value_name = "pvc/NAME | namespace/NAME | node/NAME")]
+    /// pvc/NAME, hostpath/NAME as in `backup list ID`, namespace/NAME, or node/NAME for all volumes of a lost node. Without it: wait for the restores that are under way.
+    #[arg(value_name = "pvc/NAME | hostpath/NAME | namespace/NAME | node/NAME")]
     object: Vec<String>,
     /// The backup: its id, or a time such as 2026-05-01T14:00Z [default: the newest that has the object].
     #[arg(long, value_name = "ID | TIME", requires = "object")]
     backup: Option<String>,
-    /// Restore under this name.
+    /// Restore under this name. A host path becomes a new PVC.
     #[arg(long = "as", id = "new_name", value_name = "NAME", requires = "object")]
     new_name: Option<String>,
     /// Put the volumes on this node.
@@ -80,7 +83,7 @@ impl RestoreArgs {
         let has_work = plan
             .items
             .iter()
-            .any(|it| matches!(&*it.action, "create" | "replace"));
+            .any(|it| matches!(&*it.action, "create" | "replace" | "load"));
         if !has_work {
             console.line("Nothing is to be restored.")?;
         } else if !request.lost_node.is_empty() {
@@ -104,7 +107,10 @@ impl RestoreArgs {
             .iter()
             .filter_map(|it| Some((item_path(it, &destination), it.bytes?)));
         let filled: BTreeMap<String, u64> = filled.collect();
-        let created = items.iter().filter(|it| it.action == "create").count();
+        let created = items
+            .iter()
+            .filter(|it| it.action == "create" && it.kind != "HostPath")
+            .count();
         console.line(&format!(
             "Objects created: {created}. Volumes to fill: {}.",
             filled.len()
@@ -126,7 +132,11 @@ impl RestoreArgs {
             partial: self.partial,
             ..RestoreRequest::default()
         };
-        if let Wanted::Objects(objects) = session.asked(&self.object).await?
+        if let [name] = &self.object[..]
+            && name.starts_with(HOST_PATH)
+        {
+            (request.namespace, request.claim) = (session.namespace.clone(), name.clone());
+        } else if let Wanted::Objects(objects) = session.asked(&self.object).await?
             && let [(resource, name)] = &objects[..]
         {
             if *resource == session.builtin("namespaces") {
@@ -195,7 +205,7 @@ fn preview(plan: &RestorePlan, namespace: &str) -> String {
 fn object(item: &RestoreItem, namespace: &str) -> String {
     let (kind, name) = (item.kind.to_lowercase(), &item.name);
     match namespace {
-        "" => format!("{kind}/{name} -n {}", item.namespace),
+        "" if !item.namespace.is_empty() => format!("{kind}/{name} -n {}", item.namespace),
         _ => format!("{kind}/{name}"),
     }
 }
@@ -206,7 +216,12 @@ fn item_path(item: &RestoreItem, destination: &str) -> String {
     } else {
         destination
     };
-    format!("{namespace}/{}", item.name)
+    let prefix = if item.kind == "HostPath" {
+        HOST_PATH
+    } else {
+        ""
+    };
+    format!("{namespace}/{prefix}{}", item.name)
 }
 
 fn refuse_obstacles(
@@ -276,10 +291,14 @@ async fn wait(
             restores.iter().map(|it| (path(it), it)).collect();
         let mut missing = 0;
         for (claim, bytes) in std::mem::take(&mut left) {
+            let (title, noun) = match claim.contains(&format!("/{HOST_PATH}")) {
+                true => ("Host path", "host path"),
+                false => ("Claim", "claim"),
+            };
             let Some(restore) = open.get(&claim) else {
                 follower
                     .progress
-                    .pause(|| console.line(&format!("Claim {claim} is restored.")))?;
+                    .pause(|| console.line(&format!("{title} {claim} is restored.")))?;
                 continue;
             };
             let mut tell = |text: String| {
@@ -289,7 +308,7 @@ async fn wait(
             };
             if restore.is_given_up {
                 tell(format!(
-                    "error: claim {claim} is not restored: {}",
+                    "error: {noun} {claim} is not restored: {}",
                     restore.error
                 ));
             } else if !restore.error.is_empty() {

@@ -3,6 +3,7 @@
 use super::{Draft, Renderer, WRITES_PATH, volumes::Mount};
 use crate::node::Result;
 use crate::{Entry, machine::join, units::unique_label};
+use pontoon_types::volume::host_paths::INCLUDE;
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -76,10 +77,12 @@ impl<'a> Renderer<'a> {
         let mut counted = mount;
         counted.is_read_only |= is_file && replicas.is_some_and(|it| it.scalar() != Some("1"));
         let host_path = self.host_path(draft, counted, source, kind)?;
-        if !is_file && !mount.is_read_only && !is_system(source) {
+        let mut annotations = draft.service.entries("annotations");
+        let has_chosen = annotations.any(|(key, _)| key == INCLUDE);
+        if !is_file && !mount.is_read_only && !is_system(source) && !has_chosen {
             self.warn(
                 node,
-                format!("{source} is in no backup of the cluster; a named volume would be"),
+                format!("{source} is in no backup of the cluster; a named volume would be, or add annotations: {{{INCLUDE}: '*'}}"),
             );
         }
         Ok((

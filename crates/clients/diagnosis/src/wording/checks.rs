@@ -87,6 +87,8 @@ codes! {
         "No backup has the data of {}. Name a place for backups with `pontoon backup target`.", some(claims);
     BackupFailing(message, advice) = "The backup {message}{}", after(" Next: ", advice);
     ClaimBackupFailing(namespace, name, message) = "Claim {namespace}/{name} {message}";
+    RehearsalPassed(namespace, backup, age: Age) = "The rehearsal of {namespace} last passed {age} ago, with backup {backup}.";
+    RehearsalFailing(namespace, message, advice) = "The rehearsal of {namespace} {message}{}", after(" Next: ", advice);
     MoreClaimsFailing(claims: usize) = "`pontoon why` tells of {claims} more claims.";
     ClaimsPending(claims: Vec<String>) = "The last backup still waits for {}.", some(claims);
     ClaimsNotCovered(claims: Vec<String>) = "Backups do not cover {}.", some(claims);

@@ -119,7 +119,9 @@ impl Leader<'_> {
             // The last leader came this far.
             Some(snapshot) => snapshot,
             None => {
+                Box::pin(self.list_uncovered(run)).await?;
                 self.fill_in(run).await?;
+                Box::pin(self.name_images()).await?;
                 let archive = self.server.archive().await?;
                 let (mut time, mut tags) = (run.started, catalog::tags(&self.setting, &run.id));
                 if !run.completes.is_empty() {

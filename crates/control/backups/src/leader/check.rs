@@ -82,6 +82,7 @@ impl Leader<'_> {
                 }
                 if let Some(run) = state.check.running.as_mut().filter(|run| is_ours(run)) {
                     (run.current, run.done) = (None, run.done + 1);
+                    run.cursor = run.cursor.take().max(Some(path.to_owned()));
                 }
             });
             Ok(())

@@ -6,7 +6,7 @@
 
 use super::Leader;
 use crate::records::{self, Job, ONLY, Run, Series};
-use crate::{Error, schedule};
+use crate::{Error, compat, schedule};
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
 use std::collections::BTreeSet;
@@ -26,6 +26,10 @@ impl Leader<'_> {
             } else {
                 Ok(())
             };
+        }
+        // A server of 0.2.0 would drop `deferred`, and the check would pass without those.
+        if state.backup.running.is_some() && !compat::is_upgraded(&self.view()) {
+            return Ok(());
         }
         let written = self.write(|draft| {
             let mut state = records::state(draft.view);
@@ -49,9 +53,10 @@ impl Leader<'_> {
 }
 
 /// That of the objects comes first, and has an empty name. One with a backup job comes later.
+/// The cursor passes the chosen one only after its check, because 0.2.0 reads nothing else.
 fn next_repository(view: &View, run: &mut Run) -> Option<String> {
     let Some(cursor) = run.cursor.as_deref().map(Series::key) else {
-        return Some(run.cursor.insert(String::new()).clone());
+        return Some(String::new());
     };
     let jobs = Job::all(view).filter(|(_, job)| job.fill.is_none());
     let busy: BTreeSet<String> = jobs.map(|(_, job)| job.series).collect();
@@ -60,10 +65,11 @@ fn next_repository(view: &View, run: &mut Run) -> Option<String> {
         return Some(run.deferred.remove(at));
     }
     for series in view.list_after(Series::RESOURCE, None, Some(&cursor)) {
-        let path = run.cursor.insert(series.key.name.to_string()).clone();
+        let path = series.key.name.to_string();
         if !busy.contains(&path) {
             return Some(path);
         }
+        run.cursor = Some(path.clone());
         run.deferred.push(path);
     }
     None

@@ -2,7 +2,7 @@
 
 use super::Leader;
 use crate::Error;
-use crate::error::unless_locked;
+use crate::error::{stored, unless_locked};
 use crate::records::{self, ONLY, Run, State};
 use crate::repositories::Repository;
 use std::collections::BTreeSet;
@@ -17,7 +17,14 @@ impl Leader<'_> {
     ) -> Result<(), Error> {
         unless_locked(self.remove_strays(repository, needed).await)?;
         self.set_pruning(true).await?;
-        unless_locked(passes(repository, run).await)?;
+        match passes(repository, run).await {
+            Err(error) if error.is_locked() && run.frees => {
+                let why = stored(format!("locked files stay until a later prune: {error}"));
+                self.change_check(|run| run.locked = Some(why.clone()))
+                    .await?;
+            }
+            pruned => _ = unless_locked(pruned)?,
+        }
         self.set_pruning(false).await
     }
 
@@ -36,10 +43,14 @@ impl Leader<'_> {
     }
 
     async fn set_pruning(&self, is_pruning: bool) -> Result<(), Error> {
+        self.change_check(|run| run.is_pruning = is_pruning).await
+    }
+
+    async fn change_check(&self, change: impl Fn(&mut Run) + Send + Sync) -> Result<(), Error> {
         let written = self.write(|draft| {
             records::change(draft, ONLY, |state: &mut State| {
                 if let Some(run) = &mut state.check.running {
-                    run.is_pruning = is_pruning;
+                    change(run);
                 }
             });
             Ok(())

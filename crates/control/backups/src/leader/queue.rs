@@ -62,7 +62,9 @@ impl Queue {
         let (mut queue, mut waiting) = (Self::default(), Vec::new());
         let mut turns = BTreeMap::<String, usize>::new();
         for members in groups::all(view) {
-            queue.total += members.len() as u64;
+            if !crate::images::is_image(&members[0].path) {
+                queue.total += members.len() as u64;
+            }
             let history = History::of(view, &members, run, now);
             // A second result in one backup would replace the first before any archive has it.
             let is_blocked = (history.has_entry && run.has_news)

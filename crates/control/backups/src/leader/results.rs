@@ -125,11 +125,14 @@ impl Leader<'_> {
 
     /// A copy counts when the server finds its snapshot in the target.
     async fn verify(&self, job: &Job, result: JobResult) -> Result<Captured, Error> {
+        if result.is_not_directory && job.host_path.is_some() {
+            return Ok(Captured::default());
+        }
         let name = catalog::repository_of(&job.series);
         let repository = self.open(&name, &job.master_key).await?;
         let snapshot = repository.get(result.snapshot).await?;
         Ok(Captured {
-            copy: VolumeCopy {
+            copy: Some(VolumeCopy {
                 snapshot: snapshot.id,
                 bytes: snapshot.bytes,
                 added_bytes: snapshot.added_bytes,
@@ -137,7 +140,7 @@ impl Leader<'_> {
                 warning: result.warning,
                 captured_with: Vec::new(),
                 pause_micros: result.pause_micros,
-            },
+            }),
             capture: result.capture,
         })
     }

@@ -6,10 +6,10 @@ use super::queue::{Group, Queue};
 use super::{Leader, Presence};
 use crate::claims::{self, Subject};
 use crate::error::stored;
-use crate::limits::{COLLECT_SECONDS, QUEUE_AGE};
-use crate::records::{self, Job, Run, Series};
+use crate::limits::{COLLECT_SECONDS, QUEUE_AGE, RECORDS_PER_WRITE};
+use crate::records::{self, Job, PathOrder, Run, Series};
 use crate::schedule::has_passed;
-use crate::{Error, catalog, compat, rounds};
+use crate::{Error, catalog, compat, host_paths, rounds};
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
 use std::collections::HashMap;
@@ -19,7 +19,7 @@ use std::time::Duration;
 #[derive(Default)]
 pub(super) struct Memory {
     pub(super) stalls: Stalls,
-    /// Nodes that took no job in this backup, and what was said of that.
+    /// Nodes that this step found to take no jobs, and what was said of that.
     pub(super) mute: HashMap<String, String>,
     /// The backup for which the owner of the target was confirmed.
     backup: String,
@@ -36,9 +36,10 @@ impl Leader<'_> {
         let mut known = memory.queue.take();
         if memory.backup != run.id {
             self.own_objects().await?;
-            memory.mute.clear();
             (memory.backup, known) = (run.id.clone(), None);
         }
+        // A follow-up can last for hours, and its retries must reach the node.
+        memory.mute.clear();
         Box::pin(self.end_jobs(run, memory)).await?;
         let stored_run = rounds::running(&self.view(), &run.id);
         let Some(run) = stored_run.as_ref().filter(|it| !it.is_sealed) else {
@@ -64,6 +65,22 @@ impl Leader<'_> {
         });
         written.await?;
         memory.queue = Some(queue);
+        Ok(())
+    }
+
+    /// Lists the workloads whose data the backup lacks.
+    pub(super) async fn list_uncovered(&self, run: &Run) -> Result<(), Error> {
+        let all = host_paths::uncovered(&self.view(), None);
+        for batch in all.chunks(RECORDS_PER_WRITE) {
+            let written = self.write_in(run, |draft, run| {
+                for (name, why) in batch {
+                    records::change(draft, name, |it: &mut Series| {
+                        it.list_uncovered(&run.id, why)
+                    });
+                }
+            });
+            written.await?;
+        }
         Ok(())
     }
 
@@ -171,13 +188,19 @@ impl Leader<'_> {
             let starts = can_start(draft.view, &group.members);
             run.groups += u64::from(starts);
             for ((member, key), id) in group.members.iter().zip(&keys).zip(&ids) {
+                let mounted = host_paths::mounted(draft.view, &member.path);
                 records::change(draft, &member.path, |it: &mut Series| {
-                    it.set_repository(key)
+                    it.set_repository(key);
+                    it.host_path = mounted.clone().or(it.host_path.take());
                 });
                 if starts && let Ok(place) = &member.place {
                     let job = Job {
                         node: place.node.clone(),
                         volume: place.volume.clone(),
+                        host_path: mounted.map(|it| PathOrder {
+                            path: it.path,
+                            is_nested: false,
+                        }),
                         claim: member.path.clone(),
                         claim_uid: member.uid.clone(),
                         series: member.path.clone(),

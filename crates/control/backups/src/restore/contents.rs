@@ -4,17 +4,19 @@ use super::lineage::Lineage;
 use super::{Users, by_claim, is_ephemeral, is_user, volume_name};
 use crate::context::blocking;
 use crate::error::readable;
-use crate::records::{self, Backup, Series, Setting};
+use crate::images::ImageName;
+use crate::records::{self, Backup, Entry, Series, Setting};
 use crate::{Error, catalog, claims};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::Resource as _;
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::summaries::PodSummary;
+use pontoon_repository::{FileKind, Target};
 use pontoon_state::records::Record as _;
 use pontoon_state::{Key, Object, Summary as _, View};
 use pontoon_wire::internal::pontoon::v1 as wire;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A namespace with its objects and records, and the volumes and classes of the cluster.
@@ -25,6 +27,8 @@ pub(super) struct Contents {
     pub(super) namespace: String,
     pub(super) objects: BTreeMap<Key, Arc<Object>>,
     pub(super) users: Users,
+    /// See [`removed_copies`].
+    pub(super) removed: BTreeSet<String>,
 }
 
 impl Contents {
@@ -109,7 +113,7 @@ pub(super) async fn find(
         let wants = |it: &pontoon_archive::Object| match it.resource.as_str() {
             Namespace::RESOURCE | Lineage::RESOURCE => it.name == namespace,
             Series::RESOURCE => claims::split(&it.name).0 == namespace,
-            PersistentVolume::RESOURCE | StorageClass::RESOURCE => true,
+            PersistentVolume::RESOURCE | StorageClass::RESOURCE | ImageName::RESOURCE => true,
             _ => it.namespace == namespace,
         };
         for (id, backup) in backups
@@ -123,14 +127,17 @@ pub(super) async fn find(
             let pods = objects.values().filter(|it| {
                 it.key.is::<Pod>() && readable(PodSummary::of(it)).is_some_and(|it| is_user(&it))
             });
-            let contents = Contents {
+            let mut contents = Contents {
                 backup: id,
                 cluster: backup.cluster,
                 namespace: namespace.clone(),
                 users: by_claim(pods.cloned()),
+                removed: BTreeSet::new(),
                 objects,
             };
             if contents.living(&key).is_some() {
+                let objects = contents.objects.values().map(|it| &**it);
+                contents.removed = removed_copies(&setting.target, objects);
                 return Ok(contents);
             }
         }
@@ -142,4 +149,40 @@ pub(super) async fn find(
         Err(Error::Refused(format!("{place} the {kind} {}", key.path())))
     })
     .await
+}
+
+/// The snapshots of earlier copies that an archive names and the target lacks: the retention of
+/// 0.2.0 kept only the newest copy for each backup. If that one is missing, the restore must fail.
+/// It blocks, and looks only at namespaces in which a restore may fall back to an earlier copy.
+pub(crate) fn removed_copies<'a>(
+    target: &Target,
+    objects: impl Iterator<Item = &'a Object>,
+) -> BTreeSet<String> {
+    let all: Vec<(&str, Series)> = objects
+        .filter(|it| *it.key.resource == *Series::RESOURCE)
+        .filter_map(|it| Some((&*it.key.name, Series::read(it)?)))
+        .collect();
+    let failed = all.iter().filter(|(_, series)| {
+        series
+            .entries
+            .last()
+            .is_some_and(|it| it.outcome.is_failure())
+    });
+    let namespaces: BTreeSet<&str> = failed.map(|it| claims::split(it.0).0).collect();
+    let mut removed = BTreeSet::new();
+    for (path, series) in &all {
+        let mut copies = series.entries.iter().filter_map(Entry::copy);
+        // A repository that cannot be listed reports its error when a copy is read.
+        if namespaces.contains(claims::split(path).0)
+            && let Some(newest) = copies.next_back()
+            && let Ok(store) = target.store(&catalog::repository_of(path))
+            && let Ok(files) = store.list(FileKind::Snapshot)
+        {
+            let stored: BTreeSet<String> = files.into_iter().map(|(name, _)| name).collect();
+            let gone = copies
+                .filter(|it| it.snapshot != newest.snapshot && !stored.contains(&it.snapshot));
+            removed.extend(gone.map(|it| it.snapshot.clone()));
+        }
+    }
+    removed
 }

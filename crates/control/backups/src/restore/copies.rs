@@ -101,6 +101,9 @@ fn candidates<'a>(
         let takes_any = asked.hand_over && !asked.claim.is_empty();
         series.entries.retain(|it| {
             it.backup <= contents.backup
+                && it
+                    .copy()
+                    .is_none_or(|copy| !contents.removed.contains(&copy.snapshot))
                 && (takes_any || lineage.owns(view, &contents.cluster, claim, it))
         });
         let copies = series

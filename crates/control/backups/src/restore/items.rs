@@ -110,6 +110,8 @@ impl<'a> Planner<'a> {
         let lineage = is_whole.then(|| {
             let mut lineage = Lineage::present(self.view, self.to).unwrap_or_default();
             lineage.uid.clone_from(&uid);
+            // The copies of host paths have the uid of their namespace.
+            lineage.claims.insert(self.contents.lineage().uid);
             lineage.origins.extend(self.contents.lineage().origins);
             lineage
                 .claims
@@ -118,6 +120,7 @@ impl<'a> Planner<'a> {
         });
         let earlier = self.contents.get(&namespace_key(&self.contents.namespace));
         Ok(Plan {
+            images: crate::images::release::of_backup(&self.contents.objects, self.to),
             backup: self.contents.backup.clone(),
             items,
             namespace: Some((self.to.to_owned(), uid)),

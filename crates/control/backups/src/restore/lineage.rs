@@ -83,8 +83,9 @@ impl Lineage {
 pub(super) fn check(view: &View, contents: &Contents, to: &str, wanted: &Key) -> Result<(), Error> {
     let (from, backup) = (&contents.namespace, &contents.backup);
     let origins = contents.lineage().origins;
-    // The user has named this one, and it gives nobody a role.
-    let is_prepared = from != to && view.of::<RoleBinding>().count(Some(to)) == 0;
+    // The user has named the new namespace or the very PVC, and nobody has a role there.
+    let is_named = from != to || wanted.is::<PersistentVolumeClaim>();
+    let is_prepared = is_named && view.of::<RoleBinding>().count(Some(to)) == 0;
     if is_prepared
         || has_same_volume(view, contents, wanted) == Some(true)
         || Lineage::present(view, to).is_none_or(|it| origins.is_subset(&it.origins))

@@ -16,7 +16,7 @@ use pontoon_objects::json::namespace_key;
 use pontoon_state::records::{Record as _, Revocation};
 use pontoon_state::{DecodeError, Key, Object, Summary, View, level};
 use pontoon_wire::internal::pontoon::v1 as wire;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether the leader has found that nobody reaches a node.
 struct Unreachable(bool);
@@ -91,6 +91,7 @@ pub(super) fn plan(
             namespace: namespace.to_owned(),
             objects: objects.collect(),
             users: users(view, namespace),
+            removed: BTreeSet::new(),
         };
         let planner = Planner::new(view, &contents, asked, request);
         for claim in contents.claims() {
@@ -98,6 +99,7 @@ pub(super) fn plan(
             if !planner.fill(claim, &mut item) {
                 (item.action, item.lacks_data) = (Action::Skip, true);
                 item.notes.push("No backup has a copy of it.".into());
+                item.notes.extend(planner.other_copy(claim));
             }
             items.push(item);
         }
@@ -113,6 +115,7 @@ pub(super) fn plan(
         )));
     }
     Ok(Plan {
+        images: crate::images::release::of_cluster(view),
         backup,
         items,
         ..Plan::default()

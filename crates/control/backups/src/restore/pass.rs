@@ -75,6 +75,9 @@ impl<'a> Pass<'a> {
                 return has_passed(first.failed, GIVEN_UP_SECONDS, self.now)
                     .then_some(Step::Forget);
             }
+            _ if first.host_path.is_some() => {
+                super::host_paths::steps::next(self.view, &group[0], self.restores, self.jobs)
+            }
             (_, Some((path, _))) => Step::GiveUp(format!("PVC {path} was deleted")),
             (Stage::Switched { pods, .. }, _) => self
                 .end_pods(group, pods.as_deref())

@@ -1,6 +1,7 @@
 //! What a restore would do, and why it would fail. Pure.
 
 use super::lineage::Lineage;
+use crate::images::release::Release;
 use crate::records::{Purpose, Restore};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Pod};
 use pontoon_api::Resource;
@@ -18,6 +19,7 @@ use std::sync::Arc;
 pub(crate) struct Plan {
     pub(crate) backup: String,
     pub(crate) items: Vec<Item>,
+    pub(super) images: Vec<Release>,
     /// The name and the uid of the namespace that gets the objects.
     pub(super) namespace: Option<(String, String)>,
     pub(super) lineage: Option<Lineage>,
@@ -98,7 +100,7 @@ pub(crate) enum Obstacle {
     )]
     NoNode,
     #[error(
-        "its pods could not run on node {0}: it is not connected, or its taints or labels do not suit them"
+        "its pods could not run on node {0}: it is not connected, or its taints or labels do not suit them. --node names another"
     )]
     UnsuitedNode(String),
     #[error("no node has the disk space: it needs {}, and node {node} has {}. Add a node or disk space, or delete Released volumes (`pontoon get pv`)", size(*.needed), size(*.free))]
@@ -111,6 +113,10 @@ pub(crate) enum Obstacle {
     MustDiscard { node: String, lack: i64 },
     #[error("a server of the cluster is too old for this restore: upgrade all servers first")]
     OldServer,
+    #[error(
+        "a server of the cluster is too old to restore the PVCs of a pod together: upgrade all servers first, or add --allow-inconsistent"
+    )]
+    NoGroups,
 }
 
 /// In whole MiB, rounded up.

@@ -23,6 +23,9 @@ impl Restorer<'_> {
         plan: &mut Plan,
         asked: &wire::RestoreRequest,
     ) -> Result<(), Error> {
+        if plan.writes_host_paths() {
+            return self.read_copies(plan, PREVIEW_BYTES).await;
+        }
         let skip = |plan: &mut Plan| {
             if asked.partial {
                 plan.skip_obstacles();

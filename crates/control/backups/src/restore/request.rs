@@ -1,11 +1,12 @@
 //! The way from a request to a restore that the leader drives.
 
+use super::host_paths::{self, advice, as_claim};
 use super::items::Planner;
 use super::plan::{Item, Plan};
 use super::{Step, contents, groups, lineage, lost_node, placement};
 use crate::context::Context;
 use crate::error::conflict;
-use crate::records::{self, Backup, Restore, Setting, Stage};
+use crate::records::{self, Backup, Method, Restore, Setting, Stage};
 use crate::{Error, Server, catalog, claims};
 use pontoon_api::validation::format;
 use pontoon_identity::Identity;
@@ -32,6 +33,9 @@ impl Restorer<'_> {
         if !asked.lost_node.is_empty() {
             return lost_node::plan(&view, &self.setting.cluster, asked, &(self.request)()?);
         }
+        if crate::host_paths::name_of(&contents::wanted(asked).path()).is_some() {
+            return host_paths::plan(&view, asked, &(self.request)()?);
+        }
         let backups = contents::candidates(&view, asked)?;
         drop(view);
         let contents = contents::find(self.setting, backups, asked).await?;
@@ -50,7 +54,9 @@ impl Restorer<'_> {
         if !asked.hand_over {
             lineage::check(&view, &contents, to, &contents::wanted(asked))?;
         }
-        planner.plan()
+        let mut plan = planner.plan()?;
+        as_claim::substitute(&view, &mut plan, asked, &request);
+        Ok(plan)
     }
 }
 
@@ -71,12 +77,24 @@ pub(crate) async fn begin(
     let mut plan = Box::pin(restorer.plan(&asked)).await?;
     let backup: Backup = records::get(&context.replica.view(), &plan.backup).unwrap_or_default();
     Box::pin(restorer.examine(&mut plan, &asked)).await?;
+    let images = Vec::from_iter(
+        plan.images
+            .iter()
+            .filter_map(|it| it.shown(&context.replica.view())),
+    );
     if !asked.dry_run {
         Box::pin(restorer.execute(&mut plan)).await?;
     }
+    let paths = advice::of_plan(&context.replica.view(), &plan, &asked);
     Ok(wire::RestorePlan {
         backup: Some(catalog::summary(&plan.backup, &backup, &context.cluster)),
-        items: plan.items.iter().map(Item::shown).collect(),
+        items: plan
+            .items
+            .iter()
+            .map(Item::shown)
+            .chain(images)
+            .chain(paths)
+            .collect(),
     })
 }
 
@@ -135,6 +153,12 @@ pub(crate) async fn cancel(context: &Context, path: &str) -> Result<(), Error> {
         let group = group.ok_or_else(|| conflict(format!("claim {path} is not being restored")))?;
         if matches!(group[0].1.stage, Stage::Switched { .. }) {
             return Err(conflict("the claim has its restored volume already"));
+        }
+        let is_discarded = |it: &Restore| it.method == Method::Discard && !it.stops_pods_first();
+        if group.iter().any(|(_, it)| is_discarded(it)) {
+            return Err(conflict(
+                "the former data is deleted already: wait for the restore, restore another --backup, or delete the PVC",
+            ));
         }
         Step::GiveUp("the restore was cancelled".into()).draft(draft, &group)
     });

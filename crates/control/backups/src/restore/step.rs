@@ -87,6 +87,9 @@ impl Step {
             Self::Discard => group
                 .iter_mut()
                 .try_for_each(|(_, it)| discard(draft, it))?,
+            Self::Start(_) if group[0].1.host_path.is_some() => {
+                super::host_paths::steps::start(draft, &mut group[0].1);
+            }
             Self::Start(member) => {
                 let (path, restore) = &mut group[*member];
                 start(draft, path, restore)?;

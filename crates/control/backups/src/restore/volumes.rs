@@ -7,22 +7,25 @@ use super::lost_node::{is_lost, lost_node_of};
 use super::plan::{Action, Item, Obstacle};
 use super::{LEVEL, belongs_to, own_volume, step, volume_name};
 use crate::error::readable;
-use crate::records::{self, Purpose, Restore, Source, Stage};
+use crate::records::{self, Backup, Entry, Origin, Purpose, Restore, Series, Source, Stage};
 use crate::{Error, claims, schedule};
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::kinds::duration::human;
 use pontoon_api::volume::{self, local};
 use pontoon_state::{Key, Object, level};
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 impl Planner<'_> {
     /// The items for the PVC that was asked for. Under its own name it brings its group along.
     pub(super) fn claim(&self) -> Result<Vec<Item>, Error> {
         let (asked, new_name) = (&self.asked.claim, &self.asked.new_name);
         let Some(own) = self.copies.get(asked) else {
+            let claim = self.contents.get(&wanted(self.asked));
+            let hint = claim.and_then(|it| self.other_copy(it));
+            let hint = hint.map(|it| format!(". {it}")).unwrap_or_default();
             return Err(Error::Refused(format!(
-                "backup {0} has no copy of the volume of claim {1}: `pontoon backup list {0}` says why",
+                "backup {0} has no copy of the volume of claim {1}: `pontoon backup list {0}` says why{hint}",
                 self.contents.backup,
                 wanted(self.asked).path()
             )));
@@ -52,11 +55,60 @@ impl Planner<'_> {
             items.push(item);
         }
         if items.len() > 1 && level::of(self.view) < LEVEL && !self.asked.allow_inconsistent {
-            items
-                .iter_mut()
-                .for_each(|it| it.block(Obstacle::OldServer));
+            items.iter_mut().for_each(|it| it.block(Obstacle::NoGroups));
         }
+        self.note_unrestored(&mut items);
         Ok(items)
+    }
+
+    /// A pod may have got another PVC since the backup, or have one that backups leave out.
+    fn note_unrestored(&self, items: &mut [Item]) {
+        let restored: BTreeSet<String> = items.iter().map(|it| it.name().to_owned()).collect();
+        for item in items {
+            let pods = self.users.get(item.name()).into_iter().flatten();
+            let used: BTreeSet<String> = pods
+                .flat_map(|(_, pod)| volume::claims_of(pod))
+                .filter(|(source, _)| source.ephemeral.is_none())
+                .map(|(_, name)| name)
+                .collect();
+            item.notes.extend(used.difference(&restored).map(|name| {
+                format!(
+                    "Its pods also use PVC {name}, which is not restored, so they may not match."
+                )
+            }));
+        }
+    }
+
+    /// How to get a copy that this restore does not take: that of a follow-up, or of another uid.
+    pub(super) fn other_copy(&self, claim: &Object) -> Option<String> {
+        let series: Series = records::get(self.view, &claim.key.path())?;
+        let (
+            backup,
+            Key {
+                namespace, name, ..
+            },
+        ) = (&self.contents.backup, &claim.key);
+        let is_listed =
+            |id: &str| records::get::<Backup>(self.view, id).is_some_and(|it| !it.is_removed);
+        let mut own = series.entries_of(&claim.meta.uid);
+        if series
+            .entry(backup)
+            .is_some_and(|it| it.origin == Origin::Pending)
+            && let Some(later) =
+                own.find(|it| it.backup > *backup && it.copy().is_some() && is_listed(&it.backup))
+        {
+            return Some(format!(
+                "Its copy had not finished; --backup {} has one.",
+                later.backup
+            ));
+        }
+        let is_foreign = |it: &Entry| {
+            it.backup <= *backup && it.copy().is_some() && *it.claim_uid != *claim.meta.uid
+        };
+        let is_unused = !self.copies.contains_key(&**name) && series.entries.iter().any(is_foreign);
+        is_unused.then(|| {
+            format!("An earlier PVC with this name has a copy, which may be another team's: `pontoon restore pvc/{name} -n {namespace} --hand-over` takes it.")
+        })
     }
 
     /// For a PVC of a namespace. One without a copy keeps the name of its volume, so that it gets no
@@ -66,7 +118,10 @@ impl Planner<'_> {
             return self.keep(claim, present, item);
         }
         let Some(name) = volume_name(claim) else {
-            return self.check_class(claim, item);
+            if let Some(class) = self.missing_class(claim) {
+                item.block(Obstacle::NoClass(class));
+            }
+            return;
         };
         let (then, now) = (
             self.contents.volume_of(claim),
@@ -88,6 +143,7 @@ impl Planner<'_> {
             true => format!("The backup has no copy. It gets volume {name} back, as that is now."),
             false => format!("The backup has no copy. It waits for a volume with the name {name}."),
         });
+        item.notes.extend(self.other_copy(claim));
     }
 
     /// A PVC that exists is filled only if an earlier restore has left it without a volume.
@@ -168,10 +224,14 @@ impl Planner<'_> {
             item.notes.push(format!("Its data is {age} old."));
         }
         item.notes.extend(choice.notes.iter().cloned());
+        item.notes.extend(self.other_copy(claim));
         item.obstacle.clone_from(&choice.obstacle);
         match self.present(item) {
             Some(present) => self.replace(present, item, &mut restore),
-            None => self.check_class(claim, item),
+            // The restore makes the volume itself.
+            None => item.notes.extend(self.missing_class(claim).map(|class| {
+                format!("The cluster has no StorageClass {class}, so the PVC cannot grow.")
+            })),
         }
         let bytes = i64::try_from(choice.copy.bytes).unwrap_or(i64::MAX);
         if *choice.claim_uid != *claim.meta.uid
@@ -226,13 +286,10 @@ impl Planner<'_> {
     }
 
     /// The class of volumes that are made by hand is often only a name.
-    fn check_class(&self, claim: &Object, item: &mut Item) {
-        if let Some(key) = class_key(claim)
-            && self.contents.get(&key).is_some()
-            && self.view.get(&key).is_none()
-        {
-            item.block(Obstacle::NoClass(key.name.to_string()));
-        }
+    fn missing_class(&self, claim: &Object) -> Option<String> {
+        let key = class_key(claim)?;
+        (self.contents.get(&key).is_some() && self.view.get(&key).is_none())
+            .then(|| key.name.to_string())
     }
 
     /// Makes the item one that gives a present PVC another volume.

@@ -30,11 +30,24 @@ impl Restorer<'_> {
     /// Carries out a plan that was examined. Running the same restore again continues it.
     pub(crate) async fn execute(&self, plan: &mut Plan) -> Result<(), Error> {
         refuse_obstacles(plan)?;
+        if plan.writes_host_paths() {
+            return self.restore_host_paths(plan).await;
+        }
         if discards(plan) {
             self.read_copies(plan, u64::MAX).await?;
             refuse_obstacles(plan)?;
         }
         let plan = &*plan;
+        // Before any pod, which would get a registry's image of the same name.
+        for image in &plan.images {
+            let written = self
+                .writer
+                .write((self.request)()?, Start::Newest, |draft| {
+                    image.draft(draft);
+                    Ok(())
+                });
+            Box::pin(written).await?;
+        }
         let batches = Batch::all(plan);
         for batch in &batches {
             let (request, places) = (batch.prepare((self.request)()?), batch.places());

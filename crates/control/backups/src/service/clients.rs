@@ -4,7 +4,8 @@ use crate::context::{Context, Right};
 use crate::error::conflict;
 use crate::limits::{FOLLOW, FOLLOW_PAUSE};
 use crate::records::{self, Backup, Job, ONLY, Restore, Series, Setting, Stage, State, Task};
-use crate::{Error, catalog, claims, compat, restore, rounds, status, target};
+use crate::{Error, catalog, claims, compat, rehearsal, restore, rounds, status, target};
+use pontoon_objects::internal::scratch::is_scratch;
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
 use pontoon_wire::internal::pontoon::v1 as wire;
@@ -65,12 +66,20 @@ impl Backups for ForClients {
         let (context, right) = (&self.0, Right::ListClaims(&asked.namespace));
         context.server.permit(&identity, right).await?;
         let view = context.replica.read().await.map_err(Error::from)?;
-        Ok(Response::new(status::of(
-            &view,
-            &asked,
-            &context.cluster,
-            context.now(),
-        )))
+        let mut status = status::of(&view, &asked, &context.cluster, context.now());
+        // Whoever may ask for all namespaces gets the reasons in each.
+        if !status.problems.is_empty()
+            && context
+                .server
+                .permit(&identity, Right::ListClaims(""))
+                .await
+                .is_ok()
+            && let Some(setting) = records::get::<Setting>(&view, ONLY)
+        {
+            status.problems =
+                status::problems(&view, &setting, &context.cluster, context.now(), "");
+        }
+        Ok(Response::new(status))
     }
 
     async fn list(
@@ -80,11 +89,13 @@ impl Backups for ForClients {
         let asked = self.permitted(request).await?;
         let (view, _) = self.0.setting().await?;
         let (mut backups, mut volumes) = (records::backups(&view), Vec::new());
+        let mut images = Vec::new();
         if !asked.backup.is_empty() {
             let (id, backup) = catalog::choose(backups, &asked.backup)?;
             volumes.extend(
                 Series::all(&view).filter_map(|(path, it)| catalog::volume(&path, &it, &id)),
             );
+            images = crate::images::listed(&view, &id);
             backups = vec![(id, backup)];
         }
         let backups = backups
@@ -92,6 +103,7 @@ impl Backups for ForClients {
             .map(|(id, it)| catalog::summary(id, it, &self.0.cluster));
         Ok(Response::new(wire::ListBackupsResponse {
             backups: backups.collect(),
+            images,
             volumes,
         }))
     }
@@ -186,6 +198,36 @@ impl Backups for ForClients {
         Ok(Response::new(wire::CancelRestoreResponse {}))
     }
 
+    async fn rehearse(
+        &self,
+        request: Request<wire::RehearseRequest>,
+    ) -> Answer<wire::RehearseResponse> {
+        let asked = self.permitted(request).await?;
+        let id = rehearsal::request::start(&self.0, &asked).await?;
+        Ok(Response::new(wire::RehearseResponse { id }))
+    }
+
+    async fn cancel_rehearsal(
+        &self,
+        request: Request<wire::CancelRehearsalRequest>,
+    ) -> Answer<wire::CancelRehearsalResponse> {
+        let asked = self.permitted(request).await?;
+        let is_cancelled = rehearsal::request::cancel(&self.0, &asked).await?;
+        Ok(Response::new(wire::CancelRehearsalResponse {
+            is_cancelled,
+        }))
+    }
+
+    async fn list_rehearsals(
+        &self,
+        request: Request<wire::ListRehearsalsRequest>,
+    ) -> Answer<wire::ListRehearsalsResponse> {
+        let asked = self.permitted(request).await?;
+        let view = self.0.replica.read().await.map_err(Error::from)?;
+        let namespaces = rehearsal::status::list(&view, &asked.namespace, self.0.now());
+        Ok(Response::new(wire::ListRehearsalsResponse { namespaces }))
+    }
+
     async fn follow(
         &self,
         request: Request<wire::FollowBackupsRequest>,
@@ -229,7 +271,7 @@ fn progress(view: &View, namespace: &str) -> wire::BackupProgress {
         let total_bytes = restore.source.copy.bytes;
         let mut waiting = restore.waiting;
         let done_bytes = match &restore.stage {
-            _ if !namespace.is_empty() && own != namespace => return None,
+            _ if own != namespace && (!namespace.is_empty() || is_scratch(own)) => return None,
             Stage::Filling(id) => {
                 let job: Job = records::get(view, id).unwrap_or_default();
                 if !job.target_error.is_empty() {
@@ -265,7 +307,10 @@ fn task(task: Task) -> wire::BackupTaskProgress {
     wire::BackupTaskProgress {
         served: task.served,
         id: last.id,
-        error: last.error,
+        error: last
+            .locked
+            .filter(|_| last.error.is_empty())
+            .unwrap_or(last.error),
         done: running.done,
         total: running.total,
         target_error: task.target_error,

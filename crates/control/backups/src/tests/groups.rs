@@ -1,6 +1,6 @@
 //! Volumes that share a pod, and copies that are not crash-consistent.
 
-use super::stage::{Stage, as_admin, as_node};
+use super::stage::{Stage, as_admin, as_node, as_tenant};
 use crate::groups;
 use crate::records::{self, Job, ONLY, Series, VolumeCopy};
 use crate::service::ForNodes;
@@ -143,7 +143,10 @@ async fn a_namespace_learns_nothing_of_others_or_of_an_earlier_claim() {
     stage.put("persistentvolumeclaims", claim);
 
     let namespace = "shop".into();
-    let asked = as_admin(wire::BackupStatusRequest { namespace });
+    let asked = wire::BackupStatusRequest { namespace };
+    let whole = stage.api().status(as_admin(asked.clone())).await.unwrap();
+    assert!(whole.get_ref().problems[0].summary.contains("payroll"));
+    let asked = as_tenant(asked);
     let status = stage.api().status(asked).await.unwrap().into_inner();
     assert!(!format!("{status:?}").contains("payroll"), "{status:?}");
     assert_eq!(status.claims[0].problem, None);

@@ -118,6 +118,16 @@ async fn a_restored_namespace_gets_its_earlier_data_and_a_namesake_does_not() {
     edit(&stage, ["namespaces", "", "shop"], |it| {
         it["metadata"]["uid"] = "another".into()
     });
+    stage.restore("a", "", true).await.unwrap();
+    stage.restore("", "", true).await.unwrap_err();
+    let bindings = (
+        "rolebindings.rbac.authorization.k8s.io",
+        "rbac.authorization.k8s.io/v1",
+        "RoleBinding",
+    );
+    let role =
+        json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"});
+    add(&stage, bindings, "team", "", json!({"roleRef": role}));
     for claim in ["", "a"] {
         let mut asked = request(claim);
         let refusal = ask(&stage, &asked).await.unwrap_err();
@@ -146,6 +156,9 @@ async fn a_pvc_gets_the_copy_of_its_predecessor_only_in_the_same_namespace() {
         let mut asked = request("a");
         (asked.backup, asked.dry_run) = (records::backups(&stage.view()).pop().unwrap().0, true);
         let outcome = ask(&stage, &asked).await;
+        if let Err(refusal) = &outcome {
+            assert!(refusal.message().contains("--hand-over"), "{refusal}");
+        }
         assert_eq!(
             outcome.is_ok_and(|it| it.items[0].obstacle.is_empty()),
             is_same

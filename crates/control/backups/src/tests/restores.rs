@@ -2,6 +2,7 @@
 
 use super::mishaps::backed_up;
 use super::stage::{Stage, as_admin};
+use crate::limits::COLLECT_SECONDS;
 use crate::records::{self, Job, Restore};
 use pontoon_repository::FileKind;
 use pontoon_state::records::Record as _;
@@ -40,6 +41,23 @@ pub(super) async fn is_blocked(stage: &Stage, claim: &str, words: &str) {
         plan.items.iter().any(|it| it.obstacle.contains(words)),
         "{plan:?}"
     );
+}
+
+/// The preview has these words for the first item, and does not block it.
+async fn is_noted(stage: &Stage, asked: &wire::RestoreRequest, words: &str) {
+    let mut asked = asked.clone();
+    asked.dry_run = true;
+    let item = ask(stage, &asked).await.unwrap().items.remove(0);
+    assert!(
+        item.obstacle.is_empty() && item.notes.concat().contains(words),
+        "{item:?}"
+    );
+}
+
+async fn cancel(stage: &Stage, claim: &str) -> Result<(), Status> {
+    let (namespace, claim) = ("shop".to_owned(), claim.to_owned());
+    let asked = as_admin(wire::CancelRestoreRequest { namespace, claim });
+    stage.api().cancel_restore(asked).await.map(drop)
 }
 
 pub(super) fn edit(
@@ -170,6 +188,86 @@ async fn a_torn_copy_is_taken_only_on_request() {
         let restore: Restore = records::get(&stage.view(), "shop/a").unwrap();
         assert_eq!(restore.source.copy.snapshot == torn[0], is_allowed);
     }
+
+    // As the retention of 0.2.0 did.
+    let store = stage.target().store("volumes/shop/a").unwrap();
+    for (name, _) in store.list(FileKind::Snapshot).unwrap() {
+        if name != torn[0] {
+            store.remove(FileKind::Snapshot, &name).unwrap();
+        }
+    }
+    is_blocked(&stage, "a", "--allow-inconsistent").await;
+}
+
+#[tokio::test]
+async fn a_cancel_gives_all_pvcs_of_a_pod_their_volumes_back_until_the_switch() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = pair(directory.path()).await;
+    let is_undone = async || {
+        cancel(&stage, "b").await.unwrap();
+        cancel(&stage, "a").await.unwrap_err();
+        stage
+            .until(|view| (Job::all(view).count() == 0).then_some(()))
+            .await;
+        for claim in ["a", "b"] {
+            let restore: Restore = records::get(&stage.view(), &format!("shop/{claim}")).unwrap();
+            let is_deleted = |name: &str| {
+                stage.get(VOLUMES, "", name)["metadata"]["deletionTimestamp"].is_string()
+            };
+            let former = format!("pv-{claim}");
+            assert_eq!(volume_of(&stage, claim), former);
+            assert!(is_deleted(&restore.volume) && !is_deleted(&former));
+            stage.remove(VOLUMES, "", &restore.volume);
+        }
+    };
+    // Beside the former volumes, with one of two filled.
+    ask(&stage, &request("a")).await.unwrap();
+    end_job(&stage, "a", "").await;
+    is_undone().await;
+    assert!(stage.get("pods", "shop", "p")["metadata"]["deletionTimestamp"].is_null());
+
+    // In place: while the pod stops, and while the volumes are filled.
+    set_space(&stage, "3Mi");
+    ask(&stage, &request("a")).await.unwrap();
+    tells(&stage, "must end").await;
+    is_undone().await;
+    stage.remove("pods", "shop", "p");
+    ask(&stage, &request("a")).await.unwrap();
+    let job = end_job(&stage, "a", "").await;
+    assert_eq!(volume_of(&stage, "a"), job.volume);
+    is_undone().await;
+
+    set_space(&stage, "9Mi");
+    add_pod(&stage, &["a", "b"]);
+    ask(&stage, &request("a")).await.unwrap();
+    end_job(&stage, "a", "").await;
+    end_job(&stage, "b", "").await;
+    tells(&stage, "must end").await;
+    cancel(&stage, "a").await.unwrap_err();
+}
+
+#[tokio::test]
+async fn a_preview_names_a_pvc_of_the_same_pod_that_is_not_restored() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.add_claim("wal", "n1");
+    add_pod(&stage, &["a", "wal"]);
+    is_noted(&stage, &request("a"), "also use PVC wal").await;
+}
+
+#[tokio::test]
+async fn a_preview_names_the_follow_up_that_has_a_pending_copy() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.request().await;
+    stage.job_of("a").await;
+    stage.skip(COLLECT_SECONDS.unsigned_abs());
+    let pending = |view: &_| records::backups(view).pop().filter(|it| it.1.pending == 1);
+    let mut asked = request("a");
+    asked.backup = stage.until(pending).await.0;
+    stage.finish_backup().await;
+    let (follow_up, _) = records::backups(&stage.view()).pop().unwrap();
+    is_noted(&stage, &asked, &format!("--backup {follow_up}")).await;
 }
 
 #[tokio::test]
@@ -237,6 +335,8 @@ async fn current_data_is_discarded_only_on_request_and_for_a_copy_that_was_read(
     });
     ask(&stage, &asked).await.unwrap();
     tells(&stage, "must delete volume pv-a").await;
+    let refusal = cancel(&stage, "a").await.unwrap_err();
+    assert!(refusal.message().contains("deleted already"), "{refusal}");
     assert_eq!(
         stage.get(VOLUMES, "", "pv-a")["spec"]["persistentVolumeReclaimPolicy"],
         "Delete"
@@ -302,7 +402,7 @@ async fn a_preview_finds_a_missing_class_and_a_quota() {
     stage.back_up().await;
     stage.remove(CLAIMS, "shop", "a");
     stage.remove(classes, "", "fast");
-    is_blocked(&stage, "a", "no StorageClass fast").await;
+    is_noted(&stage, &request("a"), "no StorageClass fast").await;
 
     stage.put(classes, class);
     let none = json!({"persistentvolumeclaims": "0"});

@@ -171,3 +171,22 @@ async fn a_restore_that_was_given_up_does_not_hold_up_retention() {
     stage.back_up().await;
     assert_eq!(stage.snapshots("a"), 1);
 }
+
+#[tokio::test]
+async fn a_backup_into_a_damaged_repository_is_no_success_until_that_is_replaced() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    let written = stage.backups.0.write(|draft| {
+        records::change(draft, "shop/a", |it: &mut Series| {
+            it.damage = "bit rot".into()
+        });
+        Ok(())
+    });
+    written.await.unwrap();
+    assert_eq!(stage.back_up().await.copied, 1);
+    assert!(stage.progress().await.error.contains("volumes/shop/a"));
+
+    std::fs::remove_dir_all(directory.path().join("target/volumes/shop/a")).unwrap();
+    stage.back_up().await;
+    assert_eq!(stage.progress().await.error, "");
+}

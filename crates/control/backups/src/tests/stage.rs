@@ -96,7 +96,10 @@ impl Server for Host {
         Ok(Box::new(std::io::Cursor::new(bytes)))
     }
 
-    async fn permit(&self, _: &Identity, _: Right<'_>) -> Result<(), VerbError> {
+    async fn permit(&self, identity: &Identity, right: Right<'_>) -> Result<(), VerbError> {
+        if identity.user == "tenant" && right != Right::ListClaims("shop") {
+            return Err(VerbError::Unauthorized);
+        }
         Ok(())
     }
 
@@ -129,6 +132,10 @@ fn from<T>(user: &str, group: &str, message: T) -> Request<T> {
 
 pub(super) fn as_admin<T>(message: T) -> Request<T> {
     from("admin", "system:masters", message)
+}
+
+pub(super) fn as_tenant<T>(message: T) -> Request<T> {
+    from("tenant", "shop", message)
 }
 
 pub(super) fn as_node<T>(node: &str, message: T) -> Request<T> {
@@ -166,6 +173,11 @@ impl Stage {
         };
         stage.put("namespaces", json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "uid": "shop"}}));
         stage
+    }
+
+    /// Leaves the leader's steps to the test.
+    pub(crate) fn stop(&self) {
+        self.task.abort();
     }
 
     pub(super) fn view(&self) -> Arc<View> {

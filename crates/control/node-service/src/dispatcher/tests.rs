@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used)]
 
+mod scratch;
 mod trial;
 
 use super::*;
@@ -70,6 +71,7 @@ impl Cluster {
             routes: None,
             tokens: true,
             claims: true,
+            rehearsals: false,
             encryption: Standing::Follows,
         };
         let (topics, revision) = (

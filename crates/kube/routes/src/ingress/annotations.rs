@@ -7,6 +7,7 @@ use super::authentication::Authentication;
 use super::canary::Canary;
 use super::pod_tls::PodTlsSettings;
 use super::{client_limits, redirects};
+use crate::guards::restricts;
 use crate::limits::{ALIASES, ANNOTATION_BYTES, NGINX_IDLE_MILLIS, PATHS};
 use crate::steps::Step;
 use crate::store::Metadata;
@@ -179,7 +180,7 @@ impl Settings {
 
     /// Whether it keeps clients out. Unlike for [`Self::is_guarded`], not every Middleware counts.
     pub(super) fn restricts(&self) -> bool {
-        !self.guards.is_empty() || self.checks.iter().any(Step::is_guard)
+        self.guards.iter().any(restricts) || self.checks.iter().any(Step::is_guard)
     }
 
     /// Has every path answer 403.

@@ -2,10 +2,11 @@
 
 use super::{Claim, Hosts, Served};
 use crate::compile::Compiler;
-use crate::guards::widened;
-use crate::sites::{ClosedPaths, Rank, SiteAddress};
+use crate::guards::{CLOSED, widened};
+use crate::sites::{ClosedPaths, Rank, RefusedPaths, SiteAddress};
 use crate::tenancy::Author;
 use crate::{Match, Text};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -13,19 +14,44 @@ impl Claim<'_> {
     /// Reports why it is not served at these ports, and closes it if it is guarded.
     pub(super) fn close(&self, compiler: &mut Compiler<'_>, ports: &[u16], problem: String) {
         self.by.report_unserved(compiler, problem);
-        if self.by.settings.restricts()
-            && let Some(paths) = ClosedPaths::new(vec![(self.rank, self.rule(Vec::new()).matches)])
-        {
+        if let Some(paths) = self.guarded_path() {
             self.by.close_at(compiler, self.host, ports, &paths);
         }
+    }
+
+    /// Whether it may use its host. If not, its namespace may still serve that at a listener.
+    pub(super) fn admit(&self, compiler: &mut Compiler<'_>) -> bool {
+        let detail = json!([self.path]).to_string();
+        let Err(objection) = self.by.check_host(compiler, self.host, &detail) else {
+            return true;
+        };
+        self.by.report_unserved(compiler, objection);
+        compiler
+            .sites
+            .refused
+            .extend(self.guarded_path().map(|paths| RefusedPaths {
+                by: self.by.name.clone(),
+                address: None,
+                host: self.host.to_owned(),
+                paths,
+            }));
+        false
+    }
+
+    fn guarded_path(&self) -> Option<Rc<ClosedPaths>> {
+        let rule = self
+            .by
+            .settings
+            .restricts()
+            .then(|| self.rule(Vec::new()))?;
+        ClosedPaths::new(vec![(self.rank, rule.matches)])
     }
 }
 
 impl Served {
     pub(super) fn report_unserved(&self, compiler: &mut Compiler<'_>, mut problem: String) {
         if self.settings.restricts() {
-            problem +=
-                "; it restricts access, so what would reach an open rule of its namespace gets 403";
+            problem += CLOSED;
         }
         compiler.complain(&self.name, problem);
     }

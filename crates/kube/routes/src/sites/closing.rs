@@ -185,7 +185,7 @@ impl Rank {
 }
 
 /// A path without what its type adds.
-fn stem(matches: &Match) -> Option<&str> {
+pub(super) fn stem(matches: &Match) -> Option<&str> {
     Some(match matches.path.as_ref()? {
         Text::Exact(text) => text.as_str(),
         Text::Segments(text) | Text::Prefix(text) | Text::Regex(text) => text

@@ -32,6 +32,7 @@ mod image_files;
 mod options;
 pub(crate) mod predecessors;
 pub(crate) mod pulls;
+mod rehearsal;
 mod resize;
 mod sandbox;
 pub(super) mod token_files;

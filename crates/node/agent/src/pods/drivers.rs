@@ -64,6 +64,10 @@ impl Pods {
 }
 
 impl Workloads for Pods {
+    fn runtimes(&self) -> Vec<Arc<dyn Runtime>> {
+        self.node.host.runtimes.values().cloned().collect()
+    }
+
     fn pods(&self) -> Vec<RunningPod> {
         let all = self.active().into_iter().map(|driver| {
             let running = driver.view.attempts().into_iter().filter(|it| it.1.running);

@@ -8,6 +8,7 @@ use super::capture::Capture;
 use super::copy::{Backup, Destination};
 use super::error::JobError;
 use super::hooks::PodHooks;
+use super::host_path;
 use super::remote::Remote;
 use super::scratch::Scratch;
 use super::source::Source;
@@ -138,18 +139,47 @@ impl Group {
 
     fn work(&self, jobs: &[BackupJob]) -> Result<Vec<BackupJobResult>, JobError> {
         if let ([job], [member]) = (jobs, &self.members[..])
+            && let Some(image) = &job.image
+        {
+            let repository = member.open(job)?;
+            return Ok(vec![self.node.back_up_image(image, &repository, member)?]);
+        }
+        if let ([job], [member]) = (jobs, &self.members[..])
             && let Some(order) = &job.restore
         {
             let repository = member.open(job)?;
             return Ok(vec![self.node.restore(
-                &job.volume,
+                job,
                 order,
                 &repository,
                 &member.progress,
             )?]);
         }
         let (mut loans, mut sources, mut destinations) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut directories, mut copied) = (Vec::new(), Vec::new());
         for (number, (job, member)) in jobs.iter().zip(&self.members).enumerate() {
+            if let Some(order) = &job.host_path {
+                let Jobs { config, pods, .. } = &*self.node;
+                let opened = host_path::borrow(config, &**pods, &job.namespace, &order.path);
+                let opened = opened.map_err(|it| JobError::of(number, it.at(&order.path)))?;
+                let Some((source, directory)) = opened else {
+                    continue;
+                };
+                sources.push(source);
+                directories.push(directory);
+            } else {
+                let loan = self.node.volumes.borrow(&job.volume);
+                let loan = loan.map_err(|it| JobError::of(number, it))?;
+                sources.push(Source {
+                    data: loan.data.clone(),
+                    host_path: None,
+                    volume: Some(job.volume.clone()),
+                    own_file_system: loan.file_system.clone(),
+                    is_subvolume: loan.is_subvolume,
+                });
+                loans.push(loan);
+            }
+            copied.push(number);
             destinations.push(Destination {
                 repository: member.open(job).map_err(|it| JobError::of(number, it))?,
                 progress: member.progress.clone(),
@@ -159,20 +189,8 @@ impl Group {
                     format!("job={}", member.remote.job),
                 ],
             });
-            let loan = self
-                .node
-                .volumes
-                .borrow(&job.volume)
-                .map_err(|it| JobError::of(number, it))?;
-            sources.push(Source {
-                data: loan.data.clone(),
-                volume: Some(job.volume.clone()),
-                own_file_system: loan.file_system.clone(),
-                is_subvolume: loan.is_subvolume,
-            });
-            loans.push(loan);
         }
-        self.back_up(&sources, &destinations)
+        host_path::results(jobs, &copied, || self.back_up(&sources, &destinations))
     }
 
     fn back_up(
@@ -250,8 +268,9 @@ fn failure(error: &JobError, member: usize, jobs: &[BackupJob]) -> BackupJobResu
     let (error, is_damaged) = match error {
         JobError::Member { number, error } if *number != member => {
             let claim = &jobs[*number].claim;
+            let kind = jobs[*number].host_path.as_ref().map_or("PVC ", |_| "");
             (
-                format!("it is backed up together with PVC {claim}, which has failed: {error}"),
+                format!("it is backed up together with {kind}{claim}, which has failed: {error}"),
                 false,
             )
         }

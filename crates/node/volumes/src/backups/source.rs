@@ -23,6 +23,8 @@ const WITHOUT_FLUSH: [u32; 2] = [0x0102_1994, 0x8584_58f6];
 #[derive(Clone, Debug)]
 pub(super) struct Source {
     pub(super) data: PathBuf,
+    /// The host path that `data` leads to, if it is one.
+    pub(super) host_path: Option<PathBuf>,
     /// Its PersistentVolume, if it has one.
     pub(super) volume: Option<String>,
     /// The mount point of a file system that holds nothing else.
@@ -49,7 +51,8 @@ impl Source {
     /// no team may have them paused.
     fn is_behind(&self, volume: &Volume, objects: &PodObjects) -> bool {
         if let Some(host) = &volume.host_path {
-            return Path::new(&host.path).starts_with(&self.data);
+            return Path::new(&host.path)
+                .starts_with(self.host_path.as_ref().unwrap_or(&self.data));
         }
         let claim =
             claim_name(&objects.pod, volume).and_then(|it| objects.references.claims.get(&it));

@@ -37,6 +37,7 @@ fn on_btrfs(agent: &Path) {
 fn directory(path: &str) -> Source {
     Source {
         data: path.into(),
+        host_path: None,
         volume: None,
         own_file_system: None,
         is_subvolume: false,
@@ -232,6 +233,29 @@ async fn a_probe_that_meets_a_pause_is_repeated_and_a_stop_ends_the_pause() {
     tokio::time::timeout(LONG + PAUSE_OVERRUN, pauses.wait(&user))
         .await
         .unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_that_is_longer_than_the_timeout_of_a_probe_fails_no_probe() {
+    use tokio::time::{sleep, sleep_until, timeout};
+    let (sources, millis) = ([directory("/a")], Duration::from_millis);
+    let user = pod(&sources, false).objects;
+    // The pause lasts from 0.1 s to 10 s, and the program answers again at 11.5 s.
+    for due in [0, 5_000, 10_100] {
+        let (pauses, began) = (Pauses::default(), tokio::time::Instant::now());
+        let backup = async {
+            sleep(millis(100)).await;
+            let _pause = pauses.announce(&sources, ["db".to_owned()].into(), LONG);
+            sleep_until(began + millis(10_000)).await;
+        };
+        let probe = || timeout(millis(1_000), sleep_until(began + millis(11_500)));
+        let probes = async {
+            sleep(millis(due)).await;
+            tokio::join!(probe(), pauses.avoid(&user, probe, Result::is_ok))
+        };
+        let ((), (unguarded, guarded)) = tokio::join!(backup, probes);
+        assert!(unguarded.is_err() && guarded.is_ok(), "{due}");
+    }
 }
 
 #[test]

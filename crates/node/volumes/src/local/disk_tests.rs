@@ -133,6 +133,12 @@ fn the_files_of_a_grown_and_full_volume_fit_into_a_new_one_which_still_has_a_lim
     let bytes = free("a");
     let fill = |data: &Path| {
         let file = File::create_new(data.join("rows"))?;
+        let inherited = rustix::fs::getxattr(data, fit::DEFAULT_ACL, &mut [0_u8; 64][..]);
+        assert_eq!(inherited, Err(rustix::io::Errno::NODATA));
+        // Version 2, and `rwx` for the owner, the group and others.
+        let acl = [2, 0x7_0001, 0, 0x7_0004, 0, 0x7_0020, 0].map(u32::to_le_bytes);
+        let flags = rustix::fs::XattrFlags::empty();
+        rustix::fs::setxattr(data, fit::DEFAULT_ACL, acl.as_flattened(), flags).unwrap();
         // A restore gives only the text of the error.
         room::allocate(&file, bytes).map_err(|error| io::Error::other(error.to_string()))
     };
@@ -161,16 +167,19 @@ fn a_replaced_volume_gives_up_its_unused_space_and_takes_it_again_before_its_nex
         "mkdir -p pods/uid/volumes; ln -s \"$(pwd -P)/volumes/a/mount/data\" pods/uid/volumes
         cd volumes/a/mount/data; echo 1 >row; head -c 20M /dev/zero >gone; sync -f .; rm gone",
     );
-    let refusal = node.volumes.release_unused("a").unwrap_err();
+    let refusal = node.volumes.release_when_free("a", || false).unwrap_err();
     assert_eq!(refusal.kind(), io::ErrorKind::ResourceBusy);
-    node.sh("rm -r pods/uid");
     node.volumes.release_unused("absent").unwrap();
-    node.volumes.release_unused("a").unwrap();
+    let end_pod = || node.sh("rm -rf pods/uid").is_empty();
+    node.volumes.release_when_free("a", end_pod).unwrap();
     assert!(node.look().faults["a"].is_empty());
     assert!(node.holes("a") > 56 * MIB);
     node.sh("fallocate -l 64M junk");
 
     let restarted = LocalVolumes::new(&node.directory.path().join("agent"));
+    let (helper, mut wants) = tokio::sync::mpsc::channel(1);
+    restarted.room.helper.set(helper).unwrap();
+    let asked_for_kept_volumes = std::thread::spawn(move || wants.blocking_recv().is_some());
     let reserve = || restarted.reserve_again(&restarted.open("a").unwrap());
     let refusal = reserve().unwrap_err().to_string();
     assert!(refusal.contains("released for a restore"), "{refusal}");
@@ -178,6 +187,8 @@ fn a_replaced_volume_gives_up_its_unused_space_and_takes_it_again_before_its_nex
     reserve().unwrap();
     assert_eq!(node.holes("a"), 0);
     restarted.mount("a").unwrap();
+    drop(restarted);
+    assert!(!asked_for_kept_volumes.join().unwrap());
     assert_eq!(fs::read_to_string(data.join("row")).unwrap(), "1\n");
 }
 

@@ -10,10 +10,13 @@ use super::room::{Room, shown};
 use super::subvolume::Subvolume;
 use super::{Home, LocalVolumes};
 use crate::limits::{VOLUME_ENLARGEMENTS_COUNT, VOLUME_FULL_BYTES, VOLUME_MARGIN_PERCENT};
+use rustix::io::Errno;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+
+pub(super) const DEFAULT_ACL: &str = "system.posix_acl_default";
 
 /// How far the filling of a new volume has come.
 pub(crate) enum Filled {
@@ -36,7 +39,11 @@ impl LocalVolumes {
                 for entry in crate::files::entries(data)? {
                     pontoon_runtime::tree::remove(&entry)?;
                 }
-                Ok(Filled::OutOfSpace(error))
+                // The next files would inherit it.
+                match rustix::fs::removexattr(data, DEFAULT_ACL) {
+                    Ok(()) | Err(Errno::NODATA | Errno::NOTSUP) => Ok(Filled::OutOfSpace(error)),
+                    Err(error) => Err(error.into()),
+                }
             }
             filled => filled.map(|()| Filled::Whole),
         })

@@ -5,13 +5,15 @@
 //! journal and to blocks that are in use.
 
 use super::image::{FILE, Image};
-use super::room::{self, allocated};
+use super::room;
 use super::{Home, LocalVolumes};
+use crate::limits::{VOLUME_GONE_POLL, VOLUME_RELEASE_WAIT};
 use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
 use rustix::io::Errno;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use std::time::Instant;
 
 /// An empty file beside the image. It needs no block of a full disk.
 const MARK: &str = "released";
@@ -25,8 +27,30 @@ impl LocalVolumes {
     /// volume that is absent or has no image.
     ///
     /// # Errors
-    /// `ResourceBusy` while a pod, a backup or a move has the volume.
+    /// `ResourceBusy` if a pod, a backup or a move keeps the volume for [`VOLUME_RELEASE_WAIT`].
     pub(crate) fn release_unused(&self, volume: &str) -> io::Result<()> {
+        let began = Instant::now();
+        self.release_when_free(volume, || {
+            std::thread::sleep(VOLUME_GONE_POLL);
+            began.elapsed() < VOLUME_RELEASE_WAIT
+        })
+    }
+
+    /// `wait` runs without the volume's lock, and tells whether to try again.
+    pub(super) fn release_when_free(
+        &self,
+        volume: &str,
+        wait: impl Fn() -> bool,
+    ) -> io::Result<()> {
+        loop {
+            match self.try_release(volume) {
+                Err(error) if error.kind() == ErrorKind::ResourceBusy && wait() => {}
+                outcome => return outcome,
+            }
+        }
+    }
+
+    fn try_release(&self, volume: &str) -> io::Result<()> {
         let home = match self.open(volume) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
             home => home?,
@@ -68,15 +92,11 @@ impl LocalVolumes {
             return Ok(());
         }
         let file = File::options().write(true).open(Image(home).file())?;
-        let image = file.metadata()?;
-        let reserved = match image.len().saturating_sub(allocated(&image)) {
-            0 => Ok(()),
-            missing => self.room.make(missing),
-        };
-        match reserved.and_then(|()| self.room.reserve(&file, image.len())) {
+        // A kept volume may be the one that replaced it, with all writes since the restore.
+        match self.room.refill(&file) {
             Err(error) if error.kind() != ErrorKind::Unsupported => {
                 let message = format!(
-                    "its unused disk space was released for a restore, and must be reserved again. {error}. Next: free disk space on the node"
+                    "its unused disk space was released for a restore, and must be reserved again. {error}. Next: free disk space on the node, or delete a volume that `pontoon get pv` lists as Released"
                 );
                 Err(io::Error::new(error.kind(), message))
             }

@@ -118,6 +118,13 @@ impl Backups for Server {
             .ok_or_else(|| tonic::Status::permission_denied("closed"))
     }
 
+    async fn host_paths(
+        &self,
+        _: Request<v1::ListHostPathCopies>,
+    ) -> Result<Response<v1::HostPathCopies>> {
+        Ok(v1::HostPathCopies::default().into())
+    }
+
     async fn list(
         &self,
         asked: Request<v1::ListRepositoryFiles>,

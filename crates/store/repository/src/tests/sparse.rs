@@ -143,3 +143,13 @@ fn a_failed_write_never_leaves_a_snapshot_with_an_empty_file() {
         }
     }
 }
+
+#[test]
+fn a_hard_link_needs_no_disk_space_of_its_own() {
+    let rig = Rig::new();
+    rig.write("a", noise(1, 4096));
+    fs::hard_link(rig.data.join("a"), rig.data.join("b")).unwrap();
+    let id = rig.back_up().unwrap().id;
+    let bytes = crate::internal::verify_snapshot(&rig.repository, &id, 0, &Progress::default());
+    assert_eq!(bytes.unwrap(), 4096);
+}

@@ -134,6 +134,12 @@ async fn show(session: &Session, console: &mut Console) -> Result<u8, CliError> 
     for problem in &status.problems {
         console.line(&format!("The backup {}", problem.summary))?;
     }
+    for summary in &status.rehearsals {
+        let passed = super::rehearse::passed(summary, session.now().as_second());
+        for check in passed.into_iter().chain(super::rehearse::problems(summary)) {
+            console.line(&check.to_string())?;
+        }
+    }
     Ok(exit::OK)
 }
 

@@ -75,6 +75,7 @@ impl Node {
             let loan = volumes.borrow(&name).unwrap();
             sources.push(Source {
                 data: loan.data.clone(),
+                host_path: None,
                 volume: None,
                 own_file_system: loan.file_system.clone(),
                 is_subvolume: loan.is_subvolume,

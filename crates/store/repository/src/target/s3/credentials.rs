@@ -66,6 +66,18 @@ impl Credentials {
             let profile = variable("AWS_PROFILE").unwrap_or_else(|| "default".to_owned());
             return Ok(Self::File { path, profile });
         }
+        for (name, missing) in [
+            ("AWS_SECRET_ACCESS_KEY", "AWS_ACCESS_KEY_ID"),
+            ("AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE"),
+            (
+                "AWS_PROFILE",
+                "~/.aws/credentials or AWS_SHARED_CREDENTIALS_FILE",
+            ),
+        ] {
+            if variable(name).is_some() {
+                return Err(format!("{name} needs {missing}"));
+            }
+        }
         machine_role(&variable, trust)
     }
 

@@ -17,6 +17,14 @@ pub(super) async fn check(session: &Session, findings: &mut Findings) {
 }
 
 fn judge(status: &BackupStatus, now: i64, findings: &mut Findings) {
+    for summary in &status.rehearsals {
+        if let Some(check) = backup::rehearse::passed(summary, now) {
+            findings.ok("rehearsal", check);
+        }
+        for check in backup::rehearse::problems(summary) {
+            findings.problem("rehearsal", check);
+        }
+    }
     let Some(target) = &status.target else {
         if let Some(claims) = named(status.claims.iter()) {
             findings.warning(SUBJECT, Check::NoBackupTarget { claims });

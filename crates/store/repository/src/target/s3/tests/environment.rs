@@ -25,7 +25,13 @@ fn missing_keys_and_an_incomplete_source_lead_to_no_other_source() {
     let mut keyless = access("s3.test");
     (keyless.access_key_id, keyless.secret_access_key) = Default::default();
     assert!(checked("b", keyless).is_err());
-    for name in ["AWS_ACCESS_KEY_ID", "AWS_WEB_IDENTITY_TOKEN_FILE"] {
+    for name in [
+        "AWS_ACCESS_KEY_ID",
+        "AWS_SECRET_ACCESS_KEY",
+        "AWS_WEB_IDENTITY_TOKEN_FILE",
+        "AWS_ROLE_ARN",
+        "AWS_PROFILE",
+    ] {
         assert!(of(&[(name, "x")]).is_err_and(|why| why.contains(name)));
     }
 }
