@@ -267,20 +267,13 @@ impl ServerRecord {
     }
 }
 
-pub(crate) fn read_json<T: DeserializeOwned>(
-    directory: &Path,
-    name: &str,
-) -> anyhow::Result<Option<T>> {
+fn read_json<T: DeserializeOwned>(directory: &Path, name: &str) -> anyhow::Result<Option<T>> {
     let parsed = read(directory, name)?.map(|text| serde_json::from_str(&text));
     let damaged = || format!("{} is damaged", directory.join(name).display());
     parsed.transpose().with_context(damaged)
 }
 
-pub(crate) fn write_json(
-    directory: &Path,
-    name: &str,
-    value: &impl Serialize,
-) -> anyhow::Result<()> {
+fn write_json(directory: &Path, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
     write(directory, name, &serde_json::to_string(value)?)
 }
 

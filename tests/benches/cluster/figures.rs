@@ -1,6 +1,5 @@
 //! What is measured, one module for each kind of question.
 
-pub mod backup_pause;
 pub mod backups;
 pub mod bind;
 pub mod console;
@@ -46,7 +45,6 @@ pub enum Figures {
     DeadNode,
     VolumeMove,
     Backups,
-    BackupPause,
     Start,
     Writes,
     Rules,
@@ -111,7 +109,6 @@ pub const ALL: &[(&str, Figures)] = &[
     ("runtimes", Figures::Runtimes),
     ("volume", Figures::Volume),
     ("backups", Figures::Backups),
-    ("backup-pause", Figures::BackupPause),
     ("dead-node", Figures::DeadNode),
 ];
 

@@ -1,6 +1,5 @@
 //! Forms that released programs call.
 
-mod access;
 pub(crate) mod findings;
 pub(crate) mod verbs;
 

@@ -23,8 +23,6 @@ mod failover;
 pub mod history;
 pub mod http_proxy;
 pub mod images;
-#[doc(hidden)]
-pub mod internal;
 pub mod limits;
 mod moves;
 mod past;

@@ -1,9 +1,7 @@
 //! The web console: a client of the API that serves pages. It has no accounts and no store, and
 //! makes every request with the rights of the user who looks.
 //!
-//! One thread accepts connections. On a server, each team's tabs then run on a thread of that team.
-//!
-//! A page is a synchronous function of what the user's cache holds.
+//! All of it runs on one thread. A page is a synchronous function of what the user's cache holds.
 //! What the cache lacks is fetched in the background, and the page is then made again. So no page
 //! waits for a large list.
 //!
@@ -80,7 +78,6 @@ mod forward;
 mod index;
 mod limits;
 mod logs;
-mod metered;
 mod oidc;
 mod pages;
 mod problem;
@@ -90,7 +87,6 @@ mod server;
 mod shell;
 mod sign_in;
 mod tab;
-mod team;
 mod user;
 mod view;
 mod widgets;
@@ -99,10 +95,9 @@ mod widgets;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::command::run;
-    pub use crate::server::serve_team;
 }
 
 pub use command::command;
-pub use compat::{run, serve_team};
+pub use compat::run;
 pub use oidc::Provider;
-pub use server::{USER_AGENT, serve_own};
+pub use server::{USER_AGENT, serve_own, serve_team};

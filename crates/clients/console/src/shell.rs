@@ -9,19 +9,16 @@ use pontoon_client::{
 };
 use serde_json::json;
 use std::{rc::Rc, time::Duration};
-use tokio::sync::{OwnedSemaphorePermit, mpsc::Receiver};
+use tokio::sync::mpsc::Receiver;
 
 const START: &str = "export TERM=xterm-256color; command -v bash >/dev/null && exec bash; exec sh";
-
-/// With its bytes in the team's budget.
-pub type QueuedInput = (Input, OwnedSemaphorePermit);
 
 pub enum Input {
     Text(String),
     Size(u16, u16),
 }
 
-pub async fn show(tab: Rc<Tab>, visit: Rc<Visit>, pod: Address, typed: Receiver<QueuedInput>) {
+pub async fn show(tab: Rc<Tab>, visit: Rc<Visit>, pod: Address, typed: Receiver<Input>) {
     let text = match Box::pin(relay(&tab, &visit, pod, typed)).await {
         Ok(code) => format!("The shell ended with code {code}."),
         Err(problem) => problem.text,
@@ -34,7 +31,7 @@ async fn relay(
     tab: &Tab,
     visit: &Visit,
     pod: Address,
-    mut typed: Receiver<QueuedInput>,
+    mut typed: Receiver<Input>,
 ) -> Result<i32, Problem> {
     let (_, object) = tab.user().read(&pod).await?;
     let container = match visit.route.query.get("container") {
@@ -54,7 +51,7 @@ async fn relay(
     let client = tab.user().cluster.client().clone();
     let Exec { input, mut output } = Box::pin(client.exec(start)).await?;
     let write = async {
-        while let Some((next, _bytes)) = typed.recv().await {
+        while let Some(next) = typed.recv().await {
             // If the shell has ended, its output says how.
             let _ = match next {
                 Input::Text(text) => input.write(text.into()).await,

@@ -2,19 +2,18 @@
 //! any server can take over a tab.
 
 use crate::{
-    Provider, limits, pages,
+    Provider,
+    index::Budget,
+    limits, pages,
     problem::Problem,
-    team::Team,
     user::{self, User},
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use pontoon_cli::embed::Cluster;
 use pontoon_client::{Client, Transport, transport};
-use pontoon_identity::internal::FlowControl;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde_json::{Value, json};
 use std::rc::{Rc, Weak};
-use std::sync::Arc;
 use std::{cell::RefCell, collections::HashMap, io::Write as _, net::SocketAddr, time::Instant};
 
 pub enum Door {
@@ -27,7 +26,6 @@ pub enum Door {
         origin: Option<String>,
         api: transport::Config,
         provider: Option<Box<Provider>>,
-        flow: Option<Arc<dyn FlowControl>>,
     },
 }
 
@@ -35,7 +33,7 @@ pub struct Gate {
     pub door: Door,
     /// By the digest of their token. Tabs keep them alive.
     users: RefCell<HashMap<String, Weak<User>>>,
-    team: Rc<Team>,
+    budget: Budget,
 }
 
 /// Digests with the times at which they end. Comparing digests tells nothing about the secrets.
@@ -118,11 +116,11 @@ impl Keys {
 }
 
 impl Gate {
-    pub fn new(door: Door, team: Team) -> Self {
+    pub fn new(door: Door) -> Self {
         Self {
             door,
             users: RefCell::default(),
-            team: Rc::new(team),
+            budget: Budget::default(),
         }
     }
 
@@ -142,12 +140,12 @@ impl Gate {
                 Cluster::new(Client::new(&transport.map_err(|error| error.to_string())?))
             }
         };
-        let identity = Box::pin(user::identity(cluster.client())).await?;
+        let name = Box::pin(user::name(cluster.client())).await?;
         if let Some(user) = known() {
             return Ok(user);
         }
         let is_local = matches!(self.door, Door::Own { .. });
-        let user = Rc::new(User::new(cluster, identity, is_local, self.team.clone()));
+        let user = Rc::new(User::new(cluster, name, is_local, self.budget.clone()));
         let mut users = self.users.borrow_mut();
         users.retain(|_, user| user.strong_count() > 0);
         users.insert(id, Rc::downgrade(&user));

@@ -31,8 +31,6 @@ pub mod enrolment;
 pub mod epoch;
 mod files;
 pub mod id_token;
-#[doc(hidden)]
-pub mod internal;
 pub mod key_source;
 pub mod keyring;
 pub mod kubeconfig;

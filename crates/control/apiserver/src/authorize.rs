@@ -4,7 +4,6 @@
 mod checks;
 mod compat;
 
-pub(crate) use checks::selecting;
 pub use compat::{Attributes, path_refusal, refusal};
 
 use crate::error::VerbError;

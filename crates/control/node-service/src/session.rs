@@ -113,7 +113,6 @@ impl NodeService {
                     .topics
                     .iter()
                     .any(|it| it == pontoon_api::reservations::TOPIC),
-                rehearsals: declared.rehearsals,
                 encryption,
             },
             settles: hello.settles,

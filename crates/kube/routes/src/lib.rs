@@ -15,7 +15,6 @@ mod compat;
 mod compile;
 mod entry;
 mod gateway;
-mod guards;
 pub mod hop_by_hop;
 mod ingress;
 mod limits;

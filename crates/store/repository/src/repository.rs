@@ -3,7 +3,7 @@
 use crate::backend::{hash, hex};
 use crate::limits::{PACK_BYTES, SCRYPT_BYTES};
 use crate::session::Session;
-use crate::{Error, FileKind, Progress, Store, StoreError};
+use crate::{Error, FileKind, Progress, Store};
 use jiff::Timestamp;
 use rustic_core::repofile::{BlobType, KeyFile, MasterKey, SnapshotFile};
 use rustic_core::{ConfigOptions, Credentials, Id, KeyOptions};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// A store and its master key. It is cheap to keep: every call reads what it needs.
 #[derive(Clone)]
 pub struct Repository {
-    pub(crate) store: Arc<dyn Store>,
+    store: Arc<dyn Store>,
     key: MasterKey,
 }
 
@@ -27,7 +27,7 @@ pub struct Snapshot {
     pub time: Timestamp,
     /// Sorted.
     pub tags: Vec<String>,
-    /// The size of its files, without the holes of sparse ones. Version 0.2.0 counted those too.
+    /// The size of its files.
     pub bytes: u64,
     /// The number of its entries that are not directories.
     pub files: u64,
@@ -167,20 +167,15 @@ impl Repository {
         Ok(Snapshot::of(&file))
     }
 
-    /// Removes those of the snapshots that exist. Their data stays until a prune. One that is
-    /// locked is an error, but does not keep the others.
+    /// Removes those of the snapshots that exist. Their data stays until a prune.
     ///
     /// # Errors
     /// See [`Error`].
     pub fn remove_snapshots(&self, ids: &[String]) -> Result<(), Error> {
-        let mut outcome = Ok(());
         for id in ids {
-            match self.store.remove(FileKind::Snapshot, id) {
-                Err(locked @ StoreError::Locked(_)) => outcome = Err(Error::Store(locked)),
-                removed => removed?,
-            }
+            self.store.remove(FileKind::Snapshot, id)?;
         }
-        outcome
+        Ok(())
     }
 
     /// The packs that hold only directories. A backup reads no other pack.
@@ -231,13 +226,6 @@ impl Repository {
         let open = session.call(|| closed.init(credentials, &KeyOptions::default(), &config))?;
         Self::with_key(store, open.key())
     }
-}
-
-/// The same repository, through another store of the same files.
-#[must_use]
-pub fn with_store(repository: &Repository, store: Arc<dyn Store>) -> Repository {
-    let key = repository.key.clone();
-    Repository { store, key }
 }
 
 /// The master key in a key file.

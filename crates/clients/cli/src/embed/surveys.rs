@@ -6,7 +6,6 @@ use crate::{diagnosis, limits, session::Session};
 use futures::{StreamExt as _, stream::LocalBoxStream};
 use pontoon_client::{ClientError, Selection, messages::Target};
 use pontoon_diagnosis::internal::Survey;
-use pontoon_identity::internal::ProcessorShare;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, VecDeque},
@@ -43,7 +42,6 @@ enum Look {
 struct Surveyor {
     cluster: Cluster,
     scope: String,
-    share: ProcessorShare,
     changed: Arc<Notify>,
     looks: mpsc::Sender<Look>,
 }
@@ -58,13 +56,11 @@ struct Latest {
 pub(super) fn start(
     cluster: &Cluster,
     scope: &str,
-    share: ProcessorShare,
 ) -> LocalBoxStream<'static, Result<Survey, Error>> {
     let (looks, received) = mpsc::channel(1);
     let surveyor = Surveyor {
         cluster: cluster.clone(),
         scope: scope.to_owned(),
-        share,
         changed: Arc::default(),
         looks,
     };
@@ -83,7 +79,7 @@ impl Surveyor {
                 tokio::select! {
                     biased;
                     () = self.looks.closed() => {}
-                    () = self.share.run(Box::pin(work(&self))) => {}
+                    () = Box::pin(work(&self)) => {}
                 }
             });
         });

@@ -2,12 +2,12 @@
 
 use super::{Draft, Renderer, push};
 use crate::node::{Node, Result};
-use crate::{budget::Budget, long_form, units};
+use crate::{long_form, units};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-impl<'a> Renderer<'a> {
-    pub(super) fn container(&mut self, draft: &mut Draft<'a>) -> Result<()> {
+impl Renderer<'_> {
+    pub(super) fn container(&mut self, draft: &mut Draft<'_>) -> Result<()> {
         let (service, container) = (draft.service, &mut draft.container);
         let (mut command, mut args) = (service.words("entrypoint")?, service.words("command")?);
         if let Some(entrypoint) = service
@@ -34,9 +34,8 @@ impl<'a> Renderer<'a> {
         }
         if let Some(probe) = probe(service)? {
             container["readinessProbe"] = probe;
-            self.probed.insert(draft.key);
         }
-        hooks(service, container, &self.budget)?;
+        hooks(service, container)?;
         resources(service, container)?;
         draft.pod["terminationGracePeriodSeconds"] = json!(
             service
@@ -110,7 +109,7 @@ fn literal(text: &str) -> String {
 
 /// Docker restarts no unhealthy container, so a health check decides only readiness. A pod that
 /// starts is probed often and may fail for any time, which covers `start_period`.
-fn probe(service: &Node) -> Result<Option<Value>> {
+pub(super) fn probe(service: &Node) -> Result<Option<Value>> {
     let Some(check) = service.get("healthcheck") else {
         return Ok(None);
     };
@@ -142,13 +141,13 @@ fn probe(service: &Node) -> Result<Option<Value>> {
     })))
 }
 
-fn hooks(service: &Node, container: &mut Value, budget: &Budget) -> Result<()> {
+fn hooks(service: &Node, container: &mut Value) -> Result<()> {
     for (key, field) in [("post_start", "postStart"), ("pre_stop", "preStop")] {
         match service.items(key) {
             [] => {}
             [hook] => {
                 let mut command = hook.need("command")?.clone();
-                long_form::words(&mut command, budget)?;
+                long_form::words(&mut command)?;
                 container["lifecycle"][field] = json!({"exec": {"command": command.json()}});
             }
             [_, second, ..] => {

@@ -3,7 +3,6 @@
 
 use crate::Error;
 use crate::context::{Context, blocking};
-use crate::error::unless_locked;
 use crate::limits::PROBE;
 use bytes::Bytes;
 use pontoon_repository::{FileKind, StoreError, Target};
@@ -53,12 +52,12 @@ pub(crate) async fn probe(context: &Context, target: &Target) -> Result<Vec<Stri
     let (own, file) = (target.clone(), asked.clone());
     let written = blocking(move |_| {
         own.prepare()?;
-        let warnings = pontoon_repository::internal::probe(&own)?;
-        let store = own.store(&file.repository)?;
-        store.write(FileKind::Key, &file.file, Bytes::from(nonce))?;
-        Ok(warnings.iter().map(ToString::to_string).collect::<Vec<_>>())
+        own.probe()?;
+        Ok(own
+            .store(&file.repository)?
+            .write(FileKind::Key, &file.file, Bytes::from(nonce))?)
     });
-    let mut warnings = written
+    written
         .await
         .map_err(|error| refusal("the server", target, &error.to_string()))?;
     let calls = context
@@ -79,7 +78,8 @@ pub(crate) async fn probe(context: &Context, target: &Target) -> Result<Vec<Stri
         });
     let answers = futures::future::join_all(calls).await;
     let own = target.clone();
-    unless_locked(blocking(move |_| Ok(own.remove_repository(&asked.repository)?)).await)?;
+    blocking(move |_| Ok(own.remove_repository(&asked.repository)?)).await?;
+    let mut warnings = Vec::new();
     for (member, status) in answers
         .into_iter()
         .filter_map(|(member, it)| Some((member, it.err()?)))

@@ -16,7 +16,6 @@ mod services;
 mod sets;
 mod successors;
 mod suspicion;
-mod trial_restore;
 mod volumes;
 mod workloads;
 mod world;

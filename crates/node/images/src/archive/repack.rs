@@ -21,7 +21,7 @@ use crate::stored;
 type Archive = BoxStream<'static, io::Result<Bytes>>;
 
 /// The unit of tar.
-pub(super) const BLOCK: u64 = 512;
+const BLOCK: u64 = 512;
 
 /// Returns the names of the images, and the archive with what this node needs of them.
 pub async fn repack(
@@ -30,18 +30,9 @@ pub async fn repack(
     node: &Platform,
 ) -> Result<(Vec<Reference>, Archive), ArchiveError> {
     let mut pieces = Pieces::receive(archive, scratch).await?;
-    let images = named(&mut pieces).await?;
-    pack(pieces, images, node).await
-}
-
-pub(super) async fn pack(
-    pieces: Pieces,
-    images: Vec<Found>,
-    node: &Platform,
-) -> Result<(Vec<Reference>, Archive), ArchiveError> {
     let (mut names, mut entries) = (Vec::new(), Vec::new());
     let mut blobs: BTreeMap<String, Piece> = BTreeMap::new();
-    for image in images {
+    for image in named(&mut pieces).await? {
         let parts = parts(&pieces, &image, node).await?;
         for digest in &parts {
             let missing = || {
@@ -75,7 +66,7 @@ pub(super) async fn pack(
 }
 
 /// The configuration of an image for this node, and then its layers.
-pub(super) async fn parts(
+async fn parts(
     pieces: &Pieces,
     image: &Found,
     node: &Platform,
@@ -83,7 +74,7 @@ pub(super) async fn parts(
     let wrong = |source| blame(image, source);
     let mut digest = image.root.digest.clone();
     for _ in 0..=INDEX_DEPTH {
-        let bytes = document(pieces, &digest).await?;
+        let bytes = pieces.document(&path(&digest)).await?;
         match Document::parse(&bytes).map_err(|bad| wrong(bad.into()))? {
             Document::Index(entries) => {
                 digest = stored::chosen(node, &entries)
@@ -92,7 +83,7 @@ pub(super) async fn parts(
                     .clone();
             }
             Document::Manifest { config, layers } => {
-                let bytes = document(pieces, &config.digest).await?;
+                let bytes = pieces.document(&path(&config.digest)).await?;
                 stored::fitting(node, &bytes).map_err(wrong)?;
                 let layers = layers.into_iter().map(|layer| layer.digest);
                 return Ok([config.digest].into_iter().chain(layers).collect());
@@ -102,16 +93,7 @@ pub(super) async fn parts(
     content("the indexes of the archive are nested too deeply")
 }
 
-/// The older form has no digests, so an engine cannot check these.
-async fn document(pieces: &Pieces, digest: &Digest) -> Result<Bytes, ArchiveError> {
-    let bytes = pieces.document(&path(digest)).await?;
-    if Digest::of(&bytes) != *digest {
-        return content(format!("blob {digest} of the archive is damaged"));
-    }
-    Ok(bytes)
-}
-
-pub(super) fn member(name: &str, size: u64, contents: Archive) -> Archive {
+fn member(name: &str, size: u64, contents: Archive) -> Archive {
     let mut header = tar::Header::new_gnu();
     header.set_size(size);
     header.set_mode(0o644);
@@ -123,10 +105,10 @@ pub(super) fn member(name: &str, size: u64, contents: Archive) -> Archive {
     once(header).chain(contents).chain(padding).boxed()
 }
 
-pub(super) fn zeros(count: u64) -> Archive {
+fn zeros(count: u64) -> Archive {
     once(Ok(vec![0; count as usize].into()))
 }
 
-pub(super) fn once(bytes: io::Result<Bytes>) -> Archive {
+fn once(bytes: io::Result<Bytes>) -> Archive {
     stream::once(future::ready(bytes)).boxed()
 }

@@ -25,8 +25,6 @@ use crate::puller::{PullError, Pulled, Sources};
 use crate::reference::{Reference, Version};
 use crate::stored::{self, ImageError};
 
-mod loaded;
-
 #[derive(Debug)]
 pub struct Store<L> {
     library: Arc<L>,

@@ -97,7 +97,7 @@ async fn repair(volumes: LocalVolumes, pods: Arc<dyn Workloads>, name: String) -
     let copy = name.clone();
     let mounted = volumes.run(move |volumes| {
         let mounted = volumes.mount(&copy);
-        volumes.unmount_unused();
+        volumes.release_unused();
         mounted
     });
     let mounted = mounted.await;

@@ -7,9 +7,9 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
 use std::process::Command;
 
-pub(super) const PASSPHRASE: &str = "correct horse";
+const PASSPHRASE: &str = "correct horse";
 
-pub(super) fn restic(rig: &Rig, arguments: &[&str]) {
+fn restic(rig: &Rig, arguments: &[&str]) {
     let output = Command::new("restic")
         .args(["--no-cache", "--repo"])
         .arg(rig.target.restic_location("volumes/shop/db"))

@@ -1,7 +1,5 @@
 //! The inverse of changes.
 
-mod tenants;
-
 use super::*;
 use crate::suite::stage::deployment;
 use wire::undo_request::Conflicts;

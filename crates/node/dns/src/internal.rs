@@ -1,3 +1,0 @@
-//! What the other crates of Pontoon need. It promises nothing.
-
-pub use crate::handler::confined::ConfinedPod;
