@@ -315,24 +315,12 @@ impl Members {
         live.trim() != "1"
     }
 
-    /// A member that was cut off refuses reads until it has connected to a quorum again.
-    async fn revision_at(&self, id: u64) -> Revision {
-        let begun = std::time::Instant::now();
-        loop {
-            match self.at(id).read().await {
-                Ok(view) => return view.revision(),
-                Err(error) => assert!(begun.elapsed() < LIMIT, "member {id}: {error}"),
-            }
-            tokio::task::yield_now().await;
-        }
-    }
-
     /// Waits until all hold the same, and checks that they do.
     pub async fn agree(&self) {
         let ids = self.alive();
         let mut newest = Revision(0);
         for id in &ids {
-            newest = newest.max(self.revision_at(*id).await);
+            newest = newest.max(self.at(*id).read().await.unwrap().revision());
         }
         for id in &ids {
             self.reached(*id, newest).await;

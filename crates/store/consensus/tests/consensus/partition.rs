@@ -13,6 +13,18 @@ fn part(members: &Members, one: u64, other: u64) {
     members.cuts.cut(other, &members.address(one));
 }
 
+/// Ends all cuts. A member that was cut off refuses reads until it reaches a quorum again.
+async fn heal(members: &Members) {
+    members.cuts.heal();
+    let begun = Instant::now();
+    for id in members.alive() {
+        while let Err(error) = members.at(id).read().await {
+            assert!(begun.elapsed() < SOON, "member {id}: {error}");
+            tokio::task::yield_now().await;
+        }
+    }
+}
+
 /// Writes at `at` until it is acknowledged; gives how long that took.
 async fn acknowledged(members: &Members, at: u64, name: &str) -> Duration {
     let begun = Instant::now();
@@ -43,7 +55,7 @@ async fn a_leader_that_reaches_one_member_only_does_not_keep_the_others_from_ele
     let took = acknowledged(&members, others[1], "elected").await;
     let now = members.at(others[1]).leadership().leader;
     assert_ne!(now, Some(leader), "after {took:?}");
-    members.cuts.heal();
+    heal(&members).await;
     members.agree().await;
     members.stop().await;
 }
@@ -74,7 +86,7 @@ async fn a_follower_that_nobody_reaches_holds_up_nobody() {
         "{:?}",
         begun.elapsed()
     );
-    members.cuts.heal();
+    heal(&members).await;
     members.agree().await;
     members.stop().await;
 }
@@ -89,7 +101,7 @@ async fn of_three_in_a_row_the_middle_one_serves_both_ends() {
         acknowledged(&members, at, &format!("at-{at}")).await;
         members.at(at).read().await.unwrap();
     }
-    members.cuts.heal();
+    heal(&members).await;
     members.agree().await;
     members.stop().await;
 }
