@@ -93,7 +93,7 @@ test-unit: needs-unit $(NEXTEST) ## Runs the tests of all crates that need no cl
 	$(RUN_TESTS) --test-threads $(SLOTS) --lib $(TESTS)
 
 # Add new Python files here. Tests need no types.
-LINTED_PYTHON := tests/compat
+LINTED_PYTHON := tests/compat tests/testdata/backups
 TYPED_PYTHON := tests/compat/signatures.py
 
 .PHONY: lint
@@ -135,7 +135,7 @@ fix: needs-build ## Formats the code, and applies the suggestions of clippy
 MEASURED := -p pontoon -p pontoon-campaign -p pontoon-dns -p pontoon-scheduler -p pontoon-state -p pontoon-tests
 
 .PHONY: bench
-bench: needs-bench $(if $(findstring --guest,$(BENCH)),guest) ## Measures speed and memory (docs/reference/benchmarks.md). BENCH="writes --quick" measures a part
+bench: needs-bench clients $(if $(findstring --guest,$(BENCH)),guest) ## Measures speed and memory (docs/reference/benchmarks.md). BENCH="writes --quick" measures a part
 	$(CARGO) build --release $(MEASURED) --bin pontoon --bin chaos-nodes --bench throughput --bench apply --bench queries --bench cluster
 	$(CARGO) bench $(MEASURED) --bench throughput --bench apply --bench queries
 	$(CARGO) bench $(MEASURED) --bench cluster -- $(BENCH)
@@ -189,6 +189,11 @@ chaos-nodes: needs-build needs-chaos ## Breaks the machines of three real nodes 
 	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS)
 	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS) disks
 
+.PHONY: chaos-backups
+chaos-backups: needs-build needs-cluster needs-databases ## Backs busy databases up under faults and checks each restore, as root. SEED=1 BACKUPS=100 change the run; FREEZE=no must find corruption
+	PONTOON_SEED=$(SEED) PONTOON_FREEZE=$(FREEZE) PONTOON_BACKUPS=$(or $(BACKUPS),$(if $(filter no,$(FREEZE)),10,100)) \
+	  $(CARGO) test --workspace --profile $(PROFILE) --test stories --test command_line backup_campaign:: -- --nocapture
+
 .PHONY: power-cuts
 power-cuts: needs-build needs-chaos ## Cuts the power of three real servers as often as possible for ten minutes, as root
 	$(CARGO) build --release $(CHAOTIC)
@@ -199,7 +204,7 @@ FROM ?= 61ecc64
 OLD = $(abspath $(TARGET))/old
 
 .PHONY: upgrades
-upgrades: needs-build needs-cluster clients ## Upgrades a cluster under load from the commit FROM=61ecc64 and back, ROUNDS=20 times, as root
+upgrades: needs-build needs-cluster clients ## Upgrades a cluster under load from the commit FROM=61ecc64 and back, ROUNDS=20 times, and restores its backups, as root
 	commit=$$(git rev-parse --verify "$(FROM)^{commit}") && $(MAKE) $(OLD)/pontoon-$$commit && \
 	  PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$(OLD)/pontoon-$$commit PONTOON_ROUNDS=$(or $(ROUNDS),20) \
 	  $(CARGO) test --workspace --test stories --test command_line upgrades:: -- --nocapture

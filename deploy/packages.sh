@@ -44,6 +44,7 @@ groups() {
       cluster) # what tests and benchmarks of clusters call
         groups demo chaos
         need iptables openssl nghttp2-client:h2load btrfs-progs:btrfs wireguard-tools:wg restic procps:ps ;;
+      databases) need 'postgresql:/usr/lib/postgresql/*/bin/initdb' python3 ;; # Python has SQLite
       registry) need docker-registry apache2-utils:htpasswd skopeo umoci ;;
       engines) # Debian's packages would replace those that came from Docker's repository.
         { has containerd && has runc; } || need containerd runc
@@ -52,10 +53,10 @@ groups() {
         groups build cluster registry
         need pebble bind9:named ;; # an ACME authority and a name server
       test)
-        groups unit python engines
+        groups unit python engines databases
         need prometheus chromium chromium-driver:chromedriver ;;
       bench)
-        groups build cluster registry engines
+        groups build cluster registry engines databases
         need etcd-server:etcd nginx-light:nginx haproxy ;; # measured beside Pontoon
       release) need binutils:readelf python3 ;;
       package)

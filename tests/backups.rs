@@ -1,6 +1,7 @@
 //! Objects and volumes go to a target, and come back: a claim, a namespace, a whole cluster.
 
-mod site;
+mod images;
+pub(crate) mod site;
 
 use pontoon_tests::{binary, eventually};
 use site::Site;
@@ -208,7 +209,13 @@ fn a_backup_outlives_its_leader_and_tells_of_a_target_that_is_full_or_gone() {
     site.servers.kill(leader);
     site.agents[0].run_on(&site.machines[0], &[]);
     site.until("backup list", "1 copied");
-    assert_eq!(site.run("backup list").lines().count(), 2);
+    let listed = site.run("backup list");
+    let rounds = listed
+        .lines()
+        .skip(1)
+        .filter(|it| !it.contains("completes"));
+    assert_eq!(rounds.count(), 1, "{listed}");
+    has(&site.run("backup cancel"), "No backup is running.");
 
     site.run("exec db-0 -n shop -- dd if=/dev/urandom of=/data/large bs=1M count=8");
     let full = site.ask("backup now --wait");
@@ -218,20 +225,21 @@ fn a_backup_outlives_its_leader_and_tells_of_a_target_that_is_full_or_gone() {
 
     // An empty directory is what a share that is gone leaves.
     mount();
-    has(&site.ask("backup now --wait").failed(), &target);
+    site.run("backup now");
+    site.until("why", "waits for its target");
+    has(&site.run("why"), "mounted on this machine");
     has(
         &site.ask("cluster check").stdout,
-        "PROBLEM  target    The backup failed",
+        "PROBLEM  target    The backup waits",
     );
     eventually("the metrics tell", || {
         let metrics = site
             .servers
             .kubectl(site.via(), ["get", "--raw", "/metrics"])
             .stdout;
-        metrics
-            .contains("\npontoon_backup_problems 1\n")
-            .then_some(())
-            .ok_or(metrics)
+        let count = metrics.split_once("\npontoon_backup_problems ");
+        let has_problems = count.is_some_and(|(_, it)| !it.starts_with('0'));
+        has_problems.then_some(()).ok_or(metrics)
     });
     assert_eq!(fs::read_dir(&target).unwrap().count(), 0);
     nix::mount::umount(&*target).unwrap();

@@ -1,6 +1,7 @@
 //! The compose files of the examples run as they are.
 
 use pontoon_tests::{Cluster, Engines, Output, binary, eventually, root, shop_images};
+use serde_json::{Value, json};
 use std::{fs, path::Path};
 
 fn apply(cluster: &Cluster, variable: &str, file: &Path) -> Output {
@@ -71,6 +72,38 @@ fn three_applications_run_from_their_compose_files() {
     answers("pods of a Job, which have ended", || {
         pontoon("why -n orders service/web")
     });
+    an_account_that_only_writes_restarts_nothing(&cluster);
+}
+
+fn an_account_that_only_writes_restarts_nothing(cluster: &Cluster) {
+    let kubectl = |words: &str| cluster.kubectl(words.split(' ')).ok();
+    kubectl("create serviceaccount ci");
+    kubectl("create clusterrole ci --verb=create,patch --resource=*.*");
+    kubectl("create clusterrolebinding ci --clusterrole=ci --serviceaccount=default:ci");
+    let mut config: Value = kubectl("config view --raw --minify -o json")
+        .parse()
+        .unwrap();
+    config["users"][0]["user"] = json!({"token": kubectl("create token ci").trim()});
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, config.to_string()).unwrap();
+    let variable = format!("KUBECONFIG={}", file.path().display());
+    let program = binary().display().to_string();
+    for (password, action) in [("a", "created"), ("a", "unchanged"), ("b", "configured")] {
+        let text = format!(
+            "name: ci\nservices: {{a: {{image: i, scale: 0, environment: [PASS={password}]}}}}"
+        );
+        let said = cluster
+            .call(
+                "env",
+                [variable.as_str(), &program, "apply", "-f", "-"],
+                &text,
+            )
+            .ok();
+        assert!(
+            said.contains(&format!("deployment.apps/a {action}")),
+            "{said}"
+        );
+    }
 }
 
 #[test]

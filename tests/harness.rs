@@ -13,6 +13,8 @@
 mod agents;
 #[path = "harness/cluster.rs"]
 mod cluster;
+#[path = "harness/databases.rs"]
+mod databases;
 #[path = "harness/engines.rs"]
 mod engines;
 #[path = "harness/lan.rs"]
@@ -34,6 +36,7 @@ mod servers;
 
 pub use agents::AgentProcess;
 pub use cluster::{Cluster, Output, User};
+pub use databases::{Commits, Database, Workload, reported_pause};
 pub use engines::Engines;
 pub use lan::Lan;
 pub use netns::{NetworkNamespace, NetworkTraces};

@@ -100,7 +100,7 @@ fn the_last_server_becomes_the_cluster_under_postgres_and_the_old_ones_stay_out(
     );
     std::fs::write(lan.servers.kubeconfig(3), new_kubeconfig).unwrap();
 
-    // The node comes on, and dials the server that it joined.
+    // They came back without a member, and their only node has left. It dials the server that it joined.
     lan.launch_agent(0, 3, &["--server", "https://192.168.78.1:6443"]);
     is_superseded(&mut lan.servers, 1);
     is_superseded(&mut lan.servers, 2);

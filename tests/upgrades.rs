@@ -1,6 +1,8 @@
 //! Servers and agents go to the next version and back, one after the other, under load.
 //! `PONTOON_OLD_BIN` is the version before, and `PONTOON_ROUNDS` says how often (`make upgrades`).
 
+mod old_backups;
+
 use crate::continuity::{Counting, Stop, whole};
 use crate::nodes::machine;
 use crate::refused_events::APPLICATION;

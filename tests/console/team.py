@@ -112,6 +112,21 @@ class Team(Story):
         self.assertEqual(get("configmap kept")["data"], {"a": "b"})
         self.assertIn("system:serviceaccount:default:editor", run("history"))
 
+    def test_a_text_is_refused_before_it_costs_much(self):
+        reader, writer = account("reader", "view"), account("writer", "edit")
+        ranges = "name: large\nservices:\n" + "".join(f"  s{n}: {{ports: [1-1000]}}\n" for n in range(400))
+        aliases = f"---\nkind: &a {'a' * 10000}\nb: [{'*a,' * 50}]\n" * 30
+        for token, text, refusal in [
+            (reader, ranges, "may not create or change"),
+            (reader, "a" * 2_000_000, "may not create or change"),
+            (writer, ranges, "more than 12 MiB"),
+            (writer, aliases * 2, "more than 12 MiB"),
+        ]:
+            tab = self.tab(token)
+            tab.open("/apply")
+            tab.send("ask", fields={"do": "apply", "text": text})
+            self.assertIn(refusal, tab.next("dialog")["html"])
+
     def test_openid_connect_leads_back_to_the_page_and_its_token_is_renewed(self):
         for role in ["view", "edit"]:
             kubectl(f"create clusterrolebinding may-{role} --clusterrole={role} --group=may-{role}")

@@ -6,6 +6,7 @@ mod bindings;
 mod committed_immutable;
 mod committed_on_quorum;
 mod complete_backups;
+mod consistent_copies;
 mod digest;
 mod election_safety;
 mod exactly_once;
@@ -98,6 +99,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(replicas::Replicas),
         Box::new(bindings::Bindings),
         Box::new(complete_backups::CompleteBackups),
+        Box::new(consistent_copies::ConsistentCopies),
         Box::new(retention::Retention::default()),
         Box::new(one_volume::OneVolume),
         Box::new(one_writer::OneWriter),

@@ -13,7 +13,7 @@ mod server;
 mod target;
 mod transfer;
 
-pub use facts::{Facts, entries, text};
+pub use facts::{Facts, entries, good_copy, text};
 pub use server::{Server, serve};
 
 use crate::chance::Chance;
@@ -43,6 +43,8 @@ pub enum Flaw {
     KeepsTooFew,
     /// Nodes never end a backup job.
     NeverReports,
+    /// Nodes report torn copies as crash-consistent.
+    HidesTornCopy,
 }
 
 /// What the operator wants kept: the last backups, and one for each of the last days.
@@ -59,6 +61,8 @@ pub struct Site {
     pub volumes: BTreeMap<String, nodes::Volume>,
     /// How many writes its pods have made, by PVC.
     pub written: BTreeMap<String, u64>,
+    /// When each crash-consistent snapshot was captured.
+    pub instants: BTreeMap<String, Duration>,
     /// How often each kind of work was done or interrupted.
     pub work: BTreeMap<String, u64>,
     /// Whether it or the facts may have changed since the invariants looked.
@@ -127,6 +131,7 @@ impl Storage {
             repositories: target::first_repositories(),
             volumes: nodes::first_volumes(),
             written: BTreeMap::new(),
+            instants: BTreeMap::new(),
             work: BTreeMap::new(),
             is_changed: false,
             term: 0,
@@ -191,7 +196,8 @@ impl Storage {
             ),
             (!facts.jobs.is_empty(), "a job"),
             (
-                facts.backups.len() > keep.last + keep.daily,
+                facts.rounds().len() > keep.last + keep.daily
+                    || facts.restorable().count() < facts.backups.len(),
                 "expired backups",
             ),
             (

@@ -62,6 +62,8 @@ fn new_leaders_take_over_each_kind_of_work_and_the_run_repeats() {
         "new leader during a first pass",
         "new leader during a last pass",
         "backup expired",
+        "group captured",
+        "copy torn",
         "repository pruned",
         "move done",
     ] {
@@ -73,6 +75,7 @@ fn new_leaders_take_over_each_kind_of_work_and_the_run_repeats() {
 fn each_flaw_of_target_and_nodes_breaks_its_invariant() {
     for (flaw, invariant) in [
         ("prunes-snapshot", "backups are complete"),
+        ("hides-torn-copy", "copies are consistent"),
         ("keeps-too-few", "retention"),
         ("skips-last-pass", "one complete volume"),
         ("ignores-seal", "one writer"),

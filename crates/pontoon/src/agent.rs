@@ -10,6 +10,7 @@ mod options;
 mod power;
 mod replaced;
 mod runtime_aliases;
+mod stray;
 
 use crate::config::Config;
 use crate::exposition::Exposition;
@@ -197,6 +198,9 @@ async fn nodes(
             _ => data_dir.join("nodes").join(node.as_str()),
         };
         let kept = applicant(&directory, node, options, world).kept()?;
+        if let Some(kept) = kept.as_ref().filter(|_| options.nodes == 1) {
+            stray::watch(kept, options, world, tasks);
+        }
         let token = match (&kept, &mut tokens) {
             (Some(_), _) => None,
             (None, None) => tokens.insert(options.tokens()?.into_iter()).next(),

@@ -9,12 +9,15 @@ mod webhook;
 
 pub(crate) use task::AlertTask;
 
-use crate::limits::ALERT_MESSAGES;
+use crate::limits::{ALERT_MESSAGES, ALERT_TIMEOUT};
 use pontoon_cli::embed::Cluster;
 use pontoon_cli::internal::{diagnose_again, rest_after, survey};
 use pontoon_client::{Client, Transport, transport};
 use pontoon_diagnosis::alerts::{self, NAME, NAMESPACE, Timers};
-use pontoon_diagnosis::{Health, internal::Finding};
+use pontoon_diagnosis::{
+    Health,
+    internal::{Finding, summarize_alerts},
+};
 use pontoon_identity::{Kubeconfig, tls};
 use pontoon_leader::internal::Fenced;
 use pontoon_state::{Key, Replica as _};
@@ -75,7 +78,8 @@ impl Alerts {
         }
         let cluster = self.connect()?;
         let began = Instant::now();
-        let survey = survey(&cluster, "").await?;
+        let mut survey = survey(&cluster, "").await?;
+        summarize_alerts(&mut survey, &record.open);
         let rest = rest_after(survey.objects, began.elapsed());
         let due = timers.changes(
             &survey,
@@ -83,17 +87,25 @@ impl Alerts {
             webhook.after.try_into()?,
             self.world.now(),
         );
-        let mut sent = 0;
+        let (mut tried, mut result, began) = (0, Ok(rest), Instant::now());
         for (key, fault) in &due {
-            if sent < ALERT_MESSAGES
-                && let Some(message) = message(&cluster, key, *fault).await?
-            {
-                webhook.send(message).await?;
-                record.told(key, fault.is_some()).await;
-                sent += 1;
+            // Confirming an end may wait for nodes, and need not lead to a message.
+            if tried == ALERT_MESSAGES || (fault.is_none() && began.elapsed() > ALERT_TIMEOUT) {
+                continue;
+            }
+            let sent = match message(&cluster, key, *fault).await {
+                Ok(None) => continue,
+                Ok(Some(message)) => webhook.send(message).await,
+                Err(error) => Err(error),
+            };
+            tried += 1;
+            // A message that always fails must not hold up those of other namespaces.
+            match sent {
+                Ok(()) => record.told(key, fault.is_some()).await,
+                Err(error) => result = Err(error),
             }
         }
-        Ok(rest)
+        result
     }
 }
 

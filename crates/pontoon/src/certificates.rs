@@ -2,6 +2,7 @@
 //! expire: connections go on, and those that begin later show the new one. A server signs them
 //! itself.
 
+mod dial;
 mod kubeconfig;
 mod local;
 
@@ -23,6 +24,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use dial::dial_as_administrator;
 pub(crate) use kubeconfig::AdministratorsFile;
 
 /// When each certificate expires, as seconds since 1970, by `certificate`: what alerts compare with

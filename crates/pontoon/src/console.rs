@@ -5,7 +5,7 @@ use crate::limits::CONSOLE_CERTIFICATE_PERIOD;
 use crate::wiring::{self, ControlPlane};
 use anyhow::Context as _;
 use pontoon_client::{Client, Transport};
-use pontoon_console::USER_AGENT;
+use pontoon_console::{USER_AGENT, internal::serve_team};
 use pontoon_identity::{Credentials, Kubeconfig, Presented};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -67,9 +67,10 @@ impl Port {
             config.console.url.clone(),
             config.access.console_provider()?,
         );
+        let flow = Some(control.flow_control());
         self.start(move |listener| {
             let address = listener.local_addr()?;
-            pontoon_console::serve_team(listener, certificate, url.as_deref(), api, provider)?;
+            serve_team(listener, certificate, url.as_deref(), api, provider, flow)?;
             Ok(url.unwrap_or_else(|| format!("https://{address}")))
         })
         .await

@@ -1,5 +1,7 @@
 //! A server whose cluster was superseded by a restore or a recovery stops for good (ADR 28).
 
+pub(crate) mod strays;
+
 use crate::server_record::{self, ServerRecord};
 use anyhow::bail;
 use pontoon_identity::{Epoch, Roots};
@@ -25,10 +27,15 @@ impl Fence {
         }
     }
 
-    /// Takes what `from` shows as an epoch. Only a newer one that the authority signed counts.
-    pub(crate) fn hear(&self, text: &str, from: &str) {
+    /// Reads an epoch. Only a newer one that the authority signed counts.
+    pub(crate) fn verify(&self, text: &str) -> Option<Epoch> {
         let epoch = Epoch::verified(text, &self.authorities.certificates());
-        let Some(epoch) = epoch.filter(|epoch| epoch.supersedes(&self.place.cluster)) else {
+        epoch.filter(|epoch| epoch.supersedes(&self.place.cluster))
+    }
+
+    /// Stops this server if the epoch counts. The word of a node must pass [`strays`] first.
+    pub(crate) fn hear(&self, text: &str, from: &str) {
+        let Some(epoch) = self.verify(text) else {
             return;
         };
         self.newer.send_if_modified(|newer| {

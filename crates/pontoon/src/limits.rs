@@ -173,6 +173,30 @@ pub(crate) const MEET_LONG_PATIENCE: Duration = Duration::from_secs(3);
 /// How often a server asks after a silent member. It is a handshake, for as long as that is down.
 pub(crate) const MEET_PERIOD: Duration = Duration::from_secs(2);
 
+/// How long a server remembers a stray node: several of its reports, and short enough that `why` is
+/// soon quiet after the fix.
+pub(crate) const STRAY_MEMORY: Duration = Duration::from_mins(1);
+
+/// How often an agent with the data of another cluster says so.
+pub(crate) const STRAY_REPORT_PERIOD: Duration = Duration::from_secs(15);
+
+/// Reports in a row that may reach no server: enough for a server's restart. With an outdated token,
+/// each is a failed handshake in a server's log.
+pub(crate) const STRAY_REPORT_TRIES_COUNT: u32 = 4;
+
+/// Stray nodes that a server remembers beside its own nodes, and that a message names.
+pub(crate) const STRAYS_COUNT: usize = 8;
+
+/// How long after its start a server waits for the other members before it takes one for lost.
+/// Machines come on at about the same time after a power cut.
+pub(crate) const RETURN_GRACE: Duration = Duration::from_secs(15);
+
+/// How long a restore asks a server of the original that answers without a quorum: several elections.
+pub(crate) const ORIGINAL_PATIENCE: Duration = Duration::from_secs(10);
+
+/// How often it dials one that does not answer. Each try delays a real recovery by up to two seconds.
+pub(crate) const ORIGINAL_DIALS_COUNT: u32 = 2;
+
 /// How long a server with a majority tells that its recovery was given up: the command that waits for
 /// it has heard by then.
 pub(crate) const GIVEN_UP_TOLD: Duration = Duration::from_mins(1);
@@ -190,6 +214,9 @@ pub(crate) const ALERT_PERIOD: std::ops::RangeInclusive<Duration> =
 
 /// Messages after one survey. Chats refuse longer bursts; the rest follows after the next.
 pub(crate) const ALERT_MESSAGES: usize = 5;
+
+/// Of the field `message`. Findings quote what tenants write, and webhooks refuse large bodies.
+pub(crate) const ALERT_MESSAGE_BYTES: usize = 8 << 10;
 
 /// Of the text for chats, some of which take only 2,000 characters.
 pub(crate) const ALERT_CHARS: usize = 1_500;

@@ -323,6 +323,14 @@ impl Names for ClusterNames {
         self.dns.set_client(ip, None);
     }
 
+    fn confine(&self, uid: &str, pod: Option<pontoon_dns::internal::ConfinedPod>) {
+        self.dns.confine(uid, pod);
+    }
+
+    fn confirmed(&self) -> futures::future::BoxFuture<'_, ()> {
+        Box::pin(self.dns.confirmed())
+    }
+
     fn node_resolv_conf(&self) -> Option<Arc<ResolvConf>> {
         let conf = self.machine.conf();
         Some(match self.inside {

@@ -4,22 +4,28 @@
 //! as any store is, in a directory that no server takes for its own, and gets its name when it is
 //! whole: after a crash there is a restored server or none.
 
+pub(crate) mod original;
 mod target;
 #[cfg(test)]
 mod tests;
+mod trial;
 
 use crate::limits::RESTORE_LEAD;
 use crate::server_record::{self, ServerRecord, Settings};
 use crate::{local_backups, lock, sealing, wiring};
 use anyhow::{Context as _, anyhow, bail};
-use clap::{Arg, ArgMatches, Command as Clap, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command as Clap, value_parser};
+use ipnet::Ipv4Net;
 use jiff::Timestamp;
+use original::Original;
 use pontoon_api::Revision;
 use pontoon_archive::{Header, Reader, Summary, seal};
 use pontoon_consensus::{Consensus, Tuning};
+use pontoon_diagnosis::internal::Check;
 use pontoon_identity::authority::Handed;
 use pontoon_identity::authority::generations::Generations;
 use pontoon_identity::{KeySource, Wrapping};
+use pontoon_objects::internal::trial::Trial;
 use pontoon_objects::volumes::keep_for_good;
 use pontoon_state::level::LEVEL;
 use pontoon_state::records::{Member, Wish};
@@ -49,11 +55,38 @@ pub(crate) struct Options {
     fetched: Option<Arc<Fetched>>,
     /// Of the server's own keyring.
     wrapping: Wrapping,
+    purpose: Purpose,
+}
+
+/// What the restored cluster is to the one that was backed up.
+#[derive(Debug, Clone)]
+enum Purpose {
+    /// A copy beside it, whose pods may reach these networks.
+    Trial(Vec<Ipv4Net>),
+    /// Its successor, even if it still runs.
+    Replace,
+    /// Its successor, unless it still runs at the first start.
+    ReplaceIfLost,
 }
 
 /// What can be typed.
 pub(crate) fn command() -> Clap {
-    TargetArgs::add_to(command_for_files())
+    let switch = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
+    let trial = switch("trial")
+        .help("Make a copy that can run beside the original: it has its own cluster CA and nodes, and does nothing outside itself");
+    let egress = Arg::new("trial-egress")
+        .long("trial-egress")
+        .value_name("CIDR")
+        .value_parser(value_parser!(Ipv4Net))
+        .value_delimiter(',')
+        .action(ArgAction::Append)
+        .requires("trial")
+        .conflicts_with("replace")
+        .help("IPv4 networks outside the trial that its pods may connect to");
+    let replace = switch("replace")
+        .conflicts_with("trial")
+        .help("Supersede the original even if its servers still run");
+    TargetArgs::add_to(command_for_files().args([trial, egress, replace]))
 }
 
 fn command_for_files() -> Clap {
@@ -69,7 +102,8 @@ fn command_for_files() -> Clap {
         .long_about(
             "Makes an empty data directory the first server of a cluster of one, with everything that a backup holds. Start it with \
              `pontoon server --data-dir DIR` and join further servers with tokens. Nodes that connect to it refuse the \
-             servers of the old cluster from then on, and those stop for good when they learn of it.",
+             servers of the old cluster from then on. If the old cluster still runs at that first start, the new one \
+             becomes a trial, as with --trial.",
         )
         .arg(path("from", "FILE", "The backup: a file of `pontoon cluster backup`, or one in backups/ of a server's data directory").required(true))
         .arg(path("data-dir", "DIR", "The data directory of the new server. It must be empty or not exist").required(true))
@@ -87,7 +121,16 @@ fn command_for_files() -> Clap {
 impl Options {
     pub(crate) fn read(given: &ArgMatches) -> Self {
         let path = |name: &str| given.get_one::<PathBuf>(name).cloned();
+        let egress = given
+            .get_many::<Ipv4Net>("trial-egress")
+            .into_iter()
+            .flatten();
         Self {
+            purpose: match (given.get_flag("trial"), given.get_flag("replace")) {
+                (true, _) => Purpose::Trial(egress.map(Ipv4Net::trunc).collect()),
+                (false, true) => Purpose::Replace,
+                (false, false) => Purpose::ReplaceIfLost,
+            },
             from: path("from").unwrap_or_default(),
             data_dir: path("data-dir").unwrap_or_default(),
             passphrase_file: path("passphrase-file"),
@@ -155,12 +198,51 @@ pub(crate) fn run(mut options: Options) -> anyhow::Result<()> {
         restored.begin,
         options.data_dir.display(),
     );
-    if let Some(fetched) = &options.fetched {
-        report = format!("{report}\n{}", fetched.advice());
+    for line in runtime.block_on(Box::pin(remarks(&options, restored.contents))) {
+        report.push('\n');
+        report.push_str(&line);
     }
     // The restore is done, also if nobody reads this.
     let _ = std::io::Write::write_all(&mut std::io::stdout(), (report + "\n").as_bytes());
     Ok(())
+}
+
+/// What is left to do, and what is not as the user may expect.
+async fn remarks(options: &Options, contents: Contents) -> Vec<String> {
+    let mut lines = Vec::new();
+    if let Some(trial) = contents.trial {
+        lines.push(Check::trial_restore(trial.original).to_string());
+        let volumes = match options.fetched {
+            Some(_) => "They get the volumes from the target; `pontoon restore` waits for that.",
+            None => "A file holds no volumes.",
+        };
+        lines.push(format!(
+            "Use the new server's admin.kubeconfig, and join spare machines as nodes. {volumes}"
+        ));
+    } else {
+        lines.extend(options.fetched.as_ref().map(|it| it.advice()));
+    }
+    lines.extend(contents.warnings.iter().map(|it| format!("Warning: {it}")));
+    // The first start asks again, and reports errors.
+    let directory = options.data_dir.join("server");
+    if let Ok(Some(original)) = Original::read(&directory)
+        && let Ok(Some(address)) = original.find(&directory, &World::real()).await
+    {
+        lines.push(format!(
+            "Warning: the original cluster still runs at https://{address}. To replace it, stop its servers before you start \
+             this one. Otherwise this cluster becomes a trial for good, as with --trial."
+        ));
+    }
+    lines
+}
+
+/// What the user must know of a restored store.
+#[derive(Debug)]
+struct Contents {
+    /// Also set when the backup was that of a trial.
+    trial: Option<Trial>,
+    /// About the copies of PVCs.
+    warnings: Vec<String>,
 }
 
 /// What a restore came to.
@@ -170,6 +252,7 @@ struct Restored {
     cluster: String,
     member: u64,
     begin: Revision,
+    contents: Contents,
 }
 
 async fn restore(options: &Options, world: &World) -> anyhow::Result<Restored> {
@@ -180,6 +263,7 @@ async fn restore(options: &Options, world: &World) -> anyhow::Result<Restored> {
     let summary = options.archive(passphrase)?.check().with_context(named)?;
     let mut plan = Plan::of(&summary.header, world.now()).with_context(named)?;
     plan.fetched.clone_from(&options.fetched);
+    plan.purpose.clone_from(&options.purpose);
     let data_dir = make_vacant(&options.data_dir)?;
     let _turn = lock::take(&data_dir, LOCK)?;
     // Looked at again: another restore may have been at it until now.
@@ -199,8 +283,8 @@ async fn restore(options: &Options, world: &World) -> anyhow::Result<Restored> {
         bail!("{} was replaced while it was read", named());
     }
     let made = match Box::pin(make(&staged, &plan, archive, &options.wrapping, world)).await {
-        Ok(place) => fs::rename(&staged, &directory)
-            .map(|()| place)
+        Ok(made) => fs::rename(&staged, &directory)
+            .map(|()| made)
             .with_context(|| format!("{} cannot be renamed", staged.display())),
         Err(error) => {
             // What stays is no server, and the next restore removes it.
@@ -209,7 +293,7 @@ async fn restore(options: &Options, world: &World) -> anyhow::Result<Restored> {
         }
     };
     let _ = fs::remove_file(data_dir.join(LOCK));
-    let place = made?;
+    let (place, contents) = made?;
     File::open(&data_dir)
         .and_then(|data_dir| data_dir.sync_all())
         .with_context(|| format!("{} cannot be synced", data_dir.display()))?;
@@ -218,6 +302,7 @@ async fn restore(options: &Options, world: &World) -> anyhow::Result<Restored> {
         cluster: place.cluster,
         member: place.member,
         begin: plan.begin,
+        contents,
     })
 }
 
@@ -229,7 +314,8 @@ pub(crate) async fn stage(
     world: &World,
 ) -> anyhow::Result<ServerRecord> {
     let plan = Plan::of(archive.header(), world.now())?;
-    Box::pin(make(staged, &plan, archive, wrapping, world)).await
+    let (place, _) = Box::pin(make(staged, &plan, archive, wrapping, world)).await?;
+    Ok(place)
 }
 
 /// Makes the server in a directory that is none yet. It is whole, and durable, when this returns.
@@ -239,12 +325,14 @@ async fn make(
     mut archive: Reader<impl Read>,
     wrapping: &Wrapping,
     world: &World,
-) -> anyhow::Result<ServerRecord> {
+) -> anyhow::Result<(ServerRecord, Contents)> {
     let place = ServerRecord::restored(staged, plan.member(), &plan.settings, plan.begin.0, world)?;
-    install_authorities(staged, archive.authorities())?;
-    fill(staged, &place, plan, &mut archive, wrapping, world).await?;
+    let consensus = Box::pin(open_store(&place, wrapping, world)).await?;
+    let filled = Box::pin(fill(staged, &consensus, plan, &mut archive, world)).await;
+    consensus.shutdown().await;
+    let contents = filled?;
     place.confirm()?;
-    Ok(place)
+    Ok((place, contents))
 }
 
 /// What a header says to do.
@@ -253,6 +341,7 @@ struct Plan {
     settings: Settings,
     begin: Revision,
     since: String,
+    purpose: Purpose,
     fetched: Option<Arc<Fetched>>,
 }
 
@@ -274,6 +363,7 @@ impl Plan {
             settings: header.settings.clone(),
             begin,
             since: now.to_string(),
+            purpose: Purpose::Replace,
             fetched: None,
         })
     }
@@ -343,21 +433,20 @@ fn install_authorities(
     .context("the certificate authorities cannot be installed")
 }
 
-/// Founds the store and puts everything into it.
-async fn fill(
-    directory: &Path,
+/// Opens or founds the store of a cluster of one, and waits until it takes writes.
+async fn open_store(
     place: &ServerRecord,
-    plan: &Plan,
-    archive: &mut Reader<impl Read>,
     wrapping: &Wrapping,
     world: &World,
-) -> anyhow::Result<()> {
-    let vault = sealing::open(directory, place, wrapping)?;
+) -> anyhow::Result<Arc<Consensus>> {
+    let vault = sealing::open(place.directory(), place, wrapping)?;
     let consensus = Consensus::open(pontoon_consensus::Config {
         node: place.member,
         cluster: place.cluster.clone(),
-        data_dir: directory.to_owned(),
-        founders: Some(BTreeMap::from([(place.member, String::new())])),
+        data_dir: place.directory().to_owned(),
+        founders: place
+            .founding
+            .then(|| BTreeMap::from([(place.member, String::new())])),
         tls: None,
         tuning: Tuning::standard(),
         world: world.clone(),
@@ -365,25 +454,51 @@ async fn fill(
     })
     .await
     .context("the store cannot be made")?;
-    let filled = Box::pin(put_all(&consensus, plan, archive)).await;
-    consensus.shutdown().await;
-    filled
-}
-
-async fn put_all(
-    consensus: &Arc<Consensus>,
-    plan: &Plan,
-    archive: &mut Reader<impl Read>,
-) -> anyhow::Result<()> {
     let leads = async {
         let mut known = consensus.leadership();
         while !known.ready {
             known = consensus.leadership_changed(known).await;
         }
     };
-    tokio::time::timeout(RESTORE_LEAD, leads)
-        .await
-        .context("the store does not come up")?;
+    if tokio::time::timeout(RESTORE_LEAD, leads).await.is_err() {
+        consensus.shutdown().await;
+        bail!("the store does not come up");
+    }
+    Ok(consensus)
+}
+
+/// Gives the server in `directory` its objects and its authorities.
+async fn fill(
+    directory: &Path,
+    consensus: &Arc<Consensus>,
+    plan: &Plan,
+    archive: &mut Reader<impl Read>,
+    world: &World,
+) -> anyhow::Result<Contents> {
+    let warnings = Box::pin(put_all(consensus, plan, archive)).await?;
+    let original = archive.header().cluster.clone();
+    match plan.purpose.clone() {
+        Purpose::Trial(egress) => {
+            trial::make(directory, consensus, &Trial { original, egress }, world).await?;
+        }
+        Purpose::Replace => install_authorities(directory, archive.authorities())?,
+        Purpose::ReplaceIfLost => {
+            install_authorities(directory, archive.authorities())?;
+            Original::of(&original, &*consensus.read().await?).write(directory)?;
+        }
+    }
+    let view = consensus.read().await?;
+    sound(&view)?;
+    let trial = Trial::of(&view);
+    Ok(Contents { trial, warnings })
+}
+
+/// Gives the warnings about the copies of PVCs.
+async fn put_all(
+    consensus: &Arc<Consensus>,
+    plan: &Plan,
+    archive: &mut Reader<impl Read>,
+) -> anyhow::Result<Vec<String>> {
     let begun = consensus.submit(Command::Begin(plan.begin)).await?;
     begun.committed()?;
     let mut restoring = Restoring::new(plan.origin);
@@ -398,13 +513,18 @@ async fn put_all(
     for transaction in kept {
         commit(consensus, transaction).await?;
     }
+    let mut warnings = Vec::new();
     if let Some(fetched) = &plan.fetched {
+        for transaction in fetched.recovery.corrections() {
+            commit(consensus, transaction).await?;
+        }
+        warnings = fetched.recovery.warnings(&*consensus.read().await?);
         let transactions = fetched.transactions(&*consensus.read().await?);
         for transaction in transactions {
             commit(consensus, transaction).await?;
         }
     }
-    sound(&*consensus.read().await?)
+    Ok(warnings)
 }
 
 async fn commit(consensus: &Arc<Consensus>, transaction: Transaction) -> anyhow::Result<()> {

@@ -267,13 +267,20 @@ impl ServerRecord {
     }
 }
 
-fn read_json<T: DeserializeOwned>(directory: &Path, name: &str) -> anyhow::Result<Option<T>> {
+pub(crate) fn read_json<T: DeserializeOwned>(
+    directory: &Path,
+    name: &str,
+) -> anyhow::Result<Option<T>> {
     let parsed = read(directory, name)?.map(|text| serde_json::from_str(&text));
     let damaged = || format!("{} is damaged", directory.join(name).display());
     parsed.transpose().with_context(damaged)
 }
 
-fn write_json(directory: &Path, name: &str, value: &impl Serialize) -> anyhow::Result<()> {
+pub(crate) fn write_json(
+    directory: &Path,
+    name: &str,
+    value: &impl Serialize,
+) -> anyhow::Result<()> {
     write(directory, name, &serde_json::to_string(value)?)
 }
 

@@ -20,6 +20,7 @@ use crate::certificates::{AdministratorsFile, Certificates};
 use crate::config::{Config, ipv4_network};
 use crate::joining::Addresses;
 use crate::limits::{HAND_OVER, REMEMBER_PERIOD, TELL_PERIOD, WAIT_PAUSE};
+use crate::restore::original;
 use crate::sealing;
 use crate::server_record::ServerRecord;
 use anyhow::{Context as _, anyhow};
@@ -36,6 +37,7 @@ use pontoon_controllers::service_ranges::ServiceRanges;
 use pontoon_identity::authority::generations::Generations;
 use pontoon_identity::{ServerNames, tls};
 use pontoon_leader::internal::Runner;
+use pontoon_objects::internal::trial::is_trial;
 use pontoon_reconcile::Reconciler;
 use pontoon_state::level::{self, LEVEL};
 use pontoon_state::records::{Member, Record as _, Replacement, Wish};
@@ -170,6 +172,9 @@ impl ControlPlane {
     ) -> anyhow::Result<Self> {
         let world = process.world.clone();
         let server_dir = data_dir.join("server");
+        let own = reached.addresses.as_ref();
+        let own = own.map_or_else(|| config.listen.to_string(), |it| it.api.clone());
+        Box::pin(original::settle(&place, &own, &config.wrapping, &world)).await?;
         let vault = sealing::open(&server_dir, &place, &config.wrapping)?;
         let authorities = Generations::open(&server_dir.join("pki"), &world)
             .context("the certificate authorities cannot be opened")?;
@@ -434,8 +439,8 @@ impl ControlPlane {
             self.stop.clone(),
         ));
         let server = match &self.shared {
-            Some(shared) => shared.url().await,
-            None => format!("https://{api}"),
+            Some(shared) if !is_trial(&self.consensus.view()) => shared.url().await,
+            _ => format!("https://{api}"),
         };
         let file = AdministratorsFile::new(
             self.kubeconfig(),
@@ -512,6 +517,10 @@ impl ControlPlane {
             user_agent: pontoon_console::USER_AGENT.to_owned(),
         };
         Ok((self.tls.handshake().config.cert_resolver.clone(), api))
+    }
+
+    pub(crate) fn flow_control(&self) -> Arc<dyn pontoon_identity::internal::FlowControl> {
+        self.api.flow_control()
     }
 
     /// What a node of this machine presents to the API.

@@ -123,9 +123,20 @@ impl Library for ContainerdLibrary {
     }
 
     async fn read(&self, blob: &Digest) -> Result<Bytes, LibraryError> {
+        // To containerd, a size of zero means the whole blob.
+        self.read_at(blob, 0, 0).await
+    }
+
+    async fn read_at(
+        &self,
+        blob: &Digest,
+        offset: u64,
+        length: u64,
+    ) -> Result<Bytes, LibraryError> {
         let request = content::ReadContentRequest {
             digest: blob.to_string(),
-            ..content::ReadContentRequest::default()
+            offset: offset.cast_signed(),
+            size: length.cast_signed(),
         };
         let failed = |error: CallError| node(blob, error);
         let mut client = self.daemon.content_client();

@@ -265,6 +265,15 @@ impl Daemon {
         Ok(answer.await?.into_body())
     }
 
+    /// Asks for the archive of an image. Docker copies all layers before it answers.
+    pub(crate) async fn download_image(&self, name: &str) -> Result<Incoming, CallError> {
+        let sent = self.send(Request::get(format!("/images/{name}/get")), String::new());
+        Ok(self
+            .call_within(LOAD_WAIT, Box::pin(sent))
+            .await?
+            .into_body())
+    }
+
     /// Asks for the streams of a program.
     pub(crate) async fn upgrade(&self, path: &str, body: String) -> Result<Connection, CallError> {
         let request = Request::post(path)

@@ -8,6 +8,7 @@ use bollard::query_parameters::{
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt};
+use http_body_util::BodyDataStream;
 use pontoon_images::logins::Login;
 use pontoon_images::reference::Version;
 use pontoon_images::{Engine, ImageConfig, Kept, Reference};
@@ -159,6 +160,19 @@ impl Engine for Daemon {
             }),
             Err(error) => Err(error.into()),
         }
+    }
+
+    async fn names(&self) -> Result<Vec<Reference>, RuntimeError> {
+        let images = list(self).await?;
+        Ok(images.iter().flat_map(|it| full(&it.names)).collect())
+    }
+
+    async fn save(
+        &self,
+        name: &Reference,
+    ) -> Result<BoxStream<'static, io::Result<Bytes>>, RuntimeError> {
+        let body = self.download_image(&name.to_string()).await?;
+        Ok(BodyDataStream::new(body).map_err(io::Error::other).boxed())
     }
 
     async fn forget_unused(&self, name: &Reference) -> Result<bool, RuntimeError> {

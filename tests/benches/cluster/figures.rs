@@ -1,5 +1,6 @@
 //! What is measured, one module for each kind of question.
 
+pub mod backup_pause;
 pub mod backups;
 pub mod bind;
 pub mod console;
@@ -45,6 +46,7 @@ pub enum Figures {
     DeadNode,
     VolumeMove,
     Backups,
+    BackupPause,
     Start,
     Writes,
     Rules,
@@ -109,6 +111,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("runtimes", Figures::Runtimes),
     ("volume", Figures::Volume),
     ("backups", Figures::Backups),
+    ("backup-pause", Figures::BackupPause),
     ("dead-node", Figures::DeadNode),
 ];
 

@@ -97,6 +97,7 @@ fn run(
         Figures::DeadNode => figures::dead_node::measure(effort, report),
         Figures::VolumeMove => figures::volume_move::measure(effort, report),
         Figures::Backups => figures::backups::measure(effort, report),
+        Figures::BackupPause => figures::backup_pause::measure(effort, report),
         Figures::Start => runtime.block_on(figures::start::measure(effort, report)),
         Figures::Writes => runtime.block_on(figures::writes::measure(effort, report)),
         Figures::Reads => runtime.block_on(figures::reads::measure(effort, report)),

@@ -2,7 +2,7 @@
 //! they account for every PVC, and each snapshot that they name is there.
 
 use super::{Invariant, Sight};
-use crate::storage::{entries, text};
+use crate::storage::{entries, good_copy, text};
 
 #[derive(Debug)]
 pub(super) struct CompleteBackups;
@@ -29,14 +29,16 @@ impl Invariant for CompleteBackups {
                 };
                 missed.retain(|claim| path.rsplit('/').next() != Some(claim));
                 copied += u64::from(own.is_some());
-                // Where the copy failed, a restore takes the one before.
-                let earlier = entries(series).filter(|it| it.0 < id.as_str());
-                if let Some(snapshot) = own.or(earlier.filter_map(|it| it.1).last())
-                    && site
+                // A restore takes the newest crash-consistent copy, or on request the newest.
+                let newest = entries(series).filter_map(|it| it.1).last();
+                let good = good_copy(series).map(|it| text(&it.1["snapshot"]));
+                for snapshot in [own, newest, good].into_iter().flatten() {
+                    if site
                         .snapshot(&format!("volumes/{path}"), snapshot)
                         .is_none()
-                {
-                    found.push(format!("backup {id} lacks snapshot {snapshot} of {path}"));
+                    {
+                        found.push(format!("backup {id} lacks snapshot {snapshot} of {path}"));
+                    }
                 }
             }
             if !missed.is_empty() || backup["copied"] != copied {

@@ -1,8 +1,8 @@
-//! A backup goes only when newer ones satisfy every rule of retention, and the newest copy of a PVC
-//! stays as long as the PVC.
+//! A backup goes only when newer ones satisfy every rule of retention, where follow-ups do not
+//! count. The newest crash-consistent copy of a PVC stays as long as the PVC.
 
 use super::{Invariant, Sight};
-use crate::storage::entries;
+use crate::storage::{good_copy, text};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
@@ -24,7 +24,10 @@ impl Invariant for Retention {
         };
         let (facts, site, mut found) = (&storage.facts, storage.site.lock(), Vec::new());
         let day = |it: &serde_json::Value| Some(it["time"].as_u64()? / 86_400);
-        let days = facts.restorable().map(|(id, it)| (id.clone(), day(it)));
+        let days = facts
+            .rounds()
+            .into_iter()
+            .map(|(id, it)| (id.to_owned(), day(it)));
         for (id, day) in std::mem::replace(&mut self.days, days.collect()) {
             let newer: Vec<_> = self.days.range(id.clone()..).map(|it| *it.1).collect();
             let (days, keep) = (BTreeSet::from_iter(&newer), storage.keep);
@@ -38,11 +41,11 @@ impl Invariant for Retention {
             }
         }
         for (path, series) in &facts.series {
-            if let Some((id, Some(snapshot))) = entries(series).filter(|it| it.1.is_some()).last()
+            if let Some((id, copy)) = good_copy(series)
                 && self.newest.get(path).is_none_or(|it| *it.0 <= *id)
             {
                 self.newest
-                    .insert(path.clone(), (id.into(), snapshot.into()));
+                    .insert(path.clone(), (id.into(), text(&copy["snapshot"]).into()));
             }
         }
         for (path, (_, snapshot)) in &self.newest {

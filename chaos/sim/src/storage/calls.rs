@@ -5,6 +5,7 @@ use crate::chance::Chance;
 use crate::member::Member;
 use crate::trace::Trace;
 use pontoon_state::Transaction;
+use pontoon_wire::internal::node::v1::BackupJobResult;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -17,13 +18,14 @@ pub enum Call {
     /// What it is for, and the write.
     Write(String, Transaction),
     Backup,
+    Cancel,
     Prune,
     /// A node, and the uids of the pods that may be evicted.
     Drain(&'static str, Vec<String>),
     /// A node begins a job.
     Begin(&'static str, String),
-    /// A node ends a job, with a snapshot unless it failed.
-    Report(&'static str, String, Option<String>),
+    /// A node ends a job.
+    Report(&'static str, String, Box<BackupJobResult>),
 }
 
 #[derive(Debug)]

@@ -61,6 +61,16 @@ pub fn entries(series: &Value) -> impl Iterator<Item = (&str, Option<&str>)> {
     })
 }
 
+/// The newest copy that counts as crash-consistent, and the backup that made it.
+pub fn good_copy(series: &Value) -> Option<(&str, &Value)> {
+    let made = series["entries"]
+        .as_array()?
+        .iter()
+        .filter(|it| it["origin"] != "carried");
+    made.map(|it| (text(&it["backup"]), &it["outcome"]["copied"]))
+        .rfind(|it| it.1["notAtOneMoment"] == "")
+}
+
 /// Whether the PVC says that a move has stopped its pods.
 pub fn is_stopped(claim: &Value) -> bool {
     let conditions = claim["status"]["conditions"].as_array().into_iter();
@@ -115,6 +125,20 @@ impl Facts {
         self.backups.iter().filter(|it| it.1["isRemoved"] != true)
     }
 
+    /// The first restorable backup of each round, by the id of the round.
+    pub fn rounds(&self) -> BTreeMap<&str, &Value> {
+        let mut rounds = BTreeMap::new();
+        for (id, backup) in self.restorable() {
+            let first = Some(text(&backup["completes"])).filter(|it| !it.is_empty());
+            rounds.entry(first.unwrap_or(id)).or_insert(backup);
+        }
+        rounds
+    }
+
+    pub fn was_cancelled(&self) -> bool {
+        self.state["backup"]["last"]["isCancelled"] == true
+    }
+
     /// The volume that a PVC names.
     pub fn volume_of(&self, claim: &str) -> Option<&str> {
         self.claims.get(claim)?["spec"]["volumeName"].as_str()
@@ -157,6 +181,14 @@ impl Facts {
             "backup expired";
             only_in(&before.backups, &self.backups)
         ]);
+        ended.extend(
+            (self.was_cancelled() && !before.was_cancelled()).then_some("backup cancelled"),
+        );
+        for (id, backup) in &self.backups {
+            if backup["completes"] != "" && !before.backups.contains_key(id) {
+                ended.push("follow-up made");
+            }
+        }
         for (name, now) in &self.moves {
             match text(&now["stage"]) {
                 _ if before.moves.get(name) == Some(now) => {}

@@ -5,10 +5,14 @@ use super::facts::{Facts, Table, is_stopped, revision, text};
 use super::objects::{self, CLAIMS, PODS};
 use super::{Flaw, Site};
 use pontoon_backups::internal::Snapshot;
+use pontoon_wire::internal::node::v1::BackupJobResult;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// The share of copies that are not crash-consistent. Several in a row must be common.
+const TORN_PERCENT: u64 = 20;
 
 /// A volume on a node's disk. A copy appears only after its last pass.
 #[derive(Debug, Clone, Default)]
@@ -30,8 +34,8 @@ pub struct Node {
     deaf_until: Duration,
     /// The volumes of each pod that runs, by its uid.
     running: BTreeMap<String, Vec<String>>,
-    /// The snapshots of the jobs that it has done.
-    results: BTreeMap<String, Option<String>>,
+    /// The jobs that it has done, and when it reports each.
+    results: BTreeMap<String, (Duration, BackupJobResult)>,
 }
 
 pub fn first_volumes() -> BTreeMap<String, Volume> {
@@ -82,8 +86,9 @@ impl Node {
         let mut calls = self.start_pods(&facts, site);
         self.run_pods(&facts, site);
         for (id, job) in &facts.jobs {
-            if job["node"] == self.name && job["result"].is_null() {
-                calls.extend(self.work(id, job, site));
+            if job["node"] == self.name && job["result"].is_null() && job["memberResult"].is_null()
+            {
+                calls.extend(self.work(now, id, job, site));
             }
         }
         for (name, volume) in &facts.volumes {
@@ -146,26 +151,60 @@ impl Node {
         });
     }
 
-    fn work(&mut self, id: &str, job: &Value, site: &mut Site) -> Option<Call> {
+    fn work(&mut self, now: Duration, id: &str, job: &Value, site: &mut Site) -> Option<Call> {
         if job["isBegun"] != true {
             return Some(Call::Begin(self.name, id.into()));
         }
+        if self.results.get(id).is_some_and(|it| now < it.0) {
+            return None;
+        }
         // An agent that restarts does its job again, and leaves a snapshot that no record knows.
+        // Another member of the group may have reported the earlier capture.
         let restarts = site.chance.percent(site.failing_percent * 5);
         if restarts || !self.results.contains_key(id) {
-            let name = format!("volumes/{}", text(&job["series"]));
-            let new = Snapshot {
-                tags: vec![format!("job={id}")],
-                ..Snapshot::default()
-            };
-            let copies = site.volumes.contains_key(text(&job["volume"]))
-                && !site.chance.percent(site.failing_percent * 5);
-            let added =
-                copies.then(|| site.add((&name, text(&job["masterKey"])), new, Table::new()));
-            let snapshot = added.and_then(Result::ok).map(|it| it.id);
-            self.results.insert(id.into(), snapshot);
+            let group = job["group"].as_array().into_iter().flatten().map(text);
+            let mut members: Vec<&str> = group.filter(|it| *it != id).collect();
+            if !members.is_empty() {
+                site.count("group captured");
+            }
+            members.push(id);
+            // A slow job outlives its backup when the leader's clock jumps meanwhile.
+            let is_slow = site.chance.percent(site.slow_percent * 3);
+            let end = now + Duration::from_secs(if is_slow { 2 } else { 0 });
+            for member in members {
+                let result = copy(now, member, &self.facts.jobs[member], site);
+                self.results.insert(member.into(), (end, result));
+            }
         }
-        let report = Call::Report(self.name, id.into(), self.results[id].clone());
-        (site.flaw != Some(Flaw::NeverReports)).then_some(report)
+        let (end, result) = self.results[id].clone();
+        let report = Call::Report(self.name, id.into(), Box::new(result));
+        (now >= end && site.flaw != Some(Flaw::NeverReports)).then_some(report)
     }
+}
+
+fn copy(now: Duration, id: &str, job: &Value, site: &mut Site) -> BackupJobResult {
+    let name = format!("volumes/{}", text(&job["series"]));
+    let new = Snapshot {
+        tags: vec![format!("job={id}")],
+        ..Snapshot::default()
+    };
+    let copies = site.volumes.contains_key(text(&job["volume"]))
+        && !site.chance.percent(site.failing_percent * 5);
+    let added = copies.then(|| site.add((&name, text(&job["masterKey"])), new, Table::new()));
+    let mut result = BackupJobResult::default();
+    match added {
+        Some(Ok(snapshot)) => result.snapshot = snapshot.id,
+        _ => result.error = "the copy failed".into(),
+    }
+    let is_torn = site.chance.percent(TORN_PERCENT);
+    if !is_torn {
+        site.instants.insert(result.snapshot.clone(), now);
+    }
+    if is_torn && site.flaw != Some(Flaw::HidesTornCopy) {
+        site.count("copy torn");
+        result.not_at_one_moment = "files kept changing".into();
+    } else {
+        result.capture = format!("{now:?}");
+    }
+    result
 }

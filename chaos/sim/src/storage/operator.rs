@@ -1,4 +1,5 @@
-//! The operator asks for backups and prunes, drains nodes, deletes a PVC and replaces pods.
+//! The operator asks for backups and prunes, cancels backups, drains nodes, deletes a PVC and
+//! replaces pods.
 
 use super::calls::Call;
 use super::facts::{is_stopped, text};
@@ -19,11 +20,15 @@ impl Storage {
         let pods = PODS.into_iter();
         let mut calls: Vec<_> = pods.filter_map(|it| self.keep_pod(it, chance)).collect();
         if let Some(before) = self.requested_before {
-            calls.extend((facts.requested("backup") == before).then_some(Call::Backup));
+            // A cancellation may have been on its way when the faults ended.
+            let asks = facts.requested("backup") == before
+                || (facts.was_cancelled() && !facts.is_requested("backup"));
+            calls.extend(asks.then_some(Call::Backup));
             return calls;
         }
         calls.extend((!facts.is_requested("backup") && chance.percent(5)).then_some(Call::Backup));
         calls.extend((!facts.is_requested("check") && chance.percent(5)).then_some(Call::Prune));
+        calls.extend((chance.below(200) == 0).then_some(Call::Cancel));
         calls.extend(self.drain(chance));
         if let Some(claim) = facts.claims.get(UNUSED).filter(|_| chance.percent(1)) {
             let deletion = objects::delete("persistentvolumeclaims", claim);

@@ -13,7 +13,7 @@ use pontoon_node_service::internal::{begin_moves, run_moves};
 use pontoon_objects::{NoWebhooks, Origin, Request, Start, User, VerbError, Writer};
 use pontoon_state::Replica;
 use pontoon_wire::internal::node::v1::{self as node, backups_server::Backups as _};
-use pontoon_wire::pontoon::v1::{self as wire, backups_server::Backups as _};
+use pontoon_wire::internal::pontoon::v1::{self as wire, backups_server::Backups as _};
 use pontoon_world::World;
 use std::io::{Cursor, Read};
 use std::sync::Arc;
@@ -78,6 +78,11 @@ impl Server {
                 (request.extensions_mut()).insert(crate::callers::caller().identity);
                 for_clients(self.backups).start(request).await?;
             }
+            Call::Cancel => {
+                let mut request = tonic::Request::new(wire::CancelBackupRequest {});
+                (request.extensions_mut()).insert(crate::callers::caller().identity);
+                for_clients(self.backups).cancel(request).await?;
+            }
             Call::Drain(node, pods) => {
                 let order = wire::StartMovesRequest {
                     node: node.into(),
@@ -94,15 +99,10 @@ impl Server {
                 let request = from_node(node, node::BeginBackupJob { job });
                 for_nodes(self.backups).begin(request).await?;
             }
-            Call::Report(node, job, snapshot) => {
-                let mut result = node::BackupJobResult::default();
-                match snapshot {
-                    Some(snapshot) => result.snapshot = snapshot,
-                    None => result.error = "the copy failed".into(),
-                }
+            Call::Report(node, job, result) => {
                 let report = node::BackupJobReport {
                     job,
-                    result: Some(result),
+                    result: Some(*result),
                     ..Default::default()
                 };
                 for_nodes(self.backups)

@@ -192,6 +192,6 @@ impl Repository for Opened {
     }
 
     async fn delete_marked(&self) -> Result<(), Error> {
-        self.target.call(10, |_| Ok(())).await
+        self.prune().await
     }
 }

@@ -1,5 +1,6 @@
 //! Forms that released programs call.
 
+mod access;
 pub(crate) mod findings;
 pub(crate) mod verbs;
 

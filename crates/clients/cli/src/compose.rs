@@ -3,9 +3,14 @@
 
 mod docker;
 
-use crate::{console::Console, error::CliError, fields, files, session::Session};
+use crate::session::{Found, Session, found};
+use crate::{console::Console, error::CliError, fields, files, limits, resources::Resource};
+use futures::{StreamExt as _, stream};
 use k8s_openapi::api::core::v1::Node;
+use pontoon_client::api::Patch;
 use pontoon_compose::{Choices, Entry, Machine, Manifests, Model, PROJECT_LABEL, Remark, Target};
+use pontoon_compose::{Place, internal::SecretVersions};
+use pontoon_types::internal::PASTED_BYTES;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -30,8 +35,6 @@ pub(crate) struct ComposeArgs {
 pub(crate) struct Project {
     pub name: String,
     pub namespace: String,
-    /// Each with its file and line.
-    pub objects: Vec<(Value, String, usize)>,
     model: Model,
     target: Target,
     /// The project's workloads in the cluster.
@@ -93,6 +96,7 @@ fn load(
     choices.name.clone_from(&args.project_name);
     choices.profiles.clone_from(&args.profile);
     choices.env_files.clone_from(&args.env_file);
+    choices.most_bytes = session.is_confined().then_some(PASTED_BYTES);
     pontoon_compose::load(&Here(session), &directory, &texts, &choices, warnings).map_err(refused)
 }
 
@@ -116,6 +120,7 @@ impl Project {
             );
         }
         target.images = pontoon_compose::built_images(&running);
+        target.secrets = Some(SecretVersions::new(&namespace, &running));
         let claims = visible(
             session,
             "persistentvolumeclaims",
@@ -130,13 +135,17 @@ impl Project {
         let mut project = Self {
             name,
             namespace,
-            objects: Vec::new(),
             model,
             target,
             running,
             manifests: Manifests::default(),
         };
         project.render(session, warnings)?;
+        if project.of_kind("Secret").next().is_some() {
+            let versions = Box::pin(project.secret_versions(session, warnings)).await?;
+            project.target.secrets = Some(versions);
+            project.render(session, warnings)?;
+        }
         project.spare_gateway(session).await?;
         if session.namespace_is_given {
             project.spare_claims(session).await?;
@@ -152,23 +161,65 @@ impl Project {
         self.manifests =
             pontoon_compose::render(&Here(session), &self.model, &self.target, warnings)
                 .map_err(refused)?;
-        self.manifests.succeed(&self.running).map_err(refused)?;
-        let objects = self.manifests.objects.iter();
-        self.objects = objects
-            .map(|(object, at)| (object.clone(), at.file.to_string(), at.line))
-            .collect();
-        Ok(())
+        self.manifests.succeed(&self.running).map_err(refused)
+    }
+
+    pub(crate) fn objects(&self) -> &[(Value, Place)] {
+        &self.manifests.objects
+    }
+
+    fn of_kind(&self, kind: &str) -> impl Iterator<Item = &(Value, Place)> {
+        self.objects().iter().filter(move |it| it.0["kind"] == kind)
+    }
+
+    /// It reads them by name, because an account that deploys often may not list Secrets.
+    async fn secret_versions(
+        &self,
+        session: &Session,
+        warnings: &mut BTreeSet<Remark>,
+    ) -> Result<SecretVersions, CliError> {
+        let mut versions = SecretVersions::new(&self.namespace, &self.running);
+        let (resource, secrets) = (
+            session.builtin("secrets"),
+            Vec::from_iter(self.of_kind("Secret")),
+        );
+        let reads = Vec::from_iter(secrets.iter().map(|it| {
+            Box::pin(stored(
+                session,
+                &resource,
+                &self.namespace,
+                fields::name(&it.0),
+            ))
+        }));
+        let (mut answers, mut unread) = (
+            stream::iter(reads).buffered(limits::READS).enumerate(),
+            None,
+        );
+        while let Some((position, answer)) = answers.next().await {
+            match answer {
+                Ok(Some(found)) => versions.add(&found.value),
+                Ok(None) => {}
+                Err(error) if error.is_forbidden() => unread = Some(&secrets[position].1),
+                Err(error) => return Err(error),
+            }
+        }
+        if let Some(at) = unread {
+            versions.assume_changes(&session.now().to_string());
+            warnings.insert(
+                at.says("you may not get Secrets, so the pods that use one count as changed"),
+            );
+        }
+        Ok(versions)
     }
 
     /// In a shared namespace, two applications may both call a volume `data`.
     async fn spare_claims(&self, session: &Session) -> Result<(), CliError> {
         let labels = format!("{PROJECT_LABEL}!={}", self.name);
         let others = visible(session, "persistentvolumeclaims", &self.namespace, labels).await?;
-        for (object, file, line) in &self.objects {
+        let others = BTreeSet::from_iter(others.iter().map(fields::name));
+        for (object, Place { file, line, .. }) in self.of_kind("PersistentVolumeClaim") {
             let name = fields::name(object);
-            if object["kind"] == "PersistentVolumeClaim"
-                && others.iter().any(|it| fields::name(it) == name)
-            {
+            if others.contains(name) {
                 return Err(CliError::hinted(
                     format!("{file}:{line}: the claim {name} exists, and is not this project's"),
                     "give the volume another name, or set external: true to use that claim",
@@ -275,6 +326,31 @@ impl Project {
         for address in &self.manifests.addresses {
             console.note(address);
         }
+    }
+}
+
+/// An object that an apply will write. An account that may only write it asks by an empty dry run,
+/// which answers with the stored object as the apply does.
+async fn stored(
+    session: &Session,
+    resource: &Resource,
+    namespace: &str,
+    name: &str,
+) -> Result<Option<Found>, CliError> {
+    let refusal = match session.find_in(resource, namespace, name).await {
+        Err(error) if error.is_forbidden() => error,
+        answer => return answer,
+    };
+    let (target, nothing) = (resource.target(namespace, name), Patch::Merge("{}".into()));
+    match session
+        .client
+        .patch(target, nothing, session.write_options(true))
+        .await
+    {
+        Ok(answer) => found(resource, &answer.object.unwrap_or_default()).map(Some),
+        Err(error) if error.is_not_found() => Ok(None),
+        Err(error) if error.is_transient() => Err(error.into()),
+        Err(_) => Err(refusal),
     }
 }
 

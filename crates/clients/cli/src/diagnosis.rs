@@ -6,6 +6,7 @@ use crate::{
     session::{Found, Session, found},
 };
 use futures::{StreamExt as _, TryStreamExt as _};
+use pontoon_api::kinds;
 use pontoon_client::{
     ClientError, Selection,
     messages::LogsRequest,
@@ -140,11 +141,58 @@ fn add_cluster_flags(session: &Session, finding: &mut Finding) {
 
 async fn answers(session: &Session, queries: Vec<Query>) -> Result<Vec<(Query, Answer)>, CliError> {
     let end = Instant::now() + limits::NODES_WAIT;
-    let answered = futures::stream::iter(queries).map(async |query| {
-        let answer = unless_forbidden(answer(session, &query, end).await)?;
+    let answered = futures::stream::iter(in_turns(queries)).map(async |query| {
+        let answer = match answer(session, &query, end).await {
+            Err(CliError::Server(error)) if may_skip(&query, error.reason()) => {
+                Answer::Unavailable(Unavailable::failed(error.to_string()))
+            }
+            answer => unless_forbidden(answer)?,
+        };
         Ok((query, answer))
     });
     answered.buffer_unordered(limits::READS).try_collect().await
+}
+
+/// Nodes have one deadline for all queries, so the pods of one namespace must not all come first.
+fn in_turns(queries: Vec<Query>) -> Vec<Query> {
+    let (mut counts, mut turns) = (
+        BTreeMap::<String, usize>::new(),
+        BTreeMap::<usize, Vec<Query>>::new(),
+    );
+    for query in queries {
+        let mut turn = 0;
+        if let Query::Log { namespace, .. } | Query::Listeners { namespace, .. } = &query {
+            let count = counts.entry(namespace.clone()).or_default();
+            *count += 1;
+            turn = *count;
+        }
+        turns.entry(turn).or_default().push(query);
+    }
+    turns.into_values().flatten().collect()
+}
+
+/// Any object may name an owner of a kind that cannot be read, as when its conversion webhook is
+/// down. That must not end a survey, and with it the alerts of all namespaces.
+/// Without the kinds that it judges, though, a survey would find no fault and resolve their alerts.
+fn may_skip(query: &Query, reason: Option<&str>) -> bool {
+    let (Query::List {
+        api_version, kind, ..
+    }
+    | Query::Object {
+        api_version, kind, ..
+    }) = query
+    else {
+        return false;
+    };
+    match reason {
+        _ if (api_version.as_str(), kind.as_str()) == backups::KIND => false,
+        Some("BadRequest" | "MethodNotAllowed" | "NotFound") => true,
+        Some("InternalError") => {
+            kinds::by_kind(api_version, kind).is_none()
+                && api_version != "gateway.networking.k8s.io/v1"
+        }
+        _ => false,
+    }
 }
 
 async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer, CliError> {
@@ -324,5 +372,29 @@ pub(crate) async fn timed_out(session: &Session, found: &Found, message: String)
             CliError::usage(format!("{message}\n{}", finding.to_string().trim_end()))
         }
         _ => CliError::usage(message),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_survey_goes_on_without_an_owner_but_not_without_what_it_judges() {
+        for ((api_version, kind), reason, goes_on) in [
+            (("example.com/v1", "Widget"), "InternalError", true),
+            (("v1", "Binding"), "MethodNotAllowed", true),
+            (("v1", "Pod"), "InternalError", false),
+            (backups::KIND, "InternalError", false),
+        ] {
+            let query = Query::List {
+                api_version: api_version.to_owned(),
+                kind: kind.to_owned(),
+                namespace: String::new(),
+                labels: String::new(),
+                fields: String::new(),
+            };
+            assert_eq!(may_skip(&query, Some(reason)), goes_on, "{kind}");
+        }
     }
 }

@@ -87,6 +87,9 @@ pub const FAULTS_TOLD: usize = 10;
 /// How long a call may take that reads or tries the backup target, which may be slow and far away.
 pub const TARGET_DEADLINE: Duration = Duration::from_secs(600);
 
+/// How long a server may read a copy before a restore deletes the current data: 1 TB at 12 MB/s.
+pub(crate) const VERIFY_DEADLINE: Duration = Duration::from_hours(24);
+
 /// How long a wait for a backup or a restore goes on without a server: enough for a restart.
 pub const FOLLOW_PATIENCE: Duration = Duration::from_secs(120);
 
@@ -136,8 +139,18 @@ pub const SURVEY_RETRY: Duration = Duration::from_secs(1);
 /// Changed namespaces that wait for a look of their own. More wait for the look at everything.
 pub const SURVEY_NAMESPACES: usize = 32;
 
+/// Of a name in a CRD of the files, which each version repeats. The server refuses longer ones.
+pub const CRD_NAME_BYTES: usize = 253;
+
+/// The search for the shortest diff of one object is quadratic. After this time a longer one is shown.
+pub const DIFF_SEARCH: Duration = Duration::from_secs(1);
+
 /// A server that the leader has not heard for so long is down, and not just slow or restarting.
 pub const MEMBER_SILENCE: Duration = Duration::from_secs(10);
+
+/// How long a command asks whether the cluster is a trial restore. That needs a quorum, and
+/// `cluster status` must answer without one.
+pub(crate) const TRIAL_NOTICE_TIMEOUT: Duration = Duration::from_secs(2);
 /// For the server of `pontoon dev` to show that it runs. It is on this machine.
 pub const DEV_ANSWER: Duration = Duration::from_millis(250);
 

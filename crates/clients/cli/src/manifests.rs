@@ -10,7 +10,7 @@ use crate::{
     compose::{self, ComposeArgs, Project},
     console::Console,
     error::CliError,
-    fields, files,
+    fields, files, limits,
     output::yaml,
     resources::Resource,
     session::Session,
@@ -18,6 +18,7 @@ use crate::{
 use pontoon_api::decode::SyntaxError;
 use pontoon_api::manifest::{self, Place};
 use pontoon_client::ClientError;
+use pontoon_types::internal::check_pasted;
 use serde_json::Value;
 use std::path::PathBuf;
 
@@ -144,6 +145,10 @@ impl FileArgs {
             if compose::is_compose(&source, &text) {
                 composed.push((source, text));
             } else {
+                if session.is_confined() {
+                    check_pasted(&files::text(&source, &text)?)
+                        .map_err(|error| unparsed(SyntaxError(format!("{source}: {error}"))))?;
+                }
                 values.extend(objects(&source, &text)?);
             }
         }
@@ -154,7 +159,7 @@ impl FileArgs {
             Some(Box::pin(compose::read(session, console, &composed, &self.compose)).await?)
         };
         // A project without services is only its namespace, and would prune everything.
-        let mut of_project = project.iter().flat_map(|it| &it.objects);
+        let mut of_project = project.iter().flat_map(Project::objects);
         if plain.is_empty() && of_project.all(|it| fields::built_in_kind(&it.0) == "Namespace") {
             return Err(CliError::usage("the files hold no objects"));
         }
@@ -171,8 +176,8 @@ impl Files {
     }
 
     pub(crate) async fn of_project(&self, session: &Session) -> Result<Vec<Manifest>, CliError> {
-        let objects = self.project.iter().flat_map(|it| &it.objects);
-        let placed = objects.map(|(value, file, line)| (value.clone(), Place::at(file, *line)));
+        let objects = self.project.iter().flat_map(Project::objects);
+        let placed = objects.map(|(value, at)| (value.clone(), Place::at(&at.file, at.line)));
         Box::pin(place_all(session, placed.collect())).await
     }
 
@@ -239,18 +244,25 @@ fn defined_by(object: &Value) -> impl Iterator<Item = Resource> {
     let versions = object["spec"]["versions"]
         .as_array()
         .filter(|_| object["kind"] == "CustomResourceDefinition");
-    let text = |pointer: &str| fields::text(object, pointer).to_owned();
-    versions.into_iter().flatten().map(move |version| Resource {
-        group: text("/spec/group"),
-        version: fields::text(version, "/name").to_owned(),
-        kind: text("/spec/names/kind"),
-        plural: text("/spec/names/plural"),
-        singular: text("/spec/names/kind").to_lowercase(),
-        short_names: Vec::new(),
-        categories: Vec::new(),
-        columns: Vec::new(),
-        namespaced: text("/spec/scope") != "Cluster",
-    })
+    let text = |pointer: &str| {
+        let name = fields::text(object, pointer);
+        name[..name.floor_char_boundary(limits::CRD_NAME_BYTES)].to_owned()
+    };
+    versions
+        .into_iter()
+        .flatten()
+        .filter(|it| it.is_object())
+        .map(move |version| Resource {
+            group: text("/spec/group"),
+            version: fields::text(version, "/name").to_owned(),
+            kind: text("/spec/names/kind"),
+            plural: text("/spec/names/plural"),
+            singular: text("/spec/names/kind").to_lowercase(),
+            short_names: Vec::new(),
+            categories: Vec::new(),
+            columns: Vec::new(),
+            namespaced: text("/spec/scope") != "Cluster",
+        })
 }
 
 /// Checks what every object must have, and gives it its namespace.

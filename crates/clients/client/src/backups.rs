@@ -1,8 +1,9 @@
 //! Backups in a target, and restores from them.
 
+use crate::internal::{Backups, messages};
 use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
 use pontoon_wire::MAX_MESSAGE_BYTES;
-use pontoon_wire::pontoon::v1::{self as wire, backups_client::BackupsClient};
+use pontoon_wire::pontoon::v1 as wire;
 use pontoon_world::World;
 
 /// A passphrase of 140 random bits that is easy to copy by hand.
@@ -13,6 +14,23 @@ pub fn new_passphrase() -> String {
     groups.join("-")
 }
 
+macro_rules! send {
+    ($client:expr, $wire:ident, $call:ident, $method:ident, $request:ident) => {
+        $client.call(
+            Call::$call,
+            $request,
+            |connection: Signed, request| async move {
+                let client = $wire::backups_client::BackupsClient::new(connection);
+                client
+                    .max_decoding_message_size(MAX_MESSAGE_BYTES)
+                    .$method(request)
+                    .await
+            },
+        )
+    };
+}
+
+/// Each call has a form with the released messages, and one with the current ones.
 macro_rules! calls {
     ($($(#[$doc:meta])* $name:ident: $call:ident $method:ident($request:ident) -> $answer:ident;)*) => {
         impl Client {$(
@@ -21,14 +39,51 @@ macro_rules! calls {
             /// # Errors
             /// See [`ClientError`].
             pub async fn $name(&self, request: wire::$request) -> Result<wire::$answer, ClientError> {
-                let send = |connection: Signed, request| async move {
-                    let client = BackupsClient::new(connection);
-                    client.max_decoding_message_size(MAX_MESSAGE_BYTES).$method(request).await
-                };
-                self.call(Call::$call, request, send).await
+                send!(self, wire, $call, $method, request).await
+            }
+        )*}
+
+        impl Backups<'_> {$(
+            $(#[$doc])*
+            pub async fn $name(self, request: messages::$request) -> Result<messages::$answer, ClientError> {
+                send!(self.0, messages, $call, $method, request).await
             }
         )*}
     };
+}
+
+impl Backups<'_> {
+    /// Ends the backup that runs, and those that were asked for.
+    pub async fn cancel_backup(
+        self,
+        request: messages::CancelBackupRequest,
+    ) -> Result<messages::CancelBackupResponse, ClientError> {
+        send!(self.0, messages, Write, cancel, request).await
+    }
+
+    /// Asks for a rehearsal, or schedules it.
+    pub async fn rehearse(
+        self,
+        request: messages::RehearseRequest,
+    ) -> Result<messages::RehearseResponse, ClientError> {
+        send!(self.0, messages, Write, rehearse, request).await
+    }
+
+    /// Ends a rehearsal, or removes its schedule.
+    pub async fn cancel_rehearsal(
+        self,
+        request: messages::CancelRehearsalRequest,
+    ) -> Result<messages::CancelRehearsalResponse, ClientError> {
+        send!(self.0, messages, Write, cancel_rehearsal, request).await
+    }
+
+    /// The running and the last rehearsal of each namespace.
+    pub async fn list_rehearsals(
+        self,
+        request: messages::ListRehearsalsRequest,
+    ) -> Result<messages::ListRehearsalsResponse, ClientError> {
+        send!(self.0, messages, Read, list_rehearsals, request).await
+    }
 }
 
 calls! {

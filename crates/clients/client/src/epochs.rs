@@ -10,7 +10,7 @@ use tokio_rustls::client::TlsStream;
 #[derive(Debug)]
 pub(crate) struct Epochs {
     pub file: EpochFile,
-    /// Whether a superseded server is shown the newer epoch, which stops it for good.
+    /// Whether a superseded server is shown the newer epoch. Enough nodes stop it that way.
     pub stops_servers: bool,
 }
 
@@ -38,6 +38,16 @@ impl Epochs {
             self.file.path().display()
         );
         if self.stops_servers {
+            static TOLD: std::sync::Once = std::sync::Once::new();
+            TOLD.call_once(|| {
+                tracing::error!(
+                    "this node belongs to the restored cluster {}, and refuses a server of an older one; its data is unchanged. If \
+                     the restored cluster was only a copy, restart the machine and join with an empty --data-dir. A former node of \
+                     the older cluster returns with its data: remove {} and restart the agent",
+                    newer.cluster(),
+                    self.file.path().display()
+                );
+            });
             tokio::spawn(tokio::time::timeout(CONNECT_TIMEOUT, show(stream, newer)));
         }
         let label = "superseded";

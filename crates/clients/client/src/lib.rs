@@ -23,6 +23,8 @@ mod failover;
 pub mod history;
 pub mod http_proxy;
 pub mod images;
+#[doc(hidden)]
+pub mod internal;
 pub mod limits;
 mod moves;
 mod past;

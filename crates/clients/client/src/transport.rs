@@ -253,8 +253,8 @@ impl Transport {
         });
     }
 
-    /// As [`Transport::refuse_superseded`], for a node: it shows such a server the newer epoch,
-    /// which stops that server for good.
+    /// As [`Transport::refuse_superseded`], for a node: it shows such a server the newer epoch.
+    /// That server stops for good when most of its nodes do so.
     pub fn stop_superseded(&self, file: EpochFile) {
         let stops_servers = true;
         let _ = self.0.servers.epochs.set(Epochs {

@@ -1,7 +1,9 @@
 //! The format of `.env` and `env_file`.
 
+use crate::budget::{Budget, NODE_BYTES};
 use crate::node::{Map, Node, Place, Result};
 use crate::variables::{Expander, Lookup};
+use std::sync::Arc;
 
 /// Adds a file's variables to those of earlier files. Without an expander the format is `raw`.
 pub(crate) fn read(
@@ -9,11 +11,13 @@ pub(crate) fn read(
     text: &str,
     outer: Lookup<'_>,
     mut expander: Option<Expander<'_>>,
+    budget: &Budget,
     into: &mut Map,
 ) -> Result<()> {
+    let file = Arc::<str>::from(file);
     let mut lines = text.lines().flat_map(|line| line.split('\r')).zip(1..);
     while let Some((line, number)) = lines.next() {
-        let (line, at) = (line.trim_start(), Place::new(file, number));
+        let (line, at) = (line.trim_start(), Place::new(file.clone(), number));
         if line.is_empty() || line.starts_with('#') {
             continue;
         }
@@ -39,6 +43,8 @@ pub(crate) fn read(
                 Some(node)
             }
         };
+        let bytes = value.as_ref().and_then(Node::scalar).map_or(0, str::len);
+        budget.pay(&at, NODE_BYTES + bytes)?;
         into.extend(value.map(|it| {
             (
                 name.to_owned(),

@@ -6,6 +6,7 @@
 //! Invariants:
 //! - each key of a service is translated, warned about or refused, with its file and line;
 //! - a protection without a counterpart is refused;
+//! - whatever expands is paid for first, from a budget that follows the size of the files;
 //! - the same input gives the same objects.
 #![cfg_attr(
     not(test),
@@ -16,6 +17,7 @@
     )
 )]
 
+mod budget;
 mod dotenv;
 mod limits;
 mod long_form;
@@ -26,11 +28,18 @@ mod neighbours;
 mod node;
 mod render;
 mod running;
+mod secret_versions;
 #[cfg(test)]
 mod tests;
 mod units;
 mod variables;
 mod yaml;
+
+/// What the command needs, and no release promises.
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::secret_versions::SecretVersions;
+}
 
 pub use machine::{Entry, Machine};
 pub use model::{Choices, Model, load};

@@ -1,7 +1,15 @@
 //! What one project may cost.
 
-/// Memory of one file with its aliases expanded. Aliases of aliases grow exponentially.
-pub(crate) const TREE_BYTES: usize = 32 << 20;
+/// What loading, and then rendering, may take for the smallest file: a dozen full port ranges.
+pub(crate) const BASE_BYTES: usize = 32 << 20;
+/// What each byte of the files adds for loading. A short line can merge a whole service.
+pub(crate) const LOADED_PER_BYTE: usize = 512;
+/// The same for rendering. A service of 16 bytes becomes three objects with 40 maps.
+pub(crate) const RENDERED_PER_BYTE: usize = 4096;
+/// The most for files of any size. So many objects do not fit into one transaction.
+pub(crate) const PROJECT_BYTES: usize = 256 << 20;
+/// The name of a service, volume, network, secret or config. Each use repeats it.
+pub(crate) const KEY_BYTES: usize = 255;
 /// Nesting of YAML, defaults, `extends`, `include` and directories. Each level takes stack.
 pub(crate) const DEPTH_LEVELS: usize = 32;
 /// Compose files that one project reads. Includes of includes grow exponentially.

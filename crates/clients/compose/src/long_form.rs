@@ -1,5 +1,6 @@
 //! Rewrites the short forms of a file as long ones, and its paths as absolute ones.
 
+use crate::budget::{Budget, MAP_BYTES, NODE_BYTES};
 use crate::limits::SERVICE_PORTS;
 use crate::machine::join;
 use crate::node::{Content, Map, Node, Result, Tag};
@@ -9,6 +10,7 @@ use std::{ops::RangeInclusive, path::Path};
 pub(crate) struct Origin<'a> {
     pub directory: &'a Path,
     pub home: Option<String>,
+    pub budget: &'a Budget,
 }
 
 impl Origin<'_> {
@@ -46,8 +48,8 @@ impl Origin<'_> {
                 Ok(())
             }
             "environment" | "sysctls" | "networks" => pairs(node),
-            "depends_on" => dependencies(node),
-            "command" | "entrypoint" => words(node),
+            "depends_on" => dependencies(node, self.budget),
+            "command" | "entrypoint" => words(node, self.budget),
             "build" => {
                 widen(node, "context");
                 let context = node.word("context")?;
@@ -63,16 +65,16 @@ impl Origin<'_> {
                 widen(node, "service");
                 self.resolve(node, "file")
             }
-            "ports" => ports(node),
-            "extra_hosts" => hosts(node),
-            "dns" | "dns_opt" | "dns_search" | "tmpfs" => each(node, |_| Ok(())),
-            "env_file" => each(node, |it| {
+            "ports" => ports(node, self.budget),
+            "extra_hosts" => hosts(node, self.budget),
+            "dns" | "dns_opt" | "dns_search" | "tmpfs" => each(node, self.budget, |_| Ok(())),
+            "env_file" => each(node, self.budget, |it| {
                 widen(it, "path");
                 self.resolve(it, "path")
             }),
-            "volumes" => each(node, |it| self.mount(it)),
-            "secrets" => each(node, |it| grant(it, "/run/secrets")),
-            "configs" => each(node, |it| grant(it, "/")),
+            "volumes" => each(node, self.budget, |it| self.mount(it)),
+            "secrets" => each(node, self.budget, |it| grant(it, "/run/secrets")),
+            "configs" => each(node, self.budget, |it| grant(it, "/")),
             _ => Ok(()),
         }
     }
@@ -86,13 +88,14 @@ impl Origin<'_> {
             (Some(_), None) => return node.refuse("~ needs the variable HOME"),
             (None, _) => join(self.directory, node.text()?),
         };
+        self.budget.pay(&node.at, path.as_os_str().len())?;
         node.content = Content::Text(path.display().to_string());
         Ok(())
     }
 
     fn mount(&self, node: &mut Node) -> Result<()> {
         if let Some(text) = node.scalar() {
-            let parts: Vec<&str> = text.split(':').collect();
+            let parts: Vec<&str> = text.splitn(4, ':').collect();
             let (source, target, options) = match (&parts[..], parts.contains(&"")) {
                 (&[target], false) => ("", target, ""),
                 (&[source, target], false) => (source, target, ""),
@@ -155,8 +158,9 @@ pub(crate) fn widen(node: &mut Node, key: &str) {
 }
 
 /// Splits a command as a shell does, but knows no comments.
-pub(crate) fn words(node: &mut Node) -> Result<()> {
+pub(crate) fn words(node: &mut Node, budget: &Budget) -> Result<()> {
     if let Some(text) = node.scalar() {
+        budget.pay(&node.at, text.split_whitespace().count() * NODE_BYTES)?;
         // No argument can contain NUL, so it can hide a `#` from the splitter.
         let words = shell_words::split(&text.replace('#', "\0"))
             .or_else(|_| node.refuse("a quote in the command is not closed"))?;
@@ -170,7 +174,8 @@ pub(crate) fn words(node: &mut Node) -> Result<()> {
     Ok(())
 }
 
-fn each(node: &mut Node, change: impl Fn(&mut Node) -> Result<()>) -> Result<()> {
+fn each(node: &mut Node, budget: &Budget, change: impl Fn(&mut Node) -> Result<()>) -> Result<()> {
+    budget.pay(&node.at, node.as_list().len() * MAP_BYTES)?;
     let mut items = node.as_list().to_vec();
     items.iter_mut().try_for_each(change)?;
     node.content = Content::List(items);
@@ -199,9 +204,10 @@ fn pairs(node: &mut Node) -> Result<()> {
     Ok(())
 }
 
-fn dependencies(node: &mut Node) -> Result<()> {
+fn dependencies(node: &mut Node, budget: &Budget) -> Result<()> {
     pairs(node)?;
     for (_, it) in node.entries_mut().filter(|(_, it)| it.is_null()) {
+        budget.pay(&it.at, MAP_BYTES)?;
         it.content = it
             .at
             .fields(&[("condition", "service_started"), ("required", "true")])
@@ -210,11 +216,12 @@ fn dependencies(node: &mut Node) -> Result<()> {
     Ok(())
 }
 
-fn hosts(node: &mut Node) -> Result<()> {
+fn hosts(node: &mut Node, budget: &Budget) -> Result<()> {
     if let Content::Map(map) = &node.content {
         let mut items = Vec::new();
         for (host, addresses) in map {
             for address in addresses.as_list() {
+                budget.pay(&address.at, host.len())?;
                 items.push(address.at.text(format!("{host}={}", address.text()?)));
             }
         }
@@ -236,22 +243,30 @@ pub(crate) fn port_range(text: &str) -> Option<RangeInclusive<u16>> {
     Some(first.parse().ok()?..=last.parse().ok()?).filter(|range| !range.is_empty())
 }
 
-fn ports(node: &mut Node) -> Result<()> {
+fn ports(node: &mut Node, budget: &Budget) -> Result<()> {
     let mut all = Vec::new();
     for item in node.as_list() {
-        match item.scalar() {
-            Some(text) => all.extend(short_port(item, text).ok_or_else(|| {
-                item.at.says(format!(
-                    "the port {text:?} is not [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]"
-                ))
-            })?),
-            None => all.push(item.clone()),
-        }
-        if all.len() > SERVICE_PORTS {
-            return item.refuse(format!(
+        let fits = |count: usize| {
+            if count <= SERVICE_PORTS {
+                return Ok(());
+            }
+            item.refuse(format!(
                 "a service publishes at most {SERVICE_PORTS} ports; use network_mode: host"
-            ));
-        }
+            ))
+        };
+        let Some(text) = item.scalar() else {
+            fits(all.len() + 1)?;
+            all.push(item.clone());
+            continue;
+        };
+        let long = short_port(item, text).ok_or_else(|| {
+            item.at.says(format!(
+                "the port {text:?} is not [[ADDRESS:]PUBLISHED:]TARGET[/PROTOCOL]"
+            ))
+        })?;
+        fits(all.len() + long.len())?;
+        budget.pay(&item.at, long.len() * (MAP_BYTES + NODE_BYTES + text.len()))?;
+        all.extend(long);
     }
     for port in all.iter_mut().filter(|it| it.get("protocol").is_none()) {
         port.set("protocol", port.at.text("tcp"));
@@ -260,7 +275,7 @@ fn ports(node: &mut Node) -> Result<()> {
     Ok(())
 }
 
-fn short_port(item: &Node, text: &str) -> Option<Vec<Node>> {
+fn short_port(item: &Node, text: &str) -> Option<impl ExactSizeIterator<Item = Node>> {
     let (text, protocol) = text.split_once('/').unwrap_or((text, ""));
     let mut parts = text.rsplitn(3, ':');
     let targets = port_range(parts.next()?)?;
@@ -270,7 +285,7 @@ fn short_port(item: &Node, text: &str) -> Option<Vec<Node>> {
     if targets.len() > 1 && !published.is_empty() {
         outer = Some(port_range(published).filter(|it| it.len() == targets.len())?);
     }
-    let long = |target: u16| {
+    let long = move |target: u16| {
         let own = outer
             .as_mut()
             .and_then(Iterator::next)
@@ -282,5 +297,5 @@ fn short_port(item: &Node, text: &str) -> Option<Vec<Node>> {
             ("protocol", &protocol.to_lowercase()),
         ])
     };
-    Some(targets.take(SERVICE_PORTS + 1).map(long).collect())
+    Some(targets.map(long))
 }

@@ -5,12 +5,11 @@ use std::collections::BTreeMap;
 
 /// `key` is the one that has both values.
 pub(crate) fn merge(base: &mut Node, over: Node, key: &str) {
-    let driver = |node: &Node| node.get("driver").map(Node::json);
     let is_other_log =
         key == "logging" && driver(base).zip(driver(&over)).is_some_and(|(a, b)| a != b);
     let is_command = matches!(key, "command" | "entrypoint" | "test")
         && !matches!(base.content, Content::Map(_));
-    if over.tag.is_some() || is_command || is_other_log {
+    if over.tag.is_some() || base.tag == Some(Tag::Reset) || is_command || is_other_log {
         *base = over;
         return;
     }
@@ -28,6 +27,13 @@ pub(crate) fn merge(base: &mut Node, over: Node, key: &str) {
         }
         (_, content) => *base = Node { content, ..over },
     }
+}
+
+fn driver(logging: &Node) -> Option<&str> {
+    logging
+        .get("driver")
+        .filter(|it| it.tag != Some(Tag::Reset))?
+        .scalar()
 }
 
 /// Removes what was reset, and items that a later one replaces.

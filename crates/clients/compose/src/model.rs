@@ -1,15 +1,20 @@
 //! Loads a project: variables, `extends`, `include`, several files and profiles.
 
-use crate::limits::{DEPTH_LEVELS, PROJECT_FILES};
+use crate::budget::Budget;
+use crate::limits::{DEPTH_LEVELS, LOADED_PER_BYTE, PROJECT_BYTES, PROJECT_FILES};
 use crate::long_form::{Origin, widen};
 use crate::machine::{Entry, Machine, join};
 use crate::merge::{merge, settle};
 use crate::node::{Content, Map, Node, Place, Remark, Result};
 use crate::variables::{Expander, Lookup};
 use crate::{dotenv, units, yaml};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+/// The files that `extends` has named, by path.
+type BaseFiles = BTreeMap<String, Rc<Node>>;
 
 /// What the command line says. Empty fields leave the choice to the files.
 #[derive(Debug, Clone, Default)]
@@ -21,6 +26,9 @@ pub struct Choices {
     pub profiles: Vec<String>,
     /// Files in place of `.env`.
     pub env_files: Vec<PathBuf>,
+    /// A lower limit on the memory for loading, and on that for rendering.
+    #[doc(hidden)]
+    pub most_bytes: Option<usize>,
 }
 
 /// The active services of all files, merged and in their long form.
@@ -32,14 +40,16 @@ pub struct Model {
     pub(crate) root: Node,
     /// Services whose profiles are not active.
     pub(crate) inactive: BTreeSet<String>,
+    pub(crate) input_bytes: usize,
+    pub(crate) most_bytes: usize,
 }
 
 struct Loader<'a> {
     machine: &'a dyn Machine,
     warnings: &'a mut BTreeSet<Remark>,
-    profiles: Vec<String>,
+    profiles: BTreeSet<String>,
     files: usize,
-    extended_bytes: usize,
+    budget: &'a Budget,
 }
 
 impl Model {
@@ -69,12 +79,15 @@ pub fn load(
     if let Some(name) = unnamed_override(machine, working_directory, files) {
         warnings.insert(at.says(format!("{name} is not read; to merge it, add -f {name}")));
     }
+    let most_bytes = choices.most_bytes.unwrap_or(PROJECT_BYTES);
+    let input_bytes = files.iter().map(|it| it.1.len()).sum();
+    let budget = Budget::new(input_bytes, LOADED_PER_BYTE, most_bytes);
     let mut loader = Loader {
         machine,
         warnings,
-        profiles: choices.profiles.clone(),
+        profiles: choices.profiles.iter().cloned().collect(),
         files: 0,
-        extended_bytes: 0,
+        budget: &budget,
     };
     let env_files = Vec::from_iter(
         choices
@@ -90,31 +103,9 @@ pub fn load(
     }
     let mut documents = Vec::new();
     for (file, text) in files {
-        documents.extend(yaml::parse(file, text)?);
+        documents.extend(yaml::parse(file, text, &budget)?);
     }
-    let mut written = documents
-        .iter()
-        .rev()
-        .find_map(|it| it.get("name"))
-        .cloned()
-        .unwrap_or_else(|| at.text(""));
-    Expander::new(loader.warnings).tree(&mut written, &given)?;
-    let folder = directory
-        .file_name()
-        .map(|it| it.to_string_lossy().into_owned());
-    let names = [
-        choices.name.clone(),
-        given("COMPOSE_PROJECT_NAME"),
-        Some(written.text()?.to_owned()),
-        folder,
-    ];
-    let mut name = names
-        .into_iter()
-        .flatten()
-        .find(|it| !it.is_empty())
-        .unwrap_or_default()
-        .to_lowercase();
-    name.retain(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    let name = loader.name(&at, &documents, &directory, choices, &given)?;
     if name.is_empty() {
         return Err(
             at.says("the project needs a name in Latin letters: add `name:` or --project-name")
@@ -139,6 +130,8 @@ pub fn load(
         directory,
         root,
         inactive,
+        input_bytes: budget.input_bytes(),
+        most_bytes,
     })
 }
 
@@ -147,17 +140,53 @@ fn value(variables: &Map, name: &str) -> Option<String> {
 }
 
 impl Loader<'_> {
+    fn name(
+        &mut self,
+        at: &Place,
+        documents: &[Node],
+        directory: &Path,
+        choices: &Choices,
+        given: Lookup<'_>,
+    ) -> Result<String> {
+        let mut written = documents
+            .iter()
+            .rev()
+            .find_map(|it| it.get("name"))
+            .cloned()
+            .unwrap_or_else(|| at.text(""));
+        Expander::new(self.warnings, self.budget).tree(&mut written, given)?;
+        let folder = directory
+            .file_name()
+            .map(|it| it.to_string_lossy().into_owned());
+        let names = [
+            choices.name.clone(),
+            given("COMPOSE_PROJECT_NAME"),
+            Some(written.text()?.to_owned()),
+            folder,
+        ];
+        let mut name = names
+            .into_iter()
+            .flatten()
+            .find(|it| !it.is_empty())
+            .unwrap_or_default()
+            .to_lowercase();
+        name.retain(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+        Ok(name)
+    }
+
     fn is_active(&self, service: &Node) -> bool {
         let own = service.items("profiles");
-        let fits =
-            |active: &String| active == "*" || own.iter().any(|it| it.scalar() == Some(active));
-        own.is_empty() || self.profiles.iter().any(fits)
+        let mut names = own.iter().filter_map(Node::scalar);
+        own.is_empty() || self.profiles.contains("*") || names.any(|it| self.profiles.contains(it))
     }
 
     fn text(&self, at: &Place, path: &Path) -> Result<String> {
-        self.machine
+        let text = self
+            .machine
             .text(path)
-            .map_err(|error| at.says(format!("{} cannot be read: {error}", path.display())))
+            .map_err(|error| at.says(format!("{} cannot be read: {error}", path.display())))?;
+        self.budget.pay_for_file(at, path, text.len())?;
+        Ok(text)
     }
 
     fn lacks(&self, file: &Path) -> bool {
@@ -182,7 +211,8 @@ impl Loader<'_> {
                 &path.to_string_lossy(),
                 &text,
                 outer,
-                Some(Expander::new(self.warnings)),
+                Some(Expander::new(self.warnings, self.budget)),
+                self.budget,
                 &mut all,
             )?;
         }
@@ -196,14 +226,15 @@ impl Loader<'_> {
                 "a project reads at most {PROJECT_FILES} compose files"
             )));
         }
-        yaml::parse(&path.to_string_lossy(), &self.text(at, path)?)
+        yaml::parse(&path.to_string_lossy(), &self.text(at, path)?, self.budget)
     }
 
     fn prepare(&mut self, document: &mut Node, directory: &Path, lookup: Lookup<'_>) -> Result<()> {
-        Expander::new(self.warnings).tree(document, lookup)?;
+        Expander::new(self.warnings, self.budget).tree(document, lookup)?;
         Origin {
             directory,
             home: self.machine.variable("HOME"),
+            budget: self.budget,
         }
         .document(document)
     }
@@ -216,7 +247,7 @@ impl Loader<'_> {
         lookup: Lookup<'_>,
         depth: usize,
     ) -> Result<Node> {
-        let mut root = at.fields(&[]);
+        let (mut root, mut bases) = (at.fields(&[]), BaseFiles::new());
         for mut document in documents {
             self.prepare(&mut document, directory, lookup)?;
             for include in document.take("include").iter().flat_map(Node::as_list) {
@@ -226,23 +257,26 @@ impl Loader<'_> {
                     "",
                 );
             }
-            let written = document.clone();
-            for (_, service) in document
-                .get_mut("services")
-                .into_iter()
-                .flat_map(Node::entries_mut)
-            {
-                *service = self.extend(service, &written, lookup, 0)?;
+            let mut extended = Vec::new();
+            for (name, service) in document.entries("services") {
+                if service.map().is_ok_and(|it| it.contains_key("extends")) {
+                    let whole = self.extend(service, &document, &mut bases, lookup, 0)?;
+                    extended.push((name.clone(), whole));
+                }
+            }
+            if let Some(services) = document.get_mut("services").and_then(Node::map_mut) {
+                services.extend(extended);
             }
             merge(&mut root, document, "");
-            settle(&mut root, "");
         }
+        settle(&mut root, "");
         for (section, all) in root.entries_mut() {
             for (_, node) in all.entries_mut() {
                 match section.as_str() {
                     "services" if self.is_active(node) => self.complete(node, directory, lookup)?,
                     "secrets" | "configs" if node.get("environment").is_some() => {
                         if let Some(content) = lookup(node.word("environment")?) {
+                            self.budget.pay(&node.at, content.len())?;
                             node.set("content", node.at.text(content));
                         }
                     }
@@ -287,10 +321,11 @@ impl Loader<'_> {
         &mut self,
         service: &Node,
         document: &Node,
+        bases: &mut BaseFiles,
         lookup: Lookup<'_>,
         depth: usize,
     ) -> Result<Node> {
-        yaml::spend(&mut self.extended_bytes, service, 0)?;
+        self.budget.pay_for_copy(&service.at, service, 0)?;
         let mut own = service.clone();
         let Some(extends) = own.take("extends") else {
             return Ok(own);
@@ -298,33 +333,49 @@ impl Loader<'_> {
         if depth > DEPTH_LEVELS {
             return extends.refuse("extends leads in a cycle");
         }
-        let mut other = None;
-        if let Some(file) = extends.get("file") {
-            let (path, all) = (Path::new(file.text()?), other.insert(file.at.fields(&[])));
-            for mut document in self.documents(&file.at, path)? {
-                self.prepare(&mut document, &join(path, ".."), lookup)?;
-                merge(all, document, "");
-            }
-        }
+        let other = extends
+            .get("file")
+            .map(|file| self.base_file(file, bases, lookup))
+            .transpose()?;
         let (document, name) = (
-            other.as_ref().unwrap_or(document),
+            other.as_deref().unwrap_or(document),
             extends.need("service")?.text()?,
         );
-        let Some((_, base)) = document.entries("services").find(|it| it.0 == name) else {
+        let Some(base) = document.member("services", name) else {
             return extends.refuse(format!(
                 "extends names the service {name}, which is not defined"
             ));
         };
-        let mut base = self.extend(base, document, lookup, depth + 1)?;
+        let mut base = self.extend(base, document, bases, lookup, depth + 1)?;
         settle(&mut base, "");
         base.at = own.at.clone();
         merge(&mut base, own, "");
         Ok(base)
     }
 
+    fn base_file(
+        &mut self,
+        file: &Node,
+        bases: &mut BaseFiles,
+        lookup: Lookup<'_>,
+    ) -> Result<Rc<Node>> {
+        let name = file.text()?;
+        if let Some(known) = bases.get(name) {
+            return Ok(known.clone());
+        }
+        let (path, mut all) = (Path::new(name), file.at.fields(&[]));
+        for mut document in self.documents(&file.at, path)? {
+            self.prepare(&mut document, &join(path, ".."), lookup)?;
+            merge(&mut all, document, "");
+        }
+        let all = Rc::new(all);
+        bases.insert(name.to_owned(), all.clone());
+        Ok(all)
+    }
+
     /// Adds what a merged service takes from its surroundings.
     fn complete(&mut self, service: &mut Node, directory: &Path, lookup: Lookup<'_>) -> Result<()> {
-        let inherit = |pairs: Option<&mut Node>| {
+        let inherit = |pairs: Option<&mut Node>| -> Result<()> {
             for (name, node) in pairs
                 .into_iter()
                 .flat_map(Node::entries_mut)
@@ -332,11 +383,13 @@ impl Loader<'_> {
             {
                 node.content = lookup(name).map_or(Content::Null, Content::Text);
                 node.is_private = true;
+                self.budget.pay_for_copy(&node.at, node, 0)?;
             }
+            Ok(())
         };
-        inherit(service.get_mut("environment"));
+        inherit(service.get_mut("environment"))?;
         if let Some(build) = service.get_mut("build") {
-            inherit(build.get_mut("args"));
+            inherit(build.get_mut("args"))?;
             if build.get("context").is_none() {
                 build.set("context", build.at.text(directory.to_string_lossy()));
             }
@@ -350,13 +403,14 @@ impl Loader<'_> {
             let path = file.need("path")?.text()?;
             if file.is_required()? || !self.lacks(Path::new(path)) {
                 let text = self.text(&file.at, Path::new(path))?;
-                let expander =
-                    (file.word("format")? != "raw").then(|| Expander::new(self.warnings));
+                let expander = (file.word("format")? != "raw")
+                    .then(|| Expander::new(self.warnings, self.budget));
                 dotenv::read(
                     path,
                     &text,
                     &|name| lookup(name).or_else(|| value(&own, name)),
                     expander,
+                    self.budget,
                     &mut all,
                 )?;
             }

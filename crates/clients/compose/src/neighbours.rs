@@ -1,11 +1,22 @@
 //! What stays in the cluster beside a project's next version, and holds its volumes or ports.
 
-use crate::node::{Remark, Result};
+use crate::node::{Place, Remark, Result};
 use crate::render::{HOSTNAME_LABEL, PART_LABEL, WRITES_PATH};
 use crate::running::{list, service, text, writes};
 use crate::{Manifests, Model, PROJECT_LABEL, units::label};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The objects of the next version, by what those of the cluster are compared with.
+#[derive(Default)]
+struct NextVersion<'a> {
+    /// Its namespace and name.
+    project: Option<(&'a str, &'a str)>,
+    parts: BTreeSet<&'a str>,
+    names: BTreeSet<String>,
+    /// By the label of the place that they write to.
+    writers: BTreeMap<&'a str, Vec<&'a (Value, Place)>>,
+}
 
 fn namespace(object: &Value) -> &str {
     text(object, "/metadata/namespace")
@@ -13,6 +24,10 @@ fn namespace(object: &Value) -> &str {
 
 fn labelled<'a>(object: &'a Value, key: &str) -> Option<&'a str> {
     object.pointer("/metadata/labels")?[key].as_str()
+}
+
+fn project(object: &Value) -> Option<(&str, &str)> {
+    Some((namespace(object), labelled(object, PROJECT_LABEL)?))
 }
 
 /// The words for an object in a command.
@@ -31,20 +46,17 @@ fn is_at_rest(workload: &Value) -> bool {
     workload["spec"]["replicas"] == 0 || list(workload, "/status/conditions").iter().any(ends)
 }
 
-fn share_data(old: &Value, new: &Value) -> bool {
+/// Whether a label that both have means the same data.
+fn share_data(old: &Value, new: &Value, key: &str) -> bool {
     let [a, b] = [old, new].map(|it| {
         it.pointer("/spec/template/spec/nodeSelector")?
             .get(HOSTNAME_LABEL)
     });
-    writes(old)
-        .filter(|key| writes(new).any(|it| it == *key))
-        .any(|key| {
-            if key.starts_with(WRITES_PATH) {
-                a.zip(b).is_none_or(|(a, b)| a == b)
-            } else {
-                namespace(old) == namespace(new)
-            }
-        })
+    if key.starts_with(WRITES_PATH) {
+        a.zip(b).is_none_or(|(a, b)| a == b)
+    } else {
+        namespace(old) == namespace(new)
+    }
 }
 
 fn published(service: &Value) -> impl Iterator<Item = (String, u64)> {
@@ -69,24 +81,21 @@ impl Manifests {
         cluster: &[Value],
         prunes: bool,
     ) -> Result<BTreeSet<Remark>> {
-        let mut warnings = BTreeSet::new();
-        let nodes = Vec::from_iter(
-            cluster
-                .iter()
-                .flat_map(|it| list(it, "/status/addresses"))
-                .map(|it| &it["address"]),
-        );
+        let (mut warnings, next) = (BTreeSet::new(), NextVersion::of(self));
+        let inactive = BTreeSet::from_iter(model.inactive.iter().map(|it| label(it)));
+        let nodes = cluster.iter().flat_map(|it| list(it, "/status/addresses"));
+        let nodes = BTreeSet::from_iter(nodes.map(|it| text(it, "/address")));
         let serving = cluster
             .iter()
-            .filter(|it| self.replaces(it) && !addresses(it).is_empty());
+            .filter(|it| next.replaces(it) && !addresses(it).is_empty());
         let held = BTreeSet::from_iter(serving.flat_map(published));
         for old in cluster {
-            let is_orphan = self.siblings(old).next().is_some();
-            if self.replaces(old) || is_orphan && prunes {
+            let is_orphan = next.has_project_of(old);
+            if next.replaces(old) || is_orphan && prunes {
                 continue;
             }
             let (who, cure) = match labelled(old, PART_LABEL).filter(|_| is_orphan) {
-                Some(name) if model.inactive.iter().any(|it| label(it) == name) => (
+                Some(name) if inactive.contains(name) => (
                     format!("the service {name}, whose profile is not active,"),
                     "Add its --profile, or --prune to remove it".to_owned(),
                 ),
@@ -104,7 +113,7 @@ impl Manifests {
                 ),
             };
             if !is_at_rest(old)
-                && let Some((new, at)) = self.objects.iter().find(|it| share_data(old, &it.0))
+                && let Some((new, at)) = next.rival_of(old)
             {
                 let name = service(new).unwrap_or_default();
                 return Err(at.says(format!(
@@ -117,7 +126,10 @@ impl Manifests {
                 };
                 let remark = at.says(format!("{who} also publishes port {}. {cure}", port.1));
                 // With an address from a pool, each has its own ports.
-                if addresses(old).iter().any(|it| nodes.contains(&&it["ip"])) {
+                if addresses(old)
+                    .iter()
+                    .any(|it| nodes.contains(text(it, "/ip")))
+                {
                     return Err(remark);
                 }
                 if addresses(old).is_empty() || nodes.is_empty() {
@@ -135,21 +147,41 @@ impl Manifests {
         }
         Ok(warnings)
     }
+}
 
-    /// The new objects, if `old` is of their project.
-    fn siblings<'a>(&'a self, old: &'a Value) -> impl Iterator<Item = &'a Value> {
-        let project = labelled(old, PROJECT_LABEL);
-        self.objects.iter().map(|it| &it.0).filter(move |it| {
-            project.is_some()
-                && labelled(it, PROJECT_LABEL) == project
-                && namespace(it) == namespace(old)
-        })
+impl<'a> NextVersion<'a> {
+    fn of(manifests: &'a Manifests) -> Self {
+        let mut next = Self::default();
+        for new in manifests
+            .objects
+            .iter()
+            .filter(|it| project(&it.0).is_some())
+        {
+            next.project = project(&new.0);
+            next.parts.extend(labelled(&new.0, PART_LABEL));
+            next.names.insert(named(&new.0));
+            for key in writes(&new.0) {
+                next.writers.entry(key.as_str()).or_default().push(new);
+            }
+        }
+        next
+    }
+
+    fn has_project_of(&self, old: &Value) -> bool {
+        self.project.is_some() && project(old) == self.project
     }
 
     /// Whether an apply changes or deletes `old`, also without `--prune`.
     fn replaces(&self, old: &Value) -> bool {
-        let part = labelled(old, PART_LABEL);
-        self.siblings(old)
-            .any(|it| part.is_some() && labelled(it, PART_LABEL) == part || named(it) == named(old))
+        let has_part = labelled(old, PART_LABEL).is_some_and(|it| self.parts.contains(it));
+        self.has_project_of(old) && (has_part || self.names.contains(&named(old)))
+    }
+
+    /// A new workload that writes where `old` does.
+    fn rival_of(&self, old: &Value) -> Option<&'a (Value, Place)> {
+        writes(old).find_map(|key| {
+            let mut writers = self.writers.get(key.as_str())?.iter().copied();
+            writers.find(|it| share_data(old, &it.0, key))
+        })
     }
 }

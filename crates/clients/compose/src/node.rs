@@ -143,9 +143,12 @@ impl Node {
     }
 
     pub fn get_mut(&mut self, key: &str) -> Option<&mut Self> {
-        self.entries_mut()
-            .find(|(name, _)| *name == key)
-            .map(|(_, node)| node)
+        self.map_mut()?.get_mut(key)
+    }
+
+    /// An entry of a section, also a null one. Its name may have dots.
+    pub fn member(&self, section: &str, name: &str) -> Option<&Self> {
+        self.get(section)?.map().ok()?.get(name)
     }
 
     pub fn need(&self, key: &str) -> Result<&Self> {

@@ -6,6 +6,7 @@ mod binds;
 mod build;
 mod container;
 mod files;
+mod index;
 mod keys;
 mod networks;
 mod order;
@@ -16,9 +17,13 @@ mod volumes;
 mod workload;
 mod writers;
 
+use crate::budget::{Budget, MAP_BYTES};
+use crate::limits::RENDERED_PER_BYTE;
 use crate::node::{Node, Place, Remark, Result};
+use crate::secret_versions::SecretVersions;
 use crate::{Machine, Model, units::label};
 pub use build::Build;
+use pontoon_types::internal::memory_of;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use writers::{WRITES_CLAIM, WRITES_PATH};
@@ -44,6 +49,9 @@ pub struct Target {
     pub images: BTreeMap<String, String>,
     /// The claims that the project has already.
     pub claims: BTreeSet<String>,
+    /// Without it, pod templates have a plain digest of their Secrets.
+    #[doc(hidden)]
+    pub secrets: Option<SecretVersions>,
 }
 
 /// A project as objects.
@@ -69,7 +77,13 @@ struct Renderer<'a> {
     namespace: &'a str,
     warnings: &'a mut BTreeSet<Remark>,
     out: Manifests,
-    published: Vec<ports::Port<'a>>,
+    /// Where each object is in `out`, by kind and name.
+    positions: BTreeMap<(String, String), usize>,
+    budget: Budget,
+    index: index::Index<'a>,
+    published: ports::Published<'a>,
+    /// The services that have a readiness probe.
+    probed: BTreeSet<&'a str>,
     /// The workload of each finished service as `KIND/NAME`, and the digest of its pods.
     finished: BTreeMap<&'a str, (String, String)>,
 }
@@ -111,7 +125,11 @@ pub fn render(
         namespace,
         warnings,
         out: Manifests::default(),
-        published: Vec::new(),
+        positions: BTreeMap::new(),
+        budget: Budget::new(model.input_bytes, RENDERED_PER_BYTE, model.most_bytes),
+        index: index::Index::of(&model.root),
+        published: BTreeMap::new(),
+        probed: BTreeSet::new(),
         finished: BTreeMap::new(),
     };
     it.check_keys(&model.root, "")?;
@@ -121,6 +139,7 @@ pub fn render(
     }
     let mut drafts = Vec::new();
     for (key, service) in it.start_order()? {
+        it.budget.pay(&service.at, draft_bytes(service))?;
         let mut draft = it.draft(key, service);
         it.image(&mut draft)?;
         it.container(&mut draft)?;
@@ -133,7 +152,7 @@ pub fn render(
         drafts.push(draft);
     }
     it.names(&drafts)?;
-    it.keep_writers_apart(&mut drafts);
+    it.keep_writers_apart(&mut drafts)?;
     it.keep_together(&mut drafts)?;
     drafts
         .into_iter()
@@ -170,12 +189,19 @@ impl<'a> Renderer<'a> {
 
     /// The entry of a top-level section that `user` names.
     fn defined(&self, section: &str, name: &str, user: &Node) -> Result<&'a Node> {
-        let found = self.model.root.entries(section).find(|it| it.0 == name);
-        found.map(|it| it.1).ok_or_else(|| {
+        let found = self.model.root.member(section, name);
+        found.ok_or_else(|| {
             user.at.says(format!(
                 "{name} is not defined under the top-level key {section}"
             ))
         })
+    }
+
+    /// As [`Self::defined`], for a definition that is worked through again for each user.
+    fn used(&self, section: &str, name: &str, user: &Node) -> Result<&'a Node> {
+        let definition = self.defined(section, name, user)?;
+        self.budget.pay_for_copy(&user.at, definition, 0)?;
+        Ok(definition)
     }
 
     fn warn(&mut self, node: &Node, message: impl Into<String>) {
@@ -208,7 +234,10 @@ impl<'a> Renderer<'a> {
         metadata["name"] = json!(name);
         metadata["namespace"] = json!(self.namespace);
         metadata["labels"][PROJECT_LABEL] = json!(self.model.name);
-        match self.out.find(kind, name) {
+        self.budget.pay(&from.at, memory_of(&object))?;
+        let key = (kind.to_owned(), name.to_owned());
+        let position = *self.positions.entry(key).or_insert(self.out.objects.len());
+        match self.out.objects.get(position) {
             None => self.out.objects.push((object, from.at.clone())),
             Some((known, _)) if *known == object => {}
             Some((_, at)) => {
@@ -222,6 +251,7 @@ impl<'a> Renderer<'a> {
     }
 }
 
+#[cfg(test)]
 impl Manifests {
     pub(crate) fn find(&self, kind: &str, name: &str) -> Option<&(Value, Place)> {
         self.objects
@@ -230,12 +260,26 @@ impl Manifests {
     }
 }
 
-/// Adds to a list that may not exist yet, unless it has the item.
+/// An estimate of a service's draft: most entries of its lists and mappings become two small maps.
+fn draft_bytes(service: &Node) -> usize {
+    let entries = |it: &Node| it.map().map_or(it.as_list().len(), BTreeMap::len);
+    let values = service.map().into_iter().flat_map(BTreeMap::values);
+    (6 + values.map(entries).sum::<usize>()) * MAP_BYTES
+}
+
+/// Adds to a list that may not exist yet.
 fn push(list: &mut Value, item: Value) {
     match list {
-        Value::Array(items) if items.contains(&item) => {}
         Value::Array(items) => items.push(item),
         _ => *list = json!([item]),
+    }
+}
+
+/// Keeps the first of equal items in the list at `pointer`.
+fn deduplicate(parent: &mut Value, pointer: &str) {
+    if let Some(Value::Array(items)) = parent.pointer_mut(pointer) {
+        let mut seen = BTreeSet::new();
+        items.retain(|it| seen.insert(it.to_string()));
     }
 }
 

@@ -5,7 +5,7 @@ use crate::node::Result;
 use crate::render::{HOSTNAME_LABEL, SERVICE_LABEL, WRITES_CLAIM, WRITES_PATH};
 use crate::units::digest;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Begins the names of built images. No registry can have this host (RFC 6761).
 pub(crate) const BUILT: &str = "compose.invalid/";
@@ -55,11 +55,9 @@ fn homes(workload: &Value) -> BTreeMap<&str, Option<String>> {
         ("", claim) => Some(format!("the claim {claim}")),
         (path, _) => Some(format!("{path} on the node {}", node?)),
     };
-    let is_written = |volume: &&Value| {
-        mounts
-            .iter()
-            .any(|it| it["name"] == volume["name"] && it["readOnly"] != true)
-    };
+    let writable = mounts.iter().filter(|it| it["readOnly"] != true);
+    let written = BTreeSet::from_iter(writable.map(|it| text(it, "/name")));
+    let is_written = |volume: &&Value| written.contains(text(volume, "/name"));
     let volumes = list(workload, "/spec/template/spec/volumes").iter();
     volumes
         .filter(is_written)
@@ -73,12 +71,15 @@ impl Manifests {
     /// # Errors
     /// When the same mount would lead to other data, as from another directory or machine.
     pub fn succeed(&mut self, running: &[Value]) -> Result<()> {
+        let objects = self.objects.iter().enumerate();
+        let workloads: BTreeMap<String, usize> = objects
+            .filter_map(|(position, it)| Some((service(&it.0)?.to_owned(), position)))
+            .collect();
         for old in running {
-            let same =
-                |it: &&mut (Value, _)| service(old).is_some() && service(&it.0) == service(old);
-            let Some((new, at)) = self.objects.iter_mut().find(same) else {
+            let Some(&position) = service(old).and_then(|it| workloads.get(it)) else {
                 continue;
             };
+            let (new, at) = &mut self.objects[position];
             let [kind, name, namespace] =
                 ["/kind", "/metadata/name", "/metadata/namespace"].map(|it| text(old, it));
             let next = homes(new);

@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod changes;
+mod cost;
 
 use crate::{Choices, Entry, Machine, Manifests, Model, Remark, Target, is_compose, load, render};
 use serde_json::{Value, json};

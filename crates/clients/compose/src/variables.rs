@@ -1,5 +1,6 @@
 //! Interpolation: `$NAME`, `${NAME}` with its operators, and `$$`.
 
+use crate::budget::{Budget, NODE_BYTES};
 use crate::limits::{DEPTH_LEVELS, EXPANDED_BYTES};
 use crate::node::{Content, Node, Place, Remark, Result};
 use std::collections::BTreeSet;
@@ -9,13 +10,15 @@ pub(crate) type Lookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 /// Expands the texts of one file.
 pub(crate) struct Expander<'a> {
     warnings: &'a mut BTreeSet<Remark>,
+    budget: &'a Budget,
     added_bytes: usize,
 }
 
 impl<'a> Expander<'a> {
-    pub fn new(warnings: &'a mut BTreeSet<Remark>) -> Self {
+    pub fn new(warnings: &'a mut BTreeSet<Remark>, budget: &'a Budget) -> Self {
         Self {
             warnings,
+            budget,
             added_bytes: 0,
         }
     }
@@ -80,7 +83,9 @@ impl<'a> Expander<'a> {
             return Err(wrong());
         }
         let value = lookup(name).filter(|it| !(it.is_empty() && rest.starts_with(':')));
-        self.added_bytes += value.as_ref().map_or(0, String::len);
+        let bytes = value.as_ref().map_or(0, String::len);
+        self.budget.pay(at, NODE_BYTES + bytes)?;
+        self.added_bytes += bytes;
         if self.added_bytes > EXPANDED_BYTES || depth > DEPTH_LEVELS {
             return Err(at.says(format!(
                 "variables expand to more than {} MiB or {DEPTH_LEVELS} levels",

@@ -1,6 +1,7 @@
 //! From YAML to nodes, with anchors, merge keys and the tags of Compose.
 
-use crate::limits::{DEPTH_LEVELS, TREE_BYTES};
+use crate::budget::{Budget, MAP_BYTES};
+use crate::limits::BASE_BYTES;
 use crate::node::{Content, Map, Node, Place, Result, Tag};
 use granit_parser::{Event, Parser, ScalarStyle, StrInput};
 use std::{collections::BTreeMap, sync::Arc};
@@ -9,7 +10,7 @@ struct Reader<'a> {
     parser: Parser<'a, StrInput<'a>>,
     file: Arc<str>,
     anchors: BTreeMap<usize, Node>,
-    spent_bytes: usize,
+    budget: &'a Budget,
 }
 
 /// Whether a text is a compose file, also a broken one, and not a manifest.
@@ -28,16 +29,17 @@ pub fn is_compose(text: &str) -> bool {
     let fits = |root: &Node| root.get("kind").is_none() && root.get("services").is_some();
     KEYS.into_iter().any(begins)
         || text.contains("services")
-            && parse("", text).is_ok_and(|all| all.first().is_some_and(fits))
+            && parse("", text, &Budget::new(0, 0, BASE_BYTES))
+                .is_ok_and(|all| all.first().is_some_and(fits))
 }
 
 /// The documents of a file that are not empty.
-pub(crate) fn parse(file: &str, text: &str) -> Result<Vec<Node>> {
+pub(crate) fn parse(file: &str, text: &str, budget: &Budget) -> Result<Vec<Node>> {
     let mut reader = Reader {
         parser: Parser::new_from_str(text),
         file: file.into(),
         anchors: BTreeMap::new(),
-        spent_bytes: 0,
+        budget,
     };
     let mut documents = Vec::new();
     while let Some(document) = reader.node(0)? {
@@ -55,7 +57,8 @@ impl Reader<'_> {
             let place = |line| Place::new(self.file.clone(), line);
             let (event, span) = next.map_err(|it| place(it.marker().line()).says(it.info()))?;
             let at = place(span.start.line());
-            spend(&mut self.spent_bytes, &at.node(Content::Null), depth)?;
+            self.budget
+                .pay_for_copy(&at, &at.node(Content::Null), depth)?;
             let content = match &event {
                 Event::Scalar(text, ScalarStyle::Plain, _, tag)
                     if tag.as_ref().is_none_or(|it| it.suffix() != "str") =>
@@ -67,13 +70,16 @@ impl Reader<'_> {
                     let items = std::iter::from_fn(|| self.node(depth + 1).transpose());
                     Content::List(items.collect::<Result<_>>()?)
                 }
-                Event::MappingStart(..) => Content::Map(self.mapping(depth + 1)?),
+                Event::MappingStart(..) => {
+                    self.budget.pay(&at, MAP_BYTES)?;
+                    Content::Map(self.mapping(depth + 1)?)
+                }
                 Event::Alias(id) => {
                     let node = self
                         .anchors
                         .get(id)
                         .ok_or_else(|| at.says("an anchor contains its own alias"))?;
-                    spend(&mut self.spent_bytes, node, depth).map_err(|it| at.says(it.message))?;
+                    self.budget.pay_for_copy(&at, node, depth)?;
                     return Ok(Some(node.clone()));
                 }
                 Event::SequenceEnd | Event::MappingEnd => break,
@@ -93,7 +99,7 @@ impl Reader<'_> {
                 ),
             };
             if let Some(id) = event.anchor_id() {
-                spend(&mut self.spent_bytes, &node, depth)?;
+                self.budget.pay_for_copy(&at, &node, depth)?;
                 self.anchors.insert(id, node.clone());
             }
             return Ok(Some(node));
@@ -130,24 +136,5 @@ fn plain(text: &str) -> Content {
         "" | "~" | "null" | "Null" | "NULL" => Content::Null,
         "True" | "TRUE" | "False" | "FALSE" => Content::Text(text.to_lowercase()),
         _ => Content::Text(text.to_owned()),
-    }
-}
-
-/// Pays for a copy of a node before it is made.
-pub(crate) fn spend(bytes: &mut usize, node: &Node, depth: usize) -> Result<()> {
-    *bytes += size_of::<Node>() + node.scalar().map_or(0, str::len);
-    if *bytes > TREE_BYTES || depth > DEPTH_LEVELS {
-        return node.refuse(format!(
-            "the file expands to more than {} MiB or {DEPTH_LEVELS} levels",
-            TREE_BYTES >> 20
-        ));
-    }
-    match &node.content {
-        Content::List(items) => items.iter().try_for_each(|it| spend(bytes, it, depth + 1)),
-        Content::Map(map) => map.iter().try_for_each(|(key, it)| {
-            *bytes += key.len();
-            spend(bytes, it, depth + 1)
-        }),
-        _ => Ok(()),
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! To add an action, add a variant, its name in `Action::read`, its words, and a button on a page.
 
-use crate::problem::Problem;
 use crate::route::{Address, Form, Place};
+use crate::{limits, problem::Problem};
 use pontoon_diagnosis::internal::{Command, Object};
 use serde_json::Value;
 
@@ -76,6 +76,12 @@ impl Action {
                 let given = ["namespace", "project-name"]
                     .into_iter()
                     .filter(|it| !form.get(it).is_empty());
+                if given
+                    .clone()
+                    .any(|it| form.get(it).len() > limits::NAME_BYTES)
+                {
+                    return Err("The name of the namespace or project is too long.".into());
+                }
                 let flags = given.map(|it| format!("--{it}={}", form.get(it))).collect();
                 Ok(Self::Apply {
                     text: form.get("text").to_owned(),

@@ -99,10 +99,10 @@ impl Cache {
             >= Some(time)
     }
 
-    pub fn drop_idle(&self) {
-        self.entries
-            .borrow_mut()
-            .retain(|_, entry| entry.used.elapsed() < limits::IDLE);
+    /// Drops entries by their key and by how long they were not used.
+    pub fn drop_if(&self, is_dropped: impl Fn(&str, Duration) -> bool) {
+        let mut entries = self.entries.borrow_mut();
+        entries.retain(|key, entry| !is_dropped(key, entry.used.elapsed()));
     }
 
     fn entry<T: Default + 'static, F: Future<Output = ()> + 'static>(

@@ -7,9 +7,9 @@ use crate::tab::{Tab, Visit};
 use crate::{edit, forward, problem::Problem, sign_in, user::User, widgets};
 use maud::{Markup, html};
 use pontoon_cli::internal::{self as cli, Failure, Line, Purpose, Step, Style};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::rc::Rc;
-use tokio::sync::TryAcquireError;
+use tokio::sync::{SemaphorePermit, TryAcquireError};
 
 pub struct Proposal {
     pub id: String,
@@ -70,28 +70,48 @@ pub async fn confirm(tab: Rc<Tab>, visit: u64, proposal: Option<Proposal>) {
 
 async fn consider(tab: &Tab, place: &Place, form: &Form) -> Result<Markup, Failure> {
     let (user, action) = (tab.user(), Action::read(place, form)?);
-    let _turn = user.actions.try_acquire().map_err(busy)?;
+    let _turn = turn(&user, &action).await?;
     let planned = plan(&user, &action).await?;
     Ok(propose(tab, action, &planned, None))
 }
 
 async fn run(tab: &Tab, visit: u64, proposal: &Proposal) -> Result<(), Failure> {
     let (user, action) = (tab.user(), &proposal.action);
-    let _turn = user.actions.try_acquire().map_err(busy)?;
+    let (_running, planning) = turn(&user, action).await?;
     let planned = plan(&user, action).await?;
     if premise(&planned.steps) != proposal.premise {
+        drop(planning);
         let warning = "The cluster has changed since the last plan. This is the new one.";
         show(tab, propose(tab, action.clone(), &planned, Some(warning))).await;
         return Ok(());
     }
+    // An undo parses nothing, and may wait long for objects to go.
+    let planning = planning.filter(|_| !planned.input.is_empty());
     let report = Box::pin(cli::perform(&user.cluster, &action.words(), planned.input)).await?;
+    drop(planning);
     let text = widgets::visible(report.trim());
     tab.send(json!({"type": "done", "visit": visit, "id": proposal.id, "text": text, "go": action.next()})).await;
     Ok(())
 }
 
+/// Comes before anything is parsed. Actions with a plan wait for each other.
+async fn turn<'a>(
+    user: &'a User,
+    action: &Action,
+) -> Result<(SemaphorePermit<'a>, Option<SemaphorePermit<'a>>), Problem> {
+    let running = user.team.actions.try_acquire().map_err(busy)?;
+    match action {
+        Action::Apply { .. } | Action::On(_, Operation::Edit { .. }) => {
+            user.team.check_writer(&user.identity)?
+        }
+        Action::Undo(_) => {}
+        Action::On(..) => return Ok((running, None)),
+    }
+    Ok((running, user.team.planning.acquire().await.ok()))
+}
+
 fn busy(_: TryAcquireError) -> Problem {
-    "Too many of your actions are running. Wait until one ends.".into()
+    "Too many of your team's actions are running. Wait until one ends.".into()
 }
 
 async fn plan(user: &User, action: &Action) -> Result<Plan, Failure> {
@@ -192,9 +212,17 @@ async fn reach(user: &User, address: &Address, form: &Form) -> Result<Markup, Pr
     })
 }
 
+/// The message that shows a problem as a dialog.
+pub fn refusal(problem: Problem) -> Value {
+    message(&failure(&problem.into(), None))
+}
+
+fn message(dialog: &Markup) -> Value {
+    json!({"type": "dialog", "html": widgets::visible(&dialog.0)})
+}
+
 async fn show(tab: &Tab, dialog: Markup) {
-    tab.send(json!({"type": "dialog", "html": widgets::visible(&dialog.0)}))
-        .await;
+    tab.send(message(&dialog)).await;
 }
 
 #[cfg(test)]

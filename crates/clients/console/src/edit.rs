@@ -6,7 +6,7 @@
 use crate::{dialog::Plan, problem::Problem, route::Address, sign_in, user::User};
 use bytes::Bytes;
 use pontoon_cli::embed;
-use pontoon_cli::internal::{Line, Step, Style, diff};
+use pontoon_cli::internal::{Line, Step, Style, check_pasted, diff};
 use pontoon_client::messages::{PlanResponse, WriteOptions, planned_pod::Change};
 use pontoon_client::typed::decode;
 use pontoon_diagnosis::fields;
@@ -122,8 +122,9 @@ fn read(typed: &str, opened: &str, present: &Value) -> Result<Value, Problem> {
     if digest(present) != opened {
         return Err("The object has changed since you opened it, and nothing was written. Copy your text, then load the page again.".into());
     }
-    let documents = pontoon_api::decode::documents(typed.trim_start_matches('\u{feff}'))
-        .map_err(|error| error.0)?;
+    let typed = typed.trim_start_matches('\u{feff}');
+    check_pasted(typed).map_err(|error| error.0)?;
+    let documents = pontoon_api::decode::documents(typed).map_err(|error| error.0)?;
     let [document] = &documents[..] else {
         return Err("The text must have exactly one object.".into());
     };

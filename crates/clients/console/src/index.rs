@@ -7,11 +7,20 @@ use pontoon_cli::embed::Resource;
 use pontoon_client::watcher::{self, Event};
 use pontoon_client::{Client, Selection, messages::Target};
 use pontoon_diagnosis::decode::without_managed_fields;
+use pontoon_identity::places::PLACES_PER_FREE_PLACE;
 use regex::{Regex, RegexBuilder};
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering::Relaxed},
+};
 use std::{cell::Cell, collections::BTreeMap, rc::Rc, time::Instant};
 
-/// The bytes that the rows of all users take.
-pub type Budget = Rc<Cell<usize>>;
+/// The bytes that the rows of one team take, and those of all teams.
+#[derive(Clone, Default)]
+pub struct Budget {
+    own: Rc<Cell<usize>>,
+    all: Arc<AtomicUsize>,
+}
 
 #[derive(Default)]
 pub struct Index {
@@ -103,6 +112,30 @@ pub async fn follow(
     }
 }
 
+impl Budget {
+    pub fn within(all: Arc<AtomicUsize>) -> Self {
+        Self {
+            own: Rc::default(),
+            all,
+        }
+    }
+
+    fn take(&self, bytes: usize) -> bool {
+        let free = limits::ROWS_BYTES.saturating_sub(self.all.load(Relaxed) + bytes);
+        let fits = self.own.get() + bytes <= PLACES_PER_FREE_PLACE * free;
+        if fits {
+            self.own.set(self.own.get() + bytes);
+            self.all.fetch_add(bytes, Relaxed);
+        }
+        fits
+    }
+
+    fn give_back(&self, bytes: usize) {
+        self.own.set(self.own.get() - bytes);
+        self.all.fetch_sub(bytes, Relaxed);
+    }
+}
+
 impl Needle {
     pub fn new(text: &str) -> Self {
         let text = &text[..text.floor_char_boundary(limits::TEXT_BYTES)];
@@ -178,26 +211,24 @@ impl Index {
     fn insert(&mut self, row: Row) {
         let key = format!("{}/{}", row.namespace(), row.name());
         self.remove(&key);
-        let taken = self.budget.get() + row.bytes();
-        if taken > limits::ROWS_BYTES {
+        if !self.budget.take(row.bytes()) {
             self.problem = Some(
                 "The console has no room for all rows. Choose a namespace or labels.".to_owned(),
             );
             return;
         }
-        self.budget.set(taken);
         self.rows.insert(key, Rc::new(row));
     }
 
     fn remove(&mut self, key: &str) {
         if let Some(row) = self.rows.remove(key) {
-            self.budget.set(self.budget.get() - row.bytes());
+            self.budget.give_back(row.bytes());
         }
     }
 
     fn clear(&mut self) {
         let freed: usize = self.rows().map(|row| row.bytes()).sum();
-        self.budget.set(self.budget.get() - freed);
+        self.budget.give_back(freed);
         self.rows.clear();
         (self.is_complete, self.problem) = (false, None);
     }
@@ -251,10 +282,17 @@ mod tests {
         let mut index = Index::default();
         let budget = index.budget.clone();
         fill(&mut index, &["a", "a"]);
-        budget.set(budget.get() + limits::ROWS_BYTES);
+        budget.all.fetch_add(limits::ROWS_BYTES, Relaxed);
         fill(&mut index, &["b"]);
         assert!(index.problem.is_some() && index.rows().len() == 1);
         drop(index);
-        assert_eq!(budget.get(), limits::ROWS_BYTES);
+        assert_eq!(budget.all.load(Relaxed), limits::ROWS_BYTES);
+    }
+
+    #[test]
+    fn one_team_leaves_rows_to_another() {
+        let greedy = Budget::default();
+        while greedy.take(1 << 20) {}
+        assert!(Budget::within(greedy.all.clone()).take(16 << 20));
     }
 }

@@ -1,7 +1,9 @@
 //! The web console: a client of the API that serves pages. It has no accounts and no store, and
 //! makes every request with the rights of the user who looks.
 //!
-//! All of it runs on one thread. A page is a synchronous function of what the user's cache holds.
+//! One thread accepts connections. On a server, each team's tabs then run on a thread of that team.
+//!
+//! A page is a synchronous function of what the user's cache holds.
 //! What the cache lacks is fetched in the background, and the page is then made again. So no page
 //! waits for a large list.
 //!
@@ -78,6 +80,7 @@ mod forward;
 mod index;
 mod limits;
 mod logs;
+mod metered;
 mod oidc;
 mod pages;
 mod problem;
@@ -87,6 +90,7 @@ mod server;
 mod shell;
 mod sign_in;
 mod tab;
+mod team;
 mod user;
 mod view;
 mod widgets;
@@ -95,9 +99,10 @@ mod widgets;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::command::run;
+    pub use crate::server::serve_team;
 }
 
 pub use command::command;
-pub use compat::run;
+pub use compat::{run, serve_team};
 pub use oidc::Provider;
-pub use server::{USER_AGENT, serve_own, serve_team};
+pub use server::{USER_AGENT, serve_own};

@@ -2,8 +2,26 @@
 
 use std::time::Duration;
 
-/// Open connections, with those of tabs. More wait in the listener's queue.
-pub const CONNECTIONS: usize = 512;
+/// Connections that have shown no valid token. One more closes the oldest of the address with most.
+pub const STRANGERS: usize = 512;
+/// Open tabs, which teams share as they share the API's connections.
+pub const TABS: usize = 512;
+/// Tabs of one team. Each may hold a page, a log or a shell.
+pub const TEAM_TABS: usize = 64;
+/// Tabs of one user, so that one account leaves some to its team.
+pub const USER_TABS: usize = 32;
+/// Users of one team whose caches outlast their last tab. Each token counts as a user.
+pub const LINGERING_USERS: usize = 16;
+/// Surveys that one team keeps up to date. Each has two threads. More wait.
+pub const SURVEYS: usize = 8;
+/// A survey that no page has used for so long gives way to one that waits.
+pub const SURVEY_IDLE: Duration = Duration::from_secs(3);
+/// Diagnoses of single objects that run for one team, each on a thread. More wait.
+pub const DIAGNOSES: usize = 4;
+/// Threads for both: the full shares of a hundred teams.
+pub const BLOCKING_THREADS: usize = 100 * (2 * SURVEYS + DIAGNOSES);
+/// The verbs of the command expect the stack of a main thread.
+pub const STACK_BYTES: usize = 8 << 20;
 /// For a handshake and one request. A stranger holds a connection no longer.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// The head or the body of a request: room for a token with many groups.
@@ -12,6 +30,16 @@ pub const REQUEST_BYTES: usize = 64 << 10;
 pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// A message of a signed-in tab: a manifest of 3 MiB with its JSON escapes.
 pub const MESSAGE_BYTES: usize = 8 << 20;
+/// Values in a message. The largest form has a handful.
+pub const MESSAGE_VALUES: usize = 64;
+/// A message of up to this size needs no right: the longest input of a shell, with its escapes.
+pub const SMALL_MESSAGE_BYTES: usize = 8 * SHELL_INPUT_BYTES;
+/// Open tabs of one team that have sent a larger one. A socket keeps its largest buffer.
+pub const LARGE_TABS: usize = 4;
+/// What a socket reads at once. Most messages have some hundred bytes.
+pub const SOCKET_READ_BYTES: usize = 16 << 10;
+/// The namespace or project that is given with a text. Each object repeats it.
+pub const NAME_BYTES: usize = 253;
 /// Messages that wait for one tab. When it is full, the tab's own tasks wait.
 pub const OUTBOX_MESSAGES: usize = 4;
 /// A tab that takes no message for so long is dropped. It connects again when it wakes.
@@ -44,7 +72,7 @@ pub const QUICK_AGE: Duration = Duration::from_secs(2);
 pub const IDLE: Duration = Duration::from_secs(60);
 /// Watches and answers of one user. The one that was unused for longest goes first.
 pub const CACHE_ENTRIES: usize = 256;
-/// The rows of all users. A list that does not fit says so.
+/// The rows of all teams, shared like tabs. A list that does not fit says so.
 pub const ROWS_BYTES: usize = 256 << 20;
 /// Objects that are decoded before other tabs get their turn.
 pub const STRETCH_OBJECTS: usize = 8;
@@ -62,8 +90,8 @@ pub const TEXT_BYTES: usize = 600;
 /// Coloured lines of a plan. Browsers get slow with more elements.
 pub const PLAN_LINES: usize = 5000;
 
-/// Commands and plans that run at once for one user. More are refused.
-pub const ACTIONS: usize = 8;
+/// Commands and plans that run at once for one team. More are refused.
+pub const ACTIONS: usize = 16;
 /// Forwarded ports. More are refused.
 pub const FORWARDS: usize = 16;
 /// Connections through one forwarded port. More wait.
@@ -83,5 +111,7 @@ pub const LOG_PAUSE: Duration = Duration::from_millis(50);
 pub const SHELL_INPUTS: usize = 256;
 /// The text of one such message. The script sends a longer paste in parts.
 pub const SHELL_INPUT_BYTES: usize = 64 << 10;
+/// Such text that waits for all shells of one team: what one shell may have.
+pub const TEAM_INPUT_BYTES: usize = SHELL_INPUTS * SHELL_INPUT_BYTES;
 /// xterm.js buffers without a limit, so output is paced.
 pub const SHELL_BYTES_PER_MILLISECOND: usize = 512;

@@ -90,6 +90,11 @@ impl Reader {
         };
         let mut names = containers(&object);
         names.retain(|name| ["", *name].contains(&self.asked("container")));
+        if names.len() > limits::LOG_STREAMS {
+            names.truncate(limits::LOG_STREAMS);
+            self.note(&format!("Only {} containers are followed.", names.len()))
+                .await;
+        }
         let mut after = None;
         if self.asked("previous").is_empty() && [self.asked("q"), self.asked("hours")] != ["", ""] {
             match Box::pin(self.search(&labels, String::new())).await {

@@ -1,23 +1,25 @@
 //! The console's port: connections, the checks of `Host` and `Origin`, and files.
 
 use crate::sign_in::{Door, Gate, Keys};
-use crate::{Provider, limits, pages, tab};
+use crate::team::{Team, Teams};
+use crate::{Provider, limits, pages};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use bytes::Bytes;
 use http::{HeaderMap, HeaderValue, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::upgrade::OnUpgrade;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use pontoon_cli::embed::Cluster;
 use pontoon_client::{Client, transport};
+use pontoon_identity::{internal::FlowControl, strangers::Strangers};
 use reqwest::Url;
 use rustls::{ServerConfig, server::ResolvesServerCert};
 use std::net::{SocketAddr, TcpListener as StdListener};
-use std::{convert::Infallible, io, rc::Rc, sync::Arc};
+use std::{cell::Cell, convert::Infallible, io, rc::Rc, sync::Arc};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{LocalSet, spawn_local};
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
@@ -45,7 +47,8 @@ struct Connection {
     gate: Rc<Gate>,
     /// The origins under which this connection may have been made.
     origins: Vec<String>,
-    _place: OwnedSemaphorePermit,
+    /// The socket that it has asked for, and its token.
+    upgrade: Cell<Option<(OnUpgrade, String)>>,
 }
 
 /// Serves one user's console on a new thread, and gives its link. Whoever opens the link gets the
@@ -71,17 +74,14 @@ pub fn serve_own(
     Ok(link)
 }
 
-/// Serves a team's console with TLS on a new thread. Users bring tokens for the servers of `api`,
-/// which must have no client certificate. Without `url`, it answers only under its IP addresses.
-///
-/// # Errors
-/// If `url` is not `https://HOST[:PORT]`, `api` has a certificate, or no thread can be started.
+/// As [`crate::serve_team`]. With `flow`, its work counts in the shares of that server.
 pub fn serve_team(
     listener: StdListener,
     certificate: Arc<dyn ResolvesServerCert>,
     url: Option<&str>,
     api: transport::Config,
     provider: Option<Provider>,
+    flow: Option<Arc<dyn FlowControl>>,
 ) -> io::Result<()> {
     if api.tls.client_auth_cert_resolver.has_certs() {
         return Err(io::Error::other(
@@ -100,6 +100,7 @@ pub fn serve_team(
         origin,
         api,
         provider,
+        flow,
     })
 }
 
@@ -113,17 +114,19 @@ fn public_origin(url: &str) -> io::Result<String> {
 
 fn spawn(listener: StdListener, door: impl FnOnce() -> Door + Send + 'static) -> io::Result<()> {
     let (runtime, listener) = prepare(listener)?;
-    // The verbs of the command expect the stack of a main thread.
     let thread = std::thread::Builder::new()
         .name("console".to_owned())
-        .stack_size(8 << 20);
+        .stack_size(limits::STACK_BYTES);
     thread.spawn(move || serve(&runtime, listener, door()))?;
     Ok(())
 }
 
 pub fn prepare(listener: StdListener) -> io::Result<(Runtime, TcpListener)> {
     listener.set_nonblocking(true)?;
-    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let runtime = Builder::new_current_thread()
+        .max_blocking_threads(limits::BLOCKING_THREADS)
+        .enable_all()
+        .build()?;
     let entered = runtime.enter();
     let listener = TcpListener::from_std(listener)?;
     drop(entered);
@@ -131,39 +134,60 @@ pub fn prepare(listener: StdListener) -> io::Result<(Runtime, TcpListener)> {
 }
 
 pub fn serve(runtime: &Runtime, listener: TcpListener, door: Door) {
-    let gate = Rc::new(Gate::new(door));
-    let places = Arc::new(Semaphore::new(limits::CONNECTIONS));
-    LocalSet::new().block_on(runtime, async {
-        while let Ok(place) = places.clone().acquire_owned().await {
-            let Ok((stream, _)) = listener.accept().await else {
-                sleep(limits::ACCEPT_PAUSE).await;
-                continue;
-            };
-            let greeted = Box::pin(greet(gate.clone(), stream, place));
-            spawn_local(timeout(limits::REQUEST_TIMEOUT, greeted));
-        }
-    });
+    let strangers = Strangers::new(limits::STRANGERS);
+    LocalSet::new().block_on(runtime, accept(listener, door, strangers));
 }
 
-async fn greet(gate: Rc<Gate>, stream: TcpStream, place: OwnedSemaphorePermit) -> io::Result<()> {
+async fn accept(listener: TcpListener, door: Door, strangers: Strangers) {
+    let gate = Rc::new(Gate::new(door, Team::alone()));
+    let teams = Rc::new(Teams::new());
+    loop {
+        let Ok((stream, peer)) = listener.accept().await else {
+            sleep(limits::ACCEPT_PAUSE).await;
+            continue;
+        };
+        let (stranger, evicted) = strangers.enter(peer.ip());
+        let greeted = Box::pin(greet(gate.clone(), teams.clone(), stream));
+        spawn_local(async move {
+            tokio::select! {
+                () = evicted => {}
+                _ = timeout(limits::REQUEST_TIMEOUT, greeted) => {}
+            }
+            drop(stranger);
+        });
+        // An evicted connection closes only when its task runs.
+        tokio::task::yield_now().await;
+    }
+}
+
+/// Serves a connection until it ends, or becomes the tab of a known user.
+async fn greet(gate: Rc<Gate>, teams: Rc<Teams>, stream: TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)?;
     let local = stream.local_addr()?;
-    let connection = |origins| {
-        Rc::new(Connection {
-            gate: gate.clone(),
-            origins,
-            _place: place,
-        })
+    let origins = match &gate.door {
+        Door::Own { .. } => origins_of("http", local),
+        Door::Team { origin, .. } => origins_of("https", local)
+            .into_iter()
+            .chain(origin.clone())
+            .collect(),
     };
+    let connection = Rc::new(Connection {
+        gate: gate.clone(),
+        origins,
+        upgrade: Cell::new(None),
+    });
     match &gate.door {
-        Door::Own { .. } => converse(connection(origins_of("http", local)), stream).await,
-        Door::Team { tls, origin, .. } => {
-            let mut origins = origins_of("https", local);
-            origins.extend(origin.clone());
+        Door::Own { .. } => converse(connection.clone(), stream).await?,
+        Door::Team { tls, .. } => {
             let stream = Box::new(tls.accept(stream).await?);
-            converse(connection(origins), stream).await
+            converse(connection.clone(), stream).await?;
         }
     }
+    if let Some((upgrade, token)) = connection.upgrade.take() {
+        let socket = TokioIo::new(upgrade.await.map_err(io::Error::other)?);
+        Box::pin(teams.welcome(gate, socket, token)).await;
+    }
+    Ok(())
 }
 
 async fn converse(
@@ -266,13 +290,9 @@ fn upgrade(connection: Rc<Connection>, request: Request<Incoming>) -> Option<Rep
     let mut protocols = header(request.headers(), "sec-websocket-protocol").split(',');
     let token = protocols.find_map(|it| it.trim().strip_prefix("token."))?;
     let token = String::from_utf8(URL_SAFE_NO_PAD.decode(token).ok()?).ok()?;
-    spawn_local(async move {
-        if let Ok(upgraded) = hyper::upgrade::on(request).await {
-            Box::pin(tab::serve(&connection.gate, TokioIo::new(upgraded), token)).await;
-        }
-        // The socket holds its place among the connections.
-        drop(connection);
-    });
+    connection
+        .upgrade
+        .set(Some((hyper::upgrade::on(request), token)));
     Response::builder()
         .status(StatusCode::SWITCHING_PROTOCOLS)
         .header("connection", "upgrade")
@@ -304,6 +324,38 @@ fn refusal(status: StatusCode, text: &'static str) -> Reply {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+    #[tokio::test]
+    async fn a_newcomer_takes_the_place_of_the_oldest_silent_connection() {
+        let story = async {
+            let listener = TcpListener::bind("127.0.0.1:0").await?;
+            let address = listener.local_addr()?;
+            let door = Door::Own {
+                keys: Keys::new(address).0,
+                connect: Box::new(|| Err(String::new())),
+            };
+            spawn_local(accept(listener, door, Strangers::new(2)));
+            let mut all = Vec::new();
+            for _ in 0..3 {
+                all.push(TcpStream::connect(address).await?);
+            }
+            assert_eq!(all[0].read(&mut [0]).await?, 0);
+            // The second would be closed too, if the first had only timed out.
+            for stream in &mut all[1..] {
+                let request = format!("GET / HTTP/1.1\r\nHost: {address}\r\n\r\n");
+                stream.write_all(request.as_bytes()).await?;
+                let mut answer = String::new();
+                stream.read_to_string(&mut answer).await?;
+                assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+            }
+            io::Result::Ok(())
+        };
+        LocalSet::new()
+            .run_until(story)
+            .await
+            .expect("loopback works");
+    }
 
     #[test]
     fn only_our_host_and_origin_are_admitted() {

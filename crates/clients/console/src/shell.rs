@@ -9,16 +9,19 @@ use pontoon_client::{
 };
 use serde_json::json;
 use std::{rc::Rc, time::Duration};
-use tokio::sync::mpsc::Receiver;
+use tokio::sync::{OwnedSemaphorePermit, mpsc::Receiver};
 
 const START: &str = "export TERM=xterm-256color; command -v bash >/dev/null && exec bash; exec sh";
+
+/// With its bytes in the team's budget.
+pub type QueuedInput = (Input, OwnedSemaphorePermit);
 
 pub enum Input {
     Text(String),
     Size(u16, u16),
 }
 
-pub async fn show(tab: Rc<Tab>, visit: Rc<Visit>, pod: Address, typed: Receiver<Input>) {
+pub async fn show(tab: Rc<Tab>, visit: Rc<Visit>, pod: Address, typed: Receiver<QueuedInput>) {
     let text = match Box::pin(relay(&tab, &visit, pod, typed)).await {
         Ok(code) => format!("The shell ended with code {code}."),
         Err(problem) => problem.text,
@@ -31,7 +34,7 @@ async fn relay(
     tab: &Tab,
     visit: &Visit,
     pod: Address,
-    mut typed: Receiver<Input>,
+    mut typed: Receiver<QueuedInput>,
 ) -> Result<i32, Problem> {
     let (_, object) = tab.user().read(&pod).await?;
     let container = match visit.route.query.get("container") {
@@ -51,7 +54,7 @@ async fn relay(
     let client = tab.user().cluster.client().clone();
     let Exec { input, mut output } = Box::pin(client.exec(start)).await?;
     let write = async {
-        while let Some(next) = typed.recv().await {
+        while let Some((next, _bytes)) = typed.recv().await {
             // If the shell has ended, its output says how.
             let _ = match next {
                 Input::Text(text) => input.write(text.into()).await,

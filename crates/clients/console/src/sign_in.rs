@@ -2,18 +2,19 @@
 //! any server can take over a tab.
 
 use crate::{
-    Provider,
-    index::Budget,
-    limits, pages,
+    Provider, limits, pages,
     problem::Problem,
+    team::Team,
     user::{self, User},
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use pontoon_cli::embed::Cluster;
 use pontoon_client::{Client, Transport, transport};
+use pontoon_identity::internal::FlowControl;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde_json::{Value, json};
 use std::rc::{Rc, Weak};
+use std::sync::Arc;
 use std::{cell::RefCell, collections::HashMap, io::Write as _, net::SocketAddr, time::Instant};
 
 pub enum Door {
@@ -26,6 +27,7 @@ pub enum Door {
         origin: Option<String>,
         api: transport::Config,
         provider: Option<Box<Provider>>,
+        flow: Option<Arc<dyn FlowControl>>,
     },
 }
 
@@ -33,7 +35,7 @@ pub struct Gate {
     pub door: Door,
     /// By the digest of their token. Tabs keep them alive.
     users: RefCell<HashMap<String, Weak<User>>>,
-    budget: Budget,
+    team: Rc<Team>,
 }
 
 /// Digests with the times at which they end. Comparing digests tells nothing about the secrets.
@@ -116,11 +118,11 @@ impl Keys {
 }
 
 impl Gate {
-    pub fn new(door: Door) -> Self {
+    pub fn new(door: Door, team: Team) -> Self {
         Self {
             door,
             users: RefCell::default(),
-            budget: Budget::default(),
+            team: Rc::new(team),
         }
     }
 
@@ -140,12 +142,12 @@ impl Gate {
                 Cluster::new(Client::new(&transport.map_err(|error| error.to_string())?))
             }
         };
-        let name = Box::pin(user::name(cluster.client())).await?;
+        let identity = Box::pin(user::identity(cluster.client())).await?;
         if let Some(user) = known() {
             return Ok(user);
         }
         let is_local = matches!(self.door, Door::Own { .. });
-        let user = Rc::new(User::new(cluster, name, is_local, self.budget.clone()));
+        let user = Rc::new(User::new(cluster, identity, is_local, self.team.clone()));
         let mut users = self.users.borrow_mut();
         users.retain(|_, user| user.strong_count() > 0);
         users.insert(id, Rc::downgrade(&user));

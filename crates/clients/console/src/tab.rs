@@ -1,17 +1,21 @@
 //! One tab of a browser: its socket, the page that it shows, and its log or shell.
 
 use crate::cache::{Task, task};
+use crate::metered::{Meter, Metered};
 use crate::route::{Form, Part, Place, Route};
 use crate::{
     delta, dialog, limits, logs, pages, problem::Problem, shell, sign_in::Gate, user::User, widgets,
 };
-use futures::{SinkExt as _, StreamExt as _};
+use futures::{Sink, SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use std::cell::{Cell, RefCell};
 use std::{rc::Rc, time::Instant};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{sleep, timeout};
-use tokio::{sync::mpsc, task::spawn_local};
+use tokio::{
+    sync::{OwnedSemaphorePermit, mpsc},
+    task::spawn_local,
+};
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{
     Message,
@@ -38,10 +42,11 @@ pub struct Visit {
 /// The tasks of a visit. They end with it.
 struct Showing {
     visit: Rc<Visit>,
+    tab: Rc<Tab>,
     _page: Task,
     stream: Option<Task>,
     question: Option<Task>,
-    keys: Option<mpsc::Sender<shell::Input>>,
+    keys: Option<mpsc::Sender<shell::QueuedInput>>,
 }
 
 #[derive(serde::Deserialize)]
@@ -56,77 +61,150 @@ enum Request {
     Token { token: String },
 }
 
-/// Serves a tab until it leaves, stops reading or is signed out. Nothing is read from a stranger.
-pub async fn serve(gate: &Gate, stream: impl AsyncRead + AsyncWrite + Unpin, token: String) {
+/// Serves a tab until it leaves, stops reading or is signed out.
+pub async fn serve(
+    gate: &Gate,
+    stream: impl AsyncRead + AsyncWrite,
+    token: String,
+    user: Rc<User>,
+) {
+    let (outbox, mut queued) = mpsc::channel::<Value>(limits::OUTBOX_MESSAGES);
+    let tab = Rc::new(Tab {
+        token: RefCell::new(token),
+        user: RefCell::new(user),
+        outbox,
+        proposal: RefCell::default(),
+    });
+    let (meter, allow) = (Meter::default(), || tab.allow_large_messages());
+    let (mut reader, writer) = tokio::io::split(stream);
+    let metered = tokio::io::join(Metered::new(&mut reader, &meter, &allow), writer);
+    let (mut sink, mut source) = open(metered).await.split();
+    let write = async {
+        while let Some(message) = queued.recv().await {
+            let sent = timeout(
+                limits::SEND_TIMEOUT,
+                sink.send(Message::text(message.to_string())),
+            );
+            if !matches!(sent.await, Ok(Ok(()))) {
+                break;
+            }
+        }
+    };
+    let read = async {
+        let mut showing = None;
+        while let Some(Ok(message)) = source.next().await {
+            // A ping can come between the frames of one message, so it does not reset the meter.
+            let Message::Text(text) = message else {
+                continue;
+            };
+            meter.bytes.set(0);
+            let Some(request) = Request::read(text.as_str()) else {
+                break;
+            };
+            tab.handle(request, &mut showing);
+        }
+    };
+    let problem = tokio::select! {
+        () = write => None,
+        () = read => None,
+        problem = tab.pulse(gate) => Some(problem),
+    };
+    if problem.is_none() {
+        linger(tab.user());
+    }
+    let too_large = meter.refusal.take().map(dialog::refusal);
+    let is_still_sending = too_large.is_some();
+    farewell(sink, too_large.or(problem.map(last_message))).await;
+    drop(source);
+    if is_still_sending {
+        // Unread bytes would reset the connection before the browser has the refusal.
+        let mut nowhere = tokio::io::sink();
+        let _ = timeout(
+            limits::PULSE_PERIOD,
+            tokio::io::copy(&mut reader, &mut nowhere),
+        )
+        .await;
+    }
+}
+
+/// Says why a socket is not served. Nothing is read from it.
+pub async fn refuse(stream: impl AsyncRead + AsyncWrite + Unpin, problem: Problem) {
+    farewell(open(stream).await, Some(last_message(problem))).await;
+}
+
+async fn open<S: AsyncRead + AsyncWrite + Unpin>(stream: S) -> WebSocketStream<S> {
     let most = Some(limits::MESSAGE_BYTES);
     let config = WebSocketConfig::default()
+        .read_buffer_size(limits::SOCKET_READ_BYTES)
         .max_message_size(most)
         .max_frame_size(most)
         .max_write_buffer_size(4 * limits::MESSAGE_BYTES);
-    let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
-    let (mut sink, mut source) = socket.split();
-    let problem = match gate.user(&token).await {
-        Err(problem) => Some(problem),
-        Ok(user) => {
-            let (outbox, mut queued) = mpsc::channel::<Value>(limits::OUTBOX_MESSAGES);
-            let tab = Rc::new(Tab {
-                token: RefCell::new(token),
-                user: RefCell::new(user),
-                outbox,
-                proposal: RefCell::default(),
-            });
-            let write = async {
-                while let Some(message) = queued.recv().await {
-                    let sent = timeout(
-                        limits::SEND_TIMEOUT,
-                        sink.send(Message::text(message.to_string())),
-                    );
-                    if !matches!(sent.await, Ok(Ok(()))) {
-                        break;
-                    }
-                }
-            };
-            let read = async {
-                let mut showing = None;
-                while let Some(Ok(message)) = source.next().await {
-                    let Message::Text(text) = message else {
-                        continue;
-                    };
-                    let Ok(request) = serde_json::from_str(text.as_str()) else {
-                        break;
-                    };
-                    tab.handle(request, &mut showing);
-                }
-            };
-            let problem = tokio::select! {
-                () = write => None,
-                () = read => None,
-                problem = tab.pulse(gate) => Some(problem),
-            };
-            if problem.is_none() {
-                spawn_local(linger(tab.user()));
-            }
-            problem
-        }
-    };
-    let farewell = async {
-        if let Some(Problem { text, is_transient }) = problem {
-            let last = if is_transient {
-                json!({"type": "pulse", "trouble": text})
-            } else {
-                json!({"type": "refused", "text": text})
-            };
+    WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await
+}
+
+fn last_message(Problem { text, is_transient }: Problem) -> Value {
+    if is_transient {
+        json!({"type": "pulse", "trouble": text})
+    } else {
+        json!({"type": "refused", "text": text})
+    }
+}
+
+async fn farewell(mut sink: impl Sink<Message> + Unpin, last: Option<Value>) {
+    let sent = async {
+        if let Some(last) = last {
             sink.send(Message::text(last.to_string())).await?;
         }
         sink.close().await
     };
-    let _ = timeout(limits::PULSE_PERIOD, farewell).await;
+    let _ = timeout(limits::PULSE_PERIOD, sent).await;
 }
 
 /// Keeps a user's watches and forwarded ports over a reload.
-async fn linger(user: Rc<User>) {
-    sleep(limits::IDLE).await;
-    drop(user);
+fn linger(user: Rc<User>) {
+    let permit = user.team.lingering.clone().try_acquire_owned();
+    if permit.is_ok() || user.is_local {
+        spawn_local(async move {
+            sleep(limits::IDLE).await;
+            drop((user, permit));
+        });
+    }
+}
+
+impl Request {
+    /// serde keeps all values of a message until it has found the tag, at 32 bytes or more for each.
+    fn read(text: &str) -> Option<Self> {
+        let (mut bytes, mut is_quoted, mut values) = (text.bytes(), false, 0);
+        while let Some(byte) = bytes.next() {
+            match byte {
+                b'\\' => _ = bytes.next(),
+                b'"' => is_quoted = !is_quoted,
+                b',' | b'[' | b'{' if !is_quoted => values += 1,
+                _ => {}
+            }
+        }
+        if values > limits::MESSAGE_VALUES {
+            return None;
+        }
+        serde_json::from_str(text).ok()
+    }
+}
+
+impl Visit {
+    /// Begins the keys of what is cached for this visit alone.
+    pub fn key(&self) -> String {
+        format!("visit {:?} ", self.began)
+    }
+}
+
+impl Drop for Showing {
+    fn drop(&mut self) {
+        let own = self.visit.key();
+        self.tab
+            .user()
+            .cache
+            .drop_if(|key, _| key.starts_with(&own));
+    }
 }
 
 impl Tab {
@@ -139,6 +217,15 @@ impl Tab {
         let _ = self.outbox.send(message).await;
     }
 
+    fn allow_large_messages(&self) -> Result<OwnedSemaphorePermit, Problem> {
+        let user = self.user();
+        user.team.check_writer(&user.identity)?;
+        let permit = user.team.large_tabs.clone().try_acquire_owned();
+        permit.map_err(|_| {
+            "Too many tabs of your team have sent large texts. Close or reload one.".into()
+        })
+    }
+
     /// Returns when the token no longer counts.
     async fn pulse(&self, gate: &Gate) -> Problem {
         let mut trouble: Option<String> = None;
@@ -146,10 +233,10 @@ impl Tab {
             self.send(json!({"type": "pulse", "trouble": trouble}))
                 .await;
             sleep(limits::PULSE_PERIOD).await;
-            self.user().cache.drop_idle();
+            self.user().cache.drop_if(|_, idle| idle >= limits::IDLE);
             let token = self.token.borrow().clone();
             trouble = match gate.user(&token).await {
-                Ok(user) if user.name != self.user().name => {
+                Ok(user) if user.identity.user != self.user().identity.user => {
                     return "Another user has signed in.".into();
                 }
                 Ok(user) => {
@@ -176,6 +263,7 @@ impl Tab {
                 let page = task(self.clone().show(visit.clone()));
                 *showing = Some(Showing {
                     visit,
+                    tab: self.clone(),
                     _page: page,
                     stream: None,
                     question: None,
@@ -277,15 +365,29 @@ impl Showing {
 
     /// A command with a part missing could do harm, so a shell gets nothing after a lost input.
     fn pass(&mut self, input: shell::Input) {
-        let is_too_long =
-            matches!(&input, shell::Input::Text(it) if it.len() > limits::SHELL_INPUT_BYTES);
-        if is_too_long
-            || self
-                .keys
-                .as_ref()
-                .is_some_and(|keys| keys.try_send(input).is_err())
+        let bytes = match &input {
+            shell::Input::Text(text) => text.len(),
+            shell::Input::Size(..) => 0,
+        };
+        let budget = self.tab.user().team.shell_input.clone();
+        let permit = budget.try_acquire_many_owned(bytes as u32).ok();
+        let ready = self.keys.as_ref().zip(permit);
+        if bytes > limits::SHELL_INPUT_BYTES
+            || ready.is_none_or(|(keys, permit)| keys.try_send((input, permit)).is_err())
         {
             self.keys = None;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_may_have_a_long_text_but_not_many_values() {
+        let read = |message: Value| Request::read(&message.to_string());
+        assert!(read(json!({"type": "input", "text": "\",[\\".repeat(1000)})).is_some());
+        assert!(read(json!({"type": "attach", "more": vec![0; 1000]})).is_none());
     }
 }

@@ -1,46 +1,48 @@
 //! A signed-in user: the client, the rights, and what the user's tabs share.
 
-use crate::index::{self, Budget, Index};
+use crate::index::{self, Index};
+use crate::team::{Inbox, Team};
 use crate::{cache::Cache, forward::Forward, limits, problem::Problem, route::Address};
 use pontoon_cli::embed::{Cluster, Resource};
 use pontoon_client::messages::{Target, WriteOptions};
 use pontoon_client::{Client, ClientError, Selection};
 use pontoon_diagnosis::fields;
+use pontoon_identity::Identity;
 use serde_json::{Value, json};
 use std::{cell::RefCell, collections::HashSet, rc::Rc};
-use tokio::{sync::Semaphore, time::timeout};
+use tokio::time::timeout;
 
 pub struct User {
     pub cluster: Cluster,
-    pub name: String,
+    pub identity: Identity,
     /// The console runs on the user's own machine.
     pub is_local: bool,
     pub cache: Cache,
     pub forwards: RefCell<Vec<Forward>>,
-    pub actions: Semaphore,
-    budget: Budget,
+    pub team: Rc<Team>,
+    /// While an action runs or a cache lingers, new tabs must count in the same limits.
+    _inbox: Option<Inbox>,
 }
 
 /// A SelfSubjectRulesReview. It decides what is offered. The API decides what is done.
 pub struct Rights(Value);
 
 impl User {
-    pub fn new(cluster: Cluster, name: String, is_local: bool, budget: Budget) -> Self {
-        let actions = Semaphore::new(limits::ACTIONS);
+    pub fn new(cluster: Cluster, identity: Identity, is_local: bool, team: Rc<Team>) -> Self {
         Self {
             cluster,
-            name,
+            identity,
             is_local,
             cache: Cache::default(),
             forwards: RefCell::default(),
-            actions,
-            budget,
+            _inbox: team.inbox(),
+            team,
         }
     }
 
     /// Where a user without rights in the whole cluster begins.
     pub fn home(&self) -> &str {
-        let account = self.name.strip_prefix("system:serviceaccount:");
+        let account = self.identity.user.strip_prefix("system:serviceaccount:");
         match (
             self.cluster.namespace(),
             account.and_then(|it| it.split_once(':')),
@@ -65,7 +67,7 @@ impl User {
                     resource.clone(),
                     target,
                     selection.clone(),
-                    self.budget.clone(),
+                    self.team.rows.clone(),
                     feed,
                 )
             })
@@ -145,7 +147,7 @@ pub async fn kinds(cluster: Cluster) -> Result<Vec<Resource>, Problem> {
 }
 
 /// Who the cluster takes the client for. Only a refusal is a lasting problem.
-pub async fn name(client: &Client) -> Result<String, Problem> {
+pub async fn identity(client: &Client) -> Result<Identity, Problem> {
     let asked = review(
         client,
         "authentication.k8s.io",
@@ -154,7 +156,18 @@ pub async fn name(client: &Client) -> Result<String, Problem> {
     );
     let answer = timeout(limits::PULSE_PERIOD, asked).await;
     match answer.unwrap_or(Err(ClientError::Deadline(limits::PULSE_PERIOD))) {
-        Ok(answer) => Ok(fields::text(&answer, "/status/userInfo/username").to_owned()),
+        Ok(answer) => {
+            let groups = fields::list(&answer, "/status/userInfo/groups").iter();
+            Ok(Identity {
+                user: fields::text(&answer, "/status/userInfo/username").to_owned(),
+                groups: groups
+                    .filter_map(Value::as_str)
+                    .map(str::to_owned)
+                    .collect(),
+                uid: fields::text(&answer, "/status/userInfo/uid").to_owned(),
+                extra: Default::default(),
+            })
+        }
         Err(error) => {
             let is_refused = matches!(error, ClientError::Refused(_))
                 || matches!(error.reason(), Some("Unauthorized" | "Forbidden"));

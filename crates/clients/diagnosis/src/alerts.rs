@@ -1,12 +1,13 @@
 //! Which faults people are told of: each lasting one once, and again when it has ended.
 
+pub(crate) mod shares;
+
 pub use crate::compat::Alert;
 
 use crate::{
     Subject,
     command::Command,
     finding::Finding,
-    limits::OPEN_ALERTS_COUNT,
     lookup::Lookup,
     object::{ConfigMap, Kind as _},
     survey::Survey,
@@ -59,6 +60,7 @@ impl Key {
 impl Timers {
     /// What has differed from `open`, the faults that were sent, for the time `after`: each with
     /// its cause, or with none if it has ended. It stays due until the caller has changed `open`.
+    /// The caller sends in this order.
     #[doc(hidden)]
     pub fn changes<'a>(
         &mut self,
@@ -67,11 +69,6 @@ impl Timers {
         after: SignedDuration,
         now: Timestamp,
     ) -> Vec<(Key, Option<&'a Finding>)> {
-        let describe = |it: &Finding| {
-            // Do not alert about the alert webhook itself.
-            let is_own = matches!(it.state, State::AlertsNotDelivered { .. });
-            (Key::of(&it.subject, &it.workload), it.is_fault() && !is_own)
-        };
         self.advance(&survey.causes, describe, open, after, now)
     }
 
@@ -91,15 +88,23 @@ impl Timers {
             let (key, raises) = describe(cause);
             (raises && !open.contains(&key)).then_some((key, Some(cause)))
         });
-        let begun = begun.take(OPEN_ALERTS_COUNT.saturating_sub(open.len()));
         let before = std::mem::take(&mut self.0);
         let due = begun.chain(ended).filter(|(key, fault)| {
             let timer = (key.clone(), fault.is_some());
             let since = before.get(&timer).copied().unwrap_or(now);
             self.0.insert(timer, since).is_none() && now.duration_since(since) >= after
         });
-        due.collect()
+        let mut shares = shares::Shares::of(open);
+        let mut due = shares.sort(Vec::from_iter(due));
+        due.retain(|(key, fault)| fault.is_none() || shares.admit(key));
+        due
     }
+}
+
+fn describe(it: &Finding) -> (Key, bool) {
+    // Do not alert about the alert webhook itself.
+    let is_own = matches!(it.state, State::AlertsNotDelivered { .. });
+    (Key::of(&it.subject, &it.workload), it.is_fault() && !is_own)
 }
 
 /// That alerts are not delivered. Whoever may not read their record is not told.

@@ -4,6 +4,7 @@
 
 use crate::{
     collection::{Collection, Key},
+    command::Command,
     finding::Finding,
     lookup::Lookup,
     object::{Backup, Head},
@@ -14,6 +15,10 @@ use serde::Deserialize;
 
 /// The `apiVersion` and `kind` of these queries. The API serves no such kind.
 pub const KIND: (&str, &str) = ("pontoon/v1", "Backup");
+
+/// The name of a further object in each namespace with rehearsals. No claim can have it.
+#[doc(hidden)]
+pub const REHEARSAL: &str = "Rehearsal";
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -63,8 +68,31 @@ pub(crate) fn of_claim(look: &Lookup<'_>, mut verdict: Verdict, claim: &Head) ->
     verdict
 }
 
+/// The command that restores the volumes of a node, if the servers advise it for a claim.
+pub(crate) fn node_restore(look: &Lookup<'_>, namespace: &str, node: &str) -> Option<Command> {
+    let command = Command::new(["restore", &format!("node/{node}")]);
+    let (line, all) = (command.to_string(), statuses(look, namespace)?);
+    let mut problems = all.iter::<Backup>().flat_map(|it| &it.spec.problems);
+    problems.any(|it| it.next == line).then_some(command)
+}
+
+/// Whether the cluster is known to have no target.
+pub(crate) fn lacks_target(look: &Lookup<'_>, namespace: &str) -> bool {
+    statuses(look, namespace).is_some_and(|all| all.items.is_empty())
+}
+
 /// The finding for the backups of the cluster, if it has a target.
 pub(crate) fn finding(look: &Lookup<'_>, namespace: &str) -> Option<Finding> {
     let backup = of_cluster(statuses(look, namespace)?)?;
     Some(with_problems(Verdict::open(), backup).about(backup.subject()))
+}
+
+/// A finding for the rehearsals of each namespace, so that their alerts hide no failed backup.
+pub(crate) fn rehearsals(look: &Lookup<'_>, namespace: &str) -> Vec<Finding> {
+    let all = statuses(look, namespace)
+        .into_iter()
+        .flat_map(|it| it.iter::<Backup>());
+    all.filter(|it| it.name == REHEARSAL)
+        .map(|it| with_problems(Verdict::open(), it).about(it.subject()))
+        .collect()
 }

@@ -5,8 +5,9 @@ use crate::{
     collection::Key,
     limits::EVENT_DELAY_SECONDS,
     lookup::Lookup,
-    object::{CronJob, Head, Items as _, Job, Kind as _, Text as _, time},
+    object::{ConfigMap, CronJob, Head, Items as _, Job, Kind as _, Text as _, time},
     pod,
+    reports::TRIAL_NOTICE,
     verdict::Verdict,
     wording::{Age, Evidence, JobCounts, State},
     workload,
@@ -50,6 +51,9 @@ pub(crate) fn job(look: &Lookup<'_>, job: &Job) -> Verdict {
 }
 
 pub(crate) fn cron_job(look: &Lookup<'_>, cron: &CronJob) -> Verdict {
+    if is_trial_restore(look) {
+        return Verdict::unknown(State::HeldBack);
+    }
     let verdict = schedule(cron, look.now);
     let Some(jobs) = look.list(Job::NAME, &cron.namespace, "") else {
         return verdict;
@@ -64,6 +68,14 @@ pub(crate) fn cron_job(look: &Lookup<'_>, cron: &CronJob) -> Verdict {
     };
     let verdict = verdict.but(State::RunUnhealthy).see(run).caused_by(run);
     verdict.because(Evidence::related(run.subject(), own.state, None))
+}
+
+/// False for a user who may not read `kube-system`.
+fn is_trial_restore(look: &Lookup<'_>) -> bool {
+    let (namespace, name) = TRIAL_NOTICE;
+    let named = format!("metadata.namespace={namespace},metadata.name={name}");
+    let found = look.separate().list(ConfigMap::NAME, namespace, &named);
+    found.is_some_and(|it| it.named::<ConfigMap>(namespace, name).is_some())
 }
 
 fn schedule(cron: &CronJob, now: Timestamp) -> Verdict {

@@ -103,7 +103,9 @@ pub(crate) fn blocking(look: &Lookup<'_>, pod: &Pod) -> Option<Verdict> {
             _ => verdict(look, claim),
         };
         let verdict = Verdict::unhealthy(State::pod_claim_pending(name)).caused_by(claim);
-        Some(verdict.citing(claim, &own.fault()?).see(claim))
+        let verdict = verdict.citing(claim, &own.fault()?).see(claim);
+        let is_bound = claim.status.phase.text() == "Bound";
+        Some(verdict.next(is_bound.then(|| bound::restore(look, claim)).flatten()))
     })
 }
 

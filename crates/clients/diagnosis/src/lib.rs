@@ -71,6 +71,7 @@ pub use snapshot::Query;
 /// Findings as codes with fields. It may change in any release.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::alerts::shares::summarize_alerts;
     pub use crate::{
         command::Command,
         finding::{Finding, Next, Unchecked},

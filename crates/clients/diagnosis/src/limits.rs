@@ -49,8 +49,20 @@ pub(crate) const SAMPLE_FROM_COUNT: usize = 1_000;
 /// Pods of one owner that a sample takes though they are not calm: enough to show different causes.
 pub(crate) const SAMPLE_TROUBLED_COUNT: usize = 10;
 
-/// Faults that are told and not ended. Their names fit into one ConfigMap.
+/// Open alerts of all namespaces. With the cluster's and the summaries they fit into one ConfigMap.
 pub(crate) const OPEN_ALERTS_COUNT: usize = 1_000;
+
+/// Open alerts of one namespace. Nobody reads more of them one by one.
+pub(crate) const NAMESPACE_ALERTS_COUNT: usize = 50;
+
+/// What must stay free for each alert that a namespace has. Shares shrink as the total fills.
+pub(crate) const FREE_PER_ALERT_COUNT: usize = 8;
+
+/// Open alerts about nodes, servers and backups. No namespace draws on them.
+pub(crate) const CLUSTER_ALERTS_COUNT: usize = 500;
+
+/// Namespaces with a summary of their own. The cluster's summary covers the others.
+pub(crate) const ALERT_SUMMARIES_COUNT: usize = 200;
 
 /// How long nodes may take to confirm that a Deployment is idle. They repeat their answer each second.
 pub(crate) const SLEEP_ANSWER_SECONDS: i64 = 30;

@@ -16,6 +16,7 @@ use crate::{
     lookup::Lookup,
     node::rules as node,
     object::{Body, Head, Items as _, Pod, Text as _},
+    reports::HELD_BACK,
     rootless, upstream,
     verdict::Verdict,
     wording::{Evidence, Probe, State},
@@ -56,6 +57,9 @@ fn own_state(look: &Lookup<'_>, pod: &Pod) -> Verdict {
     match pod.status.phase.text() {
         "Succeeded" => Verdict::healthy(State::PodSucceeded),
         "Failed" => failed(look, pod),
+        _ if let Some(held) = pod.holds(HELD_BACK) => {
+            Verdict::unhealthy(State::HeldBack).quoting(held.explanation())
+        }
         _ if pod.node().is_empty() => placement::unplaced(look, pod),
         _ if let Some(own) = mount::failed(look, pod) => claim::blocking(look, pod).unwrap_or(own),
         _ if let Some(verdict) = troubled(look, pod).or_else(|| pulling(pod)) => verdict,

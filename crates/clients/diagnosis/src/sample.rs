@@ -21,7 +21,8 @@ pub struct Sample {
 /// Pods that are made alike.
 #[derive(Debug, PartialEq, Eq, Hash)]
 enum Family {
-    Owner(String),
+    /// With the namespace, because anybody can name any owner.
+    Owner(String, String),
     Labels(String, BTreeMap<String, String>),
 }
 
@@ -100,7 +101,7 @@ impl Sample {
         };
         let state = pod.state();
         let family = match pod.metadata.owner_references.into_iter().next() {
-            Some(owner) => Family::Owner(owner.uid),
+            Some(owner) => Family::Owner(pod.metadata.namespace, owner.uid),
             None => Family::Labels(pod.metadata.namespace, pod.metadata.labels),
         };
         let most = match state {
@@ -146,6 +147,7 @@ mod tests {
             pod("b", "True", 0),
             pod("a", "False", 0),
             pod("a", "True", 4),
+            calm.replace(r#""ownerR"#, r#""namespace":"other","ownerR"#),
         ] {
             assert!(sample.takes(other.as_bytes()), "{other}");
         }

@@ -13,6 +13,7 @@ use crate::{
     },
     pod,
 };
+use pontoon_types::internal::scratch::is_scratch;
 use std::collections::{BTreeSet, HashMap};
 
 /// The kinds that are looked at. A cause is of an earlier kind than its effect.
@@ -68,12 +69,16 @@ pub(crate) fn of(look: &Lookup<'_>, namespace: &str) -> Survey {
     for list in lists.into_iter().flatten() {
         sorter.survey.objects += list.items.len();
         let present = list.items.iter().filter(|it| !is_covered(look, it));
+        // A rehearsal reports the faults of its copy itself.
+        let present =
+            present.filter(|it| !namespace.is_empty() || !is_scratch(&it.head().namespace));
         for similar in groups(look, present) {
             sorter.add(diagnose::finding(look, similar[0]), &similar[1..]);
         }
     }
     let mut others = folders::findings(look).unwrap_or_default();
     others.extend(backups::finding(look, namespace));
+    others.extend(backups::rehearsals(look, namespace));
     others.extend(alerts::finding(look, namespace));
     others.into_iter().for_each(|it| sorter.add(it, &[]));
     sorter.survey.unchecked.extend(look.unchecked());

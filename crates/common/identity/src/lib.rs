@@ -31,6 +31,8 @@ pub mod enrolment;
 pub mod epoch;
 mod files;
 pub mod id_token;
+#[doc(hidden)]
+pub mod internal;
 pub mod key_source;
 pub mod keyring;
 pub mod kubeconfig;

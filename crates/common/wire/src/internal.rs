@@ -39,4 +39,5 @@ pub const CAPABILITIES: node::v1::Capabilities = node::v1::Capabilities {
     typed_tunnels: true,
     shared_pod_routes: true,
     route_steps: true,
+    rehearsals: true,
 };

@@ -7,6 +7,7 @@ use crate::failure::Failure;
 use crate::limits::POLL_TIMEOUT;
 use crate::progress::{OpenOrder, Progress};
 use crate::proof::{self, Proof};
+use crate::secret::meta;
 use crate::transport::Transport;
 use crate::wishes::Wish;
 use crate::{StoreError, account};
@@ -15,6 +16,7 @@ use instant_acme::{
     Identifier, NewOrder, Order, OrderStatus, RetryPolicy,
 };
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(POLL_TIMEOUT);
@@ -64,6 +66,7 @@ impl Attempt {
     }
 
     async fn obtain(&mut self, transport: Transport) -> Result<Life, Failure> {
+        let askers = self.askers();
         let account = account::open(&self.context, &self.wish.authority, transport).await?;
         let (mut order, key) = self.order(&account).await?;
         let proofs = self.proofs(&mut order).await?;
@@ -83,6 +86,10 @@ impl Attempt {
                 "the authority sent a certificate for other hosts or another key",
             ));
         };
+        // An order takes long enough for another team to get a namespace of this name.
+        if self.askers().is_disjoint(&askers) {
+            return Err(Failure::new("the objects that asked for it were deleted"));
+        }
         certificate::keep(&*self.context.store, &self.wish, &chain, &key).await?;
         self.progress.order = None;
         if life.renewal <= self.context.world.now() {
@@ -91,6 +98,13 @@ impl Attempt {
             ));
         }
         Ok(life)
+    }
+
+    /// The uids of the objects that ask for certificates in the namespace.
+    fn askers(&self) -> BTreeSet<String> {
+        let mut askers = self.context.store.askers();
+        askers.retain(|it| meta(it, "namespace") == self.wish.namespace);
+        askers.iter().map(|it| meta(it, "uid").to_owned()).collect()
     }
 
     /// The open order or a new one, with the private key of its certificate.

@@ -93,6 +93,15 @@ impl Registrar {
         Err(busy())
     }
 
+    /// Demands a valid node name and an unused token for agents. It changes nothing.
+    #[doc(hidden)]
+    pub fn check_applicant(&self, token: &str, node_name: &str) -> Result<(), RegistrarError> {
+        check_name(node_name)?;
+        let attempt = self.world.entropy().uuid().to_string();
+        self.check_token(&self.replica.view(), token, Role::Agent, &attempt)?;
+        Ok(())
+    }
+
     /// A new certificate for a node that shows one that is still good.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 mod checks;
 mod compat;
 
+pub(crate) use checks::selecting;
 pub use compat::{Attributes, path_refusal, refusal};
 
 use crate::error::VerbError;

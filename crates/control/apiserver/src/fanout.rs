@@ -257,6 +257,10 @@ impl Frames {
         Self { set, cells }
     }
 
+    pub(crate) fn revision(&self) -> Revision {
+        self.set.revision
+    }
+
     /// The changes of the set, with their places.
     pub(crate) fn changes(&self) -> impl Iterator<Item = (usize, &Change)> {
         self.set.changes.iter().enumerate()

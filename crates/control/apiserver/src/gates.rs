@@ -7,6 +7,7 @@
 //! - A [`Ticket`] takes one request through seats and budgets. A [`Visitor`] is one connection.
 
 mod budgets;
+mod console;
 mod levels;
 mod seats;
 mod ticket;

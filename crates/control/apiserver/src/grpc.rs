@@ -30,12 +30,12 @@ use front::{Answer, Front};
 use http::{Request, Response};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::internal::node::v1::nodes_server::NodesServer;
+use pontoon_wire::internal::pontoon::v1::join_server::JoinServer;
 use pontoon_wire::pontoon::v1::authorities_server::AuthoritiesServer;
 use pontoon_wire::pontoon::v1::cluster_server::ClusterServer;
 use pontoon_wire::pontoon::v1::history_server::HistoryServer;
 use pontoon_wire::pontoon::v1::image_transfers_server::ImageTransfersServer;
 use pontoon_wire::pontoon::v1::images_server::ImagesServer;
-use pontoon_wire::pontoon::v1::join_server::JoinServer;
 use pontoon_wire::pontoon::v1::objects_server::ObjectsServer;
 use pontoon_wire::pontoon::v1::past_server::PastServer;
 use pontoon_wire::pontoon::v1::peer_authorities_server::PeerAuthoritiesServer;
@@ -50,10 +50,11 @@ use tonic::service::Routes;
 use tower::{Service as _, ServiceExt as _};
 
 /// What answers without a certificate: health, and joining, for which a token stands.
-const OPEN: [&str; 3] = [
+const OPEN: [&str; 4] = [
     "/grpc.health.v1.Health/",
     "/pontoon.v1.Join/Server",
     "/pontoon.v1.Join/Agent",
+    "/pontoon.v1.Join/ReportStray",
 ];
 
 /// Whether a path answers without a certificate.

@@ -33,6 +33,7 @@ mod metrics;
 mod outage;
 mod outbound;
 pub mod planner;
+mod pod_output;
 pub mod request;
 pub mod respond;
 pub mod rest;
@@ -43,6 +44,7 @@ pub mod server;
 mod sessions;
 mod tool;
 pub mod verbs;
+mod volume_usage;
 
 pub use bootstrap::bootstrap;
 pub use compat::{node_service, registrar};

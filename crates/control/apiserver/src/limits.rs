@@ -419,3 +419,7 @@ pub const EXTENSION_CHECKS_AT_ONCE: usize = 32;
 
 /// Longest list of an extension's resources, in bytes. Adapters of metrics list thousands.
 pub const EXTENSION_DISCOVERY_BYTES: usize = 8 << 20;
+
+/// Characters of a uid in a folder's inventory, where whole ones would not fit. Nobody chooses a uid,
+/// and these 32 random bits only tell objects of one name apart.
+pub(crate) const FOLDER_UID_CHARACTERS: usize = 8;

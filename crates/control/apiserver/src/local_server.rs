@@ -34,6 +34,15 @@ pub trait LocalServer: Send + Sync + 'static {
     /// Exchanges addresses and epochs with another server.
     fn meet(&self, request: wire::MeetRequest) -> wire::MeetResponse;
 
-    /// Takes what anybody shows as the epoch of a newer cluster. The server stops if it is one.
+    /// Takes what anybody shows as the epoch of a newer cluster.
     fn hear_of_epoch(&self, epoch: &str, from: Option<IpAddr>);
+
+    /// Takes note of a node that belongs to another cluster. With an epoch, the node has proved its
+    /// name by a certificate.
+    #[doc(hidden)]
+    fn hear_of_stray(&self, _node: &str, epoch: Option<&str>, from: Option<IpAddr>) {
+        if let Some(epoch) = epoch {
+            self.hear_of_epoch(epoch, from);
+        }
+    }
 }

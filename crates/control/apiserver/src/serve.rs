@@ -80,11 +80,18 @@ impl Service {
     /// Answers one request, which carries the sender's [`Identity`] in its extensions if it has
     /// one.
     pub async fn answer(&self, request: Request<Body>) -> Response<Body> {
-        // The signature is the proof, whoever shows it.
         if let Some(epoch) = request.headers().get(pontoon_wire::NEWER_EPOCH)
             && let Some(local) = self.server.local.get()
         {
-            local.hear_of_epoch(epoch.to_str().unwrap_or_default(), self.from);
+            let epoch = epoch.to_str().unwrap_or_default();
+            match request
+                .extensions()
+                .get::<Identity>()
+                .and_then(Identity::node)
+            {
+                Some(node) => local.hear_of_stray(node.as_str(), Some(epoch), self.from),
+                None => local.hear_of_epoch(epoch, self.from),
+            }
         }
         let span = span(&request);
         let tool = Tool::of(&request, self.connection);

@@ -19,6 +19,7 @@ pub(crate) mod manager;
 mod node_host;
 mod pages;
 mod patch;
+mod pin;
 mod repeat;
 mod scale;
 mod server_side;

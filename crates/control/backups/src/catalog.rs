@@ -1,15 +1,16 @@
 //! The layout of a target, and what can be read from it without the cluster that wrote it.
 //! Whatever reads the target blocks.
 
-use crate::records::{Backup, Outcome, Series, Setting};
+use crate::images;
+use crate::records::{Backup, Entry, Origin, Outcome, Series, Setting};
 use crate::repositories::Snapshot;
 use crate::{Error, claims};
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use pontoon_archive::Reader;
-use pontoon_repository::{Repository, Target};
+use pontoon_repository::{FileKind, Repository, Target};
 use pontoon_state::records::Record;
 use pontoon_state::{Key, Meta, Object};
-use pontoon_wire::pontoon::v1::{BackupSummary, VolumeBackup};
+use pontoon_wire::internal::pontoon::v1::{BackupSummary, VolumeBackup};
 use std::collections::BTreeMap;
 use std::io::{BufReader, Read};
 
@@ -27,7 +28,13 @@ pub(crate) struct Catalog {
 
 /// The repository of the claim `NAMESPACE/CLAIM`.
 pub(crate) fn repository_of(path: &str) -> String {
-    format!("volumes/{path}")
+    if let Some(name) = images::repository_of(path) {
+        return name;
+    }
+    match crate::host_paths::name_of(path) {
+        Some(name) => format!("hostpaths/{}/{name}", claims::split(path).0),
+        None => format!("volumes/{path}"),
+    }
 }
 
 pub(crate) fn open(target: &Target, name: &str, master_key: &str) -> Result<Repository, Error> {
@@ -84,6 +91,7 @@ pub(crate) fn backup_of(snapshot: &Snapshot) -> Backup {
         time: snapshot.time,
         snapshot: snapshot.id.clone(),
         cluster: tag(snapshot, "cluster").to_owned(),
+        completes: tag(snapshot, "completes").to_owned(),
         bytes: snapshot.bytes,
         added_bytes: snapshot.added_bytes,
         ..Backup::default()
@@ -101,29 +109,32 @@ pub(crate) fn summary(id: &str, backup: &Backup, cluster: &str) -> BackupSummary
         failed: backup.failed,
         not_covered: backup.not_covered,
         is_inherited: backup.cluster != cluster,
+        pending: backup.pending,
+        completes: backup.completes.clone(),
     }
 }
 
 /// What a backup has of a claim, if it knew the claim.
 pub(crate) fn volume(path: &str, series: &Series, backup: &str) -> Option<VolumeBackup> {
-    let entry = series.entry(backup)?;
+    let entry = series.entry(backup).filter(|_| !images::is_image(path))?;
     let (result, detail) = match &entry.outcome {
         Outcome::Copied(copy) if copy.not_at_one_moment.is_empty() => {
             ("copied", copy.warning.clone())
         }
-        Outcome::Copied(copy) => ("not at one moment", copy.not_at_one_moment.clone()),
+        Outcome::Copied(copy) => (
+            "not at one moment",
+            with_fallback(&copy.not_at_one_moment, series, entry),
+        ),
         Outcome::NotCovered(why) => ("not covered", why.clone()),
-        Outcome::Failed(why) => {
-            let mut own = series
-                .entries
-                .iter()
-                .filter(|it| it.claim_uid == entry.claim_uid);
-            let earlier = own.rfind(|it| *it.backup < *backup && it.copy().is_some());
-            let instead = earlier.map_or("there is no earlier copy".to_owned(), |it| {
-                format!("a restore takes the copy of {}", it.backup)
-            });
-            ("failed", format!("{why}; {instead}"))
+        Outcome::Failed(why) if entry.origin == Origin::Pending => {
+            ("pending", with_fallback(why, series, entry))
         }
+        Outcome::Failed(why) => ("failed", with_fallback(why, series, entry)),
+    };
+    let detail = match &series.host_path {
+        Some(place) if detail.is_empty() => place.to_string(),
+        Some(place) => format!("{place}: {detail}"),
+        None => detail,
     };
     let (copy, (namespace, claim)) = (
         entry.copy().cloned().unwrap_or_default(),
@@ -137,7 +148,21 @@ pub(crate) fn volume(path: &str, series: &Series, backup: &str) -> Option<Volume
         snapshot: copy.snapshot,
         bytes: copy.bytes,
         added_bytes: copy.added_bytes,
+        pause_micros: copy.pause_micros,
     })
+}
+
+/// Adds what a restore takes instead of an entry that has no good copy.
+fn with_fallback(why: &str, series: &Series, entry: &Entry) -> String {
+    let mut earlier = series.clone();
+    earlier.entries.retain(|it| it.backup < entry.backup);
+    match earlier.newest_copy(&entry.claim_uid) {
+        Some((id, copy)) if copy.not_at_one_moment.is_empty() => {
+            format!("{why}; a restore takes the copy of {id}")
+        }
+        Some(_) => format!("{why}; no earlier copy is crash-consistent"),
+        None => format!("{why}; there is no earlier copy"),
+    }
 }
 
 /// The backup that a user names: by id, as `latest`, or by a time, which means the last one until
@@ -212,6 +237,39 @@ pub(crate) fn unreadable(id: &str, error: impl std::fmt::Display) -> Error {
     ))
 }
 
+/// Drops the copies that the target lacks, if a later one is there that is not crash-consistent.
+/// Retention of 0.2.0 removed those, but its archives name them and a restore would prefer them.
+/// Tells whether it has dropped any.
+pub(crate) fn drop_removed_copies(
+    target: &Target,
+    path: &str,
+    series: &mut Series,
+) -> Result<bool, Error> {
+    let is_torn = |it: &Entry| it.copy().is_some() && it.outcome.is_failure();
+    if !series.entries.iter().any(is_torn) {
+        return Ok(false);
+    }
+    let listed = target.store(&repository_of(path))?.list(FileKind::Snapshot);
+    let files: BTreeMap<String, u64> = match listed.map_err(Error::from) {
+        Err(error) if !error.is_general() => return Ok(false),
+        listed => listed?.into_iter().collect(),
+    };
+    let is_gone = |it: &Entry| {
+        it.copy()
+            .is_some_and(|it| !files.contains_key(&it.snapshot))
+    };
+    let torn = series
+        .entries
+        .iter()
+        .rfind(|it| is_torn(it) && !is_gone(it));
+    let until = torn.map(|it| it.backup.clone()).unwrap_or_default();
+    let before = series.entries.len();
+    series
+        .entries
+        .retain(|it| it.backup >= until || !is_gone(it));
+    Ok(series.entries.len() < before)
+}
+
 impl Catalog {
     /// Takes the backups from the snapshots of the objects, and the series from the newest backup
     /// that can be read.
@@ -238,7 +296,7 @@ impl Catalog {
             };
             for entry in &series.entries {
                 if let Some(backup) = catalog.backups.get_mut(&entry.backup) {
-                    backup.count(&entry.outcome);
+                    backup.count(entry);
                 }
             }
             catalog.series.insert(object.key.name.to_string(), series);

@@ -1,10 +1,16 @@
 //! Claims as backups see them. Pure.
+//!
+//! The leader learns what to back up only from [`subjects`], [`find`] and [`uid`]. To add a kind of
+//! subject, extend these, and `series_of` in `groups.rs` if pods write to it.
 
 use crate::error::readable;
+use crate::host_paths;
+use crate::images;
 use crate::records::{Outcome, Series, Source};
+use crate::restore::belongs_to;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
-use pontoon_api::kinds;
 use pontoon_api::volume::{self, local};
+use pontoon_api::{Resource as _, kinds};
 use pontoon_objects::Target;
 use pontoon_state::{Key, Object, View};
 
@@ -17,7 +23,7 @@ pub(crate) struct Subject {
     /// `NAMESPACE/CLAIM`.
     pub(crate) path: String,
     pub(crate) uid: String,
-    /// Where its data is, or the outcome of a backup that cannot copy it.
+    /// Where its data is, or the outcome of a backup that cannot or need not copy it.
     pub(crate) place: Result<Place, Outcome>,
 }
 
@@ -27,9 +33,52 @@ pub(crate) struct Place {
     pub(crate) volume: String,
 }
 
-/// `None` for a claim that has no volume yet, or that goes with its pod.
+impl Subject {
+    pub(crate) fn node(&self) -> Option<&str> {
+        Some(&self.place.as_ref().ok()?.node)
+    }
+
+    pub(crate) const fn is_covered(&self) -> bool {
+        !matches!(self.place, Err(Outcome::NotCovered(_)))
+    }
+}
+
+/// All that a backup lists.
+pub(crate) fn subjects(view: &View) -> impl Iterator<Item = Subject> {
+    let claims = view.list(PersistentVolumeClaim::RESOURCE, None);
+    let volumes = claims.filter_map(move |claim| subject(view, claim));
+    volumes
+        .chain(host_paths::subjects(view, None))
+        .chain(images::subjects(view))
+}
+
+/// The subject of a series.
+pub(crate) fn find(view: &View, path: &str) -> Option<Subject> {
+    if host_paths::name_of(path).is_some() {
+        return host_paths::find(view, path);
+    }
+    if images::is_image(path) {
+        return images::find(view, path);
+    }
+    subject(view, view.get(&key(path))?)
+}
+
+/// The uid of the present owner of a series, also while that has no data.
+pub(crate) fn uid<'a>(view: &'a View, path: &str) -> Option<&'a str> {
+    if host_paths::name_of(path).is_some() {
+        return host_paths::uid(view, path);
+    }
+    if images::is_image(path) {
+        return images::exists(view, path).then_some(images::UID);
+    }
+    Some(&*view.get(&key(path))?.meta.uid)
+}
+
+/// `None` for a claim that has no volume yet, or that goes with its pod or its rehearsal.
 pub(crate) fn subject(view: &View, object: &Object) -> Option<Subject> {
-    if object.controller().is_some_and(|it| &*it.kind == "Pod") {
+    if object.controller().is_some_and(|it| &*it.kind == "Pod")
+        || pontoon_objects::internal::scratch::is_scratch(&object.key.namespace)
+    {
         return None;
     }
     let subject = |place| Subject {
@@ -45,7 +94,7 @@ pub(crate) fn subject(view: &View, object: &Object) -> Option<Subject> {
     if !matches!(phase, Some("Bound" | "Lost")) {
         return None;
     }
-    let place = match volume_of(view, &claim) {
+    let place = match volume_of(view, &claim).filter(|it| belongs_to(it, object)) {
         _ if volume::annotation(&claim.metadata, WANTED) == Some("false") => {
             Err(Outcome::NotCovered(format!("it has {WANTED}: false")))
         }

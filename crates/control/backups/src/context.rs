@@ -3,12 +3,13 @@
 
 use crate::records::{self, ONLY, Setting};
 use crate::repositories::{Repositories, Restic};
-use crate::{Error, leader, limits, metrics, service};
+use crate::{Error, leader, limits, metrics, rehearsal, service};
 use pontoon_identity::Identity;
 use pontoon_objects::{Draft, Origin, Request, Start, Stop, User, VerbError, Writer};
 use pontoon_repository::Progress;
-use pontoon_state::{Replica, View};
+use pontoon_state::{Object, Replica, View};
 use pontoon_world::World;
+use std::collections::BTreeMap;
 use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +54,34 @@ pub trait Server: Send + Sync + 'static {
 
     /// The other servers by their member ids.
     async fn peers(&self) -> Vec<(u64, Result<Channel, Status>)>;
+
+    /// The used bytes of the PVCs of a node's pods, by `NAMESPACE/CLAIM`, as far as they are known.
+    #[doc(hidden)]
+    async fn volume_usage(&self, _node: &str) -> BTreeMap<String, u64> {
+        BTreeMap::new()
+    }
+
+    /// Runs a command in a container. Gives its exit code and the end of its output.
+    #[doc(hidden)]
+    async fn run_in(
+        &self,
+        _pod: &Object,
+        _container: &str,
+        _command: &[String],
+    ) -> Result<(i32, Vec<u8>), VerbError> {
+        Err(VerbError::BadRequest("this server runs no commands".into()))
+    }
+
+    /// The end of a container's log, or of the one before its restart.
+    #[doc(hidden)]
+    async fn log_tail(
+        &self,
+        _pod: &Object,
+        _container: &str,
+        _previous: bool,
+    ) -> Result<Vec<u8>, VerbError> {
+        Ok(Vec::new())
+    }
 }
 
 /// The backups of one server. A clone shares them.
@@ -120,6 +149,7 @@ pub async fn run_with(backups: Backups, repositories: &dyn Repositories) {
     tokio::join!(
         context.signal_changes(),
         leader::run(context, repositories),
+        Box::pin(rehearsal::task::run(context)),
         metrics::keep(context)
     );
 }
@@ -164,7 +194,9 @@ impl Context {
                 self.changed.send_replace(());
                 while let Ok(sets) = watch.next().await {
                     let mut changes = sets.iter().flat_map(|set| &set.changes);
-                    if changes.any(|it| records::RESOURCES.contains(&&*it.object().key.resource)) {
+                    let is_ours =
+                        |it: &str| records::RESOURCES.contains(&it) || it == rehearsal::RESOURCE;
+                    if changes.any(|it| is_ours(&it.object().key.resource)) {
                         self.changed.send_replace(());
                     }
                 }

@@ -31,6 +31,14 @@ impl Error {
                 ))
         )
     }
+
+    /// Whether the target forbids a deletion. That is no fault: a later attempt may succeed.
+    pub(crate) const fn is_locked(&self) -> bool {
+        matches!(
+            self,
+            Self::Target(pontoon_repository::Error::Store(StoreError::Locked(_)))
+        )
+    }
 }
 
 impl From<StoreError> for Error {
@@ -61,6 +69,17 @@ pub(crate) fn readable<T>(decoded: Result<T, DecodeError>) -> Option<T> {
         tracing::error!(%error, cause = %error.source, "backups pass over an object");
     }
     decoded.ok()
+}
+
+/// `None` if the target forbids a deletion, which is then left to a later attempt.
+pub(crate) fn unless_locked<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+    match result {
+        Err(error) if error.is_locked() => {
+            tracing::info!(%error, "files stay in the backup target while they are locked");
+            Ok(None)
+        }
+        other => other.map(Some),
+    }
 }
 
 /// Refuses a write with 409.

@@ -2,7 +2,7 @@
 
 use crate::Backups;
 use crate::service::{ForClients, ForNodes};
-use pontoon_wire::{internal::node, pontoon};
+use pontoon_wire::internal::{node, pontoon};
 
 pub use crate::context::run_with;
 pub use crate::repositories::{Repositories, Repository, Snapshot};

@@ -1,10 +1,17 @@
-//! The leader's work. Backups, thinning and checks take turns, so none of them finds another in a
-//! repository. Restores go on beside them.
+//! The leader's work. Backups and thinning take turns in one task. Checks and restores go on beside
+//! them, and no check meets a backup or thinning in one repository.
 
 mod backup;
 mod check;
+mod handover;
+mod images;
 mod jobs;
+mod outage;
+mod places;
+mod prune;
+mod queue;
 mod restores;
+mod results;
 mod task;
 #[cfg(test)]
 mod tests;
@@ -14,10 +21,10 @@ mod volumes;
 pub(crate) use task::run;
 
 use crate::context::own_request;
-use crate::limits::{IDLE_TICK, NODE_SILENCE};
+use crate::limits::NODE_SILENCE;
 use crate::records::{self, Job, Setting};
 use crate::repositories::{Repositories, Repository, Snapshot};
-use crate::{Error, Server, catalog, schedule, target};
+use crate::{Error, Server, catalog, claims, schedule, target};
 use pontoon_leader::internal::{Fenced, Next};
 use pontoon_objects::{Draft, Start, Stop};
 use pontoon_repository::{StoreError, Target};
@@ -51,18 +58,23 @@ enum Presence {
 }
 
 impl Leader<'_> {
-    async fn take_turn(&self) -> Result<Next, Error> {
+    async fn take_turn(&self, memory: &mut volumes::Memory) -> Result<Next, Error> {
         let (setting, state) = (&self.setting, records::state(&self.view()));
         if setting.cluster != self.cluster {
             return self.end_backup_jobs().await.map(|()| Next::ON_CHANGE);
         }
-        match schedule::next(&state, setting.every_seconds, setting.since, self.now()) {
-            schedule::Next::Backup => Box::pin(self.back_up()).await?,
-            schedule::Next::Thin => Box::pin(self.thin()).await?,
-            schedule::Next::Check => Box::pin(self.check()).await?,
-            schedule::Next::Nothing => return Ok(Next::within(IDLE_TICK)),
+        let mut next = Next::NOW;
+        if schedule::is_thinning_due(&state) {
+            Box::pin(self.thin()).await?;
+        } else if schedule::is_round_due(&state, setting.every_seconds, self.now()) {
+            Box::pin(self.begin_round()).await?;
+        } else if let Some(run) = &state.backup.running {
+            next = Box::pin(self.back_up(run, memory)).await?;
+        } else {
+            next = Box::pin(self.retry_volumes(memory)).await?;
         }
-        Ok(Next::NOW)
+        Box::pin(self.advance_check()).await?;
+        Ok(next)
     }
 
     fn now(&self) -> i64 {
@@ -101,12 +113,16 @@ impl Leader<'_> {
     fn target(&self) -> Target {
         let (store, runtime) = (self.store.clone(), tokio::runtime::Handle::current());
         let fence = move || {
+            // Unlike a lost quorum, this is final.
+            if store.leadership().term != store.term() {
+                return Err(StoreError::Denied("another server leads".into()));
+            }
             let (store, (sender, answer)) = (store.clone(), std::sync::mpsc::sync_channel(1));
             runtime.spawn(async move { sender.send(store.read().await.is_ok()) });
-            let deposed = || StoreError::Unavailable("no quorum confirms this leader".into());
+            let in_doubt = || StoreError::Unavailable("no quorum confirms this leader".into());
             (answer.recv() == Ok(true))
                 .then_some(())
-                .ok_or_else(deposed)
+                .ok_or_else(in_doubt)
         };
         pontoon_repository::internal::fenced(&self.setting.target, Arc::new(fence))
     }
@@ -120,6 +136,11 @@ impl Leader<'_> {
         } else {
             Presence::Silent
         }
+    }
+
+    fn is_down(&self, node: &str) -> bool {
+        self.presence(node) == Presence::Silent
+            || self.view().get(&claims::node_key(node)).is_none()
     }
 
     async fn open(&self, name: &str, master_key: &str) -> Result<Box<dyn Repository>, Error> {

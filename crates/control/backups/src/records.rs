@@ -47,6 +47,23 @@ pub(crate) struct State {
     pub(crate) thinning_error: String,
     /// What is wrong with the repository of the objects.
     pub(crate) damage: String,
+    /// The incomplete rounds that somebody has asked for, with the requests that each serves.
+    pub(crate) awaited: BTreeMap<String, u64>,
+    /// Unset after a leader of 0.2.0.
+    pub(crate) verdict: Option<Verdict>,
+    /// Volumes whose last attempt had failed when the last run ended.
+    pub(crate) failing_volumes: u32,
+    /// The names of some such images.
+    pub(crate) failing_images: Vec<String>,
+}
+
+/// The answer to the requests for a backup that were served last.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Verdict {
+    pub(crate) backup: String,
+    pub(crate) error: String,
+    pub(crate) failed_volumes: u32,
 }
 
 /// Work that is scheduled, and that people can ask for.
@@ -58,6 +75,8 @@ pub(crate) struct Task {
     pub(crate) served: u64,
     pub(crate) running: Option<Run>,
     pub(crate) last: Option<Run>,
+    /// The error of the target, while the leader waits for it to work again.
+    pub(crate) target_error: String,
 }
 
 /// One run of a [`Task`].
@@ -76,6 +95,23 @@ pub(crate) struct Run {
     pub(crate) cursor: Option<String>,
     /// Its prunes delete at once.
     pub(crate) frees: bool,
+    /// Why they could not. A lock fails the request, but is no problem of the cluster.
+    pub(crate) locked: Option<String>,
+    /// A prune has begun, and is not known to have ended.
+    pub(crate) is_pruning: bool,
+    /// Of a check: the series whose repository it has, and those that had a job at their turn.
+    pub(crate) current: Option<String>,
+    pub(crate) deferred: Vec<String>,
+    /// Of a follow-up: the first backup of its round. `started` is that backup's.
+    pub(crate) completes: String,
+    /// Of a backup: since when it takes results, and whether it has one that is worth storing.
+    pub(crate) opened: i64,
+    pub(crate) has_news: bool,
+    /// Counts the groups that got jobs. So a write that depends on the state has seen every job.
+    pub(crate) groups: u64,
+    /// It takes no more results, so any leader's archive of it has the same copies.
+    pub(crate) is_sealed: bool,
+    pub(crate) is_cancelled: bool,
 }
 
 /// A backup whose objects are in the target. Its name is its id; later ones sort last.
@@ -91,6 +127,11 @@ pub(crate) struct Backup {
     pub(crate) not_at_one_moment: u32,
     pub(crate) failed: u32,
     pub(crate) not_covered: u32,
+    pub(crate) pending: u32,
+    /// The longest of its copies.
+    pub(crate) pause_micros: u64,
+    /// As in [`Run`].
+    pub(crate) completes: String,
     /// Its snapshots are being removed.
     pub(crate) is_removed: bool,
 }
@@ -101,11 +142,19 @@ pub(crate) struct Backup {
 pub(crate) struct Series {
     /// Empty while the claim has no repository.
     pub(crate) master_key: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) host_path: Option<HostPath>,
     /// The oldest first.
     pub(crate) entries: Vec<Entry>,
     pub(crate) damage: String,
     /// The repository is being emptied, and must not get a snapshot.
     pub(crate) is_removed: bool,
+    /// How many attempts in a row have failed, and when the last one ended.
+    pub(crate) failures: u32,
+    pub(crate) ended: i64,
+    /// Of an image: one of its names.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) image: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -114,6 +163,40 @@ pub(crate) struct Entry {
     pub(crate) backup: String,
     pub(crate) claim_uid: String,
     pub(crate) outcome: Outcome,
+    #[serde(default)]
+    pub(crate) origin: Origin,
+}
+
+/// A directory of a node.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct HostPath {
+    pub(crate) node: String,
+    pub(crate) path: String,
+    /// `KIND/NAME` of a workload that includes it.
+    pub(crate) workload: String,
+}
+
+/// As `HostPathOrder`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PathOrder {
+    pub(crate) path: String,
+    pub(crate) is_nested: bool,
+}
+
+/// Where the outcome of an entry comes from.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Origin {
+    /// An attempt of the entry's round.
+    #[default]
+    Own,
+    /// An attempt that began in this earlier round.
+    Late(String),
+    /// It repeats an earlier entry of its round.
+    Carried,
+    /// There is none yet. The entry says `Failed`, which 0.2.0 can read.
+    Pending,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -130,8 +213,14 @@ pub(crate) struct VolumeCopy {
     pub(crate) snapshot: String,
     pub(crate) bytes: u64,
     pub(crate) added_bytes: u64,
+    /// Why it is not crash-consistent. Empty if it is.
     pub(crate) not_at_one_moment: String,
     pub(crate) warning: String,
+    /// The other series that were captured at the same instant, in the same backup.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) captured_with: Vec<String>,
+    /// The longest time for which its writers were stopped.
+    pub(crate) pause_micros: u64,
 }
 
 /// What a node is to do. The topic `backups` of the API server reads `node` and `result`.
@@ -140,6 +229,9 @@ pub(crate) struct VolumeCopy {
 pub(crate) struct Job {
     pub(crate) node: String,
     pub(crate) volume: String,
+    /// Instead of a volume.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) host_path: Option<PathOrder>,
     /// `NAMESPACE/CLAIM`.
     pub(crate) claim: String,
     pub(crate) claim_uid: String,
@@ -153,6 +245,15 @@ pub(crate) struct Job {
     pub(crate) total_bytes: u64,
     pub(crate) reported: i64,
     pub(crate) result: Option<JobResult>,
+    /// Of a backup: the round that started it. Empty from a leader of 0.2.0.
+    pub(crate) round: String,
+    /// As in `BackupJob`.
+    pub(crate) group: Vec<String>,
+    /// Instead of `result`, which would take a member from the topic before the rest of its group.
+    pub(crate) member_result: Option<JobResult>,
+    /// As in `BackupJobReport`.
+    pub(crate) target_error: String,
+    pub(crate) is_in_hook: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -161,6 +262,9 @@ pub(crate) struct Fill {
     pub(crate) snapshot: String,
     pub(crate) bytes: u64,
     pub(crate) enforce_size: bool,
+    /// As in `RestoreOrder`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) replaces: String,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -174,6 +278,9 @@ pub(crate) struct JobResult {
     pub(crate) not_at_one_moment: String,
     pub(crate) warning: String,
     pub(crate) directory: String,
+    pub(crate) capture: String,
+    pub(crate) is_not_directory: bool,
+    pub(crate) pause_micros: u64,
 }
 
 /// A claim that gets its volume from a backup. Its name is `NAMESPACE/CLAIM`.
@@ -190,12 +297,42 @@ pub(crate) struct Restore {
     /// The volume to fill, and its node once that is chosen.
     pub(crate) volume: String,
     pub(crate) node: Option<String>,
+    /// Instead of a claim and a volume. The record then has the name of its series.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) host_path: Option<PathOrder>,
     pub(crate) stage: Stage,
     pub(crate) waiting: String,
     pub(crate) error: String,
     pub(crate) failures: u32,
     /// When the last attempt failed.
     pub(crate) failed: i64,
+    /// Equal for the PVCs that are restored together. One without it stands alone.
+    #[serde(default)]
+    pub(crate) group: String,
+    /// The node on which the plan has found disk space, if any.
+    #[serde(default)]
+    pub(crate) planned_node: String,
+    /// The volume that the PVC gets back after a failure, if any.
+    #[serde(default)]
+    pub(crate) former_volume: String,
+    #[serde(default)]
+    pub(crate) method: Method,
+    /// Of a group's first member: the uids of the pods that must be gone before a volume is filled.
+    #[serde(default)]
+    pub(crate) stopped_pods: Option<Vec<String>>,
+}
+
+/// How a new volume gets its disk space.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Method {
+    /// It is free, so the pods run while the volume is filled.
+    #[default]
+    Beside,
+    /// The pods stop, and the former volume shrinks to its data of about `used` bytes.
+    InPlace { used: i64 },
+    /// The pods stop, and the former volume is deleted.
+    Discard,
 }
 
 /// A copy, and what its volume was like.
@@ -220,6 +357,8 @@ pub(crate) enum Purpose {
     Replace,
     /// The cluster was restored. The claim keeps its volume if its node still has that.
     Recover,
+    /// The node of the claim is lost. Attempts go on until one succeeds, or the node returns.
+    LostNode,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -257,6 +396,23 @@ records! {
     Restore "backuprestores.pontoon" "BackupRestore",
 }
 
+impl State {
+    /// The series whose repository a check has to itself. Empty for that of the objects.
+    pub(crate) fn checked(&self) -> Option<&str> {
+        self.check.running.as_ref()?.current.as_deref()
+    }
+
+    pub(crate) fn is_checking_objects(&self) -> bool {
+        self.checked() == Some("")
+    }
+}
+
+impl Job {
+    pub(crate) fn reported_result(&self) -> Option<&JobResult> {
+        self.result.as_ref().or(self.member_result.as_ref())
+    }
+}
+
 impl Entry {
     pub(crate) const fn copy(&self) -> Option<&VolumeCopy> {
         match &self.outcome {
@@ -281,23 +437,19 @@ impl Series {
         }
         (self.master_key, self.is_removed) = (master_key.to_owned(), false);
     }
-
-    /// The newest copy of the claim with this uid, and the id of its backup.
-    pub(crate) fn newest_copy(&self, claim_uid: &str) -> Option<(&str, &VolumeCopy)> {
-        let own = self.entries.iter().rev();
-        own.filter(|entry| entry.claim_uid == claim_uid)
-            .find_map(|entry| Some((entry.backup.as_str(), entry.copy()?)))
-    }
 }
 
 impl Backup {
-    pub(crate) fn count(&mut self, outcome: &Outcome) {
-        match outcome {
+    pub(crate) fn count(&mut self, entry: &Entry) {
+        match &entry.outcome {
+            _ if entry.claim_uid == crate::images::UID => {}
+            _ if entry.origin == Origin::Pending => self.pending += 1,
             Outcome::Copied(copy) => {
                 self.copied += 1;
                 self.not_at_one_moment += u32::from(!copy.not_at_one_moment.is_empty());
                 self.bytes = self.bytes.saturating_add(copy.bytes);
                 self.added_bytes = self.added_bytes.saturating_add(copy.added_bytes);
+                self.pause_micros = self.pause_micros.max(copy.pause_micros);
             }
             Outcome::Failed(_) => self.failed += 1,
             Outcome::NotCovered(_) => self.not_covered += 1,

@@ -1,21 +1,25 @@
 //! The restore of a whole cluster from a target: the archive, and the writes that make the new
 //! cluster get its volumes back. Everything here blocks, and nothing writes to the target.
 
+mod copies;
+
 use crate::catalog::{self, ARCHIVE, Catalog, OBJECTS};
-use crate::error::readable;
-use crate::limits::RECORDS_PER_WRITE;
+use crate::images::release;
 use crate::records::{self, ONLY, Purpose, Restore, Series, Setting, Stage};
 use crate::{Error, claims, target};
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use pontoon_api::Resource as _;
-use pontoon_objects::summaries::PodSummary;
+use pontoon_objects::internal::{restored, trial};
 use pontoon_repository::{Repository, Target};
 use pontoon_state::records::Record as _;
-use pontoon_state::{Object, Stored, Transaction, View, Write, encode};
+use pontoon_state::{Object, Transaction, View, Write};
+use pontoon_wire::internal::compat::transcode;
+use pontoon_wire::internal::pontoon::v1::S3Credentials;
 use pontoon_wire::pontoon::v1 as wire;
-use serde_json::json;
 use std::io::Read as _;
+
+const SAME_MESSAGE: &str = "the released form of a message has a subset of its fields";
 
 /// One backup of a target, read and checked.
 pub struct Recovery {
@@ -24,6 +28,7 @@ pub struct Recovery {
     catalog: Catalog,
     summary: wire::BackupSummary,
     archive: Bytes,
+    corrections: Vec<Write>,
     volumes: Vec<wire::VolumeBackup>,
 }
 
@@ -46,7 +51,20 @@ impl Recovery {
         passphrase: &str,
         backup: &str,
     ) -> Result<Self, Error> {
-        let target = target::parse(location, s3)?;
+        let s3 = s3.map(|it| transcode(&it).expect(SAME_MESSAGE));
+        Self::fetch(location, s3, passphrase, backup, None)
+    }
+
+    /// As [`Self::read`], with all settings of S3. With `on_wait` it waits while the target fails.
+    #[doc(hidden)]
+    pub fn fetch(
+        location: &str,
+        s3: Option<S3Credentials>,
+        passphrase: &str,
+        backup: &str,
+        on_wait: Option<fn(&pontoon_repository::StoreError)>,
+    ) -> Result<Self, Error> {
+        let target = target::for_recovery(location, s3, on_wait)?;
         let repository = Repository::open(target.store(OBJECTS)?, passphrase)?;
         let catalog = Catalog::read(&repository, &catalog::snapshots(&repository)?)?;
         let (id, backup) = catalog::choose(catalog.backups.clone().into_iter().collect(), backup)?;
@@ -57,16 +75,28 @@ impl Recovery {
             .read_to_end(&mut archive);
         read.map_err(|it| catalog::unreadable(&id, it))?;
         let series = catalog::objects_in(&archive[..], &id, |it| it.resource == Series::RESOURCE)?;
-        let volumes = series
+        let (mut volumes, mut corrections) = (Vec::new(), Vec::new());
+        for (key, mut series) in series
             .iter()
-            .filter_map(|it| catalog::volume(&it.key.name, &Series::read(it)?, &id));
+            .filter_map(|it| Some((&it.key, Series::read(it)?)))
+        {
+            if catalog::drop_removed_copies(&target, &key.name, &mut series)? {
+                corrections.push(Write::Put(key.clone(), series.encoded(&key.name)));
+            }
+            volumes.extend(catalog::volume(&key.name, &series, &id));
+        }
         Ok(Self {
             target,
             passphrase: passphrase.to_owned(),
-            summary: catalog::summary(&id, &backup, &backup.cluster),
-            volumes: volumes.collect(),
+            summary: transcode(&catalog::summary(&id, &backup, &backup.cluster))
+                .expect(SAME_MESSAGE),
+            volumes: volumes
+                .into_iter()
+                .map(|it| transcode(&it).expect(SAME_MESSAGE))
+                .collect(),
             catalog,
             archive: archive.into(),
+            corrections,
         })
     }
 
@@ -88,6 +118,13 @@ impl Recovery {
         self.archive.clone()
     }
 
+    /// What to commit before the copies are chosen: it drops those that the target lacks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn corrections(&self) -> Vec<Transaction> {
+        restored::batches(self.corrections.clone())
+    }
+
     /// What to commit, in this order, to a store with the objects of the archive. The setting keeps
     /// the former cluster's id, so the new one only reads the target.
     #[must_use]
@@ -102,27 +139,44 @@ impl Recovery {
             let restore = restore_of(view, claim);
             writes.extend(restore.map(|it| Write::Put(Restore::key(&path), it.encoded(&path))));
         }
-        let mut pods = Vec::new();
+        writes.extend(release::of_cluster(view).iter().map(|it| it.put(view)));
         if forgets_nodes {
-            writes.extend(
-                view.of::<Node>()
-                    .list(None)
-                    .map(|it| Write::Delete(it.key().clone())),
-            );
-            pods.extend(view.of::<Pod>().list(None).filter_map(release));
+            writes.extend(restored::forget_nodes(view));
         }
-        let removals = target::removals(view);
-        let batches = [&removals, &writes]
-            .into_iter()
-            .flat_map(|it| it.chunks(RECORDS_PER_WRITE));
-        // A pod may be as large as any object.
-        let batches = batches.chain(pods.chunks(4));
-        let transaction = |writes: &[Write]| Transaction {
-            writes: writes.to_vec(),
-            ..Transaction::default()
-        };
-        batches.map(transaction).collect()
+        // A transaction must not write one key twice.
+        let parts = [target::removals(view), writes];
+        parts.into_iter().flat_map(restored::batches).collect()
     }
+
+    /// A sentence for each PVC that gets no crash-consistent copy from this backup, and for each
+    /// image without a copy. `view` is the one that [`Recovery::transactions`] takes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn warnings(&self, view: &View) -> Vec<String> {
+        let claims = view.list(PersistentVolumeClaim::RESOURCE, None);
+        let warnings = claims.filter_map(|claim| {
+            let claims::Subject { path, uid, .. } = claims::subject(view, claim)?;
+            let flaw = copies::flaw(view, &path, &uid, &self.summary.id)?;
+            Some(format!("PVC {path} {flaw}."))
+        });
+        let images = release::of_cluster(view).into_iter();
+        let images =
+            images.filter_map(|it| it.warning(|path| self.catalog.series.get(path).cloned()));
+        let paths = crate::restore::host_paths::advice::of_cluster(view, &self.summary.id);
+        warnings.chain(images).chain(paths).collect()
+    }
+}
+
+/// A trial writes to no target: the original's can have many names.
+pub(crate) fn refuse_in_trial(view: &View) -> Result<(), Error> {
+    if !trial::is_trial(view) {
+        return Ok(());
+    }
+    Err(Error::Refused(
+        "this cluster is a trial restore, and only reads the backup target. For a real cluster, \
+         stop the original's servers and restore again without --trial"
+            .into(),
+    ))
 }
 
 /// The node gets a job for the claim's own volume. That does nothing where the volume still is.
@@ -141,27 +195,12 @@ fn restore_of(view: &View, claim: &Object) -> Option<Restore> {
     };
     let place = subject.place.ok()?;
     let volume = claims::volume_named(view, &place.volume)?;
-    let source = claims::source(&path, &records::get(view, &path)?, &subject.uid, &volume)?;
+    let series = copies::usable(view, &path, &subject.uid);
+    let source = claims::source(&path, &series, &subject.uid, &volume)?;
     let restore = Restore::new(Purpose::Recover, source, &place.node, place.volume);
     Some(Restore {
         claim_uid: subject.uid,
         node: Some(place.node),
         ..restore
     })
-}
-
-/// Takes a pod off its lost node. Its controller makes another, or else it is placed again.
-fn release(pod: Stored<'_, Pod>) -> Option<Write> {
-    pod.meta().node.as_ref()?;
-    if readable(pod.summary::<PodSummary>())?.is_terminal() {
-        return None;
-    }
-    if pod.controller().is_some() || pod.meta().deleting {
-        return Some(Write::Delete(pod.key().clone()));
-    }
-    let mut value = readable(pod.object().value())?;
-    value["spec"].as_object_mut()?.remove("nodeName");
-    value["metadata"].as_object_mut()?.remove("resourceVersion");
-    value["status"] = json!({"phase": "Pending", "qosClass": value["status"]["qosClass"]});
-    Some(Write::Put(pod.key().clone(), encode(&value).ok()?))
 }

@@ -1,9 +1,12 @@
 //! The port from the leader to the repositories of a target, and its adapter to restic's format.
 //! The simulation has a target of its own.
+//!
+//! The adapter waits for a target that fails, until the future of the call is dropped.
 
 use crate::context::blocking;
 use crate::{Error, catalog};
 use pontoon_leader::internal::async_trait;
+use pontoon_repository::internal::{Patience, empty_repository, patient, rename_index, with_store};
 use pontoon_repository::{self as restic, NewSnapshot, Progress, Target};
 use std::io::Read;
 
@@ -50,11 +53,19 @@ pub trait Repository: Send + Sync {
     async fn prune(&self) -> Result<(), Error>;
     /// Deletes all marked data.
     async fn delete_marked(&self) -> Result<(), Error>;
+    /// Puts the index, if there is one, out of the reach of a prune that was cut off.
+    async fn rename_index(&self) -> Result<(), Error> {
+        Ok(())
+    }
 }
 
 pub(crate) struct Restic;
 
-struct Opened(restic::Repository);
+struct Opened {
+    repository: restic::Repository,
+    target: Target,
+    name: String,
+}
 
 impl From<restic::Snapshot> for Snapshot {
     fn from(it: restic::Snapshot) -> Self {
@@ -68,26 +79,46 @@ impl From<restic::Snapshot> for Snapshot {
     }
 }
 
+/// Runs work on the repository `name`, on a thread that waits while the target fails.
+async fn patiently<T: Send + 'static>(
+    at: &Target,
+    name: &str,
+    work: impl FnOnce(&Target, &str, &Progress) -> Result<T, Error> + Send + 'static,
+) -> Result<T, Error> {
+    let (at, name) = (at.clone(), name.to_owned());
+    let done = blocking(move |progress| {
+        let patience = Patience {
+            progress: progress.clone(),
+            on_wait: |error| tracing::warn!(%error, "the leader waits for the backup target"),
+        };
+        work(&patient(&at, patience), &name, progress)
+    });
+    done.await
+}
+
 #[async_trait]
 impl Repositories for Restic {
     async fn open(&self, at: &Target, name: &str, key: &str) -> Result<Box<dyn Repository>, Error> {
-        let (at, name, key) = (at.clone(), name.to_owned(), key.to_owned());
-        let opened = blocking(move |_| catalog::open(&at, &name, &key)).await?;
-        Ok(Box::new(Opened(opened)))
+        let key = key.to_owned();
+        let opened = patiently(at, name, move |at, name, _| catalog::open(at, name, &key));
+        Ok(Box::new(Opened {
+            repository: opened.await?,
+            target: at.clone(),
+            name: name.to_owned(),
+        }))
     }
 
     async fn create(&self, at: &Target, name: &str, passphrase: &str) -> Result<String, Error> {
-        let (at, name, passphrase) = (at.clone(), name.to_owned(), passphrase.to_owned());
-        let key = blocking(move |_| {
-            let made = restic::Repository::open_or_create(at.store(&name)?, &passphrase)?;
+        let passphrase = passphrase.to_owned();
+        let key = patiently(at, name, move |at, name, _| {
+            let made = restic::Repository::open_or_create(at.store(name)?, &passphrase)?;
             Ok(catalog::master_key(&made))
         });
         key.await
     }
 
     async fn empty(&self, at: &Target, name: &str) -> Result<(), Error> {
-        let (at, name) = (at.clone(), name.to_owned());
-        blocking(move |_| Ok(restic::internal::empty_repository(&at, &name)?)).await
+        patiently(at, name, |at, name, _| Ok(empty_repository(at, name)?)).await
     }
 }
 
@@ -96,8 +127,12 @@ impl Opened {
         &self,
         work: impl FnOnce(&restic::Repository, &Progress) -> Result<T, restic::Error> + Send + 'static,
     ) -> Result<T, Error> {
-        let repository = self.0.clone();
-        blocking(move |progress| Ok(work(&repository, progress)?)).await
+        let repository = self.repository.clone();
+        // The store that opened it was cancelled when that call ended.
+        let done = patiently(&self.target, &self.name, move |at, name, progress| {
+            Ok(work(&with_store(&repository, at.store(name)?), progress)?)
+        });
+        done.await
     }
 }
 
@@ -132,5 +167,9 @@ impl Repository for Opened {
 
     async fn delete_marked(&self) -> Result<(), Error> {
         self.call(restic::Repository::delete_marked).await
+    }
+
+    async fn rename_index(&self) -> Result<(), Error> {
+        self.call(rename_index).await
     }
 }

@@ -3,10 +3,11 @@
 //! As in restic, a rule counts days, weeks or months that have a backup. So time in which backups
 //! fail, or a clock that jumps, removes nothing.
 
-use crate::records::Entry;
+use crate::limits::KEPT_FOLLOW_UPS;
+use crate::records::{Backup, Entry, Series};
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How many backups stay: the newest ones, and the newest of each day, week and month in UTC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,23 +51,72 @@ impl Retention {
         }
         kept
     }
+
+    /// The same where a round counts as one backup. It keeps its first and its last. One between
+    /// them goes if it was incomplete and `is_within(it, last)`.
+    pub(crate) fn kept_of_rounds<'a>(
+        &self,
+        backups: &[(&'a str, &'a Backup)],
+        is_within: impl Fn(&str, &str) -> bool,
+    ) -> BTreeSet<&'a str> {
+        let mut rounds = BTreeMap::<&str, Vec<(&str, &Backup)>>::new();
+        for &(id, backup) in backups {
+            let round = match backup.completes.as_str() {
+                "" => id,
+                first => first,
+            };
+            rounds.entry(round).or_default().push((id, backup));
+        }
+        let times: Vec<_> = rounds
+            .iter()
+            .map(|(id, all)| (*id, all[0].1.time))
+            .collect();
+        let mut kept = BTreeSet::new();
+        for round in self.kept(&times) {
+            kept.insert(rounds[round][0].0);
+            if let [_, between @ .., (last, _)] = &rounds[round][..] {
+                let needed = between
+                    .iter()
+                    .filter(|(id, it)| it.pending == 0 || !is_within(id, last));
+                kept.extend(needed.take(KEPT_FOLLOW_UPS).map(|(id, _)| *id));
+                kept.insert(*last);
+            }
+        }
+        kept
+    }
 }
 
-/// The entries of a claim that stay: that of each backup, and the copy before each that has none.
-/// A claim that exists also keeps its last entry and its last copy, whatever became of their backups.
+/// The entries of a series that stay: that of each backup that `stays`, and before each of these
+/// the same PVC's newest copy and newest crash-consistent copy. A claim that exists also keeps
+/// its last entry, its last result and the start of its wait, whatever became of their backups.
 pub(crate) fn kept_entries(
-    entries: &[Entry],
-    backups: &BTreeSet<String>,
+    series: &Series,
+    stays: impl Fn(&str) -> bool,
     claim_exists: bool,
 ) -> Vec<Entry> {
+    let last = series.entries.last().filter(|_| claim_exists);
+    let result = last.and_then(|it| series.last_result(&it.claim_uid));
+    let pending = last.and_then(|it| series.pending_since(&it.claim_uid));
+    // It is that of an earlier PVC until the present one has a good copy.
+    let good = series.entries.iter().rfind(|it| {
+        claim_exists && it.is_result() && it.copy().is_some() && !it.outcome.is_failure()
+    });
+    let (mut need_copy, mut need_consistent) = (BTreeSet::new(), BTreeSet::new());
     let mut kept = Vec::new();
-    let mut needs_copy = false;
-    for (age, entry) in entries.iter().rev().enumerate() {
-        let is_copy = entry.copy().is_some();
-        if backups.contains(&entry.backup) || (claim_exists && age == 0) || (needs_copy && is_copy)
-        {
+    for entry in series.entries.iter().rev() {
+        let uid = entry.claim_uid.as_str();
+        let mut is_kept =
+            stays(&entry.backup) || [last, result, pending, good].contains(&Some(entry));
+        if is_kept {
+            need_copy.insert(uid);
+            need_consistent.insert(uid);
+        }
+        if entry.is_result() && entry.copy().is_some() {
+            is_kept |= need_copy.remove(uid);
+            is_kept |= !entry.outcome.is_failure() && need_consistent.remove(uid);
+        }
+        if is_kept {
             kept.push(entry.clone());
-            needs_copy = !is_copy;
         }
     }
     kept.reverse();
@@ -77,19 +127,27 @@ pub(crate) fn kept_entries(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::records::{Outcome, VolumeCopy};
+    use crate::records::{Origin, Outcome, VolumeCopy};
     use proptest::prelude::*;
 
-    fn entries(copied: &[bool]) -> Vec<Entry> {
-        let entry = |(number, is_copy): (usize, &bool)| Entry {
+    /// Of each entry: its uid, and 0 for a good copy, 1 for an inconsistent one, 2 for a failure.
+    fn series(attempts: impl IntoIterator<Item = (u8, usize)>) -> Series {
+        let entry = |(number, (uid, kind)): (usize, (u8, usize))| Entry {
             backup: format!("{number:03}"),
-            claim_uid: "u".into(),
-            outcome: match is_copy {
-                true => Outcome::Copied(VolumeCopy::default()),
-                false => Outcome::Failed("no".into()),
+            claim_uid: uid.to_string(),
+            outcome: match kind {
+                2 => Outcome::Failed("no".into()),
+                _ => Outcome::Copied(VolumeCopy {
+                    not_at_one_moment: "torn".repeat(kind),
+                    ..VolumeCopy::default()
+                }),
             },
+            origin: Origin::Own,
         };
-        copied.iter().enumerate().map(entry).collect()
+        Series {
+            entries: attempts.into_iter().enumerate().map(entry).collect(),
+            ..Series::default()
+        }
     }
 
     #[test]
@@ -116,26 +174,64 @@ mod tests {
 
     #[test]
     fn a_deleted_claim_keeps_nothing_after_its_last_backup() {
-        let entries = entries(&[true, false, true]);
-        assert_eq!(kept_entries(&entries, &BTreeSet::new(), false), []);
-        let kept = kept_entries(&entries, &["001".to_owned()].into(), false);
-        assert_eq!(kept, entries[..2]);
+        let series = series([(0, 0), (0, 2), (0, 0)]);
+        assert_eq!(kept_entries(&series, |_| false, false), []);
+        let kept = kept_entries(&series, |id| id == "001", false);
+        assert_eq!(kept, series.entries[..2]);
+    }
+
+    #[test]
+    fn a_round_whose_backups_have_expired_still_waits_for_a_copy_that_began_in_it() {
+        let mut series = series([(0, 2), (0, 2), (0, 0)]);
+        series.entries[0].origin = Origin::Pending;
+        series.entries[1].origin = Origin::Pending;
+        series.entries[2].origin = Origin::Late("000".into());
+        series.entries = kept_entries(&series, |id| id == "002", true);
+        assert!(!series.is_awaited("0", "000"));
+        assert!(series.is_awaited("0", "001"));
+    }
+
+    #[test]
+    fn follow_ups_push_no_backup_out_and_go_when_the_last_has_their_copies() {
+        let first = Backup::default();
+        let follow_up = Backup {
+            completes: "2".into(),
+            pending: 1,
+            ..Backup::default()
+        };
+        let all = [
+            ["0", "1", "2"].map(|id| (id, &first)),
+            ["3", "4", "5"].map(|id| (id, &follow_up)),
+        ];
+        let keep = Retention {
+            last: 2,
+            ..Retention::STANDARD
+        };
+        let kept = keep.kept_of_rounds(&all.concat(), |id, _| id == "3");
+        assert_eq!(Vec::from_iter(kept), ["1", "2", "4", "5"]);
     }
 
     proptest! {
         #[test]
-        fn failures_never_cost_a_claim_its_last_copy(runs: Vec<(bool, bool)>) {
-            let all = entries(&runs.iter().map(|(copied, _)| *copied).collect::<Vec<_>>());
-            let stay = all.iter().zip(&runs).filter(|(_, (_, stays))| *stays);
-            let backups: BTreeSet<String> = stay.map(|(entry, _)| entry.backup.clone()).collect();
-            let kept = kept_entries(&all, &backups, true);
-            let copy_at = |entries: &[Entry], id: &str| {
-                entries.iter().rfind(|it| it.backup.as_str() <= id && it.copy().is_some()).cloned()
-            };
-            for id in backups.iter().map(String::as_str).chain(["999"]) {
-                prop_assert_eq!(copy_at(&kept, id), copy_at(&all, id));
+        fn each_backup_keeps_the_copies_that_its_restore_takes(
+            runs in prop::collection::vec(((0..2_u8, 0..3_usize), any::<bool>()), 0..30),
+        ) {
+            let all = series(runs.iter().map(|it| it.0));
+            let stays = |id: &str| runs[id.parse::<usize>().unwrap()].1;
+            let kept = kept_entries(&all, stays, true);
+            let listed = all.entries.iter().filter(|it| stays(&it.backup));
+            prop_assert!(kept.len() <= 3 * listed.clone().count() + 4);
+            for Entry { backup, claim_uid, .. } in listed.chain(all.entries.last()) {
+                let [before, after] = [&all.entries, &kept].map(|entries| Series {
+                    entries: entries.iter().filter(|it| it.backup <= *backup).cloned().collect(),
+                    ..Series::default()
+                });
+                prop_assert_eq!(before.newest_copy(claim_uid), after.newest_copy(claim_uid));
+                prop_assert_eq!(
+                    before.newest_copy_of_any_kind(claim_uid),
+                    after.newest_copy_of_any_kind(claim_uid)
+                );
             }
-            prop_assert!(kept.len() <= 2 * backups.len() + 2);
         }
     }
 }

@@ -8,10 +8,14 @@ use crate::records::{self, Backup, Job, ONLY, Restore, Series, Setting, Stage, S
 use crate::retention::Retention;
 use crate::{Error, service, status};
 use pontoon_objects::Draft;
-use pontoon_repository::{Repository, S3Access, Target};
+use pontoon_repository::internal::{AddressStyle, Patience, locate, patient, suits_older_servers};
+use pontoon_repository::{FileKind, Progress, Repository, S3Access, StoreError, Target};
 use pontoon_state::records::Record as _;
 use pontoon_state::{View, Write, level};
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
+
+/// The level from which on all servers know virtual-hosted buckets and their own credentials.
+const S3_SETTINGS_LEVEL: u32 = 9;
 
 pub(crate) fn parse(location: &str, s3: Option<wire::S3Credentials>) -> Result<Target, Error> {
     let s3 = s3.unwrap_or_default();
@@ -23,23 +27,75 @@ pub(crate) fn parse(location: &str, s3: Option<wire::S3Credentials>) -> Result<T
     access.secret_access_key = s3.secret_access_key;
     access.session_token = given(s3.session_token);
     access.ca_pem = given(s3.ca_pem);
+    access.from_server_environment = s3.from_server_environment;
+    access.address_style = match s3.address_style.as_str() {
+        "" => None,
+        "path" => Some(AddressStyle::Path),
+        "virtual" => Some(AddressStyle::Virtual),
+        _ => {
+            return Err(Error::Refused(
+                "an address style is `path` or `virtual`".into(),
+            ));
+        }
+    };
     Ok(Target::parse(location, access)?)
+}
+
+/// The target of a cluster's restore. With `on_wait` it waits while it fails. It blocks.
+pub(crate) fn for_recovery(
+    location: &str,
+    s3: Option<wire::S3Credentials>,
+    on_wait: Option<fn(&StoreError)>,
+) -> Result<Target, Error> {
+    let mut target = parse(location, s3)?;
+    if !target.is_s3() {
+        // A directory without backups is more likely a mistake than an outage.
+        target.store(OBJECTS)?.list(FileKind::Config)?;
+    }
+    if let Some(on_wait) = on_wait {
+        let progress = Progress::default();
+        target = patient(&target, Patience { progress, on_wait });
+    }
+    Ok(locate(&target)?)
+}
+
+/// The target that a request names, as its server wants to be addressed.
+async fn named(asked: &wire::SetBackupTargetRequest) -> Result<Option<Target>, Error> {
+    if asked.location.is_empty() {
+        return Ok(None);
+    }
+    let target = parse(&asked.location, asked.s3.clone())?;
+    let located = blocking(move |_| {
+        locate(&target)
+            .map_err(|why| Error::Refused(format!("the server cannot use {target}: {why}")))
+    });
+    located.await.map(Some)
+}
+
+fn check_level(cluster: u32, named: Option<&Target>) -> Result<(), Error> {
+    let unknown = if cluster < level::BACKUPS {
+        "backup targets"
+    } else if cluster < S3_SETTINGS_LEVEL && !named.is_none_or(suits_older_servers) {
+        "virtual-hosted buckets or --from-server-environment"
+    } else {
+        return Ok(());
+    };
+    Err(Error::Refused(format!(
+        "a server of this cluster does not know {unknown}: upgrade all servers first"
+    )))
 }
 
 /// The setting that a request asks for, and whether it is about the present target. The keys and
 /// the owner are still to be filled in.
 fn wished(
     asked: &wire::SetBackupTargetRequest,
+    named: Option<Target>,
     present: Option<&Setting>,
 ) -> Result<(Setting, bool), Error> {
-    let target = match present {
-        _ if !asked.location.is_empty() => parse(&asked.location, asked.s3.clone())?,
-        Some(present) => present.target.clone(),
-        None => {
-            return Err(Error::Refused(
-                "name the target: a directory or s3://BUCKET".into(),
-            ));
-        }
+    let Some(target) = named.or_else(|| present.map(|it| it.target.clone())) else {
+        return Err(Error::Refused(
+            "name the target: a directory or s3://BUCKET".into(),
+        ));
     };
     let place = target.restic_location(OBJECTS);
     let same = present.filter(|it| it.target.restic_location(OBJECTS) == place);
@@ -94,15 +150,12 @@ pub(crate) async fn set(
     context: &Context,
     asked: wire::SetBackupTargetRequest,
 ) -> Result<wire::SetBackupTargetResponse, Error> {
+    let named = named(&asked).await?;
     let view = context.replica.read().await?;
-    if level::of(&view) < level::BACKUPS {
-        return Err(Error::Refused(
-            "a server of this cluster does not know backup targets: upgrade all servers first"
-                .into(),
-        ));
-    }
+    crate::recovery::refuse_in_trial(&view)?;
+    check_level(level::of(&view), named.as_ref())?;
     let present = records::get::<Setting>(&view, ONLY);
-    let (mut setting, is_same) = wished(&asked, present.as_ref())?;
+    let (mut setting, is_same) = wished(&asked, named, present.as_ref())?;
     if !is_same {
         check_no_restores(&view)?;
     }
@@ -178,7 +231,10 @@ fn claim_target(
         return Ok((setting, None));
     }
     setting.epoch = newest.max(same.map_or(0, |same| same.epoch)) + 1;
-    let catalog = Catalog::read(&repository, &snapshots)?;
+    let mut catalog = Catalog::read(&repository, &snapshots)?;
+    for (path, series) in &mut catalog.series {
+        catalog::drop_removed_copies(&setting.target, path, series)?;
+    }
     Ok((setting, Some(catalog)))
 }
 
@@ -262,4 +318,31 @@ async fn replace_records(
         written.await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn settings_that_an_older_server_would_skip_wait_for_its_upgrade() {
+        for (style, key, suits) in [
+            ("path", "k", true),
+            ("virtual", "k", false),
+            ("", "", false),
+        ] {
+            let s3 = wire::S3Credentials {
+                endpoint: "https://s3.test".into(),
+                access_key_id: key.into(),
+                secret_access_key: key.into(),
+                address_style: style.into(),
+                from_server_environment: key.is_empty(),
+                ..Default::default()
+            };
+            let target = parse("s3://bucket", Some(s3)).unwrap();
+            assert_eq!(check_level(level::DEVICES, Some(&target)).is_ok(), suits);
+            check_level(level::LEVEL, Some(&target)).unwrap();
+        }
+    }
 }

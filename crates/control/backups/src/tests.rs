@@ -1,8 +1,17 @@
 //! The leader and the services over a store in memory and a real target. The test plays the nodes.
 #![allow(clippy::unwrap_used)]
 
+mod groups;
+mod host_paths;
+mod images;
 pub(crate) mod mishaps;
 mod namespace;
+mod older;
+mod outage;
+mod ownership;
+mod rehearsals;
+mod restores;
+mod rounds;
 pub(crate) mod stage;
 
 use crate::records::{self, Backup, Job, Restore, Series};
@@ -14,8 +23,8 @@ use pontoon_state::records::Record as _;
 use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::node::v1::backups_server::Backups as _;
 use pontoon_wire::internal::node::v1::repository_file::Kind;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::backups_server::Backups as _;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use serde_json::json;
 use stage::{Stage, as_admin, as_node};
 use tonic::Code;
@@ -247,7 +256,7 @@ async fn a_claim_binds_to_its_restored_volume_only_after_the_old_pod_has_ended()
         },
     });
     stage.put("pods", pod.clone());
-    let refusal = stage.restore("a", "", true).await.unwrap_err();
+    let refusal = stage.restore("a", "", false).await.unwrap_err();
     assert!(
         refusal.message().contains("no controller would make again"),
         "{refusal}"

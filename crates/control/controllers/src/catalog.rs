@@ -32,6 +32,7 @@ use crate::service_accounts::ServiceAccountController;
 use crate::start_order::StartOrder;
 use crate::successors::SuccessorController;
 use crate::traffic::TrafficController;
+use crate::trial_restore::TrialRestore;
 use crate::volumes;
 
 /// The controllers of roles and credentials, which a server runs beside those of [`of_cluster`].
@@ -54,6 +55,7 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     controllers.push(Box::new(Memories));
     controllers.push(Box::new(NodeLeases));
     controllers.push(Box::new(TrafficController));
+    controllers.push(Box::new(TrialRestore));
     controllers.push(Box::new(SuspicionController));
     controllers.push(Box::new(SilenceController));
     controllers.push(Box::new(RootCaPublisher::new(root_certificate)));

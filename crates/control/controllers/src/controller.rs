@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_objects::internal::memory;
-use pontoon_objects::notes::Topic;
+use pontoon_objects::notes::{Edit, Topic};
 use pontoon_state::{Change, DecodeError, Key, Meta, Object, View};
 use serde::Serialize;
 use serde_json::Value;
@@ -225,15 +225,18 @@ impl Plan {
         now: Timestamp,
     ) {
         let record = memory::remember(view, topic, subject, note.map(|(text, _)| text));
-        let edits = record
-            .into_iter()
-            .chain(topic.keep(view, (subject, value), note, now));
-        let writes = edits.filter_map(|edit| match (edit.before, edit.after) {
+        self.write_record(record);
+        self.write_record(topic.keep(view, (subject, value), note, now));
+    }
+
+    /// Writes a record or a note, if there is a change.
+    pub(crate) fn write_record(&mut self, edit: Option<Edit>) {
+        let write = edit.and_then(|edit| match (edit.before, edit.after) {
             (None, after) => after.map(Intent::Create),
             (Some(base), None) => Some(Intent::Remove(base)),
             (Some(base), Some(object)) => Some(Intent::update(&base, object)),
         });
-        self.writes.extend(writes);
+        self.writes.extend(write);
     }
 
     /// Adds a normal event.

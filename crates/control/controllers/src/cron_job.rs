@@ -17,6 +17,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_api::Resource as _;
 use pontoon_api::batch::{self, Schedule};
 use pontoon_api::deletion::Propagation;
+use pontoon_objects::internal::trial::is_trial;
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 
@@ -121,8 +122,9 @@ fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
             ended.skip(kept).for_each(|run| delete(step, run.object));
         }
     }
+    let is_paused = spec.suspend == Some(true) || is_trial(step.view);
     // Old Jobs go first, so that the plan has room for those that a run replaces.
-    if spec.suspend != Some(true) && step.allowance > 0 && step.plan.writes.is_empty() {
+    if !is_paused && step.allowance > 0 && step.plan.writes.is_empty() {
         let last = before
             .last_schedule_time
             .clone()

@@ -25,6 +25,7 @@ use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet, Replica
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::Resource as _;
 use pontoon_api::rollout::STANDING;
+use pontoon_objects::internal::memory::rollback::Rollback;
 use pontoon_state::{Change, Key, Object, View};
 use sleep::Sleep;
 use std::sync::Arc;
@@ -262,6 +263,8 @@ impl<'a> Rollout<'a> {
         }
         if plan.writes.is_empty() {
             self.write_status(&mut plan, &revisions, stage.as_ref())?;
+            let (object, template) = (self.owner.object, &self.spec.template);
+            plan.write_record(Rollback::forget_outdated(self.view, object, template));
         }
         Ok(plan)
     }

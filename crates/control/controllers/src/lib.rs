@@ -63,6 +63,7 @@ pub mod stateful_set;
 pub mod successors;
 mod summaries;
 pub mod traffic;
+mod trial_restore;
 pub mod volumes;
 mod workload;
 

@@ -4,6 +4,7 @@
 //!
 //! Invariants:
 //! - a claim and its volume name each other from one transaction on;
+//! - a released volume reaches a namespace with another uid only through an administrator;
 //! - data is deleted only after somebody deleted its claim or its volume.
 
 mod attachments;

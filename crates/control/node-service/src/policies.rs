@@ -1,10 +1,12 @@
 //! The topic of network policies: an [`Evaluator`] over the view. The dispatcher runs it for all
 //! sessions, and publishes its facts together with the view. So a pod never precedes its facts.
 
+use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
+use pontoon_objects::internal::{scratch, trial};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_policy::{Cluster, Endpoint, Evaluator, Labels, Name, Policy, Snapshot, Touched};
 use pontoon_state::{Change, ChangeSet, Key, Stored, View};
@@ -13,21 +15,33 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::block_in_place;
 
 #[derive(Default)]
-pub(super) struct Policies(Evaluator);
+pub(super) struct Policies {
+    evaluator: Evaluator,
+    /// The limit that the evaluator was made with.
+    egress_limit: Option<Arc<[Ipv4Net]>>,
+}
 
 impl Policies {
     /// The facts of all nodes in the first view.
     pub(super) fn present(&mut self, view: &View) -> Snapshot {
+        (self.evaluator, self.egress_limit) = (Evaluator::default(), trial::destinations(view));
         self.update(view, &Touched::default()).unwrap_or_default()
     }
 
     /// The facts of all nodes after the changes up to `view`, or `None` when they are the same.
     pub(super) fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Snapshot> {
-        let (mut touched, is_active) = (Touched::default(), self.0.is_active());
+        if self.egress_limit != trial::destinations(view) {
+            return Some(self.present(view));
+        }
+        let (mut touched, is_active) = (Touched::default(), self.evaluator.is_active());
         for change in sets.iter().flat_map(|set| &set.changes) {
             let key = &change.object().key;
             match &*key.resource {
                 NetworkPolicy::RESOURCE => touched.policies.insert(key.namespace.clone()),
+                Namespace::RESOURCE if scratch::is_scratch(&key.name) => {
+                    touched.namespaces.insert(key.name.clone());
+                    touched.policies.insert(key.name.clone())
+                }
                 _ if !is_active => continue,
                 Pod::RESOURCE if may_be_another_endpoint(change, view) => {
                     touched.endpoints.insert(name_of(key))
@@ -47,8 +61,8 @@ impl Policies {
 
     fn update(&mut self, view: &View, touched: &Touched) -> Option<Snapshot> {
         let all_pods = || names(view.of::<Pod>().list(None));
-        let may_list = !self.0.is_active() || !touched.policies.is_empty();
-        let mut update = || self.0.update(&Objects(view), touched, all_pods);
+        let may_list = !self.evaluator.is_active() || !touched.policies.is_empty();
+        let mut update = || self.evaluator.update(&Objects(view), touched, all_pods);
         // It can read every pod of the cluster, and sessions must answer pings meanwhile.
         match Handle::try_current().map(|it| it.runtime_flavor()) {
             Ok(RuntimeFlavor::MultiThread) if may_list && Objects(view).has_policies() => {
@@ -102,9 +116,20 @@ impl Objects<'_> {
 impl Cluster for Objects<'_> {
     fn has_policies(&self) -> bool {
         self.0.of::<NetworkPolicy>().list(None).next().is_some()
+            || trial::is_trial(self.0)
+            || scratch::any_exists(self.0)
+    }
+
+    fn egress_limit(&self) -> Option<Arc<[Ipv4Net]>> {
+        trial::destinations(self.0)
     }
 
     fn policies(&self, namespace: &str) -> Vec<Policy> {
+        if scratch::is_scratch(namespace) {
+            // The evaluator forgets a namespace only when it has no policy.
+            let has_pods = self.0.count(Pod::RESOURCE, Some(namespace)) > 0;
+            return Vec::from_iter(has_pods.then(|| Policy::isolation(namespace)));
+        }
         self.0
             .of::<NetworkPolicy>()
             .list(Some(namespace))

@@ -5,6 +5,7 @@ use super::topics::{Entries, Kind, Topic};
 use k8s_openapi::api::core::v1::{ConfigMap, Node};
 use pontoon_api::Resource as _;
 use pontoon_api::pool::{self, Announcers};
+use pontoon_objects::internal::trial::is_trial;
 use pontoon_objects::pools;
 use pontoon_state::{ChangeSet, Object, View};
 use std::sync::Arc;
@@ -29,6 +30,10 @@ struct Told(Entries);
 
 impl Topic for Pools {
     fn present(&mut self, view: &View) -> Entries {
+        // The addresses are the original's.
+        if is_trial(view) {
+            return Entries::new();
+        }
         let told = view.derived(&[ConfigMap::RESOURCE, Node::RESOURCE], |view, _| {
             Told(entries(view))
         });

@@ -113,6 +113,7 @@ impl NodeService {
                     .topics
                     .iter()
                     .any(|it| it == pontoon_api::reservations::TOPIC),
+                rehearsals: declared.rehearsals,
                 encryption,
             },
             settles: hello.settles,

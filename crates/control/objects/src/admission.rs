@@ -22,6 +22,7 @@ mod configured;
 mod critical;
 mod devices;
 pub mod encryption;
+mod folders;
 mod host_image;
 mod lifecycle;
 mod limit_ranges;
@@ -31,11 +32,13 @@ mod pod_security;
 mod pod_view;
 mod pods;
 mod runtimes;
+mod scratch;
 mod traffic;
 mod two_writers;
 
 use crate::limits::{WARNING_BYTES, WARNINGS};
 use crate::typed::Lazy;
+use crate::write::Source;
 use crate::{Answer, Origin, Question, Request, Stop, Target, User};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
@@ -90,6 +93,8 @@ const VALIDATIONS: &[Validation] = &[
     crate::access::escalation::validate,
     crate::access::certificates::validate,
     crate::notes::validate,
+    folders::validate,
+    scratch::validate,
     // Growth that a storage class does not allow.
     claims::validate,
     devices::validate,
@@ -141,6 +146,7 @@ pub struct Review<'a> {
     pub dry_run: bool,
     /// The time of the request.
     pub now: Timestamp,
+    pub(crate) source: Source<'a>,
     pub(crate) typed_new: Lazy<'a>,
     pub(crate) typed_old: Lazy<'a>,
     warnings: RefCell<Vec<String>>,
@@ -178,6 +184,7 @@ impl<'a> Review<'a> {
             old,
             dry_run: request.dry_run,
             now: request.now,
+            source: Source::Writer,
             typed_new: Lazy::new(None, None),
             typed_old: Lazy::new(old, None),
             warnings: RefCell::default(),
@@ -254,7 +261,9 @@ impl<'a> Review<'a> {
         let mut steps = MUTATIONS
             .iter()
             .chain(self.configured(CONFIGURED_MUTATIONS));
-        steps.try_for_each(|step| step(self, object))
+        steps.try_for_each(|step| step(self, object))?;
+        // It comes last, so that no webhook undoes it.
+        scratch::mutate(self, object)
     }
 
     pub(crate) fn validate(&self, object: Option<&Value>) -> Result<(), Stop> {

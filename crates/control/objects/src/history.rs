@@ -12,18 +12,19 @@
 mod attribution;
 mod cascade;
 mod compat;
+mod lineage;
 mod past;
 mod revive;
-mod runs;
+pub(crate) mod runs;
 mod steps;
 mod subjects;
 mod write;
 
 pub use attribution::Attribution;
 pub(crate) use attribution::Recording;
-pub use compat::objects_at;
+pub use compat::{latest, objects_at};
 pub use past::{between, created, walk_at};
-pub use runs::{Run, latest, run_at};
+pub use runs::{Run, run_at};
 pub use steps::{Conflicts, Deed, Step};
 pub use subjects::Undo;
 pub use write::{Outcome, Reversal};

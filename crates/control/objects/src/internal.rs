@@ -1,6 +1,16 @@
 //! What Pontoon's other crates need of this one. It may change in any release.
 
+pub mod folder;
 pub mod memory;
+pub mod namespaces;
+pub mod restored;
+pub mod scratch;
+pub mod trial;
 
 pub use crate::admission::client_events::is_altered_event;
+pub use crate::history::runs::latest_runs;
 pub use crate::quota::rules::Quota;
+
+/// The annotation of a volume that has released its unused disk space for a restore: about what it
+/// still takes.
+pub const USED_BYTES: &str = "pontoon/used-bytes";

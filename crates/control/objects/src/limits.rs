@@ -129,3 +129,10 @@ pub(crate) const NOTE_MESSAGE_BYTES: usize = 1_024;
 
 /// Edits by which the name of an annotation counts as a misspelling. `start` and `sleep` differ by four.
 pub(crate) const MISSPELLING_EDITS: usize = 2;
+
+/// Host names that go in the transaction that removes their namespace: under half of its bytes. The
+/// controller frees the others.
+pub(crate) const HOSTS_FREED_AT_ONCE: usize = 10_000;
+
+/// The two pod templates in the record of a rollback. Escaped, they still fit into an object.
+pub(crate) const ROLLBACK_BYTES: usize = 512 << 10;

@@ -65,6 +65,14 @@ pub const SCALING: Topic = Topic {
     resources: &[HorizontalPodAutoscaler::RESOURCE],
 };
 
+/// The last automatic rollback of a Deployment. It has only a record: clients read the annotation.
+pub(crate) const ROLLBACK: Topic = Topic {
+    annotation: pontoon_api::rollout::ROLLED_BACK,
+    reason: "RolledBack",
+    suffix: ".rollback",
+    resources: &[Deployment::RESOURCE],
+};
+
 const TOPICS: [Topic; 4] = [ROUTING, CERTIFICATES, CONFIG, SCALING];
 
 /// What notes are about. An object has at most one note of a topic.

@@ -8,9 +8,10 @@ mod service_addresses;
 pub(crate) use service_addresses::ServiceAddresses;
 
 use crate::json::{encoded, meta_text};
+use crate::limits::HOSTS_FREED_AT_ONCE;
 use crate::{Draft, VerbError};
 use pontoon_routes::tenancy::{RESOURCE, Record};
-use pontoon_state::{Key, View};
+use pontoon_state::{Key, View, Write};
 use serde_json::Value;
 
 /// The key of the record with this name.
@@ -38,6 +39,18 @@ impl Draft<'_> {
     /// 413.
     pub fn put_traffic_record(&mut self, object: &Value) -> Result<Key, VerbError> {
         self.put_record(key(meta_text(object, "name")), object)
+    }
+
+    /// Frees the host names of a namespace that goes. The controller would be too late if another
+    /// namespace takes the name at once.
+    pub(crate) fn free_hosts(&mut self, namespace: &str) {
+        let suffix = format!("/{namespace}");
+        let own = (self.view.list(RESOURCE, None))
+            .filter(|it| it.key.name.starts_with("claim/") && it.key.name.ends_with(&suffix));
+        let deletions = own.map(|it| Write::Delete(it.key.clone()));
+        self.transaction
+            .writes
+            .extend(deletions.take(HOSTS_FREED_AT_ONCE));
     }
 
     pub(crate) fn put_record(&mut self, key: Key, object: &Value) -> Result<Key, VerbError> {

@@ -1,10 +1,11 @@
 //! What controllers and the sessions of nodes must agree on about local volumes: which of them are
 //! kept after their claim, and which take room on a node's disk.
 
+use crate::internal::USED_BYTES;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::quantity::Quantity;
-use pontoon_api::volume::{CLAIMS, VOLUMES, capacity, local};
+use pontoon_api::volume::{CLAIMS, VOLUMES, annotation, capacity, local};
 use pontoon_state::{Key, Object, Transaction, View, encode};
 
 /// The `status.reason` of a volume whose claim was deleted, while its data is kept.
@@ -75,8 +76,15 @@ pub fn left_on(view: &View, node: &str) -> Option<i64> {
         .filter_map(|volume| volume.decode::<PersistentVolume>().ok())
         .filter(|it| local::is_local(it) && has_parameter(it, local::ENFORCE_SIZE))
         .filter(|it| kept_since(view, it).is_none())
-        .map(|it| capacity(&it).units());
+        .map(|it| reserved(view, &it));
     Some(sizes.fold(space, i64::saturating_sub))
+}
+
+/// A volume that a PVC takes back reserves its whole size again.
+fn reserved(view: &View, volume: &PersistentVolume) -> i64 {
+    let used = annotation(&volume.metadata, USED_BYTES).and_then(|it| it.parse::<i64>().ok());
+    let used = used.filter(|_| owner(view, volume).is_none());
+    used.unwrap_or_else(|| capacity(volume).units())
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ mod replicas;
 mod restore;
 #[cfg(test)]
 mod shortcuts;
+mod source;
 mod status;
 mod versions;
 
@@ -24,7 +25,7 @@ use crate::json::{encoded_to_fit, items, meta_mut, meta_text, set_condition};
 use crate::quota::{Charges, rules::Quota};
 use crate::services::ServiceAddresses;
 use crate::{Operation, Origin, Question, Request, Review, Target, VerbError};
-use k8s_openapi::api::core::v1::{ResourceQuota, Service};
+use k8s_openapi::api::core::v1::{Namespace, ResourceQuota, Service};
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::deletion::{self, Deletion};
 use pontoon_api::{Admitted, Body, Part, Validated, decode};
@@ -33,6 +34,7 @@ use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{DecodeError, Key, Object, Precondition, Transaction, View, Write};
 use serde_json::Value;
 
+pub(crate) use source::Source;
 pub use status::{StoredStatus, bound};
 
 /// Why a write did not become a transaction.
@@ -214,7 +216,7 @@ impl<'a> Draft<'a> {
         part: Part,
     ) -> Result<Drafted, Stop> {
         let (body, recorded) = self.record(target, Some(current), body)?;
-        self.update_recorded(target, current, body, recorded, part)
+        self.update_recorded(target, current, body, recorded, part, Source::Writer)
     }
 
     fn update_recorded(
@@ -224,6 +226,7 @@ impl<'a> Draft<'a> {
         mut body: Body,
         recorded: Recorded,
         part: Part,
+        source: Source<'_>,
     ) -> Result<Drafted, Stop> {
         let target = &*target.as_of(self.view)?;
         let version = current.object.revision.to_string();
@@ -233,12 +236,14 @@ impl<'a> Draft<'a> {
             })?;
         }
         let old = Some(&current.value);
-        let review = Review::new(self.view, self.request, Operation::Update, target, old);
+        let mut review = Review::new(self.view, self.request, Operation::Update, target, old);
+        review.source = source;
         review.mutate(&mut body)?;
         review.plugin(Some(&mut body))?;
         let by_kind = |body| target.kind.update_body(body, &current.value, part);
         let mut validated = with_selectors(&review, body, by_kind)?;
         if !deletion::is_released(target.kind.built_in_name(), &validated.admitted.object) {
+            self.permit_ports(&review, &validated.admitted.object)?;
             self.allocate(target, &mut validated, old)?;
         }
         let Admitted {
@@ -358,6 +363,9 @@ impl<'a> Draft<'a> {
             .writes
             .push(Write::Delete(object.key.clone()));
         ServiceAddresses::release(self.view, object, &mut self.transaction);
+        if object.key.is::<Namespace>() {
+            self.free_hosts(&object.key.name);
+        }
     }
 
     /// Requires that an object has not changed.
@@ -414,9 +422,6 @@ impl<'a> Draft<'a> {
                 decode::typed(object).map_err(|error| VerbError::Internal(error.to_string()))?;
             object["status"] = Quota::from(quota).count(self.view, self.request.now).status;
             validated.new = None;
-        }
-        if old.is_some() {
-            self.permit_ports(target, object, old)?;
         }
         let is_service = target.is_kind::<Service>() && target.subresource != "status";
         let Some(addresses) = self.request.addresses.filter(|_| is_service) else {

@@ -2,6 +2,7 @@
 
 use crate::endpoint::{Endpoint, Labels, Name, SYSTEM_NAMESPACE};
 use crate::policy::{Policy, selects};
+use ipnet::Ipv4Net;
 use pontoon_types::selector::LabelSelector;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,6 +27,12 @@ pub trait Cluster {
     fn glance(&self, pod: &Name) -> Option<(&Labels, &str)>;
     /// Reads a bound pod or a gateway.
     fn endpoint(&self, name: &Name) -> Option<Endpoint>;
+    /// The only networks that pods may connect to beside the DNS server, whatever policies allow.
+    /// It counts as a policy, and a change of it needs a new `Evaluator`.
+    #[doc(hidden)]
+    fn egress_limit(&self) -> Option<Arc<[Ipv4Net]>> {
+        None
+    }
 }
 
 /// What may have come, changed or gone.

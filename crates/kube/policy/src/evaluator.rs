@@ -10,7 +10,7 @@ use crate::compile::{Compiled, Group, compile};
 use crate::endpoint::{Endpoint, Name};
 use crate::fact::{Fact, Id, Member, OWN_NAME_SERVER, Subject};
 use crate::index::{Index, Term};
-use crate::policy::{Direction, selects};
+use crate::policy::{Direction, Policy, selects};
 use crate::snapshot::{Part, Snapshot, count};
 use pontoon_types::selector::LabelSelector;
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,6 +53,8 @@ struct Placement {
 struct Policies {
     list: Vec<Compiled>,
     index: Index<usize>,
+    /// Under an egress limit, the last of the list. It is for pods whose egress no other isolates.
+    fallback: Option<usize>,
 }
 
 impl Evaluator {
@@ -141,9 +143,12 @@ impl Evaluator {
         let subjects = Part::Subjects(node.clone());
         let mut needs = vec![subjects.clone()];
         let policies = self.policies_of(cluster, &pod.namespace);
-        let found = policies.index.find(terms).into_iter();
-        let found = found.map(|at| &policies.list[at]);
-        for policy in found.filter(|policy| selects(&policy.pods, &pod.labels)) {
+        for at in policies.index.find(terms) {
+            let policy = &policies.list[at];
+            let is_spare = policies.fallback == Some(at) && !subject.egress.is_empty();
+            if is_spare || !selects(&policy.pods, &pod.labels) {
+                continue;
+            }
             let id = policy.permits.id;
             match policy.permits.direction {
                 Direction::Ingress => subject.ingress.push(id),
@@ -231,16 +236,22 @@ impl Evaluator {
 
 impl Policies {
     fn read(cluster: &dyn Cluster, namespace: &str) -> Self {
-        let list: Vec<_> = cluster
-            .policies(namespace)
-            .iter()
-            .flat_map(compile)
-            .collect();
+        let (mut policies, limit) = (cluster.policies(namespace), cluster.egress_limit());
+        if let Some(limit) = &limit {
+            policies.push(Policy::open_egress(namespace));
+            policies.iter_mut().for_each(|it| it.confine(limit));
+        }
+        let list: Vec<_> = policies.iter().flat_map(compile).collect();
+        let fallback = limit.map(|_| list.len() - 1);
         let mut index = Index::default();
         for (at, policy) in list.iter().enumerate() {
             index.insert(Term::demanded(None, &policy.pods), at);
         }
-        Self { list, index }
+        Self {
+            list,
+            index,
+            fallback,
+        }
     }
 
     /// Selectors, by their text, that cover every pod whose list of permits differs in `earlier`.

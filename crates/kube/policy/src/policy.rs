@@ -1,5 +1,8 @@
 //! A NetworkPolicy, with its defaults and empty lists resolved.
 
+mod confine;
+mod isolate;
+
 use crate::endpoint::Labels;
 use ipnet::Ipv4Net;
 use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort};

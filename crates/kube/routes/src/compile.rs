@@ -85,6 +85,9 @@ impl Compiled {
         gateways.attach(&mut compiler, Kind::TCPRoute);
         gateways.attach(&mut compiler, Kind::UDPRoute);
         gateways.report(&mut compiler);
+        compiler.sites.prefer_guarded();
+        compiler.sites.close_refused(&compiler.tenancy);
+        compiler.sites.close_unserved();
         for (name, problem) in compiler.sites.separate(&mut compiler.tenancy) {
             compiler.complain(&name, problem);
         }

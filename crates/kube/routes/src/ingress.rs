@@ -12,10 +12,12 @@ mod redirects;
 mod rules;
 mod spec;
 mod traefik;
+mod unserved;
 mod url;
 pub(crate) mod wishes;
 
 use crate::compile::Compiler;
+use crate::guards::{ANY_CASE, widened};
 use crate::limits::{CANARY_RULES, PATHS, REPEATED_BYTES};
 use crate::object::{Kind, Name};
 use crate::sites::{Rank, SiteAddress, exact, segments};
@@ -116,20 +118,28 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
         for warning in &one.settings.ignored {
             compiler.ignore(&one.name, warning.clone());
         }
+        one.close_aliases(compiler, &hosts, &one.settings.lost_aliases);
         if let Err(problem) = one.check(compiler) {
-            compiler.complain(&one.name, format!("it is not served: {problem}"));
+            one.report_unserved(compiler, format!("it is not served: {problem}"));
+            one.close_all(compiler, &hosts);
             continue;
         }
         let mut claims = one.claims(compiler);
         claims.retain(|claim| {
             // A path that an older Ingress has is not served today, so it needs no excuse.
             let is_idle = !compiler.tenancy.is_enforced() && hosts.is_taken(claim);
-            is_idle || one.may_use(compiler, claim.host, &json!([claim.path]).to_string())
+            is_idle || claim.admit(compiler)
         });
         hosts.secure(compiler, one, &claims);
         for claim in claims {
-            if let Err(problem) = hosts.claim(claim) {
-                compiler.complain(&one.name, problem);
+            if let Err(problem) = hosts.claim(claim.clone()) {
+                if one.settings.canary.is_some()
+                    && hosts.has_path(claim.host, claim.rank, claim.written)
+                {
+                    compiler.complain(&one.name, problem);
+                } else {
+                    claim.close(compiler, &[80, 443], problem);
+                }
             }
         }
     }
@@ -303,12 +313,8 @@ impl Served {
             && rules().all(|rule| rule.http.paths.is_empty())
     }
 
-    fn claim<'a>(
-        &'a self,
-        compiler: &mut Compiler<'_>,
-        host: &'a str,
-        rule: &'a PathRule,
-    ) -> Option<Claim<'a>> {
+    /// A path as it is written, its condition and its rank.
+    fn path<'a>(&self, rule: &'a PathRule) -> (&'a str, Text, Rank) {
         let written = if rule.path.is_empty() {
             "/"
         } else {
@@ -319,17 +325,28 @@ impl Served {
             ..Rank::default()
         };
         let is_regex = self.settings.regex
+            || (self.settings.may_be_regex && self.settings.restricts())
             || self
                 .settings
                 .rewrite
                 .as_ref()
                 .is_some_and(|target| target != written);
-        let (mut path, rank) = match &*rule.path_type {
+        let (path, rank) = match &*rule.path_type {
             "Exact" => exact(written),
-            _ if is_regex => (Text::Regex(format!("(?i)^{written}")), by_length),
+            _ if is_regex => (Text::Regex(format!("{ANY_CASE}{written}")), by_length),
             "Prefix" => segments(written),
             _ => (Text::Prefix(written.to_owned()), by_length),
         };
+        (written, path, rank)
+    }
+
+    fn claim<'a>(
+        &'a self,
+        compiler: &mut Compiler<'_>,
+        host: &'a str,
+        rule: &'a PathRule,
+    ) -> Option<Claim<'a>> {
+        let (written, mut path, rank) = self.path(rule);
         let mut action = self.forward(compiler, &rule.backend);
         if let Text::Regex(pattern) = &path
             && let Err(problem) = compiler.reader.check_pattern(pattern)
@@ -339,11 +356,7 @@ impl Served {
                 return None;
             }
             // Otherwise a shorter path of an open Ingress would get the guarded requests.
-            let literal = written.split(|c| r"\.[(?*+{|$".contains(c)).next()?;
-            (path, action) = (
-                Text::Prefix(literal.to_owned()),
-                Action::Answer(Filter::Respond(403)),
-            );
+            (path, action) = (widened(&path), Action::Answer(Filter::Respond(403)));
         }
         Some(Claim {
             by: self,

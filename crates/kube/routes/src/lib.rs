@@ -15,6 +15,7 @@ mod compat;
 mod compile;
 mod entry;
 mod gateway;
+mod guards;
 pub mod hop_by_hop;
 mod ingress;
 mod limits;

@@ -3,6 +3,22 @@
 /// JSON of the rules of one site. A site travels to a node in one message of at most 16 MiB.
 pub(crate) const SITE_BYTES: usize = 8 << 20;
 
+/// What each namespace may still have of a site that others have filled: 250 plain rules.
+pub(crate) const SPARE_BYTES: usize = 128 << 10;
+
+/// The same for all namespaces together.
+pub(crate) const SITE_SPARE_BYTES: usize = 2 << 20;
+
+/// Rules that close what one namespace cannot serve at one site. Half of it is for single paths,
+/// which is enough for [`PATHS`].
+pub(crate) const CLOSING_BYTES: usize = 1 << 20;
+
+/// The same for all namespaces together. With the other two limits, a site still fits its message.
+pub(crate) const SITE_CLOSING_BYTES: usize = 4 << 20;
+
+/// The prefix that stands for a path. A shorter one only closes more.
+pub(crate) const CLOSED_PREFIX_BYTES: usize = 128;
+
 /// JSON of the rules of one object. Hosts, listeners and matches multiply, and one object must not
 /// fill a site that it shares.
 pub(crate) const OBJECT_BYTES: usize = 2 << 20;
@@ -44,8 +60,7 @@ pub(crate) const USE_BYTES: usize = 384;
 /// What rules take from one Secret or BackendTLSPolicy. Each path gets a copy.
 pub(crate) const SECRET_BYTES: usize = 32 << 10;
 
-/// What all paths of an Ingress repeat, on both ports. Beyond it the Ingress is closed: if rules were
-/// left out instead, an open Ingress with a shorter path would get their requests.
+/// What all paths of an Ingress repeat, on both ports. Beyond it the Ingress is closed as a whole.
 pub(crate) const REPEATED_BYTES: usize = OBJECT_BYTES / 2;
 
 /// The rules that a canary makes of one: two by header, two by cookie, and one by weight.

@@ -1,15 +1,21 @@
 //! Sites while they are built. Ingresses and Gateways with the same address share them.
 
+mod closing;
+mod own_rules;
 mod separate;
 
+pub(crate) use closing::ClosedPaths;
+pub(crate) use own_rules::RefusedPaths;
+
 use crate::entry::{self, Entry, Rule, Site};
-use crate::limits::{OBJECT_BYTES, SITE_BYTES};
+use crate::limits::{OBJECT_BYTES, SITE_BYTES, SITE_SPARE_BYTES, SPARE_BYTES};
 use crate::object::Name;
 use crate::tenancy::Author;
 use crate::{Backend, Port, Text, Tls, compat};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::rc::Rc;
 
 /// Where a site is.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -28,6 +34,7 @@ pub(crate) struct Rank {
     pub(crate) method: usize,
     pub(crate) headers: usize,
     pub(crate) query: usize,
+    pub(crate) wins_ties: bool,
 }
 
 struct Draft {
@@ -35,6 +42,8 @@ struct Draft {
     tls: Tls,
     hosts: BTreeMap<String, Vec<(Rank, Rule)>>,
     bytes: usize,
+    bytes_by_namespace: BTreeMap<String, usize>,
+    closing: closing::ClosingRules,
     /// All who opened it, each with the certificates that it brought.
     openers: Vec<(Author, Vec<String>)>,
     /// Who added the rules of each host.
@@ -55,6 +64,9 @@ pub(crate) struct Sites {
     ports: BTreeMap<(Option<IpAddr>, u16), (bool, Name)>,
     relays: BTreeMap<(Option<IpAddr>, Port), Relay>,
     bytes_by_source: BTreeMap<String, usize>,
+    closing_bytes_by_source: BTreeMap<String, usize>,
+    unserved: Vec<(SiteAddress, Rc<ClosedPaths>, Author)>,
+    pub(crate) refused: Vec<RefusedPaths>,
 }
 
 impl Draft {
@@ -64,9 +76,22 @@ impl Draft {
             tls,
             hosts: BTreeMap::new(),
             bytes: 0,
+            bytes_by_namespace: BTreeMap::new(),
+            closing: closing::ClosingRules::default(),
             openers: Vec::new(),
             authors: BTreeMap::new(),
         }
+    }
+
+    fn push(&mut self, host: &str, rank: Rank, rule: Rule, by: &Author) {
+        let authors = self.authors.entry(host.to_owned()).or_default();
+        if !authors.contains(by) {
+            authors.insert(by.clone());
+        }
+        self.hosts
+            .entry(host.to_owned())
+            .or_default()
+            .push((rank, rule));
     }
 }
 
@@ -175,7 +200,7 @@ impl Sites {
         self.drafts.get(place).map(|draft| &draft.opener)
     }
 
-    /// Adds a rule to a site, if that is open.
+    /// Adds a rule to a site, if that is open. After an error, the caller closes a guarded one.
     pub(crate) fn add(
         &mut self,
         place: &SiteAddress,
@@ -195,21 +220,23 @@ impl Sites {
         }
         let bytes = host.len() + compat::encoded_bytes(rule);
         *spent += bytes;
-        if draft.bytes + bytes > SITE_BYTES {
+        let own = draft
+            .bytes_by_namespace
+            .entry(by.name.namespace.clone())
+            .or_default();
+        let spare = if *own + bytes <= SPARE_BYTES {
+            SITE_SPARE_BYTES
+        } else {
+            0
+        };
+        if draft.bytes + bytes > SITE_BYTES + spare {
             return Err(format!(
                 "{place} has too many rules, and some are not served: spread them over hosts or listeners"
             ));
         }
         draft.bytes += bytes;
-        let authors = draft.authors.entry(host.to_owned()).or_default();
-        if !authors.contains(by) {
-            authors.insert(by.clone());
-        }
-        draft
-            .hosts
-            .entry(host.to_owned())
-            .or_default()
-            .push((rank, rule.clone()));
+        *own += bytes;
+        draft.push(host, rank, rule.clone(), by);
         Ok(())
     }
 

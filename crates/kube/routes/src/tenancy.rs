@@ -193,11 +193,7 @@ impl Tenancy {
         detail: impl FnOnce() -> String,
     ) -> Result<(), String> {
         let claim = names::claim_of(&place.host, place.port);
-        // A Gateway with its own address takes nothing from those who are served elsewhere.
-        if place.address.is_some() && !self.owners.is_served_beside(by, &claim) {
-            return Ok(());
-        }
-        let Some(objection) = self.owners.against(by, &claim) else {
+        let Some(objection) = self.objection(by, place, &claim) else {
             return Ok(());
         };
         let what = || format!("serves {}, but {objection}", names::shown(&claim));
@@ -206,6 +202,20 @@ impl Tenancy {
             return Ok(());
         }
         Err(objection)
+    }
+
+    /// As [`Self::check`], but no excuse counts and none is made.
+    pub(crate) fn allows(&self, by: &Author, place: &SiteAddress) -> bool {
+        let claim = names::claim_of(&place.host, place.port);
+        self.objection(by, place, &claim).is_none()
+    }
+
+    fn objection(&self, by: &Author, place: &SiteAddress, claim: &str) -> Option<String> {
+        // A Gateway with its own address takes nothing from those who are served elsewhere.
+        if place.address.is_some() && !self.owners.is_served_beside(by, claim) {
+            return None;
+        }
+        self.owners.against(by, claim)
     }
 
     /// Refuses a port that another namespace has as a whole. No such use is older than the rules.

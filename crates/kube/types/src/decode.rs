@@ -4,6 +4,7 @@
 //! Bounded: size by the caller, depth by the parsers, maps and YAML aliases by a budget, so that no
 //! small body becomes a large value.
 
+pub(crate) mod pasted;
 mod stored;
 
 pub use stored::stored;
@@ -157,6 +158,7 @@ struct Record {
     path: String,
     duplicates: Vec<String>,
     named: HashSet<String>,
+    most_maps: usize,
     maps_left: usize,
     text_left: usize,
 }
@@ -167,6 +169,7 @@ impl Record {
             path: String::new(),
             duplicates: Vec::new(),
             named: HashSet::new(),
+            most_maps: maps_left,
             maps_left,
             text_left,
         }
@@ -239,10 +242,11 @@ impl Recorder<'_> {
     }
 
     fn spend_map<E: serde::de::Error>(self) -> Result<(), E> {
+        let most = self.0.borrow().most_maps;
         let left = &mut self.0.borrow_mut().maps_left;
         *left = left
             .checked_sub(1)
-            .ok_or_else(|| E::custom(format_args!("there are more than {DOCUMENT_MAPS} maps")))?;
+            .ok_or_else(|| E::custom(format_args!("there are more than {most} maps")))?;
         Ok(())
     }
 }

@@ -2,6 +2,7 @@
 
 pub mod duration;
 pub mod reports;
+pub mod scratch;
 pub mod version;
 
 use crate::validation::format::dns_subdomain;
@@ -19,3 +20,5 @@ pub fn domain_and_path(text: &str) -> Vec<String> {
         _ => vec!["must be a domain-prefixed path (such as \"acme.io/foo\")".to_owned()],
     }
 }
+
+pub use crate::decode::pasted::{PASTED_BYTES, check_pasted, memory_of};

@@ -6,6 +6,8 @@ use k8s_openapi::apimachinery::pkg::api::resource;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use std::collections::BTreeMap;
 
+#[doc(hidden)]
+pub mod host_paths;
 pub mod local;
 
 /// The name that claims are stored under.

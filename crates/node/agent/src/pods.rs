@@ -4,7 +4,8 @@
 use crate::cluster::clock::SteadyClock;
 use crate::ledger::PodEntry;
 use crate::limits::{
-    POD_INPUTS_COUNT, RELIST_PERIOD, RUNTIME_RETRY_FIRST, RUNTIME_RETRY_MAX, TOMBSTONES_COUNT,
+    POD_INPUTS_COUNT, REBOOT_PATIENCE, RELIST_PERIOD, RUNTIME_RETRY_FIRST, RUNTIME_RETRY_MAX,
+    TOMBSTONES_COUNT,
 };
 use crate::metrics;
 use bytes::Bytes;
@@ -51,6 +52,7 @@ pub(crate) struct Facilities {
     pub(crate) cluster: Arc<crate::cluster::Cluster>,
     pub(crate) network: Arc<crate::network::Network>,
     pub(crate) storage: Arc<pontoon_volumes::internal::Storage>,
+    pub(crate) images: Arc<pontoon_volumes::internal::ImageBackups>,
     pub(crate) plugins: Arc<crate::devices::Plugins>,
     pub(crate) past: Arc<crate::past::Past>,
     pub(crate) admission: admission::Admission,
@@ -359,6 +361,7 @@ impl Pods {
             .log_directory(&pod_ref.namespace, &pod_ref.name, &uid);
         let view = Arc::new(PodView::new(pod_ref, Arc::clone(&runtime), logs));
         let (recovered, sandbox) = self.recovered(found, &view, &assignment.pod);
+        let turn = self.turn(&assignment.pod, &recovered, state.named.contains(&uid));
         let node = NodeFacts {
             ips: self.node.network.host_ips(),
         };
@@ -399,6 +402,7 @@ impl Pods {
         let handle = tokio::spawn({
             let uid = uid.clone();
             async move {
+                turn.await;
                 task.run(first).await;
                 pods.ended(&uid);
             }
@@ -412,6 +416,33 @@ impl Pods {
         };
         state.driven.insert(uid, driven);
         metrics::pods(state.driven.len());
+    }
+
+    /// After a reboot, a pod with a PVC waits a moment for a server to name the node's pods. Its PVC
+    /// may have been restored elsewhere. Its removal is then queued before any container can start.
+    fn turn(
+        &self,
+        pod: &Pod,
+        found: &Recovered,
+        is_named: bool,
+    ) -> impl Future<Output = ()> + use<> {
+        let waits = !is_named
+            && pontoon_types::volume::claims_of(pod).next().is_some()
+            && found
+                .containers
+                .iter()
+                .all(|it| matches!(it.state, RecoveredState::Exited(_)));
+        let synced = waits.then(|| self.node.cluster.synced.clone());
+        async move {
+            if let Some(mut synced) = synced {
+                // Boxed, because the task of every pod holds this future.
+                let _ = Box::pin(tokio::time::timeout(
+                    REBOOT_PATIENCE,
+                    synced.wait_for(|it| *it),
+                ))
+                .await;
+            }
+        }
     }
 
     fn ended(&self, uid: &str) {

@@ -19,6 +19,8 @@ pub const DAMAGED: &str = "FileSystemError";
 pub struct Names {
     /// The namespace of its claim. Empty without a claim.
     pub namespace: String,
+    /// The uid of that namespace. Empty if it is not known.
+    pub namespace_uid: String,
     /// The name of its claim.
     pub claim: String,
     /// The uid of its claim.

@@ -9,6 +9,8 @@
 //! Resolvers differ at a name that exists and has no record of the asked type: glibc goes on, and
 //! musl stops. An alias to that name would stop both. So the server leaves such a search to the pod.
 
+pub(crate) mod confined;
+
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -34,6 +36,8 @@ use crate::zone::{EntryError, Found, RecordSet, Zone};
 pub struct Dns {
     zone: RwLock<Zone>,
     clients: RwLock<HashMap<IpAddr, Client>>,
+    /// By uid, because a pod can be removed long after its address has passed to another.
+    confined: RwLock<HashMap<String, confined::ConfinedPod>>,
     forwarder: Forwarder,
     /// Turns with each answer of several records, so that clients that take the first spread.
     turn: AtomicUsize,
@@ -115,6 +119,7 @@ impl Dns {
         Self {
             zone: RwLock::new(zone),
             clients: RwLock::default(),
+            confined: RwLock::default(),
             forwarder,
             turn: AtomicUsize::new(0),
         }
@@ -188,6 +193,10 @@ impl Dns {
 
     /// Answers a question about a name; `client` is who asks.
     async fn answer(&self, name: &LowerName, kind: RecordType, client: IpAddr) -> Reply {
+        if let Some(reply) = self.answer_confined(name, kind, client) {
+            metrics::answered("zone");
+            return reply;
+        }
         let found = self.zone.read().find(name, kind);
         match found {
             Found::Records(set) => {

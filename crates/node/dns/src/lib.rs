@@ -19,6 +19,8 @@ mod compat;
 pub mod entry;
 pub mod forward;
 pub mod handler;
+#[doc(hidden)]
+pub mod internal;
 pub mod limits;
 pub mod metrics;
 pub mod node;

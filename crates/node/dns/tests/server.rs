@@ -404,6 +404,26 @@ async fn a_known_pods_search_list_is_walked_in_one_round_trip() {
 }
 
 #[tokio::test]
+async fn a_pod_of_a_rehearsal_gets_no_outside_name_and_finds_copies_by_their_original_names() {
+    let fixture = serve(vec![upstream().await]).await;
+    let pod = pontoon_dns::internal::ConfinedPod {
+        ips: vec!["127.0.0.1".parse().unwrap()],
+        namespace: "shop".into(),
+        original: "live".into(),
+    };
+    fixture.dns.confine("uid".into(), Some(pod));
+    let outside = fixture.ask("www.example.com.", RecordType::A).await;
+    assert_eq!(outside.metadata.response_code, ResponseCode::NXDomain);
+    let copy = fixture
+        .ask("web.live.svc.cluster.local.", RecordType::A)
+        .await;
+    assert_eq!(texts(&copy), ["web.shop.svc.cluster.local.", "10.96.0.20"]);
+    fixture.dns.confine("uid".into(), None);
+    let outside = fixture.ask("www.example.com.", RecordType::A).await;
+    assert_eq!(texts(&outside), ["192.0.2.7"]);
+}
+
+#[tokio::test]
 async fn a_search_that_meets_a_name_without_an_address_is_left_to_the_pod() {
     let fixture = serve(vec![upstream().await]).await;
     let searches = ["shop.svc.cluster.local", "svc.cluster.local", "signed.test"];

@@ -70,12 +70,20 @@ pub(crate) struct Compiler {
 impl Compiler {
     pub(crate) fn rule(&mut self, rule: routes::internal::Rule) -> Option<Arc<Rule>> {
         let source = rule.source.clone();
-        self.try_rule(rule)
-            .map_err(|why| {
-                self.problems
-                    .push(format!("{source}: a rule is left out: {why}"))
-            })
-            .ok()
+        // A server of another version may accept an expression that this node does not.
+        let closed = rule.is_guarded().then(|| rule.closed());
+        let why = match self.try_rule(rule) {
+            Ok(rule) => return Some(rule),
+            Err(why) => why,
+        };
+        let fate = if closed.is_some() {
+            "answers 403"
+        } else {
+            "is left out"
+        };
+        self.problems
+            .push(format!("{source}: a rule {fate}: {why}"));
+        self.try_rule(closed?).ok()
     }
 
     fn try_rule(&mut self, rule: routes::internal::Rule) -> Result<Arc<Rule>, regex::Error> {
@@ -326,5 +334,22 @@ impl Backends {
         self.all
             .iter()
             .find_map(|backend| Some((backend, backend.service.as_ref()?.named(id)?)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_guarded_rule_with_an_unknown_expression_is_closed() {
+        let mut rule = routes::internal::Rule::default();
+        rule.matches.path = Some(routes::Text::Regex("(?i)^/admin(?!x)".to_owned()));
+        assert!(Compiler::default().rule(rule.clone()).is_none());
+        rule.steps
+            .push(Step::Filter(routes::Filter::AllowSources(Vec::new())));
+        let closed = Compiler::default().rule(rule).expect("a rule");
+        let path = closed.path.as_ref().expect("a path");
+        assert!(closed.is_guarded() && path.matches("/Admin/a") && !path.matches("/a"));
     }
 }

@@ -21,8 +21,10 @@ use crate::reference::Reference;
 use crate::stored::{self, ImageError};
 
 mod docker;
+pub(crate) mod export;
 mod pieces;
 pub(crate) mod repack;
+pub(crate) mod single;
 mod spool;
 
 use pieces::{Piece, Pieces};

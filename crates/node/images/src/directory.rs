@@ -22,6 +22,7 @@ use std::any::Any;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -225,6 +226,22 @@ impl Library for DirectoryLibrary {
         bytes
             .map(Bytes::from)
             .map_err(|error| node(format!("read blob {blob}"), &error))
+    }
+
+    async fn read_at(
+        &self,
+        blob: &Digest,
+        offset: u64,
+        length: u64,
+    ) -> Result<Bytes, LibraryError> {
+        let (path, what) = (self.shelf.blob(blob), format!("read blob {blob}"));
+        on_disk(move || {
+            let mut bytes = vec![0; length as usize];
+            let read = File::open(path).and_then(|file| file.read_exact_at(&mut bytes, offset));
+            read.map_err(|error| node(what, &error))?;
+            Ok(Bytes::from(bytes))
+        })
+        .await
     }
 
     async fn ingest(&self, blob: &Digest, size: u64) -> Result<Box<dyn Ingest>, LibraryError> {

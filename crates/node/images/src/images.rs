@@ -31,6 +31,7 @@ use store::Store;
 const NEVER_ABSENT: &str = "it is not on this node, and its pull policy is Never";
 const NEVER_PRIVATE: &str = "it is on this node, but it is private and this pod has no login for \
                              it; its pull policy Never forbids to ask the registry";
+const NOT_LOADED: &str = "this node has no loaded image with this name and digest";
 const ALWAYS_LOADED: &str = "the node has a loaded image of this name, but a pod uses it only with \
                              imagePullPolicy IfNotPresent or Never";
 

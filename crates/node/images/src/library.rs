@@ -72,6 +72,20 @@ pub trait Library: Send + Sync + 'static {
     /// [`LibraryError::Absent`], [`LibraryError::Node`].
     async fn read(&self, blob: &Digest) -> Result<Bytes, LibraryError>;
 
+    /// `length` bytes within a blob of any size.
+    #[doc(hidden)]
+    async fn read_at(
+        &self,
+        blob: &Digest,
+        _offset: u64,
+        _length: u64,
+    ) -> Result<Bytes, LibraryError> {
+        Err(LibraryError::Node {
+            what: format!("read blob {blob}"),
+            message: "this runtime cannot export images".to_owned(),
+        })
+    }
+
     /// Begins a blob of this size, or continues where an earlier attempt stopped.
     ///
     /// # Errors

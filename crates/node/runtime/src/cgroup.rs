@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 mod counters;
 mod devices;
 mod disks;
+pub(crate) mod freezer;
 mod limits;
 mod resize;
 
@@ -27,7 +28,9 @@ use crate::contract::spec::ResourceLimits;
 use crate::limits::CGROUP_KILL_ROUNDS;
 
 /// Controllers of use here. `cpuacct` counts on version 1 what `cpu` counts on version 2.
-const CONTROLLERS: [&str; 7] = ["cpu", "cpuacct", "memory", "pids", "io", "blkio", "devices"];
+const CONTROLLERS: [&str; 8] = [
+    "cpu", "cpuacct", "memory", "pids", "io", "blkio", "devices", "freezer",
+];
 
 /// How often making a group is tried again when a parent vanishes meanwhile.
 const MAKE_ATTEMPTS: usize = 8;
@@ -380,7 +383,7 @@ pub fn oom_kills(counter: &Path) -> u64 {
 }
 
 /// A number from a file of `NAME NUMBER` lines.
-fn field(path: &Path, name: &str) -> Option<u64> {
+pub(crate) fn field(path: &Path, name: &str) -> Option<u64> {
     let text = fs::read_to_string(path).ok()?;
     text.lines().find_map(|line| {
         line.strip_prefix(name)?
@@ -438,8 +441,8 @@ fn parse_mounts(mountinfo: &str, controllers_of: impl Fn(&Path) -> String) -> Ve
             hierarchies.push(hierarchy);
         }
     }
-    // The first hierarchy lists a group's members, and containers of older agents lack these two.
-    let is_recent = |name: &String| name == "blkio" || name == "devices";
+    // The first hierarchy lists a group's members, and containers of older agents lack these.
+    let is_recent = |name: &String| name == "blkio" || name == "devices" || name == "freezer";
     hierarchies.sort_by_key(|hierarchy| hierarchy.controllers.iter().any(is_recent));
     hierarchies
 }

@@ -55,7 +55,8 @@ macro_rules! conformance_suite {
                 an_exec_needs_a_running_container, a_dropped_exec_is_killed, an_exec_ends_with_its_container,
                 what_an_exec_started_goes_with_its_caller, what_an_exec_leaves_running_stays;
             attach: a_terminal_can_be_attached_to, input_ends_with_the_first_who_had_some;
-            limits: too_much_memory_is_oom_killed, a_cpu_limit_throttles, a_pids_limit_holds, usage_is_measured;
+            limits: too_much_memory_is_oom_killed, a_cpu_limit_throttles, a_pids_limit_holds, usage_is_measured,
+                a_container_can_be_frozen;
             mounts: a_volume_appears_at_any_path, a_read_only_volume_refuses_writes, network_files_are_the_pods_own,
                 a_volume_inside_another_is_shown_whatever_the_order;
             users: a_user_has_the_groups_of_its_account, a_user_has_a_home, any_user_can_open_its_output;
@@ -64,6 +65,7 @@ macro_rules! conformance_suite {
                 an_image_has_a_stop_signal, layers_lie_on_each_other, attempts_do_not_see_each_others_files,
                 a_read_only_root_refuses_writes, capabilities_are_the_pods_choice,
                 a_profile_filters_system_calls, the_nodes_files_are_out_of_reach, devices_are_the_usual_ones, images_are_listed_and_removed,
+                a_loaded_image_comes_back_from_its_export,
                 a_mounted_device_can_be_opened, containers_share_memory;
             rights: an_exec_has_the_rights_of_the_program, no_visible_process_has_more_rights,
                 a_numeric_user_is_never_a_name;

@@ -16,6 +16,7 @@ pub mod edits;
 pub mod exec;
 pub mod id;
 pub mod image;
+pub(crate) mod loaded;
 pub mod options;
 pub mod protections;
 pub mod spec;
@@ -25,6 +26,7 @@ use capabilities::Capabilities;
 use exec::{ExecSession, ExecSpec};
 use id::{ContainerId, SandboxId};
 use image::{ImageRequest, ImageStatus, ImageUser, StoredImage};
+use loaded::LoadedImages;
 use options::StartOptions;
 use spec::{ContainerSpec, PullPolicy, ResourceLimits, SandboxSpec};
 use status::{
@@ -124,6 +126,12 @@ pub trait Runtime: Send + Sync + 'static {
     /// [`RuntimeError::Unsupported`] where the runtime keeps no images, [`RuntimeError::NotFound`].
     async fn remove_image(&self, _name: &str) -> Result<(), RuntimeError> {
         Err(self.keeps_no_images())
+    }
+
+    /// The way by which backups copy its loaded images, if it has one.
+    #[doc(hidden)]
+    fn loaded_images(&self) -> Option<&dyn LoadedImages> {
+        None
     }
 
     /// The refusal of a runtime without images.

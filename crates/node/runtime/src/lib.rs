@@ -62,7 +62,9 @@ pub use error::RuntimeError;
 
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::cgroup::freezer::Freezer;
     pub use crate::changes::Changes;
+    pub use crate::contract::loaded::{ImageArchive, LoadedImage, LoadedImages};
     pub mod machine {
         pub use crate::machine::*;
     }

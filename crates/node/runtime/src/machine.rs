@@ -1,6 +1,6 @@
 //! What the machine has and uses at this moment.
 
-use crate::cgroup::TICK_NANOS;
+use crate::cgroup::{TICK_NANOS, field};
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -87,4 +87,60 @@ pub fn cpu_nanos() -> Option<u64> {
         return None;
     };
     Some((user + nice + system + irq + softirq).saturating_mul(TICK_NANOS))
+}
+
+/// The bytes that this process can take before a memory limit of its cgroups is reached.
+pub fn own_memory_headroom() -> Option<u64> {
+    let own = fs::read_to_string("/proc/self/cgroup").ok()?;
+    memory_headroom(Path::new("/sys/fs/cgroup"), &own)
+}
+
+fn memory_headroom(root: &Path, memberships: &str) -> Option<u64> {
+    let of_hierarchy = |line: &str| {
+        let (controllers, path) = line.split_once(':')?.1.split_once(":/")?;
+        let (limit, usage, prefix) = match controllers {
+            "" => ("memory.max", "memory.current", ""),
+            "memory" => ("memory.limit_in_bytes", "memory.usage_in_bytes", "total_"),
+            _ => return None,
+        };
+        let of_group = |path: &Path| {
+            let group = root.join(controllers).join(path);
+            let number = |file: &str| {
+                fs::read_to_string(group.join(file))
+                    .ok()?
+                    .trim()
+                    .parse::<u64>()
+                    .ok()
+            };
+            let stat = |name: &str| field(&group.join("memory.stat"), &format!("{prefix}{name}"));
+            let limit = number(limit)?;
+            let cache = stat("active_file").unwrap_or(0) + stat("inactive_file").unwrap_or(0);
+            Some(limit.saturating_sub(number(usage)?.saturating_sub(cache)))
+        };
+        Path::new(path).ancestors().filter_map(of_group).min()
+    };
+    memberships.lines().filter_map(of_hierarchy).min()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn the_limit_of_a_parent_cgroup_counts_and_its_page_cache_is_free() {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir_all(root.path().join("slice/agent")).unwrap();
+        let headroom = || memory_headroom(root.path(), "1:cpu:/\n0::/slice/agent\n");
+        assert_eq!(headroom(), None);
+        for (file, text) in [
+            ("slice/agent/memory.max", "max\n"),
+            ("slice/memory.max", "1000\n"),
+            ("slice/memory.current", "900\n"),
+            ("slice/memory.stat", "inactive_file 20\nactive_file 3\n"),
+        ] {
+            fs::write(root.path().join(file), text).unwrap();
+        }
+        assert_eq!(headroom(), Some(123));
+    }
 }

@@ -4,17 +4,25 @@
 //! low priority. It keeps no state but what must be undone after a crash (`scratch`).
 //!
 //! Invariants:
-//! - only the file system in a volume's own image is frozen, and never longer than its limit;
+//! - the volumes of a group are captured at one instant, or none counts as crash-consistent;
+//! - only a volume's own file system and its pods' cgroups are frozen, and only for a limited time;
 //! - a frozen volume never waits for a server or the target;
 //! - a pod's command after a backup runs if its command before has begun, also after a restart.
 
+mod capture;
 mod copy;
 mod error;
 mod freeze;
+mod group;
 mod hooks;
+pub(crate) mod host_path;
+pub(crate) mod images;
+pub(crate) mod pauses;
 mod remote;
-mod scratch;
+pub(crate) mod scratch;
 mod settings;
+mod source;
+mod space;
 #[cfg(test)]
 mod tests;
 mod threads;
@@ -24,15 +32,18 @@ use crate::limits::{BACKUP_JOBS_COUNT, BACKUP_REPORT_PERIOD};
 use crate::local::LocalVolumes;
 use crate::ports::{Servers, Topic, Workloads};
 use error::JobError;
-use hooks::{Busy, PodHooks};
+use group::{Group, Member};
+use hooks::Busy;
+use parking_lot::Mutex;
+use pauses::Pauses;
 use pontoon_repository::{Progress, Repository};
 use pontoon_wire::internal::node::v1::{BackupJob, BackupJobReport, BackupJobResult, RestoreOrder};
 use remote::Remote;
-use scratch::Scratch;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
-use tokio::sync::{Semaphore, oneshot, watch};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+use tokio::sync::{Semaphore, watch};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
 
@@ -43,14 +54,17 @@ struct Jobs {
     volumes: LocalVolumes,
     servers: Arc<dyn Servers>,
     pods: Arc<dyn Workloads>,
-    backups: Arc<Semaphore>,
+    backups: Semaphore,
     /// Somebody waits for a restore, so it does not queue behind backups.
-    restores: Arc<Semaphore>,
+    restores: Semaphore,
     busy: Busy,
+    pauses: Pauses,
+    /// By the ids of their jobs.
+    groups: Mutex<BTreeMap<Vec<String>, Weak<Group>>>,
 }
 
-/// Stops the threads of a job when its task ends.
-struct Stop(Remote, Progress);
+/// Stops the threads of a group when the task of one of its jobs ends.
+struct Stop(Arc<Group>);
 
 /// Call it before the session starts.
 pub(crate) fn start(
@@ -58,6 +72,7 @@ pub(crate) fn start(
     volumes: &LocalVolumes,
     servers: &Arc<dyn Servers>,
     pods: &Arc<dyn Workloads>,
+    pauses: &Pauses,
     tasks: &mut JoinSet<()>,
 ) {
     let jobs = Jobs {
@@ -65,16 +80,18 @@ pub(crate) fn start(
         volumes: volumes.clone(),
         pods: Arc::clone(pods),
         servers: Arc::clone(servers),
-        backups: Arc::new(Semaphore::new(BACKUP_JOBS_COUNT)),
-        restores: Arc::new(Semaphore::new(BACKUP_JOBS_COUNT)),
+        backups: Semaphore::new(BACKUP_JOBS_COUNT),
+        restores: Semaphore::new(BACKUP_JOBS_COUNT),
         busy: Busy::default(),
+        pauses: pauses.clone(),
+        groups: Mutex::default(),
     };
     tasks.spawn(Arc::new(jobs).follow(servers.follow(TOPIC)));
 }
 
 impl Jobs {
     async fn follow(self: Arc<Self>, mut topic: watch::Receiver<Topic>) {
-        scratch::recover(&self.config.directory, &self.pods).await;
+        let _recovery = scratch::recover(&self.config.directory, &self.pods, &self.busy).await;
         // A job that has ended stays here until it leaves the topic, so that it runs once.
         let (mut begun, mut tasks) = (BTreeMap::<String, AbortHandle>::new(), JoinSet::new());
         // What the ledger has is old.
@@ -97,8 +114,7 @@ impl Jobs {
 
     /// It repeats calls until they succeed. The servers end a job by taking it from the topic.
     async fn run(self: Arc<Self>, id: String) {
-        let stop = Stop(Remote::new(&id, &self.servers), Progress::default());
-        let Stop(remote, progress) = &stop;
+        let remote = Remote::new(&id, &self.servers);
         let job = loop {
             match remote.begin().await {
                 Ok(job) => break job,
@@ -106,13 +122,16 @@ impl Jobs {
             }
             sleep(BACKUP_REPORT_PERIOD).await;
         };
-        let volume = job.volume.clone();
+        let (stop, member) = self.join(remote, &job);
+        let Member { remote, progress } = &stop.0.members[member];
         let report = |result| {
             remote.report(BackupJobReport {
                 job: id.clone(),
                 done_bytes: progress.done_bytes(),
                 total_bytes: progress.total_bytes(),
                 result,
+                target_error: remote.target_error(),
+                is_in_hook: stop.0.is_in_hook.load(Relaxed),
             })
         };
         let reporting = async {
@@ -121,103 +140,59 @@ impl Jobs {
                 let _ = report(None).await;
             }
         };
-        let outcome = tokio::select! {
-            outcome = self.work(job, remote.clone(), progress.clone()) => outcome,
+        let result = tokio::select! {
+            result = stop.0.result(member, &job) => result,
             never = reporting => never,
         };
-        let result = outcome.unwrap_or_else(|error| {
-            tracing::warn!(job = id, volume, %error, "a backup or restore has failed");
-            BackupJobResult {
-                error: error.to_string(),
-                is_damaged: Some(error.is_damage()),
-                ..BackupJobResult::default()
-            }
-        });
         while report(Some(result.clone())).await.is_err() {
             sleep(BACKUP_REPORT_PERIOD).await;
         }
+        // A member that begins late must still find the results.
+        std::future::pending::<()>().await;
     }
 
-    async fn work(
-        self: Arc<Self>,
-        job: BackupJob,
-        remote: Remote,
-        progress: Progress,
-    ) -> Result<BackupJobResult, JobError> {
-        let turns = match job.restore {
-            Some(_) => &self.restores,
-            None => &self.backups,
+    /// Gives the group of a job, and the job's number in it.
+    fn join(self: &Arc<Self>, own: Remote, job: &BackupJob) -> (Stop, usize) {
+        let (ids, member) = match job.group.iter().position(|id| *id == own.job) {
+            Some(member) if job.restore.is_none() => (job.group.clone(), member),
+            _ => (vec![own.job.clone()], 0),
         };
-        let turn = Arc::clone(turns).acquire_owned().await;
-        let turn = turn.map_err(|_| JobError::Stopped)?;
-        let (sender, outcome) = oneshot::channel();
-        // The runtime would wait for a blocking task when the agent ends.
-        let thread = std::thread::Builder::new().name("backup".to_owned());
-        thread.spawn(move || {
-            let _turn = turn;
-            let opened =
-                Repository::open_with_master_key(Arc::new(remote.clone()), &job.master_key);
-            let done = opened
-                .map_err(Into::into)
-                .and_then(|it| match &job.restore {
-                    Some(order) => self.restore(&job.volume, order, &it, &progress),
-                    None => self.back_up(&job, &remote, &it, &progress),
-                });
-            let _ = sender.send(done);
-        })?;
-        (outcome.await).map_err(|_| JobError::Crashed)?
-    }
-
-    fn back_up(
-        &self,
-        job: &BackupJob,
-        remote: &Remote,
-        repository: &Repository,
-        progress: &Progress,
-    ) -> Result<BackupJobResult, JobError> {
-        let loan = self.volumes.borrow(&job.volume)?;
-        let scratch = Scratch::new(&self.config.directory, &remote.job)?;
-        let mut hooks = PodHooks::new(&self.pods, &job.volume, &self.busy, &scratch, &remote.tasks);
-        let backup = copy::Backup {
-            repository,
-            progress,
-            data: &loan.data,
-            own_file_system: loan.file_system.as_deref(),
-            is_subvolume: loan.is_subvolume,
-            freeze_timeout: hooks.freeze_timeout()?,
-            scratch: &scratch,
-            room: &self.volumes.room,
-            world: &self.config.world,
-            host: self.config.node.as_str(),
-            tags: vec![
-                format!("claim-uid={}", job.claim_uid),
-                format!("volume={}", job.volume),
-                format!("job={}", remote.job),
-            ],
+        let remote = |id: &String| match *id == own.job {
+            true => own.clone(),
+            false => Remote::new(id, &self.servers),
         };
-        let (snapshot, inconsistency) = backup.run(&mut hooks)?;
-        Ok(BackupJobResult {
-            snapshot: snapshot.id,
-            added_bytes: snapshot.added_bytes,
-            not_at_one_moment: inconsistency.map(|it| it.to_string()).unwrap_or_default(),
-            warning: hooks.warnings.join("; "),
-            ..BackupJobResult::default()
-        })
+        let mut groups = self.groups.lock();
+        groups.retain(|_, it| it.strong_count() > 0);
+        let known = groups.get(&ids).and_then(Weak::upgrade);
+        let group = known.unwrap_or_else(|| Arc::new(Group::new(self, ids.iter().map(remote))));
+        groups.insert(ids, Arc::downgrade(&group));
+        (Stop(group), member)
     }
 
     fn restore(
         &self,
-        volume: &str,
+        job: &BackupJob,
         order: &RestoreOrder,
         repository: &Repository,
         progress: &Progress,
     ) -> Result<BackupJobResult, JobError> {
-        let volumes = &self.volumes;
-        let limit = order.enforce_size.then_some(order.bytes);
-        let made = volumes.make_from(volume, limit, |data| {
+        let fill = |data: &std::path::Path| {
             threads::gently(|| repository.restore_directory(&order.snapshot, data, progress))
-                .map_err(io::Error::other)
-        });
+        };
+        if let Some(path) = &job.host_path {
+            let node = (&*self.config, &*self.pods);
+            host_path::restore::run(node, path, order.bytes, |data| Ok(fill(data)?))?;
+            return Ok(BackupJobResult::default());
+        }
+        let (volumes, volume) = (&self.volumes, job.volume.as_str());
+        if !order.replaces.is_empty()
+            && let Err(error) = volumes.release_unused(&order.replaces)
+        {
+            // The new volume may fit without that.
+            tracing::warn!(volume = order.replaces, %error, "a replaced volume keeps its disk space");
+        }
+        let limit = order.enforce_size.then_some(order.bytes);
+        let made = volumes.make_from(volume, limit, |data| fill(data).map_err(io::Error::other));
         let typed = |it: io::Error| {
             it.downcast()
                 .map_or_else(JobError::Disk, JobError::Repository)
@@ -233,7 +208,6 @@ impl Jobs {
 
 impl Drop for Stop {
     fn drop(&mut self) {
-        self.1.cancel();
-        self.0.tasks.cancel();
+        self.0.cancel();
     }
 }

@@ -27,6 +27,8 @@ mod trash;
 
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::backups::images::ImageBackups;
+    pub use crate::backups::pauses::Pauses;
     pub use crate::config::Config;
     pub use crate::ephemeral::{Inputs, TokenFile, Tokens, Usage, remove};
     pub use crate::error::VolumeError;

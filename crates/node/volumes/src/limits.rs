@@ -77,6 +77,20 @@ pub(crate) const NFS_WAIT: Duration = Duration::from_secs(20);
 /// The smallest image of a volume: the journal of ext4 alone takes 4 MiB.
 pub const VOLUME_IMAGE_MIN_BYTES: u64 = 16 << 20;
 
+/// How long a restore waits for the volume that it replaces: twice the default grace period. A pod
+/// that was deleted by force or has no grace period leaves the API before it leaves its node.
+pub(crate) const VOLUME_RELEASE_WAIT: Duration = Duration::from_secs(60);
+
+/// With less free space a volume counts as full. ext4 can refuse a write while 2 MiB are free.
+pub(crate) const VOLUME_FULL_BYTES: u64 = 4 << 20;
+
+/// What a copy may take more than its source, because its directories and extents lie differently.
+pub(crate) const VOLUME_MARGIN_PERCENT: u64 = 3;
+
+/// How often a new volume is enlarged for the files that fill it. The steps double, up to about 16
+/// times its size. Only the copy of a volume without a limit needs more than the first few.
+pub(crate) const VOLUME_ENLARGEMENTS_COUNT: usize = 10;
+
 /// After about this long an event says what a CSI volume waits for. Attaching a disk takes seconds.
 pub const CSI_PATIENCE: Duration = Duration::from_secs(10);
 
@@ -99,6 +113,13 @@ pub(crate) const CLAIM_COUNT_PERIOD: Duration = Duration::from_secs(900);
 /// ones. Each needs about 100 MB of memory.
 pub const BACKUP_JOBS_COUNT: usize = 2;
 
+/// After this long a backup or restore leaves its place to the next. The leader then sends one, and
+/// limits how many run in all.
+pub(crate) const BACKUP_PLACE_TIME: Duration = Duration::from_secs(10);
+
+/// It keeps its place while less memory is free: a job, with the listing of a large volume.
+pub(crate) const BACKUP_EXTRA_JOB_MEMORY_BYTES: u64 = 384 << 20;
+
 /// The processors of one backup or restore. Its threads and its memory grow with their number.
 pub const BACKUP_PROCESSORS_COUNT: usize = 4;
 
@@ -115,33 +136,83 @@ pub const BACKUP_CALL_TIMEOUT: Duration = Duration::from_secs(300);
 /// One call that does not wait for the target.
 pub const BACKUP_REPORT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long a failed call for a file is repeated. A server restarts in this time.
-pub const BACKUP_CALL_PATIENCE: Duration = Duration::from_secs(30);
+/// How long a pull, or a person's `image load`, waits for a server's word about loaded images.
+pub const IMAGE_CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often loaded images are reported without a known change. Docker is asked about each image.
+pub const IMAGE_REPORT_PERIOD: Duration = Duration::from_secs(600);
+
+/// The pause after such a report has failed, as each does until all servers are upgraded.
+pub const IMAGE_REPORT_RETRY: Duration = Duration::from_secs(15);
+
+/// How long a failed call for a file is repeated at least. The crate `repository` has the schedule.
+pub const BACKUP_CALL_PATIENCE: Duration = Duration::from_secs(15 * 60);
 
 /// The part of a file in one message, far below the limit of gRPC.
 pub const BACKUP_MESSAGE_BYTES: usize = 512 << 10;
 
-/// Changes up to this size are copied aside at once: a tenth of a second from the page cache.
+/// Changes up to this size are staged at once: a tenth of a second from the page cache.
 pub const BACKUP_SMALL_CHANGE_BYTES: u64 = 64 << 20;
 
 /// The same for the number of changed files.
 pub const BACKUP_SMALL_CHANGE_FILES_COUNT: u64 = 2000;
 
-/// The passes that store files while pods write, and the attempts to see a volume stand still.
+/// The passes that store files while pods write, and the attempts at a capture.
 pub const BACKUP_ROUNDS_COUNT: usize = 3;
 
-/// How long a volume is frozen at most, unless a pod says otherwise. It is less than the 30 s in
-/// which a default liveness probe restarts a container.
+/// How long a volume is frozen at most, unless a pod says otherwise. Most clients wait longer
+/// for an answer.
 pub const FREEZE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// No node copies faster. A freeze that would not end in time even so is not tried.
+/// No thread compares much faster. A freeze that would not end in time even so is not tried.
 pub const FREEZE_COPY_BYTES_PER_SECOND: u64 = 2 << 30;
 
-/// How long changed files are copied aside from a volume that is not frozen.
+/// How long one pass may stage files while their pods run, besides a multiple of the longest freeze.
 pub const BACKUP_ASIDE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// That multiple. A disk writes about this much slower than threads compare.
+pub(crate) const STAGING_SLOWNESS: u32 = 60;
+
+/// The share of the disk's spare space that one backup stages in. Volumes grow into the rest.
+pub(crate) const STAGING_DISK_PERCENT: u64 = 75;
+
+/// The share of the spare memory. Pods take memory faster than disk space.
+pub(crate) const STAGING_MEMORY_PERCENT: u64 = 50;
+
+/// Disk space that is never spare: more than a backup writes between two measurements.
+pub(crate) const STAGING_DISK_MARGIN_BYTES: u64 = 32 << 20;
+
+/// Memory that is never spare: the job itself needs it.
+pub(crate) const STAGING_MEMORY_MARGIN_BYTES: u64 = 128 << 20;
+
+/// The open staging files of one backup, on disk and in memory each. Many processes may have 1024.
+pub(crate) const STAGING_FILES_COUNT: usize = 256;
+
+/// A volume is idle if nothing changes for this long: several ticks of the clock of files.
+pub(crate) const BACKUP_IDLE_TIME: Duration = Duration::from_millis(100);
+
+/// How often a cgroup is asked whether it is frozen. It adds to the pause.
+pub(crate) const FREEZE_POLL: Duration = Duration::from_millis(1);
+
+/// After a flush of this length, too little is dirty for another to shorten the freeze.
+pub(crate) const FREEZE_QUICK_FLUSH: Duration = Duration::from_millis(100);
+
+/// How long a pause waits for a pod that is being stopped: the default grace period and a kill.
+pub(crate) const PAUSE_STOP_WAIT: Duration = Duration::from_secs(35);
+
+/// A program works off its backlog for this long after a pause. No failed probe counts meanwhile, and
+/// its backup begins no other pause.
+pub(crate) const PAUSE_RECOVERY: Duration = Duration::from_secs(2);
+
+/// Probes wait this much longer than a pause may last, for a flush that cannot be interrupted. Then
+/// they run, also if the backup hangs.
+pub(crate) const PAUSE_OVERRUN: Duration = Duration::from_secs(30);
+
+/// How long a pause is remembered for the probes that it has met. Hardly one has a longer timeout.
+pub(crate) const PAUSE_MEMORY: Duration = Duration::from_secs(600);
 
 /// How long a command before or after a backup may take, unless the pod says otherwise: Velero's.
 pub const BACKUP_HOOK_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The longest time that a pod can ask for. Its backup holds one of the node's turns meanwhile.
+/// The longest time that a pod can ask for. The leader waits a little longer for a job.
 pub const BACKUP_ANNOTATION_TIMEOUT_MAX: Duration = Duration::from_secs(3600);

@@ -8,15 +8,18 @@
 //! Invariants:
 //! - a volume appears whole, by a rename, and is never formatted again; it goes by a rename too;
 //! - an image appears and grows only with all its space reserved;
+//! - an image that has released its unused space takes it again before a pod gets it;
 //! - only [`LocalVolumes::make`] makes one: a pod never gets an empty directory for lost data;
 //! - only [`LocalVolumes::delete`] deletes one, and not while a pod links to it.
 
 mod device;
 pub(crate) mod fault;
+pub(crate) mod fit;
 mod image;
 pub(crate) mod loan;
 pub(crate) mod look;
 pub(crate) mod names;
+mod release;
 mod repair;
 pub(crate) mod room;
 mod seal;
@@ -24,13 +27,13 @@ mod subvolume;
 
 use crate::claims::links;
 use crate::files::{blocking, one_line};
+use fit::Filled;
 use image::Image;
 use pontoon_lifecycle::eviction::Thresholds;
 use room::Room;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
@@ -115,12 +118,12 @@ impl LocalVolumes {
         self.make_from(name, bytes, |_| Ok(()))
     }
 
-    /// Like [`Self::make`], but `fill` writes into the directory for pods before the volume appears.
-    pub(crate) fn make_from(
+    /// Like [`Self::make_from`], but each further call of `fill` finds what the last one has written.
+    pub(crate) fn make_in_steps(
         &self,
         name: &str,
         bytes: Option<u64>,
-        fill: impl FnOnce(&Path) -> io::Result<()>,
+        fill: impl FnMut(&Path) -> io::Result<Filled>,
     ) -> io::Result<Option<String>> {
         let (path, draft) = (self.path(name)?, self.draft(name));
         if path.try_exists()? {
@@ -130,18 +133,14 @@ impl LocalVolumes {
         crate::files::make_directory(&draft, 0o700)?;
         let home = Home::lock(&draft, FlockOperation::LockExclusive)?;
         let refusal = match bytes {
-            Some(bytes) if Subvolume(&home).is_possible() => {
-                Subvolume(&home).make(bytes).map(|()| None)?
-            }
+            Some(_) if Subvolume(&home).is_possible() => Subvolume(&home).make().map(|()| None)?,
             Some(bytes) => match Image(&home).make(bytes, &self.room) {
                 Ok(refusal) => refusal,
                 Err(error) => return home.remove().and(Err(error)),
             },
             None => None,
         };
-        fs::create_dir_all(home.data())?;
-        fs::set_permissions(home.data(), fs::Permissions::from_mode(0o777))?;
-        if let Err(error) = fill(&home.data()) {
+        if let Err(error) = home.fill(bytes, &self.room, fill) {
             return home.remove().and(Err(error));
         }
         let data = File::open(home.data())?;
@@ -172,6 +171,7 @@ impl LocalVolumes {
         if !Image(&home).exists() {
             return Ok(());
         }
+        self.reserve_again(&home)?;
         Image(&home).grow(
             bytes,
             self.is_used(&home.path)? || home.is_lent(),
@@ -215,7 +215,7 @@ impl LocalVolumes {
     }
 
     /// Unmounts the volumes that no pod uses. One that stays mounted does no harm.
-    pub(crate) fn release_unused(&self) {
+    pub(crate) fn unmount_unused(&self) {
         let Ok(used) = links(&self.pods) else { return };
         for entry in fs::read_dir(&self.volumes).into_iter().flatten().flatten() {
             let path = entry.path();

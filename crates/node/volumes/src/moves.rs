@@ -16,6 +16,7 @@ mod tests;
 use crate::config::Config;
 use crate::limits::{MOVE_BLOCK_BYTES, MOVE_FRAMES_COUNT, MOVE_REPORT_PERIOD, MOVE_SEAL_PAUSE};
 use crate::local::LocalVolumes;
+use crate::local::fit::{Filled, is_full};
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt as _};
 use pontoon_wire::node::v1::file_change::Change;
@@ -26,7 +27,9 @@ use pontoon_wire::node::v1::{
 };
 use pontoon_world::World;
 use prost::Message as _;
+use receive::{Paused, Receiver};
 use scan::Index;
+use std::collections::VecDeque;
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -217,14 +220,13 @@ impl End {
             self.volumes.clone(),
             order.enforce_size.then_some(order.bytes),
         );
-        let mut is_filled = false;
-        let not_enforced = volumes.make_from(&order.name, limit, |root| {
+        let (mut is_new, mut paused, mut waiting) = (false, Paused::default(), VecDeque::new());
+        let not_enforced = volumes.make_in_steps(&order.name, limit, |root| {
+            is_new = true;
             check_room(root, agent_directory, order.used_bytes)?;
-            self.fill(root)?;
-            is_filled = true;
-            Ok(())
+            self.fill(root, &mut paused, &mut waiting)
         })?;
-        if !is_filled {
+        if !is_new {
             return Err(io::Error::other("the volume exists already"));
         }
         self.done(MoveReport {
@@ -234,22 +236,39 @@ impl End {
         })
     }
 
-    /// Applies passes until the last one is verified.
-    fn fill(&mut self, root: &Path) -> io::Result<()> {
-        let mut copy = receive::Receiver::new(root)?;
+    /// Applies passes until the last one is verified, or until the volume is full.
+    fn fill(
+        &mut self,
+        root: &Path,
+        paused: &mut Paused,
+        waiting: &mut VecDeque<FileChange>,
+    ) -> io::Result<Filled> {
+        let mut copy = Receiver::resume(root, std::mem::take(paused))?;
         loop {
-            for FileChange { change } in FileChanges::decode(self.next()?)?.changes {
-                match change.ok_or_else(|| io::Error::other("a change is not known"))? {
-                    Change::End(end) if end.digest.is_empty() => {
-                        // Both would lengthen the stop if they waited for the last pass.
-                        copy.read_back(&self.progress)?;
-                        rustix::fs::syncfs(std::fs::File::open(root)?)?;
-                        self.done(MoveReport::default())?;
-                    }
-                    Change::End(end) => return copy.verify(&end.digest, &self.progress),
-                    change => copy.apply(change)?,
+            let Some(FileChange { change }) = waiting.front().cloned() else {
+                waiting.extend(FileChanges::decode(self.next()?)?.changes);
+                continue;
+            };
+            match change.ok_or_else(|| io::Error::other("a change is not known"))? {
+                Change::End(end) if end.digest.is_empty() => {
+                    // Both would lengthen the stop if they waited for the last pass.
+                    copy.read_back(&self.progress)?;
+                    rustix::fs::syncfs(std::fs::File::open(root)?)?;
+                    self.done(MoveReport::default())?;
                 }
+                Change::End(end) => {
+                    copy.verify(&end.digest, &self.progress)?;
+                    return Ok(Filled::Whole);
+                }
+                change => match copy.apply(change) {
+                    Err(error) if error.kind() == io::ErrorKind::StorageFull && is_full(root) => {
+                        *paused = copy.pause();
+                        return Ok(Filled::OutOfSpace(error));
+                    }
+                    applied => applied?,
+                },
             }
+            waiting.pop_front();
         }
     }
 }

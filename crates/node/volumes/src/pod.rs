@@ -5,6 +5,7 @@ mod attach;
 #[doc(hidden)]
 pub(crate) mod usage;
 
+use crate::backups::host_path::hold;
 use crate::csi::CsiVolumes;
 use crate::ephemeral::{self, Inputs};
 use crate::error::{VolumeError, of_volume};
@@ -60,6 +61,9 @@ impl PodVolumes {
 
     /// Mounts the volumes that wait for another program or machine: those of CSI and NFS.
     pub async fn attach(&self, objects: &PodObjects) -> Result<(), VolumeError> {
+        if !self.is_set_up() {
+            hold::check(&*self.storage.servers, &objects.pod).await?;
+        }
         self.csi.mount(objects).await?;
         for share in nfs::shares(objects) {
             let operation = Operation::begin();
@@ -156,7 +160,7 @@ impl PodVolumes {
         self.csi.unmount(uid).await?;
         if pontoon_types::volume::claims_of(&pod).count() > 0 {
             let local = self.storage.local.clone();
-            tokio::task::spawn_blocking(move || local.release_unused()).await?;
+            tokio::task::spawn_blocking(move || local.unmount_unused()).await?;
         }
         Ok(())
     }

@@ -5,7 +5,8 @@ use futures::future::BoxFuture;
 use imbl::OrdMap;
 use pontoon_client::transport::Connection;
 use pontoon_lifecycle::internal::PodObjects;
-use pontoon_runtime::{ContainerId, PodIdentity};
+use pontoon_runtime::cgroup::Group;
+use pontoon_runtime::{ContainerId, PodIdentity, Runtime};
 use serde::{Serialize, de::DeserializeOwned};
 use std::collections::BTreeMap;
 use std::io;
@@ -33,6 +34,10 @@ pub trait Servers: Send + Sync {
 pub trait Workloads: Send + Sync {
     /// All pods that may have processes.
     fn pods(&self) -> Vec<RunningPod>;
+    /// The runtimes, whose images backups copy.
+    fn runtimes(&self) -> Vec<Arc<dyn Runtime>> {
+        Vec::new()
+    }
     /// Gives a command's exit code and the start of its output. Dropping the future kills it.
     fn exec<'a>(
         &'a self,
@@ -40,6 +45,8 @@ pub trait Workloads: Send + Sync {
         container: &'a ContainerId,
         command: Vec<String>,
     ) -> BoxFuture<'a, io::Result<(i32, String)>>;
+    /// The cgroup of a running container, if it has one.
+    fn cgroup(&self, handler: &str, id: &ContainerId) -> Option<Group>;
     /// Stops a container without a grace period.
     fn kill<'a>(&'a self, handler: &'a str, id: &'a ContainerId) -> BoxFuture<'a, io::Result<()>>;
 }

@@ -1,5 +1,6 @@
 //! Joins the parts of a node's storage.
 
+use crate::backups::pauses::Pauses;
 use crate::config::Config;
 use crate::csi::{self, Csi};
 use crate::local::LocalVolumes;
@@ -16,6 +17,8 @@ use tonic::Status;
 
 /// The storage of one node. Its state is on the disk, so another instance can continue.
 pub struct Storage {
+    /// When backups stop the writers of volumes.
+    pub pauses: Pauses,
     pub(crate) config: Arc<Config>,
     pub(crate) servers: Arc<dyn Servers>,
     pub(crate) local: LocalVolumes,
@@ -33,6 +36,7 @@ impl Storage {
         Arc::new(Self {
             provisioner: Provisioner::new(config.node.clone(), local.clone(), servers.clone()),
             csi: Csi::new(config.clone(), servers.clone()),
+            pauses: Pauses::default(),
             trash: Trash::new(&config.directory),
             config,
             servers,
@@ -41,8 +45,9 @@ impl Storage {
     }
 
     /// Lets drivers register. DRA drivers use the same directory, and are passed on to `dra`.
-    /// Call it before pods start.
+    /// Call it before pods start. It also thaws what the last instance has left frozen.
     pub fn start_drivers(&self, dra: csi::DraDrivers, tasks: &mut JoinSet<()>) {
+        backups::scratch::thaw_early(&self.config.directory, tasks);
         self.csi.start(dra, tasks);
     }
 
@@ -50,7 +55,14 @@ impl Storage {
     /// when `pods` knows what runs, and before the first session.
     pub fn start(&self, pods: Arc<dyn Workloads>, tasks: &mut JoinSet<()>) {
         tasks.spawn_blocking(self.local.unfinished_copies());
-        backups::start(&self.config, &self.local, &self.servers, &pods, tasks);
+        backups::start(
+            &self.config,
+            &self.local,
+            &self.servers,
+            &pods,
+            &self.pauses,
+            tasks,
+        );
         if !self.config.is_hollow {
             self.trash.empty();
             self.provisioner.start(pods, tasks);

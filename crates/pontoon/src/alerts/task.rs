@@ -4,6 +4,8 @@ use super::{Alerts, Record, Timers, Webhook};
 use crate::limits::ALERT_PERIOD;
 use futures::future::BoxFuture;
 use pontoon_leader::internal::{Next, StepError, Task, async_trait};
+use pontoon_objects::internal::trial::is_trial;
+use pontoon_state::Replica as _;
 use serde_json::Value;
 use std::sync::Arc;
 use tokio::sync::Mutex;
@@ -34,6 +36,10 @@ impl AlertTask {
 #[async_trait]
 impl Task for AlertTask {
     async fn step(&mut self) -> Result<Next, StepError> {
+        // The webhook is the original's.
+        if is_trial(&self.server.replica.view()) {
+            return Ok(Next::ON_CHANGE);
+        }
         let mut memory = self.memory.clone().lock_owned().await;
         let (server, webhook) = match &self.webhook {
             Some(Ok(webhook)) => (self.server.clone(), webhook.clone()),
@@ -72,5 +78,39 @@ impl Task for AlertTask {
                 tokio::time::sleep(*ALERT_PERIOD.start()).await;
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use k8s_openapi::ByteString;
+    use pontoon_leader::internal::Runner;
+    use pontoon_objects::internal::trial::Trial;
+    use pontoon_state::records::Record as _;
+    use pontoon_state::{Solo, Transaction};
+
+    #[tokio::test]
+    async fn a_trial_does_not_call_the_webhook() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        listener.set_nonblocking(true).unwrap();
+        let (store, address) = (Solo::new(), listener.local_addr().unwrap());
+        let put = Transaction::default().put(
+            Trial::key(Trial::NAME),
+            Trial::default().encoded(Trial::NAME),
+        );
+        store.propose(put).await.unwrap();
+        let mut task = AlertTask::new(Alerts {
+            replica: Runner::new(store).current_term().unwrap(),
+            world: pontoon_world::World::real(),
+            api: address,
+            kubeconfig: Default::default(),
+        });
+        let url = ByteString(format!("http://{address}").into_bytes());
+        let webhook = Webhook::read(serde_json::json!({"data": {"url": url}})).unwrap();
+        task.webhook = Some(Ok(Arc::new(webhook)));
+        assert_eq!(task.step().await.unwrap(), Next::ON_CHANGE);
+        assert!(listener.accept().is_err());
     }
 }

@@ -1,6 +1,6 @@
 //! The settings of alerts, and the request that carries one.
 
-use crate::limits::{ALERT_AFTER, ALERT_CHARS, ALERT_TIMEOUT};
+use crate::limits::{ALERT_AFTER, ALERT_CHARS, ALERT_MESSAGE_BYTES, ALERT_TIMEOUT};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use http::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap};
 use k8s_openapi::api::core::v1::Secret;
@@ -91,7 +91,7 @@ impl Webhook {
 
 impl Message<'_> {
     fn body(&self) -> Value {
-        let message = self.text.trim_end();
+        let message = self.text[..self.text.floor_char_boundary(ALERT_MESSAGE_BYTES)].trim_end();
         // A finding quotes logs. In a code block, chats make no links or mentions of them.
         let quoted: String = message
             .replace('`', "'")

@@ -122,7 +122,11 @@ impl Listener {
 
     /// Takes one step, and tells the agent what has come of it.
     async fn keep(&self, port: &Result<(), String>, step: Step) -> Result<(), String> {
+        let position = self.feed.position();
         let kept = call(&self.supervisor, step).await;
+        if kept.is_ok() && port.is_ok() {
+            self.feed.confirm(position);
+        }
         let kept = kept.map_err(|error| format!("Names of services are not answered: {error}."));
         if let Ok(Some(repair)) = &kept {
             tracing::warn!("{repair}");

@@ -83,13 +83,15 @@ impl TargetArgs {
         let passphrase = AccessArgs::passphrase(passphrase_file).map_err(|why| anyhow!(why))?;
         let s3 = self
             .access
-            .credentials(&location, |name| std::env::var(name).ok());
+            .s3_settings(&location, |name| std::env::var(name).ok());
         let backup = self.backup.as_deref().unwrap_or_default();
-        let recovery = Recovery::read(
+        let on_wait: fn(&_) = |error| eprintln!("Trying again for up to 15 minutes: {error}");
+        let recovery = Recovery::fetch(
             &location,
             s3.map_err(|why| anyhow!(why))?,
             &passphrase,
             backup,
+            (!self.dry_run).then_some(on_wait),
         )?;
         print!("{}", described(recovery.summary(), recovery.volumes()));
         if self.dry_run {

@@ -78,6 +78,7 @@ fn options(from: &Path, data_dir: &Path) -> Options {
         passphrase_file: None,
         target: TargetArgs::default(),
         fetched: None,
+        purpose: Purpose::ReplaceIfLost,
         wrapping: Wrapping {
             key: None,
             old_key: None,
@@ -262,4 +263,73 @@ async fn objects_that_are_not_those_of_the_header_make_no_server() {
         "{error:#}"
     );
     assert_eq!(names(&data_dir), Vec::<String>::new());
+}
+
+/// A cluster with all that a trial must give up. It names no server, so nothing is dialled.
+fn entangled() -> Arc<View> {
+    let disk = json!({"csi": {"driver": "san", "volumeHandle": "1"}, "persistentVolumeReclaimPolicy": "Delete"});
+    let token = json!({"type": "kubernetes.io/service-account-token", "data": {"token": "eA=="}});
+    let solo = Solo::new();
+    for (resource, namespace, mut object) in [
+        ("nodes", "", json!({})),
+        (records::TOKEN_KEYS, "", json!({})),
+        ("volumeattachments.storage.k8s.io", "", json!({})),
+        ("persistentvolumes", "", json!({"spec": disk})),
+        ("secrets", "a", token),
+        ("jobs.batch", "a", json!({"spec": {"template": {}}})),
+    ] {
+        object["metadata"] = json!({"name": "x", "uid": resource});
+        let put = Transaction::default()
+            .put(Key::new(resource, namespace, "x"), encode(&object).unwrap());
+        futures::executor::block_on(solo.propose(put)).unwrap();
+    }
+    solo.view()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_trial_gives_up_the_keys_nodes_and_disks_of_the_original_and_a_recovery_keeps_them() {
+    for (purpose, found_at, is_trial) in [
+        (Purpose::Trial(Vec::new()), None, true),
+        // As a crash leaves a first start that has found the original.
+        (Purpose::ReplaceIfLost, Some("there".to_owned()), true),
+        (Purpose::ReplaceIfLost, None, false),
+    ] {
+        let (root, world) = (tempfile::tempdir().unwrap(), World::real());
+        let mut options = options(&backup(root.path(), &entangled()), &root.path().join("new"));
+        options.purpose = purpose;
+        restore(&options, &world).await.unwrap();
+        let (directory, wrapping) = (options.data_dir.join("server"), &options.wrapping);
+        if let Some(mut original) = Original::read(&directory).unwrap() {
+            original.found_at = found_at;
+            original.write(&directory).unwrap();
+        }
+        let place = server_record::found_or_open(&directory, &world).unwrap();
+        Box::pin(original::settle(&place, "", wrapping, &world))
+            .await
+            .unwrap();
+        assert!(Original::read(&directory).unwrap().is_none());
+
+        let store = Box::pin(open_store(&place, wrapping, &world))
+            .await
+            .unwrap();
+        let view = store.read().await.unwrap();
+        store.shutdown().await;
+        let only = |resource: &str| view.list(resource, None).next().unwrap().value().unwrap();
+        let is_new = |key: &str| {
+            let old = fs::read(root.path().join("old-pki").join(key)).unwrap();
+            old != fs::read(directory.join("pki").join(key)).unwrap()
+        };
+        let given_up = [
+            Trial::of(&view).is_some_and(|it| it.original == "old"),
+            is_new("cluster-ca.key"),
+            is_new("peer-ca.key"),
+            view.count("nodes", None) == 0,
+            view.count(records::TOKEN_KEYS, None) == 0,
+            view.count("volumeattachments.storage.k8s.io", None) == 0,
+            only("persistentvolumes")["spec"]["persistentVolumeReclaimPolicy"] == "Retain",
+            only("secrets")["data"]["token"].is_null(),
+            only("jobs.batch")["spec"]["suspend"] == true,
+        ];
+        assert_eq!(given_up, [is_trial; 9]);
+    }
 }

@@ -4,6 +4,7 @@ use pontoon_acme::internal::Driver;
 use pontoon_acme::{NAMESPACE, Store, StoreError, may_ask};
 use pontoon_api::Part;
 use pontoon_leader::internal::{Fenced, Next, Runner, StepError, Task, async_trait};
+use pontoon_objects::internal::trial::is_trial;
 use pontoon_objects::json::meta_text;
 use pontoon_objects::notes::{self, CERTIFICATES};
 use pontoon_objects::{Catalogue, Draft, Origin, Request, Start, Stop, Target, User, routing};
@@ -29,16 +30,20 @@ struct Leading {
 }
 
 /// The CLI uses the crate of the driver, so that crate cannot know the runner and its store.
-struct Acme(Driver);
+struct Acme {
+    driver: Driver,
+    replica: Fenced,
+}
 
 pub(super) async fn run(runner: Runner, world: World, stop: CancellationToken) {
     let terms = runner.run("acme", |replica| {
         let store = Leading {
-            replica,
+            replica: replica.clone(),
             world: world.clone(),
             watch: Mutex::new(None),
         };
-        Acme(Driver::new(Box::new(store), world.clone()))
+        let driver = Driver::new(Box::new(store), world.clone());
+        Acme { driver, replica }
     });
     stop.run_until_cancelled(terms).await;
 }
@@ -46,12 +51,16 @@ pub(super) async fn run(runner: Runner, world: World, stop: CancellationToken) {
 #[async_trait]
 impl Task for Acme {
     async fn step(&mut self) -> Result<Next, StepError> {
-        let (pause, timeout) = self.0.step().await;
+        // The account and its rate limits are the original's.
+        if is_trial(&self.replica.view()) {
+            return Ok(Next::ON_CHANGE);
+        }
+        let (pause, timeout) = self.driver.step().await;
         Ok(Next::within(timeout).not_before(pause))
     }
 
     async fn changed(&mut self) {
-        self.0.changed().await;
+        self.driver.changed().await;
     }
 }
 
@@ -218,5 +227,34 @@ impl Store for Leading {
         {}
         // The caller reads the newest view next, so the changes up to it need not be read.
         *watch = self.replica.watch(self.replica.view().revision()).ok();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use pontoon_objects::internal::trial::Trial;
+    use pontoon_state::records::Record as _;
+    use pontoon_state::{Solo, Transaction};
+
+    #[tokio::test]
+    async fn a_trial_never_runs_the_driver() {
+        let store = Solo::new();
+        let replica = Runner::new(store.clone()).current_term().unwrap();
+        let leading = Leading {
+            replica: replica.clone(),
+            world: World::real(),
+            watch: Mutex::new(None),
+        };
+        let driver = Driver::new(Box::new(leading), World::real());
+        let mut task = Acme { driver, replica };
+        assert_ne!(task.step().await.unwrap(), Next::ON_CHANGE);
+        let put = Transaction::default().put(
+            Trial::key(Trial::NAME),
+            Trial::default().encoded(Trial::NAME),
+        );
+        store.propose(put).await.unwrap();
+        assert_eq!(task.step().await.unwrap(), Next::ON_CHANGE);
     }
 }

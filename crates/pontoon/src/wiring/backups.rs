@@ -6,8 +6,9 @@ use pontoon_apiserver::{ApiServer, NodeLiveness, Others, RegistrarError, VerbErr
 use pontoon_backups::{Backups, Right, Server};
 use pontoon_identity::Identity;
 use pontoon_objects::{Request, Writer};
-use pontoon_state::Replica;
+use pontoon_state::{Object, Replica};
 use pontoon_world::World;
+use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -82,6 +83,31 @@ impl Server for Host {
 
     fn heard(&self, node: &str) -> Option<Duration> {
         self.liveness.last(node)
+    }
+
+    async fn volume_usage(&self, node: &str) -> BTreeMap<String, u64> {
+        match self.api.upgrade() {
+            Some(api) => api.volume_usage(node).await,
+            None => BTreeMap::new(),
+        }
+    }
+
+    async fn run_in(
+        &self,
+        pod: &Object,
+        container: &str,
+        command: &[String],
+    ) -> Result<(i32, Vec<u8>), VerbError> {
+        self.api()?.run_in(pod, container, command).await
+    }
+
+    async fn log_tail(
+        &self,
+        pod: &Object,
+        container: &str,
+        previous: bool,
+    ) -> Result<Vec<u8>, VerbError> {
+        self.api()?.log_tail(pod, container, previous).await
     }
 
     async fn peers(&self) -> Vec<(u64, Result<Channel, Status>)> {

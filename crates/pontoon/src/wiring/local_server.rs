@@ -1,10 +1,12 @@
 //! What this server knows and does without a majority: the API server's port `LocalServer`.
 
+mod departures;
 mod meeting;
 
 use super::Reached;
 use crate::config::Config;
 use crate::fence::Fence;
+use crate::fence::strays::Strays;
 use crate::limits::{GIVEN_UP_TOLD, MEET_PATIENCE, RECOVERY_COPIES};
 use crate::local_backups::{LocalBackups, Source, size_of_backup};
 use crate::recovery::Order;
@@ -42,6 +44,7 @@ pub(crate) struct ThisServer {
     met: Mutex<BTreeMap<u64, String>>,
     pub(crate) backups: Arc<LocalBackups>,
     pub(crate) fence: Fence,
+    strays: Mutex<Strays>,
     /// Cancelled when a recovery is ordered: the process must start again.
     pub(crate) ordered: CancellationToken,
     /// Why the recovery before this start was given up.
@@ -87,6 +90,7 @@ impl ThisServer {
             met: Mutex::default(),
             backups: Arc::new(backups),
             fence: Fence::new(place.clone(), authorities.client_roots().clone()),
+            strays: Mutex::default(),
             ordered: CancellationToken::new(),
             given_up: Mutex::default(),
         })
@@ -211,6 +215,7 @@ impl LocalServer for ThisServer {
             ("disk", self.consensus.disk_trouble()),
             ("state", self.consensus.trouble().map(|it| it.detail)),
             ("backups", self.backups.fault()),
+            ("strays", self.stray_fault()),
         ];
         let faults = faults.into_iter().filter_map(|(subject, message)| {
             let (subject, message) = (subject.to_owned(), message?);
@@ -305,8 +310,10 @@ impl LocalServer for ThisServer {
         self.answer(request)
     }
 
-    fn hear_of_epoch(&self, epoch: &str, from: Option<IpAddr>) {
-        let from = from.map(|from| from.to_string());
-        self.fence.hear(epoch, &from.unwrap_or_default());
+    /// Anybody can read an epoch from a server's certificate, so only that of a node counts.
+    fn hear_of_epoch(&self, _epoch: &str, _from: Option<IpAddr>) {}
+
+    fn hear_of_stray(&self, node: &str, epoch: Option<&str>, from: Option<IpAddr>) {
+        self.note_stray(node, epoch, from);
     }
 }

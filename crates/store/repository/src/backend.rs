@@ -142,6 +142,29 @@ impl Backend {
         Ok(window)
     }
 
+    /// Stores a file, or holds it back.
+    pub(crate) fn write(
+        &self,
+        kind: FileKind,
+        id: &Id,
+        is_tree: bool,
+        bytes: Bytes,
+    ) -> Result<(), Error> {
+        self.go_on()?;
+        let mut state = self.state.lock();
+        match kind {
+            FileKind::Index if !state.holds_index => {}
+            FileKind::Snapshot | FileKind::Index => {
+                state.held.insert((kind, *id), bytes);
+                return Ok(());
+            }
+            FileKind::Pack if is_tree => drop(state.written_trees.insert(*id, bytes.clone())),
+            _ => {}
+        }
+        drop(state);
+        Ok(self.store.write(kind, &name(kind, id), bytes)?)
+    }
+
     /// Stores a file that was held back, and reads it again.
     pub(crate) fn publish(&self, kind: FileKind, id: &Id) -> Result<(), Error> {
         self.go_on()?;
@@ -332,18 +355,7 @@ impl WriteBackend for Backend {
         self.keeping_failure(|| {
             let (kind, bytes) = (kind(file_type), Bytes::from(contents.slice().concat()));
             drop(contents);
-            let mut state = self.state.lock();
-            match kind {
-                FileKind::Index if !state.holds_index => {}
-                FileKind::Snapshot | FileKind::Index => {
-                    state.held.insert((kind, *id), bytes);
-                    return Ok(());
-                }
-                FileKind::Pack if is_tree => drop(state.written_trees.insert(*id, bytes.clone())),
-                _ => {}
-            }
-            drop(state);
-            Ok(self.store.write(kind, &name(kind, id), bytes)?)
+            self.write(kind, id, is_tree, bytes)
         })
     }
 

@@ -1,27 +1,27 @@
 //! Backs a directory up, also as it was at one moment while programs write to it.
 //!
 //! The caller can stop the writers only for a short time. So the files that stand still go to the
-//! repository first. During the stop, the others are copied aside on the local disk.
+//! repository first, and the others are staged on the node (`staged`).
 //!
-//! A file is known by its path, inode, size and times. But a write sets the times before it changes
-//! the data, and a page that is mapped and dirty changes without any. So several methods take
-//! `settled`: a time after which the caller let all writes finish and flushed all pages. Any change
-//! since then has given a file a later change time. Only a file with an earlier one is *settled*,
-//! and only its contents are taken for known later.
+//! A file is known by its path, inode, size and times, but only if it is *settled* (`cutoff`).
 
 pub(crate) mod archiver;
-mod aside;
+pub(crate) mod compat;
+pub(crate) mod cutoff;
+mod patch;
 mod reader;
+pub(crate) mod staged;
+pub(crate) mod staging;
 mod walk;
 
-use crate::limits::{CHANGE_TIME_GRAIN, MOMENT_ENTRIES_COUNT};
 use crate::node::{Entry, ROOT};
-use crate::{Error, NewSnapshot, Progress, Repository, Snapshot};
-use archiver::{Archiver, Item, Items};
-use aside::Aside;
+use crate::{Error, NewSnapshot, Progress, Repository};
+use archiver::{Archiver, Data, Item, Items};
+use cutoff::Cutoff;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use reader::{Origin, Reader, Turn};
+use rustic_core::repofile::SnapshotFile;
 use sha2::{Digest, Sha256};
 use std::collections::HashSet;
 use std::fs::File;
@@ -29,7 +29,6 @@ use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 use walk::{Handle, Walk};
 
 /// A backup of a directory that is under way. Only its `finish` methods make a snapshot.
@@ -37,7 +36,7 @@ pub struct DirectoryBackup {
     archiver: Archiver,
     root: Handle,
     turn: Turn,
-    /// The versions of the files that [`Self::copy_settled`] stored last.
+    /// The versions of the files that [`Self::archive_settled`] stored last.
     copied: HashSet<Version>,
 }
 
@@ -53,12 +52,15 @@ pub struct Changes {
     pub entries: u64,
 }
 
-/// A directory as [`DirectoryBackup::capture`] saw it.
-pub struct Moment {
-    /// Each with the offset of its copy in `aside`, if it has one.
-    entries: Arc<Vec<(Entry, Option<u64>)>>,
-    aside: Arc<File>,
-    settled: Timestamp,
+/// The entries of a directory, in the order of a [`Walk`].
+type Listing = Arc<Vec<(Entry, Option<LocalCopy>)>>;
+
+/// Where the node has a copy of a file.
+struct LocalCopy {
+    file: Arc<File>,
+    start: u64,
+    /// Whether the file was settled when it was copied.
+    is_settled: bool,
 }
 
 type Version = [u8; 16];
@@ -98,10 +100,10 @@ impl DirectoryBackup {
         let (mut changes, mut total) = (Changes::default(), 0_u64);
         for visited in Walk::new(&self.root) {
             let (entry, handle) = backend.go_on().and(visited)?;
-            total = total.saturating_add(entry.stat.size);
+            let allocated = handle.allocated_bytes().unwrap_or(u64::MAX);
+            total = total.saturating_add(entry.stat.size.min(allocated));
             changes.entries += 1;
             if self.lacks(&entry) {
-                let allocated = handle.allocated_bytes().unwrap_or(u64::MAX);
                 changes.bytes = changes.bytes.saturating_add(entry.stat.size.min(allocated));
                 changes.files += 1;
             }
@@ -110,128 +112,62 @@ impl DirectoryBackup {
         Ok(changes)
     }
 
-    /// Stores the files that are settled. It can be repeated.
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub fn copy_settled(&mut self, settled: Timestamp) -> Result<(), Error> {
+    fn archive_settled(&mut self, cutoff: &Cutoff) -> Result<(), Error> {
         let copied = Arc::new(Mutex::new(HashSet::new()));
         let items = || -> Result<Items, Error> {
             copied.lock().clear();
-            let (copied, turn) = (Arc::clone(&copied), self.turn.clone());
+            let (copied, turn, cutoff) = (Arc::clone(&copied), self.turn.clone(), cutoff.clone());
             let stays = move |(entry, _): &(Entry, Handle)| {
-                !entry.is_file()
-                    || is_settled(entry, settled) && copied.lock().insert(version(entry))
+                !entry.is_file() || cutoff.covers(entry) && copied.lock().insert(version(entry))
             };
             let walk = Walk::new(&self.root).filter(move |it| it.as_ref().map_or(true, &stays));
-            Ok(Box::new(walk.map(move |it| Ok(live(it?, settled, &turn)))))
+            Ok(Box::new(walk.map(move |it| Ok(live(it?, true, &turn)))))
         };
-        let draft = NewSnapshot::new(settled, "", Vec::new());
+        let draft = NewSnapshot::new(Timestamp::now(), "", Vec::new());
         self.archiver.archive(Path::new(ROOT), &draft, items)?;
         self.copied = std::mem::take(&mut *copied.lock());
         Ok(())
     }
 
-    /// Notes every entry, and copies the files that are not stored into the empty file `aside`. It
-    /// does not use the store. The result is one moment if nothing changed meanwhile.
-    ///
-    /// # Errors
-    /// It gives up at `until`. The backup can go on after an error.
-    pub fn capture(
-        &self,
-        aside: File,
-        settled: Timestamp,
-        until: Instant,
-    ) -> Result<Moment, Error> {
-        let (mut aside, mut entries) = (Aside::new(aside, until), Vec::new());
-        for visited in Walk::new(&self.root) {
-            let (entry, handle) = self.archiver.session.backend.go_on().and(visited)?;
-            if entries.len() >= MOMENT_ENTRIES_COUNT {
-                let text = format!("it has more than {MOMENT_ENTRIES_COUNT} files");
-                return Err(Error::Files(text));
-            }
-            let copy = aside.in_time().and_then(|()| {
-                let copy = || aside.add(&handle, entry.stat.size);
-                self.lacks(&entry).then(copy).transpose()
-            });
-            let copy = copy.map_err(|error| {
-                Error::Files(format!("{:?} cannot be copied aside: {error}", entry.path))
-            })?;
-            entries.push((entry, copy));
-        }
-        Ok(Moment {
-            entries: Arc::new(entries),
-            aside: Arc::new(aside.file),
-            settled,
-        })
-    }
-
-    /// Whether the directory stood still from before a capture until now. It makes a capture one
-    /// moment where nothing stops the writers.
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub fn stood_still(&self, moment: &Moment) -> Result<bool, Error> {
-        let mut before = moment.entries.iter().map(|(entry, _)| entry);
-        for visited in Walk::new(&self.root) {
-            let (entry, _) = visited?;
-            if before.next() != Some(&entry) || !is_settled(&entry, moment.settled) {
-                return Ok(false);
-            }
-        }
-        Ok(before.next().is_none())
-    }
-
-    /// Makes the snapshot from a capture that came after the last [`Self::copy_settled`].
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub fn finish(mut self, moment: &Moment, new: &NewSnapshot) -> Result<Snapshot, Error> {
+    fn archive_live(&mut self, cutoff: &Cutoff, new: &NewSnapshot) -> Result<SnapshotFile, Error> {
         let items = || -> Result<Items, Error> {
-            let (entries, aside) = (Arc::clone(&moment.entries), Arc::clone(&moment.aside));
-            let (turn, settled) = (self.turn.clone(), moment.settled);
-            Ok(Box::new((0..entries.len()).map(move |place| {
-                let (entry, copy) = &entries[place];
-                Ok(match copy {
-                    Some(start) => {
-                        let reader = Reader {
-                            origin: Origin::Open(Arc::clone(&aside)),
-                            range: *start..start + entry.stat.size,
-                            turn: turn.clone(),
-                        };
-                        item(entry, is_settled(entry, settled), Box::new(reader))
-                    }
-                    None => item(entry, true, Box::new(Known)),
-                })
+            let (turn, cutoff) = (self.turn.clone(), cutoff.clone());
+            Ok(Box::new(Walk::new(&self.root).map(move |visited| {
+                let visited = visited?;
+                let is_settled = cutoff.covers(&visited.0);
+                Ok(live(visited, is_settled, &turn))
             })))
         };
-        let snapshot = self.archiver.archive(Path::new(ROOT), new, items)?;
-        self.archiver.publish(&snapshot)
+        self.archiver.archive(Path::new(ROOT), new, items)
     }
 
-    /// Makes the snapshot from the files as they are when each is read.
-    ///
-    /// # Errors
-    /// See [`Error`].
-    pub fn finish_live(mut self, settled: Timestamp, new: &NewSnapshot) -> Result<Snapshot, Error> {
+    /// A file without a local copy must be one that [`Self::archive_settled`] stored last.
+    fn archive_listed(
+        &mut self,
+        listing: &Listing,
+        new: &NewSnapshot,
+    ) -> Result<SnapshotFile, Error> {
         let items = || -> Result<Items, Error> {
-            let (walk, turn) = (Walk::new(&self.root), self.turn.clone());
-            Ok(Box::new(walk.map(move |it| Ok(live(it?, settled, &turn)))))
+            let (listing, turn) = (Arc::clone(listing), self.turn.clone());
+            Ok(Box::new((0..listing.len()).map(move |place| {
+                let (entry, copy) = &listing[place];
+                let Some(copy) = copy else {
+                    return Ok(item(entry, true, Data::Stream(Box::new(Known))));
+                };
+                let reader = Reader {
+                    origin: Origin::Open(Arc::clone(&copy.file)),
+                    range: copy.start..copy.start + entry.stat.size,
+                    turn: turn.clone(),
+                };
+                Ok(item(entry, copy.is_settled, Data::File(reader)))
+            })))
         };
-        let snapshot = self.archiver.archive(Path::new(ROOT), new, items)?;
-        self.archiver.publish(&snapshot)
+        self.archiver.archive(Path::new(ROOT), new, items)
     }
 
     fn lacks(&self, entry: &Entry) -> bool {
         entry.is_file() && !self.copied.contains(&version(entry))
     }
-}
-
-fn is_settled(entry: &Entry, settled: Timestamp) -> bool {
-    let changed = entry.stat.changed;
-    // Some file systems keep only whole seconds.
-    let second = Duration::from_secs(u64::from(changed.subsec_nanosecond() == 0));
-    changed + CHANGE_TIME_GRAIN + second < settled
 }
 
 fn version(entry: &Entry) -> Version {
@@ -246,16 +182,16 @@ fn version(entry: &Entry) -> Version {
     std::array::from_fn(|place| digest[place])
 }
 
-fn live((entry, handle): (Entry, Handle), settled: Timestamp, turn: &Turn) -> Item {
+fn live((entry, handle): (Entry, Handle), is_settled: bool, turn: &Turn) -> Item {
     let reader = Reader {
         origin: Origin::Closed(handle),
         range: 0..entry.stat.size,
         turn: turn.clone(),
     };
-    item(&entry, is_settled(&entry, settled), Box::new(reader))
+    item(&entry, is_settled, Data::File(reader))
 }
 
-fn item(entry: &Entry, is_settled: bool, contents: Box<dyn Read + Send>) -> Item {
+fn item(entry: &Entry, is_settled: bool, contents: Data) -> Item {
     let mut node = entry.node();
     // No backup sees this change time again, so the next one reads the file.
     if entry.is_file() && !is_settled {

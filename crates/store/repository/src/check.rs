@@ -1,9 +1,10 @@
 //! Finds out whether snapshots can be restored.
 
 use crate::backend::hash;
+use crate::node::holes::FileSize;
 use crate::session::{Indexed, Session};
 use crate::{Error, FileKind, Progress, Repository};
-use rustic_core::repofile::{IndexPack, SnapshotFile};
+use rustic_core::repofile::{IndexPack, Node, SnapshotFile};
 use rustic_core::{Id, PackedId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,6 +61,16 @@ pub(crate) fn verify(
     indexed: &Indexed,
     snapshots: &[SnapshotFile],
 ) -> Result<BTreeMap<Id, u64>, Error> {
+    verify_each(session, indexed, snapshots, |_, _| Ok(()))
+}
+
+/// Like [`verify`], and shows each node to `visit`. Equal directories are visited once.
+pub(crate) fn verify_each(
+    session: &Session,
+    indexed: &Indexed,
+    snapshots: &[SnapshotFile],
+    mut visit: impl FnMut(&Node, FileSize) -> Result<(), Error>,
+) -> Result<BTreeMap<Id, u64>, Error> {
     let mut packs = Packs {
         session,
         indexed,
@@ -76,9 +87,10 @@ pub(crate) fn verify(
             packs.need(&tree, "a directory")?;
             for node in session.call(|| indexed.get_tree(&tree))? {
                 waiting.extend(node.subtree);
-                for blob in node.content.iter().flatten() {
-                    packs.need(blob, &node.name)?;
-                }
+                visit(
+                    &node,
+                    FileSize::of(&node, |blob| packs.need(blob, &node.name))?,
+                )?;
             }
         }
     }
@@ -93,7 +105,8 @@ struct Packs<'a> {
 }
 
 impl Packs<'_> {
-    fn need(&mut self, blob: &impl PackedId, of: &str) -> Result<(), Error> {
+    /// Gives the length of the blob's contents.
+    fn need(&mut self, blob: &impl PackedId, of: &str) -> Result<u64, Error> {
         let damaged = |text| self.session.damaged(text);
         let entry = self
             .indexed
@@ -106,6 +119,6 @@ impl Packs<'_> {
             Some(_) => return Err(damaged(format!("pack {pack:?} is too short"))),
             None => return Err(damaged(format!("pack {pack:?} is missing"))),
         };
-        Ok(())
+        self.session.call(|| Ok(u64::from(entry.data_length())))
     }
 }

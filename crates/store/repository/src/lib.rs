@@ -16,8 +16,17 @@ mod compat;
 mod error;
 #[doc(hidden)]
 pub mod internal {
-    //! For a writer that can lose its turn.
-    pub use crate::target::{empty_repository, fenced};
+    //! What other crates of Pontoon need.
+    pub use crate::backup::cutoff::Cutoff;
+    pub use crate::backup::staged::{Pass, StageError, StagedBackup};
+    pub use crate::backup::staging::{Medium, StagingSpace};
+    pub use crate::prune::rename_index;
+    pub use crate::repository::with_store;
+    pub use crate::target::{
+        AddressStyle, Backoff, Outage, Patience, TargetWarning, empty_repository, fenced, locate,
+        patient, probe, suits_older_servers, target_error,
+    };
+    pub use crate::verify::verify_snapshot;
 }
 pub mod limits;
 mod node;
@@ -31,8 +40,9 @@ mod stream;
 mod target;
 #[cfg(test)]
 mod tests;
+mod verify;
 
-pub use backup::{Changes, DirectoryBackup, Moment};
+pub use backup::{Changes, DirectoryBackup, compat::Moment};
 pub use error::Error;
 pub use progress::Progress;
 pub use repository::{NewSnapshot, Repository, Snapshot};

@@ -1,5 +1,7 @@
 //! The two forms of a file's attributes: Linux's, and that of a node in restic's trees.
 
+pub(crate) mod holes;
+
 use jiff::Timestamp;
 use rustic_core::repofile::{Metadata, Node, NodeType};
 use rustix::fs::FileType;

@@ -1,9 +1,12 @@
 //! Frees the room of data that no snapshot needs.
 
-use crate::backup::archiver::{Archiver, Item};
+mod lock;
+
+use crate::backend::hex;
+use crate::backup::archiver::{Archiver, Data, Item};
 use crate::check::verify;
 use crate::limits::{MARKED_PACK_HOURS, UNUSED_PERCENT};
-use crate::{Error, NewSnapshot, Progress, Repository, StoreError};
+use crate::{Error, FileKind, NewSnapshot, Progress, Repository, StoreError};
 use jiff::{Span, Timestamp};
 use rustic_core::repofile::{Metadata, Node, NodeType};
 use rustic_core::{LimitOption, PruneOptions};
@@ -19,7 +22,7 @@ impl Repository {
     /// ends in the same second, its snapshot can be unreadable until the next prune.
     ///
     /// # Errors
-    /// A repository that is [`Error::Damaged`] stays as it is.
+    /// A repository that is [`Error::Damaged`] stays as it is. So does one that allows no deletion.
     pub fn prune(&self, progress: &Progress) -> Result<(), Error> {
         self.prune_marked_before(Span::new().hours(MARKED_PACK_HOURS), progress)
     }
@@ -38,10 +41,11 @@ impl Repository {
             .keep_delete(age)
             .max_unused(LimitOption::Percentage(UNUSED_PERCENT))
             .max_repack(LimitOption::Unlimited);
-        match self.prune_with(&options, progress) {
+        let this = lock::prunable(self)?;
+        match this.prune_with(&options, progress) {
             // Rewriting packs needs room.
             Err(Error::Store(StoreError::Full(_))) => {
-                self.prune_with(&options.max_repack(LimitOption::Percentage(0)), progress)
+                this.prune_with(&options.max_repack(LimitOption::Percentage(0)), progress)
             }
             outcome => outcome,
         }
@@ -68,6 +72,25 @@ impl Repository {
     }
 }
 
+/// Gives each index file a new name. The removals that a deposed leader's prune still has in flight
+/// then find nothing, whatever later backups rely on.
+///
+/// # Errors
+/// See [`Error`].
+pub fn rename_index(repository: &Repository, progress: &Progress) -> Result<(), Error> {
+    let session = repository.session(progress);
+    session.backend.hold_index();
+    let (open, files) = (session.open()?, session.backend.load_index()?);
+    for id in &files {
+        session.write_json(FileKind::Index, &session.index_file(&open, *id)?)?;
+    }
+    session.backend.commit()?;
+    for id in &files {
+        repository.store.remove(FileKind::Index, &hex(id))?;
+    }
+    Ok(())
+}
+
 /// `rustic_core` takes a file and a directory with the same bytes for duplicates, and drops one of
 /// them. This adds it again for the one pair that occurs by chance.
 fn add_twins(archiver: &mut Archiver) -> Result<(), Error> {
@@ -75,7 +98,7 @@ fn add_twins(archiver: &mut Archiver) -> Result<(), Error> {
         Ok(Item {
             path: Path::new("/").join(name),
             node: Node::new_node(name.as_ref(), kind, Metadata::default()),
-            contents: Some(Box::new(EMPTY_DIRECTORY)),
+            contents: Some(Data::Stream(Box::new(EMPTY_DIRECTORY))),
         })
     };
     let items = [item("a", NodeType::Dir), item("b", NodeType::File)];

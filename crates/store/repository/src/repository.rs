@@ -3,7 +3,7 @@
 use crate::backend::{hash, hex};
 use crate::limits::{PACK_BYTES, SCRYPT_BYTES};
 use crate::session::Session;
-use crate::{Error, FileKind, Progress, Store};
+use crate::{Error, FileKind, Progress, Store, StoreError};
 use jiff::Timestamp;
 use rustic_core::repofile::{BlobType, KeyFile, MasterKey, SnapshotFile};
 use rustic_core::{ConfigOptions, Credentials, Id, KeyOptions};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// A store and its master key. It is cheap to keep: every call reads what it needs.
 #[derive(Clone)]
 pub struct Repository {
-    store: Arc<dyn Store>,
+    pub(crate) store: Arc<dyn Store>,
     key: MasterKey,
 }
 
@@ -27,7 +27,7 @@ pub struct Snapshot {
     pub time: Timestamp,
     /// Sorted.
     pub tags: Vec<String>,
-    /// The size of its files.
+    /// The size of its files, without the holes of sparse ones. Version 0.2.0 counted those too.
     pub bytes: u64,
     /// The number of its entries that are not directories.
     pub files: u64,
@@ -167,15 +167,20 @@ impl Repository {
         Ok(Snapshot::of(&file))
     }
 
-    /// Removes those of the snapshots that exist. Their data stays until a prune.
+    /// Removes those of the snapshots that exist. Their data stays until a prune. One that is
+    /// locked is an error, but does not keep the others.
     ///
     /// # Errors
     /// See [`Error`].
     pub fn remove_snapshots(&self, ids: &[String]) -> Result<(), Error> {
+        let mut outcome = Ok(());
         for id in ids {
-            self.store.remove(FileKind::Snapshot, id)?;
+            match self.store.remove(FileKind::Snapshot, id) {
+                Err(locked @ StoreError::Locked(_)) => outcome = Err(Error::Store(locked)),
+                removed => removed?,
+            }
         }
-        Ok(())
+        outcome
     }
 
     /// The packs that hold only directories. A backup reads no other pack.
@@ -226,6 +231,13 @@ impl Repository {
         let open = session.call(|| closed.init(credentials, &KeyOptions::default(), &config))?;
         Self::with_key(store, open.key())
     }
+}
+
+/// The same repository, through another store of the same files.
+#[must_use]
+pub fn with_store(repository: &Repository, store: Arc<dyn Store>) -> Repository {
+    let key = repository.key.clone();
+    Repository { store, key }
 }
 
 /// The master key in a key file.

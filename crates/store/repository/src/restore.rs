@@ -85,8 +85,8 @@ pub(crate) fn is_name(name: &OsStr) -> bool {
     !matches!(name.as_bytes(), b"" | b"." | b"..") && !name.as_bytes().contains(&b'/')
 }
 
-/// Whether the files leave a tenth of the free space even without any hole. A file system writes a
-/// file with many small holes much more slowly.
+/// Whether the data leaves a tenth of the free space even if its zeros are written. A file system
+/// writes a file with many small holes much more slowly.
 fn has_room_for_zeros(root: &File, snapshot: &Snapshot) -> bool {
     // btrfs does not count a subvolume's quota in what it calls free.
     const BTRFS: u32 = 0x9123_683e;
@@ -132,7 +132,7 @@ impl Restore<'_> {
                 }
                 NodeType::File => match self.file(directory, &node, &path).map_err(failed)? {
                     Some(file) => self.batch.add(Output { file, node, path })?,
-                    None => session.backend.progress.add(node.meta.size),
+                    None => self.batch.skip(&node)?,
                 },
                 _ => make_special(directory, &name, &node).map_err(failed)?,
             }

@@ -3,12 +3,16 @@
 use crate::backend::{Backend, hash, hex};
 use crate::progress::Bars;
 use crate::{Error, FileKind, Progress, Store, StoreError};
+use aes256ctr_poly1305aes::aead::AeadInPlace;
+use aes256ctr_poly1305aes::{Aes256CtrPoly1305Aes, Key, Nonce};
 use bytes::Bytes;
-use rustic_core::repofile::{BlobType, IndexFile, MasterKey, SnapshotFile};
+use ring::rand::{SecureRandom, SystemRandom};
+use rustic_core::repofile::{BlobType, IndexFile, MasterKey, SnapshotFile, SnapshotId};
 use rustic_core::{
     Credentials, Id, IndexedFullStatus, OpenStatus, RepositoryBackends, RepositoryOptions,
     RusticResult,
 };
+use serde::Serialize;
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -21,6 +25,8 @@ pub(crate) type Indexed = rustic_core::Repository<IndexedFullStatus>;
 pub(crate) struct Session {
     pub(crate) backend: Arc<Backend>,
     key: MasterKey,
+    /// Where `rustic_core` counts bytes.
+    bars: Progress,
 }
 
 impl Session {
@@ -28,7 +34,14 @@ impl Session {
         Self {
             backend: Arc::new(Backend::new(Arc::clone(store), progress.clone())),
             key: key.clone(),
+            bars: progress.clone(),
         }
+    }
+
+    /// For a caller that counts the progress itself.
+    pub(crate) fn without_bars(mut self) -> Self {
+        self.bars = Progress::default();
+        self
     }
 
     pub(crate) fn location(&self) -> String {
@@ -58,7 +71,7 @@ impl Session {
     pub(crate) fn closed(&self) -> Result<rustic_core::Repository<()>, Error> {
         let backends = RepositoryBackends::new(Arc::clone(&self.backend) as _, None);
         let options = RepositoryOptions::default().no_cache(true);
-        let bars = Bars(self.backend.progress.clone());
+        let bars = Bars(self.bars.clone());
         self.call(|| rustic_core::Repository::new_with_progress(&options, &backends, bars))
     }
 
@@ -145,6 +158,42 @@ impl Session {
             return Err(self.damaged(format_args!("blob {id:?} has other contents")));
         }
         Ok(bytes)
+    }
+
+    /// restic's form of encrypted bytes: a random nonce, the ciphertext and its MAC.
+    pub(crate) fn encrypt(&self, plain: &[u8]) -> Vec<u8> {
+        let key = [
+            &self.key.encrypt[..],
+            &self.key.mac.k[..],
+            &self.key.mac.r[..],
+        ]
+        .concat();
+        let cipher = Aes256CtrPoly1305Aes::new(&key.into_iter().collect::<Key>());
+        let mut nonce = [0_u8; 16];
+        (SystemRandom::new().fill(&mut nonce)).expect("the kernel has random numbers");
+        let mut bytes = Vec::with_capacity(plain.len() + 32);
+        bytes.extend_from_slice(&nonce);
+        bytes.extend_from_slice(plain);
+        let mac = cipher
+            .encrypt_in_place_detached(&Nonce::from(nonce), &[], &mut bytes[nonce.len()..])
+            .expect("it fails only with associated data");
+        bytes.extend(mac);
+        bytes
+    }
+
+    /// Writes an index or a snapshot, and gives its id.
+    pub(crate) fn write_json(&self, kind: FileKind, file: &impl Serialize) -> Result<Id, Error> {
+        let bytes = self.encrypt(&serde_json::to_vec(file).expect("its keys are strings"));
+        let id = hash(&bytes);
+        self.backend.write(kind, &id, false, bytes.into())?;
+        Ok(id)
+    }
+
+    /// Holds a changed snapshot back under its new id.
+    pub(crate) fn hold_snapshot(&self, snapshot: &mut SnapshotFile) -> Result<(), Error> {
+        snapshot.id = SnapshotId::default();
+        snapshot.id = self.write_json(FileKind::Snapshot, &*snapshot)?.into();
+        Ok(())
     }
 
     fn naming<T>(&self, outcome: Result<T, Error>, kind: &str, id: &Id) -> Result<T, Error> {

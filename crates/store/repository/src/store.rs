@@ -23,7 +23,7 @@ pub enum FileKind {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StoreError {
-    /// The file does not exist.
+    /// The file, or the part of it that was asked for, does not exist.
     #[error("{0}")]
     NotFound(String),
     /// The store has no room.
@@ -35,6 +35,10 @@ pub enum StoreError {
     /// The store did not answer, or answered wrongly. Another attempt may succeed.
     #[error("{0}")]
     Unavailable(String),
+    /// The store forbids the removal of this file, for a time or for ever.
+    #[doc(hidden)]
+    #[error("{0}")]
+    Locked(String),
 }
 
 /// The files of one repository. Except for [`FileKind::Config`], the name of a file is the SHA-256

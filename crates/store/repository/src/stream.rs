@@ -1,6 +1,6 @@
 //! Snapshots that hold one stream of bytes as a file.
 
-use crate::backup::archiver::{Archiver, Item, Items};
+use crate::backup::archiver::{Archiver, Data, Item, Items};
 use crate::session::{Indexed, Session};
 use crate::{Error, NewSnapshot, Progress, Repository, Snapshot};
 use bytes::{Buf, Bytes};
@@ -49,7 +49,7 @@ impl Repository {
             Box::new(std::iter::once(Ok(Item {
                 path: path.clone(),
                 node: Node::new_node(file_name.as_ref(), NodeType::File, meta),
-                contents: Some(contents),
+                contents: Some(Data::Stream(contents)),
             })))
         };
         let mut archiver = Archiver::new(self.session(progress), None)?;

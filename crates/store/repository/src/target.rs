@@ -3,14 +3,20 @@
 mod compat;
 mod directory;
 mod layout;
+mod probe;
+mod retry;
 mod s3;
 
-use crate::backend::{hash, hex};
+pub use probe::{TargetWarning, locate, probe};
+pub use retry::{Backoff, Outage, Patience};
+pub use s3::AddressStyle;
+
 use crate::limits::NAME_PARTS_COUNT;
 use crate::{Error, FileKind, Store, StoreError};
 use bytes::Bytes;
 use directory::Directory;
 use layout::Layout;
+use retry::Retry;
 use s3::S3;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -28,19 +34,23 @@ pub struct Target {
     connected: Arc<OnceLock<Arc<dyn Objects>>>,
     #[serde(skip)]
     fence: Option<Fence>,
+    #[serde(skip)]
+    retry: Retry,
 }
 
-/// Fails unless the caller may still change the target. It may block.
+/// Fails unless the caller may still change the target. It may block. A patient target asks again
+/// after [`StoreError::Unavailable`].
 type Fence = Arc<dyn Fn() -> Result<(), StoreError> + Send + Sync>;
 
-/// How an S3 server is reached. Nothing is taken from the environment or from a metadata service.
+/// How an S3 server is reached. By default, no credentials are taken from the environment or from a
+/// metadata service.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct S3Access {
-    /// Such as `https://s3.eu-west-1.amazonaws.com`. It is required.
+    /// Such as `https://s3.eu-west-1.amazonaws.com`. Without it: that of AWS in `region`.
     pub endpoint: Option<String>,
-    /// Without it: the region in the name of an endpoint of AWS, or else `us-east-1`.
+    /// Without it: the region of a known provider's endpoint, or else `us-east-1`.
     pub region: Option<String>,
     /// The public part of the credentials.
     pub access_key_id: String,
@@ -50,6 +60,14 @@ pub struct S3Access {
     pub session_token: Option<String>,
     /// Authorities that are trusted beside those of the machine.
     pub ca_pem: Option<String>,
+    /// Without it: path style, unless `locate` finds that the server needs the other.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub address_style: Option<AddressStyle>,
+    /// Instead of keys: each process gets and renews credentials from its own environment.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub from_server_environment: bool,
 }
 
 /// Files by their path below a target. Paths have no empty, `.` or `..` parts.
@@ -63,6 +81,10 @@ trait Objects: Send + Sync {
     fn delete(&self, path: &str) -> Result<(), StoreError>;
     /// Removes what is left of a directory whose files were deleted.
     fn tidy(&self, _directory: &str) {}
+    /// What the settings and the answers so far have shown.
+    fn warnings(&self) -> Vec<TargetWarning> {
+        Vec::new()
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,7 +109,7 @@ impl Target {
     pub fn parse(location: &str, access: S3Access) -> Result<Self, Error> {
         let (location, s3) = if let Some(place) = location.strip_prefix("s3://") {
             let place = place.trim_end_matches('/');
-            s3::bucket(place, &access).map_err(Error::Invalid)?;
+            let access = s3::checked(place, access).map_err(Error::Invalid)?;
             (format!("s3://{place}"), Some(access))
         } else if location.starts_with('/') && !location.contains('\0') {
             let path: std::path::PathBuf = Path::new(location).components().collect();
@@ -101,6 +123,7 @@ impl Target {
             s3,
             connected: Arc::default(),
             fence: None,
+            retry: Retry::default(),
         })
     }
 
@@ -140,36 +163,12 @@ impl Target {
         }
     }
 
-    /// Writes, lists, reads and removes a small file.
+    /// Writes, lists, reads and removes a small file. A bucket may forbid the removal.
     ///
     /// # Errors
     /// The text names what is wrong.
     pub fn probe(&self) -> Result<(), StoreError> {
-        let objects = self.objects()?;
-        let name = hex(&hash(format!("{:?}", rustic_core::Id::random()).as_bytes()));
-        let (path, contents) = (format!("probe-{name}"), Bytes::from(name));
-        let wrong = |what: &str| StoreError::Unavailable(format!("{} {what}", self.location));
-        let is_listed = || {
-            let files = objects.list("", Depth::Children)?.files;
-            Ok::<_, StoreError>(files.contains(&(path.clone(), contents.len() as u64)))
-        };
-        objects.put(&path, contents.clone())?;
-        let tried = (|| {
-            if !is_listed()? {
-                return Err(wrong("does not list a file that it has accepted"));
-            }
-            if objects.get(&path, None)? != contents
-                || objects.get(&path, Some(3..9))? != contents.slice(3..9)
-            {
-                return Err(wrong("gives other bytes than it was given"));
-            }
-            Ok(())
-        })();
-        tried.and(objects.delete(&path))?;
-        if is_listed()? {
-            return Err(wrong("keeps a file that it was told to remove"));
-        }
-        Ok(())
+        probe(self).map(drop)
     }
 
     /// The files of a repository such as `cluster` or `volumes/NAMESPACE/CLAIM`. It need not exist.
@@ -186,6 +185,7 @@ impl Target {
             location: format!("{}/{repository}", self.location),
             repository: repository.to_owned(),
             fence: self.fence.clone(),
+            retry: self.retry.clone(),
         }))
     }
 
@@ -228,6 +228,28 @@ pub fn fenced(target: &Target, fence: Fence) -> Target {
     let mut target = target.clone();
     target.fence = Some(fence);
     target
+}
+
+/// The same target, whose repositories wait while it fails.
+#[must_use]
+pub fn patient(target: &Target, patience: Patience) -> Target {
+    let mut target = target.clone();
+    target.retry.patience = Some(patience);
+    target
+}
+
+/// The error for which a patient clone of this target waits. Empty if none waits.
+#[must_use]
+pub fn target_error(target: &Target) -> String {
+    target.retry.outage.error()
+}
+
+/// Whether 0.2.0, which skips the settings that it does not know, would reach the target too.
+#[must_use]
+pub fn suits_older_servers(target: &Target) -> bool {
+    (target.s3.as_ref()).is_none_or(|it| {
+        !it.from_server_environment && it.address_style != Some(AddressStyle::Virtual)
+    })
 }
 
 /// Removes all backups of a repository. Its key and `config` stay: that name alone would be used

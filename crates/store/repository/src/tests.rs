@@ -1,10 +1,12 @@
 //! Whole backups in a directory, read by Debian's `restic` too, over a store that can fail.
 #![allow(clippy::unwrap_used)]
 
+mod availability;
 mod faults;
 mod fence;
 mod format;
 mod moments;
+mod sparse;
 
 use crate::backend::{hash, hex};
 use crate::limits::CHANGE_TIME_GRAIN;

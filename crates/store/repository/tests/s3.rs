@@ -81,6 +81,10 @@ fn a_backup_in_s3_is_restored_by_pontoon_and_checked_by_restic() {
     fs::copy("/usr/bin/bash", at("data/program")).unwrap();
     let server = Server::start(home.path());
     let target = Target::parse("s3://bucket/shop", server.access.clone()).unwrap();
+    assert_eq!(
+        pontoon_repository::internal::locate(&target).unwrap(),
+        target
+    );
     target.probe().unwrap();
     let many = target.store("many").unwrap().list(FileKind::Index).unwrap();
     assert_eq!(many.len(), 2100, "three pages");

@@ -8,6 +8,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use pontoon_runtime::cgroup::Group;
 use pontoon_runtime::driver::{self, Backend, Services, Table, remove_directory};
+use pontoon_runtime::internal::LoadedImages;
 use pontoon_runtime::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStatus, ExecSession,
     ExecSpec, Exit, ImageRequest, ImageStatus, ResourceLimits, RuntimeError, RuntimeVersion,
@@ -173,6 +174,10 @@ impl Services for Inner {
         archive: BoxStream<'static, io::Result<Bytes>>,
     ) -> Result<Vec<String>, RuntimeError> {
         self.images.load(archive).await
+    }
+
+    fn loaded_images(&self) -> Option<&dyn LoadedImages> {
+        Some(&self.images)
     }
 
     async fn remove_image(&self, name: &str) -> Result<(), RuntimeError> {

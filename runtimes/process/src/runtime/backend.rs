@@ -6,6 +6,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use pontoon_runtime::driver::{Backend, Services, Table, remove_directory};
+use pontoon_runtime::internal::LoadedImages;
 use pontoon_runtime::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStats, ContainerStatus,
     ExecSession, ExecSpec, Exit, ImageRequest, ImageStatus, RuntimeError, RuntimeVersion,
@@ -176,6 +177,11 @@ impl Services for Inner {
         archive: BoxStream<'static, io::Result<Bytes>>,
     ) -> Result<Vec<String>, RuntimeError> {
         self.shelf.images()?.load(archive).await
+    }
+
+    fn loaded_images(&self) -> Option<&dyn LoadedImages> {
+        let images = self.shelf.images().ok()?;
+        Some(images)
     }
 
     async fn remove_image(&self, name: &str) -> Result<(), RuntimeError> {

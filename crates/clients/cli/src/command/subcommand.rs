@@ -103,7 +103,7 @@ pub(crate) enum Subcommand {
     /// Copy objects and volumes to a directory or S3, on a schedule.
     #[command(subcommand)]
     Backup(backup::Backup),
-    /// Get a claim or a namespace back from a backup.
+    /// Get a PVC, a namespace or the volumes of a lost node back from a backup.
     Restore(restore::RestoreArgs),
     /// Show or make the moves of pods that even out the load of nodes.
     Rebalance(rebalance::RebalanceArgs),

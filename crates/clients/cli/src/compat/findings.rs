@@ -45,7 +45,7 @@ impl Cluster {
     /// own until the stream is dropped. Call it inside a tokio runtime.
     #[must_use]
     pub fn surveys(&self, namespace: &str) -> LocalBoxStream<'static, Result<Survey, Error>> {
-        findings::surveys(self, namespace)
+        findings::surveys(self, namespace, Default::default())
             .map(|it| Ok((&it?).into()))
             .boxed_local()
     }

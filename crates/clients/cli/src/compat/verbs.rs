@@ -29,7 +29,7 @@ pub enum Verb {
     /// Copy objects and volumes to a directory or S3, on a schedule.
     #[command(subcommand)]
     Backup(backup::Backup),
-    /// Get a claim or a namespace back from a backup.
+    /// Get a PVC, a namespace or the volumes of a lost node back from a backup.
     Restore(restore::RestoreArgs),
     /// `cluster recover`. The program adds it beside the closed list of [`cluster::Cluster`].
     #[command(skip)]

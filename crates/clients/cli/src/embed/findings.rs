@@ -7,6 +7,7 @@ use pontoon_diagnosis::{
     Subject,
     internal::{Finding, Survey},
 };
+use pontoon_identity::internal::ProcessorShare;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -61,6 +62,7 @@ pub async fn survey(cluster: &Cluster, namespace: &str) -> Result<Survey, Error>
 pub fn surveys(
     cluster: &Cluster,
     namespace: &str,
+    share: ProcessorShare,
 ) -> LocalBoxStream<'static, Result<Survey, Error>> {
-    surveys::start(cluster, namespace)
+    surveys::start(cluster, namespace, share)
 }

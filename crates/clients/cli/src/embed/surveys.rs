@@ -6,6 +6,7 @@ use crate::{diagnosis, limits, session::Session};
 use futures::{StreamExt as _, stream::LocalBoxStream};
 use pontoon_client::{ClientError, Selection, messages::Target};
 use pontoon_diagnosis::internal::Survey;
+use pontoon_identity::internal::ProcessorShare;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, VecDeque},
@@ -42,6 +43,7 @@ enum Look {
 struct Surveyor {
     cluster: Cluster,
     scope: String,
+    share: ProcessorShare,
     changed: Arc<Notify>,
     looks: mpsc::Sender<Look>,
 }
@@ -56,11 +58,13 @@ struct Latest {
 pub(super) fn start(
     cluster: &Cluster,
     scope: &str,
+    share: ProcessorShare,
 ) -> LocalBoxStream<'static, Result<Survey, Error>> {
     let (looks, received) = mpsc::channel(1);
     let surveyor = Surveyor {
         cluster: cluster.clone(),
         scope: scope.to_owned(),
+        share,
         changed: Arc::default(),
         looks,
     };
@@ -79,7 +83,7 @@ impl Surveyor {
                 tokio::select! {
                     biased;
                     () = self.looks.closed() => {}
-                    () = Box::pin(work(&self)) => {}
+                    () = self.share.run(Box::pin(work(&self))) => {}
                 }
             });
         });

@@ -2,6 +2,8 @@
 
 mod access;
 pub(super) mod follow;
+mod images;
+pub(crate) mod rehearse;
 mod target;
 
 pub use access::AccessArgs;
@@ -12,7 +14,9 @@ use follow::Follower;
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 use pontoon_api::kinds::duration::since;
-use pontoon_client::messages::{self as wire, BackupSummary, VolumeBackup};
+use pontoon_client::internal::messages::{self as wire, BackupSummary, VolumeBackup};
+use pontoon_client::internal::{Backups, transcode};
+use pontoon_client::messages as released;
 use serde_json::{Value, json};
 
 /// What there is to do with backups.
@@ -32,12 +36,16 @@ pub enum Backup {
     Remove(RemoveArgs),
     /// Free the room of removed and failed backups now.
     Prune,
+    /// End the backup that runs, and those that were asked for.
+    Cancel,
+    /// Restore the latest backup of a namespace into an isolated one, test it, and remove it.
+    Rehearse(rehearse::RehearseArgs),
 }
 
 /// Arguments of `backup now`.
 #[derive(Debug, clap::Args)]
 pub struct NowArgs {
-    /// Wait for it, and fail unless every local volume is copied.
+    /// Wait for it, and fail unless every local volume has a crash-consistent copy.
     #[arg(long)]
     wait: bool,
 }
@@ -77,6 +85,8 @@ impl Backup {
         match self {
             Self::Target(args) => args.run(session, console).await,
             Self::Now(args) => now(&args, session, console).await,
+            Self::Cancel => cancel(session, console).await,
+            Self::Rehearse(args) => Box::pin(args.run(session, console)).await,
             Self::List(args) => list(args, session, console).await,
             Self::Check(args) => {
                 check(session, console, args.read_data, false).await?;
@@ -93,7 +103,7 @@ impl Backup {
             }
             Self::Remove(RemoveArgs { id }) => {
                 let request = wire::RemoveBackupRequest { backup: id.clone() };
-                session.client.remove_backup(request).await?;
+                Backups(&session.client).remove_backup(request).await?;
                 console.line(&format!("backup/{id} removed"))?;
                 Ok(exit::OK)
             }
@@ -103,7 +113,7 @@ impl Backup {
 
 async fn check(
     session: &Session,
-    console: &Console,
+    console: &mut Console,
     percent: u32,
     prune: bool,
 ) -> Result<(), CliError> {
@@ -111,7 +121,10 @@ async fn check(
         check_percent: Some(percent),
         prune,
     };
-    let ticket = session.client.start_backup_task(request).await?.ticket;
+    let ticket = Backups(&session.client)
+        .start_backup_task(request)
+        .await?
+        .ticket;
     let done = wait(session, console, ticket, "repositories", |it| {
         it.check.clone()
     })
@@ -126,12 +139,13 @@ async fn check(
 /// Waits until a task has served a ticket.
 async fn wait(
     session: &Session,
-    console: &Console,
+    console: &mut Console,
     ticket: u64,
     things: &str,
     task: impl Fn(&wire::BackupProgress) -> Option<wire::BackupTaskProgress>,
 ) -> Result<wire::BackupTaskProgress, CliError> {
     let mut follower = Follower::new(session, console, "");
+    let mut has_warned = false;
     loop {
         let task = task(&follower.next().await?).unwrap_or_default();
         if task.served >= ticket {
@@ -144,13 +158,26 @@ async fn wait(
                 follow::share(task.done_bytes, task.total_bytes)
             );
         }
+        if !task.target_error.is_empty() {
+            words += &format!(", waiting for the target: {}", task.target_error);
+            if !std::mem::replace(&mut has_warned, true) {
+                let note = format!(
+                    "The target fails: {}. The cluster waits for it.",
+                    task.target_error
+                );
+                follower.progress.pause(|| console.note(&note));
+            }
+        }
         follower.show(task.done, task.total, &words);
     }
 }
 
 async fn now(args: &NowArgs, session: &Session, console: &mut Console) -> Result<u8, CliError> {
     let request = wire::StartBackupTaskRequest::default();
-    let ticket = session.client.start_backup_task(request).await?.ticket;
+    let ticket = Backups(&session.client)
+        .start_backup_task(request)
+        .await?
+        .ticket;
     if !args.wait {
         console.line("A backup begins. `pontoon backup list` shows it when it is made.")?;
         return Ok(exit::OK);
@@ -163,32 +190,59 @@ async fn now(args: &NowArgs, session: &Session, console: &mut Console) -> Result
         )));
     }
     let request = wire::ListBackupsRequest { backup: done.id };
-    let mut listed = session.client.list_backups(request).await?;
+    let mut listed = Backups(&session.client).list_backups(request).await?;
     let backup = listed.backups.pop().unwrap_or_default();
-    console.print(&described(&backup, &listed.volumes))?;
-    Ok(if backup.failed == 0 {
-        exit::OK
-    } else {
-        exit::ERROR
-    })
+    console.print(&overview(&backup, &listed.volumes))?;
+    // A server of 0.2.0 gives only the counts of the listing.
+    match done
+        .failed_volumes
+        .max(backup.failed + backup.not_at_one_moment)
+    {
+        0 => images::exit_code(&listed.images),
+        count => Err(CliError::hinted(
+            format!("the backup has no crash-consistent copy of {count} of its volumes"),
+            "their earlier copies stay; `pontoon why` says what to do",
+        )),
+    }
+}
+
+async fn cancel(session: &Session, console: &mut Console) -> Result<u8, CliError> {
+    let request = wire::CancelBackupRequest {};
+    let answer = match Backups(&session.client).cancel_backup(request).await {
+        Err(error) if error.reason() == Some("MethodNotAllowed") => {
+            return Err(CliError::usage(
+                "this server cannot cancel backups: upgrade all servers first",
+            ));
+        }
+        answer => answer?,
+    };
+    match answer.backup.as_str() {
+        _ if !answer.is_cancelled => console.line("No backup is running.")?,
+        "" => console.line("The backup that was asked for is cancelled.")?,
+        id => console.line(&format!("backup/{id} cancelled"))?,
+    }
+    Ok(exit::OK)
 }
 
 async fn list(args: ListArgs, session: &Session, console: &mut Console) -> Result<u8, CliError> {
     let backup = args.backup.clone().unwrap_or_default();
-    let listed = session
-        .client
+    let listed = Backups(&session.client)
         .list_backups(wire::ListBackupsRequest { backup })
         .await?;
     if args.output.is_some() {
         let mut shown = json!({"backups": Vec::from_iter(listed.backups.iter().map(backup_json))});
         if args.backup.is_some() {
             shown["volumes"] = listed.volumes.iter().map(volume_json).collect();
+            shown["images"] = listed.images.iter().map(images::as_json).collect();
         }
         console.print(&json::pretty(&shown))?;
     } else if let (Some(_), [backup]) = (&args.backup, &listed.backups[..]) {
-        console.print(&described(backup, &[]))?;
+        console.print(&overview(backup, &[]))?;
         if !listed.volumes.is_empty() {
             console.print(&volume_table(listed.volumes.iter()))?;
+        }
+        for image in &listed.images {
+            console.line(&images::line(image))?;
         }
     } else if listed.backups.is_empty() {
         console.note("The target has no backup yet.");
@@ -196,14 +250,14 @@ async fn list(args: ListArgs, session: &Session, console: &mut Console) -> Resul
         let row = |it: &BackupSummary| {
             let mut row = vec![it.id.clone(), since(Some(time(it)), session.now())];
             row.extend([it.bytes, it.added_bytes].map(|bytes| HumanBytes(bytes).to_string()));
-            row.push(
-                volumes(it)
-                    + if it.is_inherited {
-                        "; made by an earlier cluster"
-                    } else {
-                        ""
-                    },
-            );
+            let mut text = volumes(it);
+            if !it.completes.is_empty() {
+                text += &format!("; completes {}", it.completes);
+            }
+            if it.is_inherited {
+                text += "; made by an earlier cluster";
+            }
+            row.push(text);
             row
         };
         let rows: Vec<_> = listed.backups.iter().map(row).collect();
@@ -225,6 +279,7 @@ fn volumes(backup: &BackupSummary) -> String {
     for (count, words) in [
         (backup.not_at_one_moment, "of them not at one moment"),
         (backup.failed, "failed"),
+        (backup.pending, "pending"),
         (backup.not_covered, "not covered"),
     ] {
         if count > 0 {
@@ -236,7 +291,17 @@ fn volumes(backup: &BackupSummary) -> String {
 
 /// A backup in one line, and a table of those of its volumes that have a remark.
 #[must_use]
-pub fn described(backup: &BackupSummary, of_claims: &[VolumeBackup]) -> String {
+pub fn described(backup: &released::BackupSummary, of_claims: &[released::VolumeBackup]) -> String {
+    const SAME: &str = "both are forms of one message";
+    let backup: BackupSummary = transcode(backup).expect(SAME);
+    let of_claims: Vec<VolumeBackup> = of_claims
+        .iter()
+        .map(|it| transcode(it).expect(SAME))
+        .collect();
+    overview(&backup, &of_claims)
+}
+
+fn overview(backup: &BackupSummary, of_claims: &[VolumeBackup]) -> String {
     let (id, size) = (&backup.id, HumanBytes(backup.bytes));
     let line = format!(
         "Backup {id} of {}: {size}. Volumes: {}.\n",
@@ -259,17 +324,30 @@ fn volume_table<'a>(volumes: impl Iterator<Item = &'a VolumeBackup>) -> String {
             Some(short) => (HumanBytes(it.bytes).to_string(), short),
             None => ("-".to_owned(), "-"),
         };
+        let pause = match it.pause_micros {
+            0 => "-".to_owned(),
+            micros => format!("{}ms", micros.div_ceil(1_000)),
+        };
         let cells = [
             &*it.namespace,
             &it.claim,
             &size,
             snapshot,
+            &pause,
             &it.result,
             &it.detail,
         ];
         cells.map(str::to_owned).to_vec()
     };
-    let headings = ["NAMESPACE", "CLAIM", "SIZE", "SNAPSHOT", "RESULT", "DETAIL"];
+    let headings = [
+        "NAMESPACE",
+        "CLAIM",
+        "SIZE",
+        "SNAPSHOT",
+        "PAUSE",
+        "RESULT",
+        "DETAIL",
+    ];
     table::plain(&headings, &Vec::from_iter(volumes.map(row)), true)
 }
 
@@ -278,6 +356,7 @@ fn backup_json(it: &BackupSummary) -> Value {
         "id": it.id, "time": time(it).to_string(), "bytes": it.bytes, "addedBytes": it.added_bytes,
         "copied": it.copied, "notAtOneMoment": it.not_at_one_moment, "failed": it.failed,
         "notCovered": it.not_covered, "inherited": it.is_inherited,
+        "pending": it.pending, "completes": it.completes,
     })
 }
 
@@ -285,6 +364,7 @@ fn volume_json(it: &VolumeBackup) -> Value {
     json!({
         "namespace": it.namespace, "claim": it.claim, "result": it.result, "detail": it.detail,
         "snapshot": it.snapshot, "bytes": it.bytes, "addedBytes": it.added_bytes,
+        "pauseMicros": it.pause_micros,
     })
 }
 
@@ -296,7 +376,7 @@ pub(crate) async fn status(
     let request = wire::BackupStatusRequest {
         namespace: namespace.to_owned(),
     };
-    match session.client.backup_status(request).await {
+    match Backups(&session.client).backup_status(request).await {
         Err(error) if error.reason() == Some("MethodNotAllowed") => Ok(None),
         answer => Ok(Some(answer?)),
     }
@@ -328,7 +408,13 @@ pub(crate) async fn status_objects(
     let claims = status.claims.iter();
     let claims = claims.map(|it| object(&it.namespace, &it.name, it.problem.as_slice(), &it.notes));
     let location = status.target.as_ref().map_or("", |it| &it.location);
+    let name = pontoon_diagnosis::backups::REHEARSAL;
+    let rehearsals = status
+        .rehearsals
+        .iter()
+        .map(|it| object(&it.namespace, name, &it.problems, &[]));
     Ok(claims
+        .chain(rehearsals)
         .chain([object("", location, &status.problems, &[])])
         .collect())
 }

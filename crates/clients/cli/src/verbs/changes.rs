@@ -52,7 +52,7 @@ pub fn unified(before: &Value, after: &Value) -> Vec<Line> {
             yaml::block(object)
         }
     };
-    lines::diff(&text(&before), &text(&after), None)
+    lines::diff(&text(&before), &text(&after), Some(limits::DIFF_SEARCH))
 }
 
 /// The object as far as people decide it.
@@ -83,7 +83,8 @@ fn shown(object: &Value) -> Value {
     object
 }
 
-/// A Secret's values are told apart, as kubectl does, and never shown.
+/// A Secret's values are told apart, as kubectl does, and never shown. Tools copy them into
+/// annotations, so those are masked too.
 fn mask(before: &mut Value, after: &mut Value) {
     if [&*before, &*after]
         .iter()
@@ -91,15 +92,15 @@ fn mask(before: &mut Value, after: &mut Value) {
     {
         return;
     }
-    for field in ["data", "stringData"] {
-        let old = before.get(field).cloned().unwrap_or_default();
-        let new = after.get(field).cloned().unwrap_or_default();
+    for field in ["/data", "/stringData", "/metadata/annotations"] {
+        let old = before.pointer(field).cloned().unwrap_or_default();
+        let new = after.pointer(field).cloned().unwrap_or_default();
         for (object, other, differs) in [
             (&mut *before, &new, "*** (before)"),
             (&mut *after, &old, "*** (after)"),
         ] {
             for (key, value) in object
-                .get_mut(field)
+                .pointer_mut(field)
                 .and_then(Value::as_object_mut)
                 .into_iter()
                 .flatten()
@@ -132,7 +133,10 @@ mod tests {
 
     #[test]
     fn the_values_of_secrets_are_not_shown() {
-        let secret = |value: &str| json!({"kind": "Secret", "data": {"password": value}});
+        let secret = |value: &str| {
+            json!({"kind": "Secret", "data": {"password": value},
+                   "metadata": {"annotations": {"copy": value}}})
+        };
         let difference = lines::joined(&unified(&secret("aHVudGVyMg=="), &secret("b3RoZXI=")));
         assert!(!difference.contains("aHVudGVyMg=="), "{difference}");
         let deletion = lines::joined(&unified(&secret("aHVudGVyMg=="), &Value::Null));

@@ -14,6 +14,7 @@ mod members;
 mod recover;
 mod setup;
 mod token;
+pub(crate) mod trial;
 
 pub use authorities::ReplaceAuthoritiesArgs;
 pub use recover::RecoverArgs;
@@ -143,6 +144,9 @@ impl Cluster {
                 let status = client.status().await?;
                 let mut shown = Shown::of(&status);
                 shown.faults = conditions::faults(session).await.unwrap_or_default();
+                if status.leader_id != 0 {
+                    shown.trial = Box::pin(trial::notice(session)).await;
+                }
                 match args.output {
                     Some(_) => shown.print_json(&status, console)?,
                     None => shown.print_status(&status, console)?,

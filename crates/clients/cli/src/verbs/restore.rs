@@ -1,39 +1,55 @@
-//! `restore`: a claim or a namespace from the backup target.
+//! `restore`: a PVC, a host path, a namespace or the volumes of a lost node from the backup target.
 
 use super::backup::follow::{self, Follower};
-use crate::limits::TARGET_DEADLINE;
+use crate::limits::{TARGET_DEADLINE, VERIFY_DEADLINE};
 use crate::output::table;
 use crate::session::{Session, Wanted};
 use crate::{console::Console, error::CliError, exit};
 use indicatif::HumanBytes;
-use pontoon_client::messages::{
-    CancelRestoreRequest, RestorePlan, RestoreProgress, RestoreRequest,
+use pontoon_client::internal::Backups;
+use pontoon_client::internal::messages::{
+    CancelRestoreRequest, RestoreItem, RestorePlan, RestoreProgress, RestoreRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
+
+/// How the name of a host path begins. It is no kind of the API.
+const HOST_PATH: &str = "hostpath/";
 
 /// Arguments of `restore`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreArgs {
-    /// pvc/NAME or namespace/NAME. Without it: wait for the restores that are under way.
-    #[arg(value_name = "pvc/NAME | namespace/NAME")]
+    /// pvc/NAME, hostpath/NAME as in `backup list ID`, namespace/NAME, or node/NAME for all volumes of a lost node. Without it: wait for the restores that are under way.
+    #[arg(value_name = "pvc/NAME | hostpath/NAME | namespace/NAME | node/NAME")]
     object: Vec<String>,
     /// The backup: its id, or a time such as 2026-05-01T14:00Z [default: the newest that has the object].
     #[arg(long, value_name = "ID | TIME", requires = "object")]
     backup: Option<String>,
-    /// Restore under this name.
+    /// Restore under this name. A host path becomes a new PVC.
     #[arg(long = "as", id = "new_name", value_name = "NAME", requires = "object")]
     new_name: Option<String>,
     /// Put the volumes on this node.
     #[arg(long, value_name = "NODE", requires = "object")]
     node: Option<String>,
-    /// Show what would be done, and do nothing.
+    /// Also take copies that are not crash-consistent.
+    #[arg(long, requires = "object")]
+    allow_inconsistent: bool,
+    /// If no node has the disk space for both volumes: read the whole copy, then delete the PVC's current data.
+    #[arg(long, requires = "object")]
+    discard_current_data: bool,
+    /// Restore into a namespace that may be another team's, because it has another uid.
+    #[arg(long, requires = "object")]
+    hand_over: bool,
+    /// Leave out what cannot be restored, and restore the rest.
+    #[arg(long, requires = "object")]
+    partial: bool,
+    /// Show what would be done and what would fail, and do nothing.
     #[arg(long, requires = "object")]
     dry_run: bool,
     /// Do not ask.
     #[arg(short, long)]
     yes: bool,
-    /// End the restore of a claim. The claim keeps the volume that it has.
-    #[arg(long, requires = "object", conflicts_with_all = ["backup", "new_name", "node", "dry_run"])]
+    /// End the restore of a PVC and of the other PVCs of its pods. They keep their former volumes.
+    #[arg(long, requires = "object", conflicts_with_all = ["backup", "new_name", "node", "dry_run", "discard_current_data"])]
     cancel: bool,
 }
 
@@ -51,41 +67,30 @@ impl RestoreArgs {
             };
             return wait(session, console, namespace, None).await;
         }
-        let (namespace, claim) = self.named(session).await?;
+        let mut request = self.request(session).await?;
         if self.cancel {
-            if claim.is_empty() {
-                return Err(CliError::usage("--cancel takes one claim: pvc/NAME"));
-            }
-            let line = format!("The restore of claim {namespace}/{claim} is cancelled.");
-            session
-                .client
-                .cancel_restore(CancelRestoreRequest { namespace, claim })
-                .await?;
-            console.line(&line)?;
-            return Ok(exit::OK);
+            return cancel(session, console, request).await;
         }
-        let renamed = self.new_name.clone().filter(|_| claim.is_empty());
-        let destination = renamed.unwrap_or_else(|| namespace.clone());
-        let mut request = RestoreRequest {
-            namespace,
-            claim,
-            backup: self.backup.unwrap_or_default(),
-            new_name: self.new_name.unwrap_or_default(),
-            node: self.node.unwrap_or_default(),
-            dry_run: true,
+        // It is empty for a node.
+        let destination = match request.claim.is_empty() && !request.new_name.is_empty() {
+            true => request.new_name.clone(),
+            false => request.namespace.clone(),
         };
         let client = session.client.clone().with_deadline(TARGET_DEADLINE);
-        let plan = client.restore(request.clone()).await?;
+        let plan = Backups(&client).restore(request.clone()).await?;
         console.print(&preview(&plan, &destination))?;
-        if !plan
+        refuse_obstacles(console, &plan, &request)?;
+        let has_work = plan
             .items
             .iter()
-            .any(|it| matches!(&*it.action, "create" | "replace"))
-        {
+            .any(|it| matches!(&*it.action, "create" | "replace" | "load"));
+        if !has_work {
             console.line("Nothing is to be restored.")?;
-            return Ok(exit::OK);
-        } else if self.dry_run {
-            return Ok(exit::OK);
+        } else if !request.lost_node.is_empty() {
+            console.line("Make sure that the machine is off. While it reaches no server, it keeps running its pods.")?;
+        }
+        if self.dry_run || !has_work {
+            return Ok(report_missing_data(console, &plan.items, &destination));
         } else if !self.yes && !console.confirm("Restore this?").await? {
             return Err(CliError::hinted(
                 "nothing was restored",
@@ -93,52 +98,93 @@ impl RestoreArgs {
             ));
         }
         (request.backup, request.dry_run) = (plan.backup.unwrap_or_default().id, false);
-        let items = client.restore(request).await?.items;
+        let client = match self.discard_current_data {
+            true => client.with_deadline(VERIFY_DEADLINE),
+            false => client,
+        };
+        let items = Backups(&client).restore(request).await?.items;
         let filled = items
             .iter()
-            .filter_map(|it| Some((format!("{destination}/{}", it.name), it.bytes?)));
+            .filter_map(|it| Some((item_path(it, &destination), it.bytes?)));
         let filled: BTreeMap<String, u64> = filled.collect();
-        let created = items.iter().filter(|it| it.action == "create").count();
+        let created = items
+            .iter()
+            .filter(|it| it.action == "create" && it.kind != "HostPath")
+            .count();
         console.line(&format!(
             "Objects created: {created}. Volumes to fill: {}.",
             filled.len()
         ))?;
-        let mut code = wait(session, console, &destination, Some(filled)).await?;
-        for item in items.iter().filter(|it| it.lacks_data) {
-            console.note(&format!(
-                "error: claim {destination}/{} has no data, and its pods wait",
-                item.name
-            ));
-            code = exit::ERROR;
-        }
-        Ok(code)
+        let code = wait(session, console, &destination, Some(filled)).await?;
+        Ok(code.max(report_missing_data(console, &items, &destination)))
     }
 
-    /// The namespace, and the claim if one is named.
-    async fn named(&self, session: &Session) -> Result<(String, String), CliError> {
-        if let Wanted::Objects(objects) = session.asked(&self.object).await?
+    /// The request for the preview.
+    async fn request(&self, session: &Session) -> Result<RestoreRequest, CliError> {
+        let mut request = RestoreRequest {
+            backup: self.backup.clone().unwrap_or_default(),
+            new_name: self.new_name.clone().unwrap_or_default(),
+            node: self.node.clone().unwrap_or_default(),
+            dry_run: true,
+            allow_inconsistent: self.allow_inconsistent,
+            discard_current_data: self.discard_current_data,
+            hand_over: self.hand_over,
+            partial: self.partial,
+            ..RestoreRequest::default()
+        };
+        if let [name] = &self.object[..]
+            && name.starts_with(HOST_PATH)
+        {
+            (request.namespace, request.claim) = (session.namespace.clone(), name.clone());
+        } else if let Wanted::Objects(objects) = session.asked(&self.object).await?
             && let [(resource, name)] = &objects[..]
         {
             if *resource == session.builtin("namespaces") {
-                return Ok((name.clone(), String::new()));
+                request.namespace.clone_from(name);
             } else if *resource == session.builtin("persistentvolumeclaims") {
-                return Ok((session.namespace.clone(), name.clone()));
+                (request.namespace, request.claim) = (session.namespace.clone(), name.clone());
+            } else if *resource == session.builtin("nodes") {
+                request.lost_node.clone_from(name);
             }
         }
-        Err(CliError::hinted(
-            "name one claim or one namespace: pvc/NAME or namespace/NAME",
-            "`pontoon cluster restore` restores a whole cluster",
-        ))
+        if request.namespace.is_empty() && request.lost_node.is_empty() {
+            return Err(CliError::hinted(
+                "name one PVC, namespace or node: pvc/NAME, namespace/NAME or node/NAME",
+                "`pontoon cluster restore` restores a whole cluster",
+            ));
+        }
+        Ok(request)
     }
+}
+
+async fn cancel(
+    session: &Session,
+    console: &mut Console,
+    named: RestoreRequest,
+) -> Result<u8, CliError> {
+    let (namespace, claim) = (named.namespace, named.claim);
+    if claim.is_empty() {
+        return Err(CliError::usage("--cancel takes one claim: pvc/NAME"));
+    }
+    let line = format!("The restore of claim {namespace}/{claim} is cancelled.");
+    Backups(&session.client)
+        .cancel_restore(CancelRestoreRequest { namespace, claim })
+        .await?;
+    console.line(&line)?;
+    Ok(exit::OK)
 }
 
 fn preview(plan: &RestorePlan, namespace: &str) -> String {
     let rows = plan.items.iter().map(|item| {
         let size = item.bytes.map(|bytes| HumanBytes(bytes).to_string());
-        let object = format!("{}/{}", item.kind.to_lowercase(), item.name);
+        let action = if item.obstacle.is_empty() {
+            item.action.as_str()
+        } else {
+            "BLOCKED"
+        };
         vec![
-            item.action.clone(),
-            object,
+            action.to_owned(),
+            object(item, namespace),
             size.unwrap_or_else(|| "-".into()),
             item.notes.join(" "),
         ]
@@ -149,7 +195,72 @@ fn preview(plan: &RestorePlan, namespace: &str) -> String {
         &Vec::from_iter(rows),
         true,
     );
-    format!("From backup {backup} into namespace {namespace}:\n{table}")
+    match namespace {
+        "" => format!("From backup {backup}:\n{table}"),
+        _ => format!("From backup {backup} into namespace {namespace}:\n{table}"),
+    }
+}
+
+/// It has its own namespace only if the restore is of several.
+fn object(item: &RestoreItem, namespace: &str) -> String {
+    let (kind, name) = (item.kind.to_lowercase(), &item.name);
+    match namespace {
+        "" if !item.namespace.is_empty() => format!("{kind}/{name} -n {}", item.namespace),
+        _ => format!("{kind}/{name}"),
+    }
+}
+
+fn item_path(item: &RestoreItem, destination: &str) -> String {
+    let namespace = if destination.is_empty() {
+        item.namespace.as_str()
+    } else {
+        destination
+    };
+    let prefix = if item.kind == "HostPath" {
+        HOST_PATH
+    } else {
+        ""
+    };
+    format!("{namespace}/{prefix}{}", item.name)
+}
+
+fn refuse_obstacles(
+    console: &mut Console,
+    plan: &RestorePlan,
+    request: &RestoreRequest,
+) -> Result<(), CliError> {
+    let blocked: Vec<_> = plan
+        .items
+        .iter()
+        .filter(|it| !it.obstacle.is_empty())
+        .collect();
+    if blocked.is_empty() {
+        return Ok(());
+    }
+    for item in blocked {
+        let object = object(item, &request.namespace);
+        console.note(&format!(
+            "error: {object} is not restored: {}",
+            item.obstacle
+        ));
+    }
+    let hint = match request.claim.is_empty() && !request.partial {
+        true => "fix that, or add --partial to restore the rest",
+        false => "fix that, and run the command again",
+    };
+    Err(CliError::hinted("nothing was changed", hint))
+}
+
+fn report_missing_data(console: &mut Console, items: &[RestoreItem], destination: &str) -> u8 {
+    let mut code = exit::OK;
+    for item in items.iter().filter(|it| it.lacks_data) {
+        let claim = item_path(item, destination);
+        console.note(&format!(
+            "error: claim {claim} has no data, and its pods wait"
+        ));
+        code = exit::ERROR;
+    }
+    code
 }
 
 fn path(restore: &RestoreProgress) -> String {
@@ -180,10 +291,14 @@ async fn wait(
             restores.iter().map(|it| (path(it), it)).collect();
         let mut missing = 0;
         for (claim, bytes) in std::mem::take(&mut left) {
+            let (title, noun) = match claim.contains(&format!("/{HOST_PATH}")) {
+                true => ("Host path", "host path"),
+                false => ("Claim", "claim"),
+            };
             let Some(restore) = open.get(&claim) else {
                 follower
                     .progress
-                    .pause(|| console.line(&format!("Claim {claim} is restored.")))?;
+                    .pause(|| console.line(&format!("{title} {claim} is restored.")))?;
                 continue;
             };
             let mut tell = |text: String| {
@@ -193,7 +308,7 @@ async fn wait(
             };
             if restore.is_given_up {
                 tell(format!(
-                    "error: claim {claim} is not restored: {}",
+                    "error: {noun} {claim} is not restored: {}",
                     restore.error
                 ));
             } else if !restore.error.is_empty() {

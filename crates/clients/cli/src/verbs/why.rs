@@ -78,7 +78,8 @@ impl WhyArgs {
             [] => {
                 let survey = survey(session).await?;
                 let servers = Box::pin(super::cluster::conditions::visible_faults(session)).await;
-                return Ok((Report::Survey(servers, survey), None));
+                let trial = Box::pin(super::cluster::trial::notice(session)).await;
+                return Ok((Report::of_survey(servers, survey, trial), None));
             }
             [one] => vec![pods::parse(session, one).await?],
             several => match session.asked(several).await? {

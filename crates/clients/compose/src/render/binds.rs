@@ -1,8 +1,9 @@
 //! Bind mounts. A path is mounted where the node has it, and copied where it does not.
 
 use super::{Draft, Renderer, WRITES_PATH, volumes::Mount};
-use crate::node::{Node, Result};
+use crate::node::Result;
 use crate::{Entry, machine::join, units::unique_label};
+use pontoon_types::volume::host_paths::INCLUDE;
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -44,13 +45,11 @@ impl<'a> Renderer<'a> {
             return self.carry(draft, mount, path);
         }
         let is_file = matches!(entry, Some(Entry::File | Entry::Program));
-        let is_written = self
-            .binds()
-            .any(|(other, it)| path.starts_with(other) && it.flag("read_only") != Ok(true));
+        let is_written = |it: &Path| self.index.written_binds.contains(it);
         // A copy leaves the pod free to move. A file that is too large for one is mounted.
         if is_ours
             && is_file
-            && !is_written
+            && !path.ancestors().any(is_written)
             && let Ok(files) = self.gather(node, path)
         {
             return self.copy(draft, node, &self.volume_name(path), files);
@@ -70,22 +69,20 @@ impl<'a> Renderer<'a> {
                 format!("{source} is a path of the node, and not of this machine"),
             );
         }
-        let before = draft.writes.clone();
-        let host_path = self.host_path(draft, mount, source, kind)?;
-        if is_file {
-            // People leave `:ro` away from configuration, so replicas may share a single file.
-            let has_replicas = draft
-                .service
-                .get("deploy.replicas")
-                .or(draft.service.get("scale"))
-                .is_some_and(|it| it.scalar() != Some("1"));
-            if has_replicas {
-                draft.writes = before;
-            }
-        } else if !mount.is_read_only && !is_system(source) {
+        let replicas = draft
+            .service
+            .get("deploy.replicas")
+            .or(draft.service.get("scale"));
+        // People leave `:ro` away from configuration, so replicas may share a single file.
+        let mut counted = mount;
+        counted.is_read_only |= is_file && replicas.is_some_and(|it| it.scalar() != Some("1"));
+        let host_path = self.host_path(draft, counted, source, kind)?;
+        let mut annotations = draft.service.entries("annotations");
+        let has_chosen = annotations.any(|(key, _)| key == INCLUDE);
+        if !is_file && !mount.is_read_only && !is_system(source) && !has_chosen {
             self.warn(
                 node,
-                format!("{source} is in no backup of the cluster; a named volume would be"),
+                format!("{source} is in no backup of the cluster; a named volume would be, or add annotations: {{{INCLUDE}: '*'}}"),
             );
         }
         Ok((
@@ -129,12 +126,6 @@ impl<'a> Renderer<'a> {
         !draft.is_global() && local.is_some_and(|local| draft.node().is_none_or(|it| it == local))
     }
 
-    fn binds(&self) -> impl Iterator<Item = (&'a Path, &'a Node)> + use<'a> {
-        let all = self.services().flat_map(|(_, it)| it.items("volumes"));
-        all.filter(|it| it.word("type") == Ok("bind"))
-            .filter_map(|it| Some((Path::new(it.word("source").ok()?), it)))
-    }
-
     /// The same wherever the project's directory is.
     fn volume_name(&self, path: &Path) -> String {
         let mut parents = self
@@ -143,9 +134,7 @@ impl<'a> Renderer<'a> {
             .ancestors()
             .filter(|it| it.parent().is_some())
             .enumerate();
-        let is_relative = self
-            .binds()
-            .any(|(other, it)| other == path && it.get("x-relative").is_some());
+        let is_relative = self.index.relative_binds.contains(path);
         let found = parents.find_map(|(up, it)| Some((up, path.strip_prefix(it).ok()?)));
         match found.filter(|(up, _)| *up == 0 || is_relative) {
             Some((up, rest)) => unique_label(&format!("{}{}", "../".repeat(up), rest.display())),
@@ -168,12 +157,10 @@ impl<'a> Renderer<'a> {
             return self.copy(draft, node, &self.volume_name(path), files);
         }
         // Mounts of a directory and of a part of it must show the same files.
-        let around = self
-            .binds()
-            .filter(|(other, it)| it.get("x-relative").is_some() && path.starts_with(other));
-        let empty = around
-            .map(|it| it.0)
-            .filter(|it| self.gather(node, it).is_ok_and(|all| all.is_empty()));
+        let around = path
+            .ancestors()
+            .filter(|it| self.index.relative_binds.contains(*it));
+        let empty = around.filter(|it| self.gather(node, it).is_ok_and(|all| all.is_empty()));
         let root = empty.min().unwrap_or(path);
         let name = self.volume_name(root);
         self.warn(

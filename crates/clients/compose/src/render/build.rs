@@ -53,10 +53,7 @@ impl Renderer<'_> {
                 "the service {} has neither image nor build",
                 draft.key
             ));
-        } else if let Some((key, _)) = self
-            .services()
-            .find(|(_, it)| it.get("build").is_some() && it.word("image") == Ok(written))
-        {
+        } else if let Some(&key) = self.index.builders.get(written) {
             builder = Some(key);
         }
         if image.ends_with([':', '/']) || image.starts_with([':', '/']) || image.contains(' ') {

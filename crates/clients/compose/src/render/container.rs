@@ -2,12 +2,12 @@
 
 use super::{Draft, Renderer, push};
 use crate::node::{Node, Result};
-use crate::{long_form, units};
+use crate::{budget::Budget, long_form, units};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-impl Renderer<'_> {
-    pub(super) fn container(&mut self, draft: &mut Draft<'_>) -> Result<()> {
+impl<'a> Renderer<'a> {
+    pub(super) fn container(&mut self, draft: &mut Draft<'a>) -> Result<()> {
         let (service, container) = (draft.service, &mut draft.container);
         let (mut command, mut args) = (service.words("entrypoint")?, service.words("command")?);
         if let Some(entrypoint) = service
@@ -34,8 +34,9 @@ impl Renderer<'_> {
         }
         if let Some(probe) = probe(service)? {
             container["readinessProbe"] = probe;
+            self.probed.insert(draft.key);
         }
-        hooks(service, container)?;
+        hooks(service, container, &self.budget)?;
         resources(service, container)?;
         draft.pod["terminationGracePeriodSeconds"] = json!(
             service
@@ -109,7 +110,7 @@ fn literal(text: &str) -> String {
 
 /// Docker restarts no unhealthy container, so a health check decides only readiness. A pod that
 /// starts is probed often and may fail for any time, which covers `start_period`.
-pub(super) fn probe(service: &Node) -> Result<Option<Value>> {
+fn probe(service: &Node) -> Result<Option<Value>> {
     let Some(check) = service.get("healthcheck") else {
         return Ok(None);
     };
@@ -141,13 +142,13 @@ pub(super) fn probe(service: &Node) -> Result<Option<Value>> {
     })))
 }
 
-fn hooks(service: &Node, container: &mut Value) -> Result<()> {
+fn hooks(service: &Node, container: &mut Value, budget: &Budget) -> Result<()> {
     for (key, field) in [("post_start", "postStart"), ("pre_stop", "preStop")] {
         match service.items(key) {
             [] => {}
             [hook] => {
                 let mut command = hook.need("command")?.clone();
-                long_form::words(&mut command)?;
+                long_form::words(&mut command, budget)?;
                 container["lifecycle"][field] = json!({"exec": {"command": command.json()}});
             }
             [_, second, ..] => {

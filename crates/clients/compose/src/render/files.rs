@@ -28,14 +28,20 @@ impl Renderer<'_> {
             data.iter()
                 .map(|(key, bytes)| (key, STANDARD.encode(bytes))),
         );
-        draft.inputs += &digest(&data.to_string());
-        self.add(from, "Secret", name, json!({"data": data}))
+        let (data_digest, mut secret) = (digest(&data.to_string()), json!({"data": data}));
+        let version = match &self.target.secrets {
+            Some(versions) => versions.assign(name, &data_digest, &mut secret),
+            None => data_digest,
+        };
+        draft.inputs += &version;
+        self.add(from, "Secret", name, secret)
     }
 
     pub(super) fn gather(&self, from: &Node, root: &Path) -> Result<Files> {
         let (mut files, mut left, mut entries, mut total_bytes) =
             (Files::new(), vec![root.to_owned()], 0, 0);
         while let Some(path) = left.pop() {
+            self.budget.pay(&from.at, path.as_os_str().len())?;
             let unread = |error| {
                 from.at
                     .says(format!("{} cannot be read: {error}", path.display()))
@@ -58,6 +64,8 @@ impl Renderer<'_> {
                 }
                 entry => {
                     let bytes = self.machine.bytes(&path).map_err(unread)?;
+                    self.budget
+                        .pay_for_file(&from.at, &path, bytes.len().min(COPIED_BYTES))?;
                     total_bytes += bytes.len();
                     let mode = if entry == Entry::Program {
                         0o555
@@ -111,7 +119,7 @@ impl Renderer<'_> {
         for (section, word) in [("secrets", "secret"), ("configs", "config")] {
             for grant in draft.service.items(section) {
                 let (key, target) = (grant.word("source")?, grant.word("target")?);
-                let (definition, mode) = (self.defined(section, key, grant)?, mode(grant)?);
+                let (definition, mode) = (self.used(section, key, grant)?, mode(grant)?);
                 let mut volume = if let Some(name) = external(key, definition)? {
                     self.warn(definition, format!("the external {word} {key} needs: pontoon create secret generic {name} -n {} --from-file={SINGLE}=FILE", self.namespace));
                     let item =

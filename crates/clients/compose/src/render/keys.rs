@@ -1,6 +1,7 @@
 //! Which keys are translated, which are warned about, and which are refused.
 
 use super::Renderer;
+use crate::limits::KEY_BYTES;
 use crate::node::{Node, Result};
 use crate::units::label;
 use std::collections::BTreeMap;
@@ -128,6 +129,9 @@ pub(super) fn unenforced<T>(node: &Node, what: &str) -> Result<T> {
 fn distinct(section: &Node) -> Result<()> {
     let mut seen = BTreeMap::new();
     for (name, node) in section.map()? {
+        if name.len() > KEY_BYTES {
+            return node.refuse(format!("a name has at most {KEY_BYTES} bytes"));
+        }
         if let Some(other) = seen.insert(label(name), name) {
             return node.refuse(format!(
                 "{other} and {name} both become {}; rename one",

@@ -1,16 +1,18 @@
 //! How services find each other, and who may reach whom.
 
 use super::{Draft, PROJECT_LABEL, Renderer, external, keys::unenforced, push};
+use crate::budget::NODE_BYTES;
 use crate::node::{Node, Result};
 use crate::units::label;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 impl<'a> Renderer<'a> {
     /// A headless Service leads to the pod itself, and so to all its ports.
     pub(super) fn names(&mut self, drafts: &[Draft<'a>]) -> Result<()> {
         // A Service without pods counts as a fault.
-        let tasks = Vec::from_iter(
+        let tasks = BTreeSet::from_iter(
             drafts
                 .iter()
                 .filter(|it| self.must_end(it))
@@ -39,6 +41,7 @@ impl<'a> Renderer<'a> {
             .into_iter()
             .filter(|it| !it.0.is_empty() && !tasks.contains(&it.1))
         {
+            self.budget.pay(&node.at, NODE_BYTES)?;
             let name = label(written);
             // The name server reads `_` as `-`.
             if name != written.to_lowercase().replace('_', "-") {
@@ -87,6 +90,7 @@ impl<'a> Renderer<'a> {
             "" => {}
             name if name == label(name) => draft.pod["hostname"] = json!(name),
             name => {
+                self.budget.pay(&service.at, name.len() * NODE_BYTES)?;
                 draft.pod["hostnameOverride"] =
                     json!(Vec::from_iter(name.split('.').map(label)).join("."))
             }
@@ -113,7 +117,7 @@ impl<'a> Renderer<'a> {
         }
         let (mut peers, mut is_internal, plain) = (Vec::new(), true, draft.service.at.fields(&[]));
         for (name, node) in joined {
-            let network = match self.defined("networks", name, node) {
+            let network = match self.used("networks", name, node) {
                 Err(_) if name == "default" => &plain,
                 found => found?,
             };

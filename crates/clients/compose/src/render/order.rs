@@ -1,6 +1,6 @@
 //! `depends_on`, and the dependencies that other keys imply.
 
-use super::{Draft, Renderer, container};
+use super::{Draft, Renderer};
 use crate::node::{Node, Result};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -40,21 +40,25 @@ impl<'a> Renderer<'a> {
         for (key, service) in self.services() {
             waiting.insert(key.as_str(), (service, self.dependencies(service)?));
         }
-        while let Some(mut key) = waiting.keys().next().copied() {
-            let mut path = vec![key];
-            while let Some((next, line)) =
-                waiting[key].1.iter().find(|it| waiting.contains_key(it.0))
-            {
-                if let Some(start) = path.iter().position(|it| it == next) {
-                    return line.refuse(format!(
-                        "depends_on has a cycle: {} -> {next}",
-                        path[start..].join(" -> ")
-                    ));
+        // A depth-first search. Each step of the path keeps the dependencies that it has not tried.
+        while let Some(first) = waiting.pop_first() {
+            let (mut depths, mut path) = (BTreeMap::from([(first.0, 0_usize)]), vec![first]);
+            while let Some((key, (service, untried))) = path.last_mut() {
+                let Some((next, line)) = untried.pop_first() else {
+                    order.push((*key, *service));
+                    depths.remove(*key);
+                    path.pop();
+                    continue;
+                };
+                if let Some(&start) = depths.get(next) {
+                    let cycle = Vec::from_iter(path[start..].iter().map(|it| it.0)).join(" -> ");
+                    return line.refuse(format!("depends_on has a cycle: {cycle} -> {next}"));
                 }
-                key = next;
-                path.push(key);
+                if let Some(step) = waiting.remove_entry(next) {
+                    depths.insert(next, path.len());
+                    path.push(step);
+                }
             }
-            order.extend(waiting.remove(key).map(|(service, _)| (key, service)));
         }
         match (order.is_empty(), self.model.inactive.is_empty()) {
             (false, _) => Ok(order),
@@ -80,7 +84,7 @@ impl<'a> Renderer<'a> {
                     ));
                 }
             };
-            if condition == "ready" && container::probe(other)?.is_none() {
+            if condition == "ready" && !self.probed.contains(name) {
                 self.warn(node, format!("{name} has no healthcheck.test, and that of its image is not run: it counts as healthy once it has started"));
             }
             if other.get("x-pontoon.sleep-after").is_some() {

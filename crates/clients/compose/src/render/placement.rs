@@ -3,6 +3,7 @@
 use super::{Draft, HOSTNAME_LABEL, PROJECT_LABEL, Renderer, keys::unenforced};
 use crate::node::Result;
 use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
 
 const GROUP_LABEL: &str = "compose.pontoon/volumes-with";
 pub(super) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -47,22 +48,22 @@ impl Renderer<'_> {
     /// Puts services that share volumes, also through others, on one node. Otherwise two volumes
     /// could be made on two nodes, and a service that needs both would fit on neither.
     pub(super) fn keep_together(&self, drafts: &mut [Draft<'_>]) -> Result<()> {
-        let mut rest = Vec::from_iter(drafts);
-        while let Some(first) = rest.pop() {
-            let (mut claims, mut group) = (first.claims.clone(), vec![first]);
-            while let Some(index) = rest.iter().position(|it| !it.claims.is_disjoint(&claims)) {
-                claims.extend(rest[index].claims.clone());
-                group.push(rest.remove(index));
-            }
-            let Some(name) = claims.first().filter(|_| group.len() > 1) else {
+        for group in sharing(drafts) {
+            let claims = group.iter().filter_map(|&it| drafts[it].claims.first());
+            let Some(name) = claims.min().filter(|_| group.len() > 1).cloned() else {
                 continue;
             };
-            let node = group.iter().find_map(|it| it.node()).map(str::to_owned);
-            for draft in group {
+            let node = group
+                .iter()
+                .find_map(|&it| drafts[it].node())
+                .map(str::to_owned);
+            for position in group {
+                let draft = &mut drafts[position];
                 if let Some(node) = &node {
                     if draft.node().is_some_and(|own| own != node) {
                         return draft.service.refuse(format!("{} shares a volume with a service on the node {node}, but must run on another", draft.key));
                     }
+                    self.budget.pay(&draft.service.at, node.len())?;
                     draft.pin(node);
                     continue;
                 }
@@ -75,4 +76,28 @@ impl Renderer<'_> {
         }
         Ok(())
     }
+}
+
+/// The positions of the drafts, grouped by the PVCs that connect them.
+fn sharing(drafts: &[Draft<'_>]) -> Vec<Vec<usize>> {
+    let mut users = BTreeMap::<&str, Vec<usize>>::new();
+    for (position, draft) in drafts.iter().enumerate() {
+        for claim in &draft.claims {
+            users.entry(claim.as_str()).or_default().push(position);
+        }
+    }
+    let (mut rest, mut groups) = (BTreeSet::from_iter(0..drafts.len()), Vec::new());
+    while let Some(first) = rest.pop_last() {
+        let (mut reached, mut group) = (BTreeSet::from([first]), Vec::new());
+        while let Some(next) = reached.pop_first() {
+            group.push(next);
+            let peers = drafts[next]
+                .claims
+                .iter()
+                .filter_map(|it| users.remove(it.as_str()));
+            reached.extend(peers.flatten().filter(|it| rest.remove(it)));
+        }
+        groups.push(group);
+    }
+    groups
 }

@@ -1,12 +1,16 @@
 //! How a service is reached from outside: `ports`, and the host of `x-pontoon`.
 
 use super::{Draft, Renderer, push};
+use crate::budget::{MAP_BYTES, NODE_BYTES};
 use crate::long_form::port_range;
 use crate::node::{Node, Result};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::num::NonZeroU16;
+
+/// By protocol, number and address.
+pub(super) type Published<'a> = BTreeMap<String, BTreeMap<(u16, Option<IpAddr>), Port<'a>>>;
 
 #[derive(Clone)]
 pub(super) struct Port<'a> {
@@ -118,14 +122,15 @@ impl<'a> Renderer<'a> {
         if !matches!(&*protocol, "TCP" | "UDP" | "SCTP") {
             return node.refuse(format!("{protocol:?} is not TCP, UDP or SCTP"));
         }
+        let taken = self.published.entry(protocol.clone()).or_default();
         for published in range.clone() {
-            let meets = |it: &&Port<'_>| {
-                published != 0
-                    && it.published == published
-                    && it.protocol == protocol
-                    && it.address.zip(address).is_none_or(|(a, b)| a == b)
-            };
-            match self.published.iter().find(meets) {
+            self.budget.pay(&node.at, NODE_BYTES)?;
+            // A port for all addresses sorts first among those of its number.
+            let first = taken.range((published, None)..).next().map(|it| it.1);
+            let meets =
+                |it: &&Port<'_>| it.published == published && it.address.and(address).is_none();
+            let holder = first.filter(meets).or(taken.get(&(published, address)));
+            match holder.filter(|_| published != 0) {
                 Some(it) if (it.service, it.target, it.address) == (service, target, address) => {
                     break;
                 }
@@ -137,15 +142,16 @@ impl<'a> Renderer<'a> {
                     ));
                 }
                 None => {
-                    self.published.push(Port {
+                    let port = Port {
                         node,
                         service,
                         address,
                         published,
                         target,
                         protocol,
-                    });
-                    return Ok(self.published.last().cloned());
+                    };
+                    taken.insert((published, address), port.clone());
+                    return Ok(Some(port));
                 }
             }
         }
@@ -171,10 +177,7 @@ impl<'a> Renderer<'a> {
         if draft.service.get("x-pontoon.host").is_some() {
             return Ok(true);
         }
-        if let Some((other, _)) = self
-            .services()
-            .find(|it| it.1.get("x-pontoon.host").is_some())
-        {
+        if let Some(other) = self.index.first_with_host {
             return node.refuse(format!("the gateway needs port {published} for the host of {other}; give {} a host too, or another port", draft.key));
         }
         self.warn(node, format!("port {published} is taken from the gateway, which only an administrator may do; x-pontoon: {{host: NAME}} shares it, and gives HTTPS"));
@@ -219,14 +222,12 @@ impl<'a> Renderer<'a> {
                     "{host:?} is not a host name in lower case, such as shop.example.com"
                 ));
             }
-            let has_it = |it: &Node| {
-                it.words("x-pontoon.host")
-                    .is_ok_and(|all| all.contains(host))
-            };
-            if let Some((other, _)) = self.services().find(|it| it.0 != draft.key && has_it(it.1)) {
+            let mut services = self.index.hosts.get(*host).into_iter().flatten();
+            if let Some(other) = services.find(|it| **it != draft.key) {
                 return line.refuse(format!("{host} is also the host of {other}"));
             }
         }
+        self.budget.pay(&line.at, hosts.len() * 6 * MAP_BYTES)?;
         let port = http_port(draft.service, own)?;
         let name = self.entrance(
             draft,

@@ -1,6 +1,6 @@
 //! Users, rights and namespaces of the kernel.
 
-use super::{Draft, Renderer, keys::unenforced, push};
+use super::{Draft, Renderer, deduplicate, keys::unenforced, push};
 use crate::node::{Node, Result};
 use crate::units::label;
 use serde_json::{Value, json};
@@ -24,6 +24,8 @@ impl Renderer<'_> {
                 );
             }
         }
+        deduplicate(&mut context, "/capabilities/add");
+        deduplicate(&mut context, "/capabilities/drop");
         for option in service.items("security_opt") {
             self.security_option(option, &mut context)?;
         }
@@ -38,6 +40,7 @@ impl Renderer<'_> {
                 None => self.warn(group, "group_add ignores a name; give the group's number"),
             }
         }
+        deduplicate(&mut draft.pod, "/securityContext/supplementalGroups");
         for (name, value) in service.entries("sysctls") {
             push(
                 &mut draft.pod["securityContext"]["sysctls"],

@@ -1,6 +1,7 @@
 //! The mounts of a service, and named volumes.
 
 use super::{Draft, Renderer, WRITES_CLAIM, external, keys::unenforced, push};
+use crate::budget::NODE_BYTES;
 use crate::node::{Node, Result};
 use crate::units::{label, size, unique_label};
 use serde_json::{Value, json};
@@ -137,6 +138,7 @@ impl<'a> Renderer<'a> {
         let mut owners = vec![(draft.key, draft.service, false)];
         while let Some((owner, service, is_read_only)) = owners.pop() {
             for node in service.items("volumes") {
+                self.budget.pay_for_copy(&draft.service.at, node, 0)?;
                 let is_read_only = is_read_only || node.flag("read_only")?;
                 all.entry(node.word("target")?).or_insert(Mount {
                     node,
@@ -145,6 +147,7 @@ impl<'a> Renderer<'a> {
                 });
             }
             for from in service.items("volumes_from") {
+                self.budget.pay_for_copy(&draft.service.at, from, 0)?;
                 let (name, mode) = from.text()?.split_once(':').unwrap_or((from.text()?, "rw"));
                 if seen.insert(name) {
                     owners.push((
@@ -162,6 +165,7 @@ impl<'a> Renderer<'a> {
         let (target, options) = node.text()?.split_once(':').unwrap_or((node.text()?, ""));
         let mut limit = None;
         for option in options.split(',') {
+            self.budget.pay(&node.at, NODE_BYTES)?;
             match option.split_once('=').unwrap_or((option, "")) {
                 ("size", value) => limit = Some(node.at.text(value)),
                 ("" | "rw" | "exec" | "nosuid" | "nodev", _) => {}
@@ -187,7 +191,7 @@ impl<'a> Renderer<'a> {
             self.add_claim(node, &name)?;
             return Ok(mount.claim(draft, &name));
         }
-        let volume = self.defined("volumes", key, node)?;
+        let volume = self.used("volumes", key, node)?;
         if let Some(name) = external(key, volume)? {
             self.warn(
                 volume,

@@ -1,6 +1,6 @@
 //! The Deployment, DaemonSet or Job of a service.
 
-use super::{Draft, Renderer, order::COMPLETED};
+use super::{Draft, Renderer, deduplicate, draft_bytes};
 use crate::node::{Node, Result};
 use crate::units::{digest, own_seconds};
 use serde_json::{Value, json};
@@ -46,6 +46,8 @@ impl Draft<'_> {
     }
 
     fn template(&mut self) -> Value {
+        deduplicate(&mut self.pod, "/volumes");
+        deduplicate(&mut self.container, "/volumeMounts");
         self.pod["containers"] = json!([self.container]);
         self.annotations["compose.pontoon/inputs"] = json!(digest(&self.inputs));
         json!({"metadata": {"labels": self.labels, "annotations": self.annotations}, "spec": self.pod})
@@ -55,8 +57,7 @@ impl Draft<'_> {
 impl<'a> Renderer<'a> {
     /// Whether the file says that the service is a task, and no server.
     pub(super) fn must_end(&self, draft: &Draft<'_>) -> bool {
-        let mut waits = self.services().flat_map(|(_, it)| it.entries("depends_on"));
-        waits.any(|(name, it)| name == draft.key && it.word("condition") == Ok(COMPLETED))
+        self.index.awaited.contains(draft.key)
             || draft.service.word("deploy.mode") == Ok("replicated-job")
     }
 
@@ -141,6 +142,7 @@ impl<'a> Renderer<'a> {
                 (format!("{}/{name}", kind.to_lowercase()), version),
             );
         }
+        self.budget.refund(draft_bytes(service));
         self.add_for(
             draft.key,
             service,

@@ -5,8 +5,10 @@
 //! rename, an undo or a deletion, which the strategy `Recreate` does not cover.
 
 use super::{Draft, HOSTNAME_LABEL, Renderer, placement::REQUIRED, push};
-use crate::units::unique_label;
+use crate::budget::{MAP_BYTES, NODE_BYTES};
+use crate::{node::Result, units::unique_label};
 use serde_json::json;
+use std::collections::BTreeMap;
 
 /// Begins the label for a claim, which counts within a namespace.
 pub(crate) const WRITES_CLAIM: &str = "claim.compose.pontoon/";
@@ -14,7 +16,7 @@ pub(crate) const WRITES_CLAIM: &str = "claim.compose.pontoon/";
 pub(crate) const WRITES_PATH: &str = "path.compose.pontoon/";
 
 impl Renderer<'_> {
-    pub(super) fn keep_writers_apart(&self, drafts: &mut [Draft<'_>]) {
+    pub(super) fn keep_writers_apart(&self, drafts: &mut [Draft<'_>]) -> Result<()> {
         let id = |it: &Draft<'_>| {
             unique_label(&format!(
                 "{}/{}/{}",
@@ -22,12 +24,18 @@ impl Renderer<'_> {
             ))
         };
         let all = Vec::from_iter(drafts.iter().map(|it| (id(it), it.writes.clone())));
-        for (draft, (own, writes)) in drafts.iter_mut().zip(&all) {
+        let mut writers = BTreeMap::<&str, Vec<&String>>::new();
+        for (own, writes) in &all {
             for key in writes.keys() {
-                let others = all
-                    .iter()
-                    .filter(|it| it.0 != *own && it.1.contains_key(key));
-                let others = Vec::from_iter(others.map(|it| &it.0));
+                writers.entry(key.as_str()).or_default().push(own);
+            }
+        }
+        for (draft, (own, writes)) in drafts.iter_mut().zip(&all) {
+            for (key, mount) in writes {
+                let peers = &writers[key.as_str()];
+                self.budget
+                    .pay(&mount.at, 2 * MAP_BYTES + peers.len() * NODE_BYTES)?;
+                let others = Vec::from_iter(peers.iter().filter(|it| **it != own));
                 let mut rivals = vec![json!({"key": key, "operator": "Exists"})];
                 if !others.is_empty() {
                     rivals.push(json!({"key": key, "operator": "NotIn", "values": others}));
@@ -46,5 +54,6 @@ impl Renderer<'_> {
                 draft.labels[key] = json!(own);
             }
         }
+        Ok(())
     }
 }

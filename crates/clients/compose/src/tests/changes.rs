@@ -1,6 +1,7 @@
 //! One version of a file after another.
 
 use super::*;
+use crate::internal::SecretVersions;
 
 const DB: &str = "db: {image: i, volumes: ['v:/d']}";
 
@@ -107,4 +108,50 @@ fn a_relative_mount_may_have_backslashes() {
         model.json()["services"]["a"]["volumes"][0]["source"],
         "/shop/html/en"
     );
+}
+
+fn with_password(password: &str, secrets: Option<SecretVersions>) -> Manifests {
+    let text = format!("services: {{a: {{image: i, environment: [PASS={password}]}}}}");
+    let model = Files(&[]).model(&[&text]).unwrap();
+    let target = Target {
+        secrets,
+        ..Target::default()
+    };
+    render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap()
+}
+
+#[test]
+fn a_template_changes_with_its_secret_and_confirms_no_guess() {
+    let [first, guess] =
+        ["one", "two"].map(|it| with_password(it, Some(SecretVersions::new("shop", &[]))));
+    assert_eq!(template(&first, "a"), template(&guess, "a"));
+    let of_release_0_2 = with_password("one", None);
+    for applied in [first, of_release_0_2] {
+        let next = |password: &str, uid: Option<&str>| {
+            let mut versions = SecretVersions::new("shop", &all(&applied, "Deployment"));
+            if let Some(uid) = uid {
+                let mut secret = all(&applied, "Secret").remove(0);
+                secret["metadata"]["uid"] = json!(uid);
+                versions.add(&secret);
+            }
+            with_password(password, Some(versions))
+        };
+        assert_eq!(next("one", Some("x")).objects, applied.objects);
+        let changed = [Some("x"), Some("y"), None].map(|uid| next("two", uid));
+        let templates = changed
+            .iter()
+            .chain([&applied])
+            .map(|it| template(it, "a").to_string());
+        assert_eq!(BTreeSet::from_iter(templates).len(), 4);
+    }
+}
+
+#[test]
+fn a_later_file_starts_anew_after_a_reset() {
+    let texts =
+        ["[A]", "!reset [B]", "[C, C]"].map(|it| format!("services: {{a: {{cap_add: {it}}}}}"));
+    let model = Files(&[])
+        .model(&texts.each_ref().map(String::as_str))
+        .unwrap();
+    assert_eq!(model.json()["services"]["a"]["cap_add"], json!(["C"]));
 }

@@ -8,9 +8,9 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use pontoon_api::kinds::duration::human;
 use pontoon_client::ClientError;
-use pontoon_client::messages::{
-    BackupStatus, BackupStatusRequest, ListCertificatesResponse, Member, StatusResponse,
-};
+use pontoon_client::internal::Backups;
+use pontoon_client::internal::messages::{BackupStatus, BackupStatusRequest};
+use pontoon_client::messages::{ListCertificatesResponse, Member, StatusResponse};
 use pontoon_identity::{CertificateSummary, Validity};
 
 /// A server that the leader has not heard for so long has missed many heartbeats.
@@ -30,7 +30,9 @@ pub fn panels(view: &View<'_>) -> Markup {
     let backups = view.ask(
         format!("{request:?}"),
         limits::SLOW_AGE,
-        |cluster| async move { permitted(Box::pin(cluster.client().backup_status(request)).await) },
+        |cluster| async move {
+            permitted(Box::pin(Backups(cluster.client()).backup_status(request)).await)
+        },
     );
     let listed = view.ask(
         "certificates".to_owned(),
@@ -84,10 +86,15 @@ fn backup(status: &BackupStatus, now: i64) -> Markup {
             p.quiet { "To begin, name a directory or a bucket:" br; code { "pontoon backup target s3://BUCKET" } }
         };
     };
-    let tone = if status.problems.is_empty() {
-        Tone::Well
-    } else {
-        Tone::Ill
+    let claims = || status.claims.iter();
+    let failing = Vec::from_iter(claims().filter_map(|it| Some((it, it.problem.as_ref()?))));
+    let (first, rest) = failing.split_at(failing.len().min(limits::SECTION_ROWS / 2));
+    let pending = claims().filter(|it| it.is_pending).count();
+    let not_covered = claims().filter(|it| !it.is_covered).count();
+    let tone = match pending {
+        _ if !status.problems.is_empty() || !failing.is_empty() => Tone::Ill,
+        0 => Tone::Well,
+        _ => Tone::Busy,
     };
     let last = match &status.last {
         Some(last) => state(
@@ -99,6 +106,13 @@ fn backup(status: &BackupStatus, now: i64) -> Markup {
     html! {
         p.pair { span { (target.location) } (last) }
         @for problem in &status.problems { p.quiet { "The backup " (short(&problem.summary)) } }
+        @for (claim, problem) in first {
+            @let path = route::path("persistentvolumeclaims", &claim.namespace, &claim.name);
+            p.quiet { "PVC " (link(&path, &claim.name)) " " (short(&problem.summary)) }
+        }
+        @if !rest.is_empty() { p.quiet { "And " (rest.len()) " more" } }
+        @if pending > 0 { p.quiet { "PVCs whose copy is under way: " (pending) } }
+        @if not_covered > 0 { p.quiet { "PVCs that backups do not cover: " (not_covered) } }
     }
 }
 

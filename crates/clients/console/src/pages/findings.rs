@@ -26,8 +26,11 @@ pub fn latest(view: &View<'_>) -> Answer<Survey> {
     let latest = view.user.cache.feed(
         format!("survey {}", view.scope),
         |feed: Feed<Answer<Survey>>| {
-            let mut surveys = surveys(&view.user.cluster, view.scope);
+            let (cluster, team) = (view.user.cluster.clone(), view.user.team.clone());
+            let scope = view.scope.to_owned();
             async move {
+                let _turn = team.surveys.acquire().await;
+                let mut surveys = surveys(&cluster, &scope, team.share.clone());
                 while let Some(survey) = surveys.next().await {
                     feed.update(|last| *last = Some(survey.map(Rc::new).map_err(Problem::from)));
                 }
@@ -35,6 +38,11 @@ pub fn latest(view: &View<'_>) -> Answer<Survey> {
         },
     );
     let latest = latest.borrow().clone();
+    if view.user.team.surveys.available_permits() == 0 {
+        view.user
+            .cache
+            .drop_if(|key, idle| key.starts_with("survey ") && idle > limits::SURVEY_IDLE);
+    }
     view.wait_if(latest.is_none());
     latest
 }
@@ -82,19 +90,25 @@ fn causes(view: &View<'_>, survey: &Survey) -> Markup {
 /// What `why` says of one object.
 pub fn diagnosis(view: &View<'_>, object: &Rc<Value>) -> Markup {
     let key = format!("diagnosis {}", fields::text(object, "/metadata/uid"));
-    let object = object.clone();
+    let (object, team) = (object.clone(), view.user.team.clone());
     let answer = view.ask(
         key,
         view.until_change(limits::QUICK_AGE),
         |cluster| async move {
+            let (turn, share) = (
+                team.diagnoses.clone().acquire_owned().await,
+                team.share.clone(),
+            );
             let (client, runtime) = (cluster.client().clone(), tokio::runtime::Handle::current());
             let object = Rc::unwrap_or_clone(object);
-            // It may decode thousands of pods, which would hold up all tabs on the console's thread.
+            // It may decode thousands of pods, which would hold up all tabs of the team.
             let work = tokio::task::spawn_blocking(move || {
-                let cluster = Cluster::new(client);
-                runtime
-                    .block_on(Box::pin(diagnose(&cluster, &object)))
-                    .map_err(Problem::from)
+                let (cluster, mut found) = (Cluster::new(client), None);
+                runtime.block_on(share.run(Box::pin(async {
+                    found = Some(Box::pin(diagnose(&cluster, &object)).await);
+                })));
+                drop(turn);
+                found.expect("the work has ended").map_err(Problem::from)
             });
             work.await.map_err(|error| error.to_string())?
         },

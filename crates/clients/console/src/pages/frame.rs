@@ -115,7 +115,7 @@ pub fn navigation(view: &View<'_>) -> Markup {
         @for each in GROUPS { (group(each)) }
         (item("/kinds", "All kinds"))
         footer id="account" {
-            p.muted { (view.user.name) }
+            p.muted { (view.user.identity.user) }
             button id="theme" { "Theme" }
             button id="leave" { "Sign out" }
         }

@@ -85,10 +85,12 @@ pub fn change(view: &View<'_>, revision: u64) -> Markup {
 fn inverse(view: &View<'_>, revision: u64) -> Markup {
     // With --force, objects that were changed again show their differences too.
     let words = action::split(&format!("undo {revision} --dry-run --force"));
+    let team = view.user.team.clone();
     let answer = view.ask(
-        words.join(" "),
+        view.visit.key() + &words.join(" "),
         view.until_change(Duration::MAX),
         |cluster| async move {
+            let _turn = team.planning.acquire().await;
             let plan = Box::pin(cli::plan(&cluster, &words, Vec::new())).await;
             Ok(plan.map_or_else(|failure| failure.lines, |plan| plan.lines(false)))
         },
@@ -101,7 +103,7 @@ fn recalled(view: &View<'_>, object: &HistoryObject, time: i64) -> Option<Markup
     let target = resource(view, object)?.target(&object.namespace, &object.name);
     let subject = Style::Subject.line(format!("{}/{}", object.r#type, object.name));
     let answer = view.ask(
-        format!("{target:?} {time}"),
+        format!("{}{target:?} {time}", view.visit.key()),
         limits::IDLE,
         |cluster| async move {
             let before = text_at(cluster.client(), &target, time - 1).await?;

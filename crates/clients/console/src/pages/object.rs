@@ -87,7 +87,7 @@ fn read(
     let layout = Layout::of(resource);
     let target = resource.target(&address.namespace, &address.name);
     // Each visit reads for itself, so an editor never begins with an old text.
-    let key = format!("{address:?} {is_concealed} {:?}", view.visit.began);
+    let key = format!("{}{address:?} {is_concealed}", view.visit.key());
     view.ask(
         key,
         view.until_change(limits::QUICK_AGE),

@@ -1,6 +1,7 @@
 //! What can be wrong with a claim that has its volume.
 
 use crate::{
+    backups,
     collection::Key,
     command::Command,
     limits::REPAIR_TOLD_SECONDS,
@@ -110,7 +111,8 @@ pub(super) fn with_node(look: &Lookup<'_>, verdict: Verdict, claim: &Claim) -> V
         None => verdict,
         Some((name, Some(None))) => verdict
             .but(State::data_node_gone(name))
-            .because(Evidence::rejoin_node(name)),
+            .because(Evidence::rejoin_node(name))
+            .because(backups::lacks_target(look, &claim.namespace).then_some(Evidence::StartEmpty)),
         Some((name, Some(Some(node))))
             if let Some(fault) = node.health().faults().first()
                 && fault.harm == Harm::Down =>
@@ -121,6 +123,15 @@ pub(super) fn with_node(look: &Lookup<'_>, verdict: Verdict, claim: &Claim) -> V
                 .see(node)
         }
         Some((name, _)) => verdict.because(Evidence::data_node(name)),
+    }
+}
+
+/// The command that brings a claim back from a backup, if its node does not exist.
+pub(super) fn restore(look: &Lookup<'_>, claim: &Claim) -> Option<Command> {
+    let (node, found) = only_node(look, claim)?;
+    match found? {
+        None => backups::node_restore(look, &claim.namespace, node),
+        Some(_) => None,
     }
 }
 

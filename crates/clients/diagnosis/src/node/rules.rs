@@ -2,6 +2,7 @@
 
 use super::{Fault, Harm};
 use crate::{
+    backups,
     limits::{NAMED_COUNT, NODE_WARNING_SECONDS},
     lookup::Lookup,
     object::{Items as _, Node, Pod},
@@ -58,6 +59,11 @@ pub(crate) fn verdict(look: &Lookup<'_>, node: &Node) -> Verdict {
             kind => verdict.because(Evidence::condition(kind, fault.message)),
         }
         .advising(fault.next);
+    }
+    if health.is_down()
+        && let Some(command) = backups::node_restore(look, "", &node.name)
+    {
+        verdict = verdict.because(Evidence::NodeRestorable).next(command);
     }
     for event in look.events(node).take(NAMED_COUNT) {
         if look.is_recent(event.times().last(), NODE_WARNING_SECONDS) {

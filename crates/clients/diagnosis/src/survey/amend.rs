@@ -22,6 +22,9 @@ impl Finding {
 impl Survey {
     /// Replaces what is said of one namespace with a newer survey of that namespace.
     pub fn renew(&mut self, renewed: &str, newer: &Self) {
+        if pontoon_types::internal::scratch::is_scratch(renewed) {
+            return;
+        }
         let is_inside = |it: &&Unchecked| match &it.what {
             Scope::Log { namespace, .. } | Scope::Listeners { namespace, .. } => {
                 namespace == renewed

@@ -21,6 +21,10 @@ codes! {
     ServerFault(member: u64, area, message) = "Member {member}: {message}.";
     ServersNotChecked(error) = "Not checked: the servers' disks and their backups ({error}).";
     NoQuorum = "No majority of the servers answers, so nothing can be read or changed.";
+    TrialRestore(original) =
+        "This is a trial restore of cluster {original}. It announces no address, and runs no CronJob, ACME order, alert or backup. \
+         Its pods reach only the trial and the networks of --trial-egress; those with hostNetwork, CSI or NFS volumes do not start. \
+         For a real cluster, stop the original's servers and restore again without --trial.";
     FewServers = "With fewer than three servers, the API stops when one fails.";
     ServerReached(url) = "{url} is reached and ready.";
     ServerTimeout(url) =
@@ -83,7 +87,10 @@ codes! {
         "No backup has the data of {}. Name a place for backups with `pontoon backup target`.", some(claims);
     BackupFailing(message, advice) = "The backup {message}{}", after(" Next: ", advice);
     ClaimBackupFailing(namespace, name, message) = "Claim {namespace}/{name} {message}";
+    RehearsalPassed(namespace, backup, age: Age) = "The rehearsal of {namespace} last passed {age} ago, with backup {backup}.";
+    RehearsalFailing(namespace, message, advice) = "The rehearsal of {namespace} {message}{}", after(" Next: ", advice);
     MoreClaimsFailing(claims: usize) = "`pontoon why` tells of {claims} more claims.";
+    ClaimsPending(claims: Vec<String>) = "The last backup still waits for {}.", some(claims);
     ClaimsNotCovered(claims: Vec<String>) = "Backups do not cover {}.", some(claims);
 
     // Clocks.

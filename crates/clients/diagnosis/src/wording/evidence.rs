@@ -118,8 +118,9 @@ codes! {
     UseFoundVolume(volume) =
         "To use it, stop the claim's pods, delete the claim, and create it again with spec.volumeName: {volume}.";
     KeepPresentVolume(command: Command) = "To stay with the present data, run `{command}`.";
-    RejoinNode(node) =
-        "Let the machine join again as {node}. To begin with an empty volume, delete the claim and its pods.";
+    RejoinNode(node) = "If the machine still has its disk, let it join again as {node}.";
+    StartEmpty = "The cluster has no backup target. If the data is lost for good, delete the PVC and its pods to get an empty volume.";
+    NodeRestorable = "If the machine is gone for good, its volumes can be restored from a backup.";
     DataNode(node) = "Its data is on node {node}.";
     EndOrRetryMove = "`pontoon uncordon` of its node ends the move, and lets its pods run there. \
         `pontoon drain --move-volumes` follows it, or tries again.";

@@ -39,12 +39,14 @@ codes! {
     NodeDegraded(condition) = "is ready, but has {condition}.";
     ServerFault(area, message) = "has a fault: {message}.";
     ManifestsNotApplied = "cannot keep its manifests-dir applied.";
+    AlertsLeftOut(faults: usize) = "stands for faults beyond the limit of open alerts: {faults} at present.";
     AlertsNotDelivered(error) = "asks for alerts, which are not delivered: {error}.";
     BackupFailing(message) = "{message}";
 
     // Pods without a node.
     StartOrderPending = "waits for its turn to start ({START_AFTER}).";
     StartOrderWaiting(message) = "waits for its turn to start: {message}.";
+    HeldBack = "is held back: this cluster is a trial restore.";
     SchedulingGated = "waits: it has scheduling gates.";
     Unschedulable = "waits for a node: no node fits.";
     OtherSchedulerPending(scheduler) = "waits for a node: the scheduler {scheduler} has not placed it.";

@@ -85,8 +85,7 @@ impl Verbs {
         )
     }
 
-    /// [`Verbs::permit`] for a collection. The selection alone says which objects it is about, and
-    /// they come whole, whatever subresource the target names.
+    /// [`Verbs::permit`] for a collection.
     pub(crate) async fn permit_selected(
         &self,
         caller: &Caller,
@@ -94,18 +93,22 @@ impl Verbs {
         target: &Target,
         selection: &Selection,
     ) -> Result<(), VerbError> {
-        let request = Request {
-            subresource: "",
-            namespace: &target.namespace,
-            name: selection.demands_name().unwrap_or(""),
-            node: selection.demands_node().unwrap_or(""),
-            ..Request::of(verb.as_str(), target)
-        };
+        let request = selecting(verb, target, selection);
         self.permit(&caller.identity, &request).await
     }
 
     /// Whether the user may do anything to any resource, beside asking about themselves.
     pub(crate) fn has_any_right(&self, view: &View, identity: &Identity) -> bool {
+        self.has_any_right_to(view, identity, |_| true)
+    }
+
+    /// The same for some verbs.
+    pub(crate) fn has_any_right_to(
+        &self,
+        view: &View,
+        identity: &Identity,
+        is_wanted: fn(&str) -> bool,
+    ) -> bool {
         if !self.authorizer.follows_roles()
             || identity.in_group(ADMINISTRATORS)
             || identity.in_group(NODES)
@@ -117,6 +120,7 @@ impl Verbs {
             let roles = access.roles(&user, namespace);
             let rules = roles.iter().flat_map(|role| &role.rules);
             rules
+                .filter(|rule| rule.verbs.iter().any(|verb| is_wanted(verb)))
                 .flat_map(|rule| &rule.resources)
                 .any(|resource| !resource.starts_with("selfsubject"))
         };
@@ -155,5 +159,21 @@ impl Verbs {
                 .warnings
                 .push("effects on pods that you may not list are left out".into());
         }
+    }
+}
+
+/// The right to a collection. The selection alone says which objects it is about, and they come
+/// whole, whatever subresource the target names.
+pub(crate) fn selecting<'a>(
+    verb: Verb,
+    target: &'a Target,
+    selection: &'a Selection,
+) -> Request<'a> {
+    Request {
+        subresource: "",
+        namespace: &target.namespace,
+        name: selection.demands_name().unwrap_or(""),
+        node: selection.demands_node().unwrap_or(""),
+        ..Request::of(verb.as_str(), target)
     }
 }

@@ -10,8 +10,8 @@ use pontoon_administration::{
 use pontoon_identity::authority::Handed;
 use pontoon_identity::{Caller, CertificateSummary};
 use pontoon_state::Progress;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::join_server::Join;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::join_server::Join;
 use pontoon_wire::pontoon::v1::replacement_server::Replacement;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
@@ -123,6 +123,20 @@ impl Join for Front {
             pod_cidr: settings.pod_cidr,
             cluster_domain: settings.cluster_domain,
         }))
+    }
+
+    async fn report_stray(
+        &self,
+        request: Request<wire::ReportStrayRequest>,
+    ) -> Answer<wire::ReportStrayResponse> {
+        let sent = request.into_inner();
+        self.server
+            .registrar
+            .check_applicant(&sent.token, &sent.node_name)?;
+        if let Some(local) = self.server.local.get() {
+            local.hear_of_stray(&sent.node_name, None, None);
+        }
+        Ok(Response::new(wire::ReportStrayResponse {}))
     }
 
     async fn renew(&self, request: Request<wire::RenewRequest>) -> Answer<wire::RenewResponse> {

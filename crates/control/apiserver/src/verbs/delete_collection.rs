@@ -27,7 +27,9 @@ impl Verbs {
                 "a collection's deletion takes no pontoon-request-id: it is one write for each object, and may be sent again".into(),
             ));
         }
-        let listed = self.list_unchecked(target, selected).await?;
+        let listed = self
+            .list_permitted(caller, Verb::DeleteCollection, target, selected)
+            .await?;
         let keys: Vec<_> = listed.items.map(|object| object.key.clone()).collect();
         let deletions = keys.into_iter().map(|key| {
             let mut one = target.clone();

@@ -5,6 +5,7 @@ use crate::audit;
 use crate::error::{VerbError, internal_error, too_old};
 use crate::request::{Caller, Freshness, Target, Verb};
 use pontoon_api::Revision;
+use pontoon_objects::rbac::Request;
 use pontoon_state::apply::PastError;
 use pontoon_state::{Object, Stored};
 use std::sync::Arc;
@@ -22,6 +23,12 @@ impl Verbs {
         freshness: Freshness,
     ) -> Result<Arc<Object>, VerbError> {
         self.permit_verb(caller, Verb::Get, target).await?;
+        if let Freshness::Exact(revision) = freshness
+            && let Some(pinned) = self.pin_namespace(caller, &Request::of("get", target))
+        {
+            self.reached(revision).await?;
+            self.check_namespace(&pinned, revision).await?;
+        }
         if let Some(measured) = super::usage::measured(target) {
             return Box::pin(self.get_usage(target, &measured, freshness)).await;
         }

@@ -7,6 +7,7 @@ mod reader;
 mod undo;
 
 pub(crate) use keeper::{expire, keep};
+pub(super) use reader::namespace_of;
 
 use super::Verbs;
 use super::get::{blocking, past};
@@ -19,7 +20,8 @@ use crate::request::{Caller, Freshness};
 use parking_lot::Mutex;
 use pontoon_api::Revision;
 use pontoon_objects::Catalogue;
-use pontoon_objects::history::{Run, latest, run_at, type_name};
+use pontoon_objects::history::{Run, run_at, type_name};
+use pontoon_objects::internal::latest_runs;
 use pontoon_state::journal::{Action, Author, Item};
 use pontoon_state::limits::JOURNAL_BYTES;
 use pontoon_state::{Key, KvError, View, level};
@@ -57,8 +59,8 @@ impl Verbs {
         let _turn = self.history.turns.acquire().await;
         let view = self.view_with_history().await?;
         let read = move |reader: &Reader| {
-            let wanted = |author: &Author, item: &Item| {
-                is_asked(&asked, author, &item.key) && reader.sees(&item.key, author.time)
+            let wanted = |at: Revision, author: &Author, item: &Item| {
+                is_asked(&asked, author, &item.key) && reader.sees(&item.key, at, author.time)
             };
             let (limit, objects) = match (asked.revision, asked.limit as usize) {
                 (1.., _) => (1, HISTORY_OBJECTS),
@@ -66,7 +68,7 @@ impl Verbs {
                 (0, limit) => (limit.min(HISTORY_CHANGES), HISTORY_OBJECTS_LISTED),
             };
             let runs = match asked.revision {
-                0 => latest(&reader.journal, reader.view.revision(), limit + 1, wanted),
+                0 => latest_runs(&reader.journal, reader.view.revision(), limit + 1, wanted),
                 revision => Ok(vec![named(reader, revision, wanted)?.0]),
             };
             let runs = runs.map_err(unreadable)?;
@@ -117,7 +119,7 @@ fn not_found(message: String) -> VerbError {
 fn is_asked(asked: &wire::HistoryRequest, author: &Author, key: &Key) -> bool {
     let pairs = [
         (&asked.user, &*author.user),
-        (&asked.namespace, reader::namespace_of(key)),
+        (&asked.namespace, namespace_of(key)),
         (&asked.resource, &*key.resource),
         (&asked.name, &*key.name),
     ];
@@ -131,14 +133,16 @@ fn is_asked(asked: &wire::HistoryRequest, author: &Author, key: &Key) -> bool {
 fn named(
     reader: &Reader,
     revision: u64,
-    wanted: impl Fn(&Author, &Item) -> bool,
+    wanted: impl Fn(Revision, &Author, &Item) -> bool,
 ) -> Result<(Run, bool), VerbError> {
     let run = run_at(&reader.journal, Revision(revision), reader.view.revision());
     let mut is_whole = true;
     let run = run.map_err(unreadable)?.and_then(|mut run| {
         run.entries.retain_mut(|entry| {
             let count = entry.items.len();
-            entry.items.retain(|item| wanted(&entry.author, item));
+            entry
+                .items
+                .retain(|item| wanted(entry.revision, &entry.author, item));
             is_whole &= entry.items.len() == count;
             !entry.items.is_empty()
         });

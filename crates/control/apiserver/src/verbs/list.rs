@@ -6,6 +6,7 @@
 use super::Verbs;
 use super::get::{blocking, past};
 use super::items::{Deferred, Items, most_held};
+use crate::authorize::selecting;
 use crate::error::{VerbError, bad_request};
 use crate::limits::HISTORY_PAGE;
 use crate::request::{Caller, Freshness, ListOptions, Target, Verb};
@@ -142,10 +143,32 @@ impl Verbs {
     ) -> Result<Listing, VerbError> {
         self.permit_selected(caller, Verb::List, target, &options.selection)
             .await?;
-        if let Some(measured) = super::usage::measured(target) {
-            return Box::pin(self.list_usage(&measured, options)).await;
+        self.list_permitted(caller, Verb::List, target, options)
+            .await
+    }
+
+    /// A page for a caller who has the right to `verb` at present.
+    pub(super) async fn list_permitted(
+        &self,
+        caller: &Caller,
+        verb: Verb,
+        target: &Target,
+        options: &ListOptions,
+    ) -> Result<Listing, VerbError> {
+        let pinned = if options.token.is_some() || matches!(options.freshness, Freshness::Exact(_))
+        {
+            self.pin_namespace(caller, &selecting(verb, target, &options.selection))
+        } else {
+            None
+        };
+        let listing = match super::usage::measured(target) {
+            Some(measured) => Box::pin(self.list_usage(&measured, options)).await?,
+            None => self.list_unchecked(target, options).await?,
+        };
+        if let Some(pinned) = pinned {
+            self.check_namespace(&pinned, listing.revision).await?;
         }
-        self.list_unchecked(target, options).await
+        Ok(listing)
     }
 
     pub(super) async fn list_unchecked(

@@ -1,6 +1,8 @@
 //! watch: changes of a collection, from any retained revision, in order, none twice, none missing.
 
 use super::Verbs;
+use super::pin::PinnedNamespace;
+use crate::authorize::selecting;
 use crate::error::{VerbError, too_old};
 use crate::fanout::{Ended, Frames, Subscription, line};
 use crate::limits::{BOOKMARK_PERIOD, DEFINITION_POLL, WATCH_LIFETIME};
@@ -73,6 +75,7 @@ struct Watcher {
     selection: Selection,
     bookmarks: bool,
     source: Source,
+    pinned: Option<PinnedNamespace>,
 }
 
 /// Where a watcher reads.
@@ -99,6 +102,8 @@ impl Verbs {
         }
         self.permit_selected(caller, Verb::Watch, target, &options.selection)
             .await?;
+        let pinned =
+            self.pin_namespace(caller, &selecting(Verb::Watch, target, &options.selection));
         let lifetime = options.timeout.unwrap_or_else(|| {
             let spread = u64::try_from(WATCH_LIFETIME.as_millis()).unwrap_or(u64::MAX);
             WATCH_LIFETIME + Duration::from_millis(self.world.entropy().u64() % spread)
@@ -122,6 +127,11 @@ impl Verbs {
                 return Ok(Box::pin(futures::stream::iter([Err(error)])));
             }
         };
+        if let Some(pinned) = &pinned
+            && let Err(error) = self.check_namespace(pinned, after).await
+        {
+            return Ok(Box::pin(futures::stream::iter([Err(error)])));
+        }
         let watcher = Watcher {
             verbs: self.clone(),
             resource: target.kind.storage(),
@@ -129,6 +139,7 @@ impl Verbs {
             selection: options.selection,
             bookmarks: options.bookmarks,
             source: Source::Feed(watch),
+            pinned,
         };
         Ok(Box::pin(watcher.events(
             present,
@@ -288,6 +299,13 @@ impl Watcher {
                 line,
                 whole: false,
             });
+        }
+        if !events.is_empty()
+            && let Some(pinned) = &self.pinned
+        {
+            self.verbs
+                .check_namespace(pinned, frames.revision())
+                .await?;
         }
         if let Some(Event::Change { whole, .. }) = events.last_mut() {
             *whole = true;

@@ -1,6 +1,8 @@
 //! The history of changes: whose writes it has, who sees them, and the objects of a time. There are
 //! no controllers here, so a test does what they would.
 
+mod folder;
+mod namesakes;
 mod undo;
 
 use crate::suite::grpc::channel;
@@ -10,6 +12,7 @@ use axum::body::Body;
 use pontoon_apiserver::ApiServer;
 use pontoon_apiserver::authenticate::{Identity, account, administrator, agent};
 use pontoon_apiserver::serve::Service;
+use pontoon_objects::traffic;
 use pontoon_state::records::{Member, Record as _, Wish};
 use pontoon_state::{Command, Key, Replica as _, Solo, Transaction, encode};
 use pontoon_wire::pontoon::v1 as wire;
@@ -136,6 +139,16 @@ impl Stage {
             .submit(Command::Compact(self.store.view().revision()))
             .await
             .unwrap();
+    }
+
+    /// Whether a service of `shop` is refused the gateway's ports, once the rules are in force.
+    async fn is_refused_its_port(&self, name: &str) -> bool {
+        let record = pontoon_routes::tenancy::Record::Enforced;
+        let key = traffic::key(&record.name());
+        let put = Transaction::default().put(key, encode(&record.object()).unwrap());
+        self.store.propose(put).await.unwrap();
+        let service = self.stored("services", "shop", name).unwrap();
+        traffic::ports::refusal(&self.store.view(), &service).is_some()
     }
 
     /// Lets the robot do this in a namespace.

@@ -4,7 +4,7 @@ use super::thinning::snapshots;
 use super::{Leader, outcome};
 use crate::error::stored;
 use crate::limits::UPKEEP_PERCENT;
-use crate::records::{self, ONLY, Restore, Run, Series, State};
+use crate::records::{self, ONLY, Restore, Run, Series, Stage, State};
 use crate::repositories::Repository;
 use crate::{Error, catalog, schedule};
 use pontoon_state::View;
@@ -23,18 +23,15 @@ struct Order {
 }
 
 impl Leader<'_> {
-    pub(super) async fn check(&self) -> Result<(), Error> {
-        let Some(run) = records::state(&self.view()).check.running else {
-            return self.begin_check().await;
-        };
-        match outcome(Box::pin(self.check_next(&run)).await)? {
-            Ok(true) => Ok(()),
-            Ok(false) => self.end_check(None).await,
+    /// Checks the repository that was handed over, and gives it back. An empty path is the objects.
+    pub(super) async fn check(&self, path: &str) -> Result<(), Error> {
+        match outcome(Box::pin(self.check_one(path)).await)? {
+            Ok(()) => Ok(()),
             Err(error) => self.end_check(Some(error)).await,
         }
     }
 
-    async fn begin_check(&self) -> Result<(), Error> {
+    pub(super) async fn begin_check(&self) -> Result<(), Error> {
         let started = self.now();
         let written = self.write(|draft| {
             let total = draft.view.count(Series::RESOURCE, None) as u64 + 1;
@@ -60,31 +57,35 @@ impl Leader<'_> {
         written.await
     }
 
-    /// Checks the repository after the cursor, that of the objects first. False when there is none.
-    async fn check_next(&self, run: &Run) -> Result<bool, Error> {
-        if run.cursor.is_none() {
+    async fn check_one(&self, path: &str) -> Result<(), Error> {
+        let view = self.confirmed_view().await?;
+        let is_ours = |run: &Run| run.current.as_deref() == Some(path);
+        let Some(run) = records::state(&view).check.running.filter(is_ours) else {
+            return Ok(());
+        };
+        let order = self.order(&view, &run, path);
+        drop(view);
+        if path.is_empty() {
             self.own_objects().await?;
         }
-        let Some((path, order)) = self.order(&*self.confirmed_view().await?, run) else {
-            return Ok(false);
-        };
-        let damage = self.check_and_prune(&order, run).await?;
+        let damage = self.check_and_prune(&order, &run).await?;
         if !damage.is_empty() {
             tracing::error!(claim = path, damage, "a repository is damaged");
         }
         let written = self.write(|draft| {
             if !path.is_empty() {
-                records::change(draft, &path, |it: &mut Series| it.damage = damage.clone());
+                records::change(draft, path, |it: &mut Series| it.damage = damage.clone());
             }
             records::change(draft, ONLY, |state: &mut State| {
                 if path.is_empty() {
                     state.damage = damage.clone();
                 }
-                if let Some(run) = &mut state.check.running {
-                    (run.cursor, run.done) = (Some(path.clone()), run.done + 1);
+                if let Some(run) = state.check.running.as_mut().filter(|run| is_ours(run)) {
+                    (run.current, run.done) = (None, run.done + 1);
+                    run.cursor = run.cursor.take().max(Some(path.to_owned()));
                 }
             });
-            Ok(true)
+            Ok(())
         });
         written.await
     }
@@ -98,12 +99,9 @@ impl Leader<'_> {
             Err(error) if !error.is_general() => return Ok(stored(error)),
             checked => checked?,
         };
+        self.fence_last_prune(&*repository, run).await?;
         if order.prunes {
-            self.remove_strays(&*repository, &order.needed).await?;
-            repository.prune().await?;
-            if run.frees {
-                repository.delete_marked().await?;
-            }
+            self.prune(&*repository, &order.needed, run).await?;
         }
         Ok(String::new())
     }
@@ -118,38 +116,35 @@ impl Leader<'_> {
         Ok(repository)
     }
 
-    /// The path of the next claim, which is empty for the objects, and what to do.
-    fn order(&self, view: &View, run: &Run) -> Option<(String, Order)> {
+    fn order(&self, view: &View, run: &Run, path: &str) -> Order {
         // Only a look at all data can show that known damage is gone.
         let percent = |damage: &str| if damage.is_empty() { run.percent } else { 100 };
-        let Some(cursor) = &run.cursor else {
+        if path.is_empty() {
             let backups = records::backups(view).into_iter();
-            let order = Order {
+            return Order {
                 name: catalog::OBJECTS.to_owned(),
                 master_key: self.setting.master_key.clone(),
                 needed: backups.map(|(_, backup)| backup.snapshot).collect(),
                 percent: percent(&records::state(view).damage),
                 prunes: run.prunes,
             };
-            return Some((String::new(), order));
+        }
+        let series: Series = records::get(view, path).unwrap_or_default();
+        let is_read = || {
+            Restore::all(view).any(|(_, it)| it.source.series == path && it.stage != Stage::GivenUp)
         };
-        let mut later = view.list_after(Series::RESOURCE, None, Some(&Series::key(cursor)));
-        let (path, series) =
-            later.find_map(|it| Some((it.key.name.to_string(), Series::read(it)?)))?;
-        let is_read = || Restore::all(view).any(|(_, it)| it.source.series == path);
-        let order = Order {
-            name: catalog::repository_of(&path),
+        Order {
+            name: catalog::repository_of(path),
             needed: snapshots(&series.entries),
             percent: percent(&series.damage),
             prunes: run.prunes && !is_read(),
             master_key: Some(series.master_key)
                 .filter(|_| !series.is_removed)
                 .unwrap_or_default(),
-        };
-        Some((path, order))
+        }
     }
 
-    async fn end_check(&self, error: Option<String>) -> Result<(), Error> {
+    pub(super) async fn end_check(&self, error: Option<String>) -> Result<(), Error> {
         let written = self.write(|draft| {
             let error = error.clone().unwrap_or_else(|| damage(draft.view));
             records::change(draft, ONLY, |state: &mut State| {

@@ -6,7 +6,7 @@ use crate::Error;
 use crate::error::stored;
 use crate::limits::{PAUSE_PER_RESTORE, TICK};
 use crate::records::{self, Job, Restore, Stage};
-use crate::restore::{Pass, Step};
+use crate::restore::{Member, Pass, Step, groups};
 use pontoon_leader::internal::Next;
 use pontoon_state::records::Record as _;
 use std::collections::{BTreeSet, HashMap};
@@ -23,15 +23,15 @@ impl Leader<'_> {
         });
         written.await?;
         let mut pause = Duration::ZERO;
-        for (path, restore, step) in &steps {
-            let Err(error) = self.take_step(path, restore, step).await else {
+        for (group, step) in &steps {
+            let Err(error) = self.take_step(group, step).await else {
                 continue;
             };
             // So that `why` tells of a step that admission refuses again and again.
-            let why = stored(&error);
+            let (why, (path, restore)) = (stored(&error), &group[0]);
             if why != restore.waiting {
                 tracing::warn!(claim = path, %error, "a step of a restore cannot be stored");
-                let _ = self.take_step(path, restore, &Step::Wait(why)).await;
+                let _ = self.take_step(group, &Step::Wait(why)).await;
             }
             // The runner's back-off would hold up the other restores.
             pause = TICK;
@@ -43,20 +43,23 @@ impl Leader<'_> {
         })
     }
 
-    async fn take_step(&self, path: &str, restore: &Restore, step: &Step) -> Result<(), Error> {
+    async fn take_step(&self, group: &[Member], step: &Step) -> Result<(), Error> {
         let written = self.write(|draft| {
             // A user may have replaced it meanwhile.
-            if records::get::<Restore>(draft.view, path).as_ref() != Some(restore) {
+            let view = draft.view;
+            if group
+                .iter()
+                .any(|(path, it)| records::get::<Restore>(view, path).as_ref() != Some(it))
+            {
                 return Ok(());
             }
-            records::require(draft, &Restore::key(path));
-            step.draft(draft, path, restore.clone())
+            step.draft(draft, group)
         });
         written.await
     }
 
     /// The next steps, and the jobs that no restore waits for.
-    fn plan_restores(&self, stalls: &mut Stalls) -> (Vec<(String, Restore, Step)>, Vec<String>) {
+    fn plan_restores(&self, stalls: &mut Stalls) -> (Vec<(Vec<Member>, Step)>, Vec<String>) {
         let (view, now) = (self.view(), self.monotonic());
         let restores: Vec<(String, Restore)> = Restore::all(&view).collect();
         let jobs: Vec<_> = Job::all(&view)
@@ -73,17 +76,22 @@ impl Leader<'_> {
             .collect();
         let is_heard = |node: &str| self.presence(node) == Presence::Heard;
         let is_silent = |node: &str| self.presence(node) == Presence::Silent;
-        let mut pass = Pass::new(&view, &restores, [&is_heard, &is_silent], self.now());
-        let (mut steps, mut awaited) = (Vec::new(), BTreeSet::new());
-        for (path, restore) in &restores {
-            let mut job = None;
-            if let Stage::Filling(id) = &restore.stage {
-                awaited.insert(id);
-                job = results.get(id.as_str()).map(Option::as_ref);
-            }
-            let step = pass.next(path, restore, job);
-            steps.extend(step.map(|step| (path.clone(), restore.clone(), step)));
-        }
+        let mut pass = Pass::new(
+            &view,
+            &restores,
+            &results,
+            [&is_heard, &is_silent],
+            self.now(),
+        );
+        let all = groups(restores.clone()).into_iter();
+        let steps: Vec<_> = all
+            .filter_map(|group| pass.next(&group).map(|step| (group, step)))
+            .collect();
+        let awaited = restores.iter().filter_map(|(_, it)| match &it.stage {
+            Stage::Filling(id) => Some(id),
+            _ => None,
+        });
+        let awaited: BTreeSet<&String> = awaited.collect();
         let strays = jobs.iter().filter(|(id, _)| !awaited.contains(id));
         (steps, strays.map(|(id, _)| id.clone()).collect())
     }

@@ -1,7 +1,7 @@
-//! Backups and restores as two tasks of the runner.
+//! Backups, checks and restores as three tasks of the runner.
 
 use super::Leader;
-use super::jobs::Stalls;
+use super::volumes::Memory;
 use crate::context::Context;
 use crate::records::{self, ONLY, Setting};
 use crate::repositories::Repositories;
@@ -13,6 +13,7 @@ use tokio::sync::watch;
 #[derive(Clone, Copy)]
 enum Kind {
     Backups,
+    Checks,
     Restores,
 }
 
@@ -22,7 +23,9 @@ struct TargetTask<'a> {
     changed: watch::Receiver<()>,
     /// Unset while the cluster has no target.
     leader: Option<Leader<'a>>,
-    stalls: Stalls,
+    memory: Memory,
+    /// The repository that a task of checks was made for. It ends when it loses that.
+    checked: Option<String>,
 }
 
 pub(crate) async fn run(context: &Context, repositories: &dyn Repositories) {
@@ -46,13 +49,15 @@ pub(crate) async fn run(context: &Context, repositories: &dyn Repositories) {
                     since,
                     setting,
                 }),
+                checked: checked(&store, kind),
                 store,
-                stalls: Stalls::default(),
+                memory: Memory::default(),
             }
         })
     };
     tokio::join!(
         run("backups", Kind::Backups),
+        run("backup-checks", Kind::Checks),
         run("restores", Kind::Restores)
     );
 }
@@ -61,13 +66,33 @@ fn setting(store: &Fenced) -> Option<Setting> {
     records::get::<Setting>(&store.view(), ONLY).filter(|it| !it.is_importing)
 }
 
+fn checked(store: &Fenced, kind: Kind) -> Option<String> {
+    match kind {
+        Kind::Checks => records::state(&store.view()).check.running?.current,
+        Kind::Backups | Kind::Restores => None,
+    }
+}
+
 #[async_trait]
 impl Task for TargetTask<'_> {
     async fn step(&mut self) -> Result<Next, StepError> {
         Ok(match (&self.leader, self.kind) {
             (None, _) => Next::ON_CHANGE,
-            (Some(leader), Kind::Backups) => leader.take_turn().await?,
-            (Some(leader), Kind::Restores) => leader.restore(&mut self.stalls).await?,
+            (Some(leader), Kind::Backups) => {
+                let step = Box::pin(leader.take_turn(&mut self.memory));
+                leader.showing_outage(|it| &mut it.backup, step).await?
+            }
+            (Some(leader), Kind::Checks) => {
+                let step: BoxFuture<'_, _> = match &self.checked {
+                    Some(path) if leader.setting.cluster == leader.cluster => {
+                        Box::pin(leader.check(path))
+                    }
+                    _ => Box::pin(std::future::ready(Ok(()))),
+                };
+                leader.showing_outage(|it| &mut it.check, step).await?;
+                Next::ON_CHANGE
+            }
+            (Some(leader), Kind::Restores) => leader.restore(&mut self.memory.stalls).await?,
         })
     }
 
@@ -78,8 +103,8 @@ impl Task for TargetTask<'_> {
     fn outdated(&self) -> BoxFuture<'static, ()> {
         let (store, mut changed) = (self.store.clone(), self.changed.clone());
         let known = self.leader.as_ref().map(|leader| leader.setting.clone());
-        Box::pin(
-            async move { while changed.changed().await.is_ok() && setting(&store) == known {} },
-        )
+        let (kind, path) = (self.kind, self.checked.clone());
+        let is_current = move || setting(&store) == known && checked(&store, kind) == path;
+        Box::pin(async move { while changed.changed().await.is_ok() && is_current() {} })
     }
 }

@@ -1,11 +1,11 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use crate::records::{Backup, ONLY, Series};
+use crate::records::{Backup, ONLY, Series, State};
 use crate::repositories::Restic;
 use crate::tests::mishaps::backed_up;
 use crate::tests::stage::Stage;
-use pontoon_leader::internal::Runner;
+use pontoon_leader::internal::{Runner, async_trait};
 use std::collections::BTreeSet;
 
 fn leader(stage: &Stage) -> Leader<'_> {
@@ -66,4 +66,118 @@ async fn the_archives_of_a_forgotten_target_are_not_taken_for_abandoned() {
         .delete(Setting::key(ONLY));
     stage.store.propose(forget).await.unwrap();
     assert!(!leader.is_abandoned(&stage.store.view(), &archive));
+}
+
+async fn change_state(leader: &Leader<'_>, change: fn(&mut State)) {
+    let written = leader.write(|draft| {
+        records::change(draft, ONLY, change);
+        Ok(())
+    });
+    written.await.unwrap();
+}
+
+#[tokio::test]
+async fn a_check_skips_no_repository_when_an_older_server_drops_its_new_fields() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.stop();
+    let leader = leader(&stage);
+    leader.begin_check().await.unwrap();
+    for path in ["", "shop/a"] {
+        leader.advance_check().await.unwrap();
+        change_state(&leader, |it| {
+            it.check.running.as_mut().unwrap().current = None
+        })
+        .await;
+        leader.advance_check().await.unwrap();
+        assert_eq!(records::state(&leader.view()).checked(), Some(path));
+        leader.check(path).await.unwrap();
+    }
+}
+
+/// A target in which no file can be changed.
+struct Locked;
+
+fn locked(target: &Target) -> Target {
+    let refusal = || Err(StoreError::Locked("until May".into()));
+    pontoon_repository::internal::fenced(target, Arc::new(refusal))
+}
+
+#[async_trait]
+impl Repositories for Locked {
+    async fn open(&self, at: &Target, name: &str, key: &str) -> Result<Box<dyn Repository>, Error> {
+        Restic.open(&locked(at), name, key).await
+    }
+
+    async fn create(&self, at: &Target, name: &str, passphrase: &str) -> Result<String, Error> {
+        Restic.create(at, name, passphrase).await
+    }
+
+    async fn empty(&self, at: &Target, name: &str) -> Result<(), Error> {
+        Restic.empty(&locked(at), name).await
+    }
+}
+
+#[tokio::test]
+async fn a_locked_backup_stays_whole_without_a_problem_and_goes_when_its_lock_ends() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.stop();
+    let mut leader = leader(&stage);
+    let (id, _) = records::backups(&leader.view()).remove(0);
+    let removed = leader.write(|draft| {
+        records::change(draft, &id, |it: &mut Backup| it.is_removed = true);
+        Ok(())
+    });
+    removed.await.unwrap();
+    let deletion = pontoon_state::Transaction::default().delete(claims::key("shop/a"));
+    stage.store.propose(deletion).await.unwrap();
+    let targets: [(&dyn Repositories, usize); 2] = [(&Locked, 1), (&Restic, 0)];
+    for (repositories, left) in targets {
+        leader.repositories = repositories;
+        leader.thin().await.unwrap();
+        let view = leader.view();
+        let state = records::state(&view);
+        assert_eq!((state.must_thin, &*state.thinning_error), (false, ""));
+        let entries = Series::all(&view).flat_map(|(_, it)| it.entries).count();
+        assert_eq!(
+            [Backup::all(&view).count(), entries, stage.snapshots("a")],
+            [left; 3]
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_prune_that_a_lock_prevents_tells_only_whoever_asked_for_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.stop();
+    let mut leader = leader(&stage);
+    leader.repositories = &Locked;
+    change_state(&leader, |it| it.must_free = true).await;
+    leader.begin_check().await.unwrap();
+    for path in ["", "shop/a"] {
+        leader.advance_check().await.unwrap();
+        leader.check(path).await.unwrap();
+    }
+    leader.advance_check().await.unwrap();
+    let last = records::state(&leader.view()).check.last.unwrap();
+    assert_eq!(last.error, "");
+    assert!(last.locked.unwrap().contains("until May"));
+}
+
+#[tokio::test]
+async fn a_node_that_took_no_job_gets_the_next_one_of_the_same_backup() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.stop();
+    let (leader, mut memory) = (leader(&stage), volumes::Memory::default());
+    change_state(&leader, |it| it.backup.requested += 1).await;
+    leader.begin_round().await.unwrap();
+    for _ in 0..2 {
+        Box::pin(leader.take_turn(&mut memory)).await.unwrap();
+        assert_eq!(leader.backup_jobs().len(), 1);
+        leader.end_backup_jobs().await.unwrap();
+        memory.mute.insert("n1".into(), "it takes no jobs".into());
+    }
 }

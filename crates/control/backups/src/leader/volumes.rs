@@ -1,192 +1,153 @@
-//! The volumes of one backup. Each claim ends with one entry in its series, whatever its node does.
+//! The volumes of one backup: starts their jobs, and decides when the backup has waited enough.
 
 use super::jobs::{self, Stalls};
+use super::places::Places;
+use super::queue::{Group, Queue};
 use super::{Leader, Presence};
 use crate::claims::{self, Subject};
-use crate::context::news;
 use crate::error::stored;
-use crate::limits::{BACKUP_JOBS, CLAIM_ROUNDS, JOBS_PER_NODE, RECORDS_PER_WRITE, TICK};
-use crate::records::{self, Entry, Job, JobResult, ONLY, Outcome, Series, State, VolumeCopy};
-use crate::{Error, catalog};
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use pontoon_api::Resource as _;
-use pontoon_objects::Draft;
+use crate::limits::{COLLECT_SECONDS, QUEUE_AGE, RECORDS_PER_WRITE};
+use crate::records::{self, Job, PathOrder, Run, Series};
+use crate::schedule::has_passed;
+use crate::{Error, catalog, compat, host_paths, rounds};
 use pontoon_state::View;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use pontoon_state::records::Record as _;
+use std::collections::HashMap;
+use std::time::Duration;
 
-/// What is left of one look at all claims. It is made again from the records by the next leader.
+/// What a task keeps between its steps. The next leader needs none of it.
 #[derive(Default)]
-struct Round {
-    /// The claims that wait, by node.
-    waiting: BTreeMap<String, Vec<Subject>>,
-    /// Claims whose outcome needs no job.
-    settled: Vec<(Subject, Outcome)>,
-    total: u64,
-    /// Nodes that took no job, and what was said of that.
-    mute: HashMap<String, String>,
-}
-
-impl Round {
-    fn of(view: &View, backup: &str, jobs: &[(String, Job)]) -> Self {
-        let mut round = Self::default();
-        let busy: BTreeSet<&str> = jobs.iter().map(|(_, job)| job.claim.as_str()).collect();
-        for claim in view.list(PersistentVolumeClaim::RESOURCE, None) {
-            let Some(subject) = claims::subject(view, claim) else {
-                continue;
-            };
-            round.total += 1;
-            let series = records::get::<Series>(view, &subject.path);
-            if series.is_some_and(|it| it.entry(backup).is_some()) || busy.contains(&*subject.path)
-            {
-                continue;
-            }
-            match subject.place.clone() {
-                Ok(place) => round.waiting.entry(place.node).or_default().push(subject),
-                Err(outcome) => round.settled.push((subject, outcome)),
-            }
-        }
-        round
-    }
-
-    fn left(&self) -> usize {
-        self.waiting.values().map(Vec::len).sum::<usize>() + self.settled.len()
-    }
+pub(super) struct Memory {
+    pub(super) stalls: Stalls,
+    /// Nodes that this step found to take no jobs, and what was said of that.
+    pub(super) mute: HashMap<String, String>,
+    /// The backup for which the owner of the target was confirmed.
+    backup: String,
+    /// Unset after a step that failed, whose writes may or may not have been done.
+    queue: Option<Queue>,
+    /// When a queue was last made, and the second in which progress was last stored.
+    planned: Duration,
+    told: Option<u64>,
 }
 
 impl Leader<'_> {
-    pub(super) async fn copy_volumes(&self, backup: &str) -> Result<(), Error> {
-        let mut changed = self.changed.subscribe();
-        let mut stalls = Stalls::default();
-        for _ in 0..CLAIM_ROUNDS {
-            let mut round = Round::of(&self.view(), backup, &self.backup_jobs());
-            if round.left() + self.backup_jobs().len() == 0 {
-                break;
-            }
-            let mut told: Option<(u64, usize)> = None;
-            loop {
-                self.end_jobs(backup, &mut round, &mut stalls).await?;
-                self.start_jobs(backup, &mut round, &stalls).await?;
-                for settled in std::mem::take(&mut round.settled).chunks(RECORDS_PER_WRITE) {
-                    let written = self.write(|draft| {
-                        for (claim, outcome) in settled {
-                            add_entry(draft, backup, (&claim.path, &claim.uid), outcome);
-                        }
-                        Ok(())
-                    });
-                    written.await?;
-                }
-                let left = round.left() + self.backup_jobs().len();
-                if left == 0 {
-                    break;
-                }
-                let second = self.monotonic().as_secs();
-                if told.is_none_or(|(then, known)| then != second && known != left) {
-                    told = Some((second, left));
-                    self.tell_progress(round.total, left).await?;
-                }
-                news(&mut changed, TICK).await;
-            }
+    /// Ends and starts jobs, and seals the backup when it is time for the objects.
+    pub(super) async fn copy_volumes(&self, run: &Run, memory: &mut Memory) -> Result<(), Error> {
+        let mut known = memory.queue.take();
+        if memory.backup != run.id {
+            self.own_objects().await?;
+            (memory.backup, known) = (run.id.clone(), None);
         }
+        // A follow-up can last for hours, and its retries must reach the node.
+        memory.mute.clear();
+        Box::pin(self.end_jobs(run, memory)).await?;
+        let stored_run = rounds::running(&self.view(), &run.id);
+        let Some(run) = stored_run.as_ref().filter(|it| !it.is_sealed) else {
+            return Ok(());
+        };
+        // Only a new look can tell that nothing is left.
+        let known = known.filter(|it| self.left(it) > 0 && !self.is_queue_old(memory));
+        let mut queue = known.unwrap_or_else(|| self.plan(run, memory));
+        let has_started = Box::pin(self.start_jobs(run, &mut queue, memory)).await?;
+        self.settle(run, &std::mem::take(&mut queue.settled))
+            .await?;
+
+        let (left, second) = (self.left(&queue), self.monotonic().as_secs());
+        let tells = memory.told.replace(second) != Some(second);
+        let written = self.write_in(run, |draft, run| {
+            let has_waited = (run.has_news || run.completes.is_empty())
+                && has_passed(run.opened, COLLECT_SECONDS, self.now())
+                && compat::is_upgraded(draft.view);
+            run.is_sealed = has_waited || (left == 0 && !has_started);
+            if tells || run.is_sealed {
+                (run.done, run.total) = (queue.total.saturating_sub(left as u64), queue.total);
+            }
+        });
+        written.await?;
+        memory.queue = Some(queue);
         Ok(())
     }
 
-    async fn tell_progress(&self, total: u64, left: usize) -> Result<(), Error> {
-        let written = self.write(|draft| {
-            records::change(draft, ONLY, |state: &mut State| {
-                if let Some(run) = &mut state.backup.running {
-                    (run.done, run.total) = (total.saturating_sub(left as u64), total);
+    /// Lists the workloads whose data the backup lacks.
+    pub(super) async fn list_uncovered(&self, run: &Run) -> Result<(), Error> {
+        let all = host_paths::uncovered(&self.view(), None);
+        for batch in all.chunks(RECORDS_PER_WRITE) {
+            let written = self.write_in(run, |draft, run| {
+                for (name, why) in batch {
+                    records::change(draft, name, |it: &mut Series| {
+                        it.list_uncovered(&run.id, why)
+                    });
                 }
-            });
-            Ok(())
-        });
-        written.await
-    }
-
-    async fn end_jobs(
-        &self,
-        backup: &str,
-        round: &mut Round,
-        stalls: &mut Stalls,
-    ) -> Result<(), Error> {
-        let (jobs, now) = (self.backup_jobs(), self.monotonic());
-        stalls.observe(&jobs, now);
-        for (id, job) in &jobs {
-            let Some(result) = stalls.result((id, job), self.presence(&job.node), now) else {
-                continue;
-            };
-            if !job.is_begun && job.result.is_none() {
-                round.mute.insert(job.node.clone(), result.error.clone());
-            }
-            let outcome = self.verify(job, result).await?;
-            if let Outcome::Failed(error) = &outcome {
-                tracing::warn!(claim = job.claim, error, "a volume is not copied");
-            }
-            let written = self.write(|draft| {
-                records::remove::<Job>(draft, id);
-                add_entry(draft, backup, (&job.claim, &job.claim_uid), &outcome);
-                Ok(())
             });
             written.await?;
         }
         Ok(())
     }
 
-    /// A copy counts when the server finds its snapshot in the target.
-    async fn verify(&self, job: &Job, result: JobResult) -> Result<Outcome, Error> {
-        if !result.error.is_empty() {
-            return Ok(Outcome::Failed(result.error));
-        }
-        let found = async {
-            let name = catalog::repository_of(&job.series);
-            let repository = self.open(&name, &job.master_key).await?;
-            let snapshot = repository.get(result.snapshot).await?;
-            Ok::<_, Error>(Outcome::Copied(VolumeCopy {
-                snapshot: snapshot.id,
-                bytes: snapshot.bytes,
-                added_bytes: snapshot.added_bytes,
-                not_at_one_moment: result.not_at_one_moment,
-                warning: result.warning,
-            }))
-        };
-        match found.await {
-            Err(error) if !error.is_general() => Ok(Outcome::Failed(stored(error))),
-            other => other,
-        }
+    /// Whether this follow-up would try a failed volume again.
+    pub(super) fn has_retry(&self, run: &Run, memory: &mut Memory) -> bool {
+        self.is_queue_old(memory) && self.plan(run, memory).has_retry
     }
 
+    fn is_queue_old(&self, memory: &Memory) -> bool {
+        self.monotonic().saturating_sub(memory.planned) >= QUEUE_AGE
+    }
+
+    fn plan(&self, run: &Run, memory: &mut Memory) -> Queue {
+        memory.planned = self.monotonic();
+        let is_up = |node: &str| self.presence(node) == Presence::Heard && !self.is_down(node);
+        Queue::of(&self.view(), run, is_up, self.now())
+    }
+
+    /// The volumes that wait or have a job.
+    fn left(&self, queue: &Queue) -> usize {
+        let waiting: usize = queue.waiting.iter().map(|it| it.members.len()).sum();
+        waiting + self.backup_jobs().len()
+    }
+
+    /// Tells whether it has tried to start any.
     async fn start_jobs(
         &self,
-        backup: &str,
-        round: &mut Round,
-        stalls: &Stalls,
-    ) -> Result<(), Error> {
-        let (jobs, now) = (self.backup_jobs(), self.monotonic());
-        let mut running = (jobs.iter())
-            .filter(|(id, job)| stalls.has_turn(id, job, now))
-            .count();
-        for (node, waiting) in &mut round.waiting {
-            let presence = self.presence(node);
-            let is_gone = self.view().get(&claims::node_key(node)).is_none();
-            let silent = (presence == Presence::Silent || is_gone).then(|| jobs::silent(node));
-            if let Some(error) = silent.or_else(|| round.mute.get(node).cloned()) {
-                let failed = waiting.drain(..);
-                (round.settled).extend(failed.map(|it| (it, Outcome::Failed(error.clone()))));
-            }
-            let mut here = jobs.iter().filter(|(_, job)| job.node == *node).count();
-            while presence == Presence::Heard
-                && running < BACKUP_JOBS
-                && here < JOBS_PER_NODE
-                && let Some(claim) = waiting.pop()
-            {
-                match Box::pin(self.start_job(backup, &claim)).await {
-                    Ok(()) => (running, here) = (running + 1, here + 1),
-                    Err(error) if error.is_general() => return Err(error),
-                    Err(error) => round.settled.push((claim, Outcome::Failed(stored(error)))),
-                }
+        run: &Run,
+        queue: &mut Queue,
+        memory: &Memory,
+    ) -> Result<bool, Error> {
+        for group in std::mem::take(&mut queue.waiting) {
+            let down = self.is_down(&group.node).then(|| jobs::silent(&group.node));
+            match down.as_ref().or(memory.mute.get(&group.node)) {
+                Some(error) => queue.fail(group, error),
+                None => queue.waiting.push(group),
             }
         }
-        round.waiting.retain(|_, waiting| !waiting.is_empty());
-        Ok(())
+        let admitted = self.admitted(&queue.waiting, &memory.stalls);
+        for (removed, at) in admitted.iter().enumerate() {
+            let group = queue.waiting.remove(at - removed);
+            match Box::pin(self.start_group(run, &group)).await {
+                Ok(()) => {}
+                Err(error) if error.is_general() => return Err(error),
+                Err(error) => queue.fail(group, &stored(error)),
+            }
+        }
+        Ok(!admitted.is_empty())
+    }
+
+    /// The positions of the groups that get a place.
+    fn admitted(&self, waiting: &[Group], stalls: &Stalls) -> Vec<usize> {
+        let (open, state) = (self.backup_jobs(), records::state(&self.view()));
+        let (mut places, mut admitted) = (Places::default(), Vec::new());
+        for group in jobs::groups(&open) {
+            let ((_, job), activity) = (group[0], stalls.activity(&group, self.monotonic()));
+            places.add(&job.node, claims::split(&job.series).0, activity);
+        }
+        for (at, group) in waiting.iter().enumerate() {
+            if self.presence(&group.node) == Presence::Heard
+                && (group.members.iter()).all(|it| state.checked() != Some(&*it.path))
+                && places.take(&group.node, &group.namespace)
+            {
+                admitted.push(at);
+            }
+        }
+        admitted
     }
 
     /// Makes the repository of a claim if it has none, and gives its master key.
@@ -204,48 +165,66 @@ impl Leader<'_> {
         // Another leader may have made it meanwhile.
         self.confirmed_view().await?;
         if series.is_removed {
-            self.repositories.empty(target, &name).await?;
+            // Packs go last, so what a lock keeps is still a sound repository.
+            match self.repositories.empty(target, &name).await {
+                Err(error) if error.is_locked() => {}
+                emptied => emptied?,
+            }
         }
         let passphrase = &self.setting.passphrase;
         self.repositories.create(target, &name, passphrase).await
     }
 
-    /// Gives a job to the claim's node. A claim that has changed meanwhile is left to the next round.
-    async fn start_job(&self, backup: &str, claim: &Subject) -> Result<(), Error> {
-        let master_key = self.ensure_repository(&claim.path).await?;
-        let suffix = self.world.entropy().u64();
-        let id = format!("{}{backup}-{suffix:016x}", self.job_prefix());
-        let written = self.write(|draft| {
-            records::change(draft, &claim.path, |it: &mut Series| {
-                it.set_repository(&master_key)
-            });
-            let present = draft.view.get(&claims::key(&claim.path));
-            let present = present.and_then(|it| claims::subject(draft.view, it));
-            if let Some(Ok(place)) = present.filter(|it| it == claim).map(|it| it.place) {
-                let job = Job {
-                    node: place.node,
-                    volume: place.volume,
-                    claim: claim.path.clone(),
-                    claim_uid: claim.uid.clone(),
-                    series: claim.path.clone(),
-                    master_key: master_key.clone(),
-                    ..Job::default()
-                };
-                records::put(draft, &id, &job);
+    /// Gives a group its jobs. One that has changed meanwhile is left to the next queue.
+    async fn start_group(&self, run: &Run, group: &Group) -> Result<(), Error> {
+        let (mut keys, mut ids) = (Vec::new(), Vec::new());
+        for member in &group.members {
+            keys.push(self.ensure_repository(&member.path).await?);
+            let suffix = self.world.entropy().u64();
+            ids.push(format!("{}{}-{suffix:016x}", self.job_prefix(), run.id));
+        }
+        ids.sort();
+        let written = self.write_in(run, |draft, run| {
+            let starts = can_start(draft.view, &group.members);
+            run.groups += u64::from(starts);
+            for ((member, key), id) in group.members.iter().zip(&keys).zip(&ids) {
+                let mounted = host_paths::mounted(draft.view, &member.path);
+                records::change(draft, &member.path, |it: &mut Series| {
+                    it.set_repository(key);
+                    it.host_path = mounted.clone().or(it.host_path.take());
+                });
+                if starts && let Ok(place) = &member.place {
+                    let job = Job {
+                        node: place.node.clone(),
+                        volume: place.volume.clone(),
+                        host_path: mounted.map(|it| PathOrder {
+                            path: it.path,
+                            is_nested: false,
+                        }),
+                        claim: member.path.clone(),
+                        claim_uid: member.uid.clone(),
+                        series: member.path.clone(),
+                        master_key: key.clone(),
+                        round: run.round().to_owned(),
+                        group: if ids.len() > 1 {
+                            ids.clone()
+                        } else {
+                            Vec::new()
+                        },
+                        ..Job::default()
+                    };
+                    records::put(draft, id, &job);
+                }
             }
-            Ok(())
         });
         written.await
     }
 }
 
-fn add_entry(draft: &mut Draft<'_>, backup: &str, (path, uid): (&str, &str), outcome: &Outcome) {
-    records::change(draft, path, |series: &mut Series| {
-        series.entries.retain(|entry| entry.backup != backup);
-        series.entries.push(Entry {
-            backup: backup.to_owned(),
-            claim_uid: uid.to_owned(),
-            outcome: outcome.clone(),
-        });
-    });
+/// Whether the subjects are as they were, and no job or check has their repositories.
+fn can_start(view: &View, members: &[Subject]) -> bool {
+    let is_member = |path: &str| members.iter().any(|it| it.path == path);
+    (members.iter()).all(|it| claims::find(view, &it.path).as_ref() == Some(it))
+        && !records::state(view).checked().is_some_and(is_member)
+        && !Job::all(view).any(|(_, job)| job.fill.is_none() && is_member(&job.series))
 }

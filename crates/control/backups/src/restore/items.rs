@@ -1,29 +1,30 @@
 //! What a restore does with each object of a backup. Pure.
 
+use super::contents::Contents;
+use super::copies::{self, Choice};
+use super::lineage::Lineage;
 use super::objects::{self, Destination};
-use super::users;
+use super::plan::{Action, Item, Obstacle, Plan};
+use super::{Users, is_ephemeral, owners, users};
+use crate::Error;
 use crate::error::readable;
 use crate::limits::OWNER_DEPTH;
-use crate::records::{self, Purpose, Restore, Series, Stage};
-use crate::{Error, claims};
 use k8s_openapi::api::apps::v1::{ControllerRevision, ReplicaSet};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{
-    ConfigMap, Endpoints, Event, Namespace, PersistentVolume, PersistentVolumeClaim, Pod, Service,
-    ServiceAccount,
+    ConfigMap, Endpoints, Event, Namespace, PersistentVolumeClaim, Pod, Service,
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::Resource as _;
-use pontoon_api::volume;
+use pontoon_objects::json::namespace_key;
 use pontoon_objects::summaries::PodSummary;
-use pontoon_objects::{Catalogue, Target};
-use pontoon_state::records::Record as _;
+use pontoon_objects::traffic::ports;
+use pontoon_objects::{Catalogue, Request, Target};
 use pontoon_state::{DecodeError, Key, Object, Summary as _, View};
-use pontoon_wire::pontoon::v1 as wire;
-use serde_json::Value;
-use std::collections::{BTreeMap, HashMap};
+use pontoon_wire::internal::pontoon::v1 as wire;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Kinds that their controller makes again.
 const MADE_AGAIN: [&str; 6] = [
@@ -45,191 +46,176 @@ const OF_THE_API: [&str; 3] = [
 /// Kinds that tell of a moment.
 const PASSING: [&str; 2] = [Event::RESOURCE, Lease::RESOURCE];
 
-/// The part of a backup that a restore reads: a namespace with its objects and series, and volumes.
-pub(super) struct Contents {
-    pub(super) backup: String,
-    pub(super) objects: BTreeMap<Key, Object>,
+/// Plans the restore into one namespace.
+pub(super) struct Planner<'a> {
+    pub(super) view: &'a View,
+    pub(super) contents: &'a Contents,
+    pub(super) asked: &'a wire::RestoreRequest,
+    /// It gives the time, random numbers and the addresses of services.
+    pub(super) request: &'a Request,
+    pub(super) to: &'a str,
+    pub(super) copies: BTreeMap<String, Choice>,
+    /// The present pods.
+    pub(super) users: Users,
+    /// Tells the groups of this restore from all others.
+    pub(super) id: u64,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Action {
-    Create,
-    /// The claim stays, and gets another volume.
-    Replace,
-    Keep,
-    Skip,
-}
+impl<'a> Planner<'a> {
+    pub(super) fn new(
+        view: &'a View,
+        contents: &'a Contents,
+        asked: &'a wire::RestoreRequest,
+        request: &'a Request,
+    ) -> Self {
+        let to = match asked.claim.is_empty() && !asked.new_name.is_empty() {
+            true => asked.new_name.as_str(),
+            false => contents.namespace.as_str(),
+        };
+        Self {
+            view,
+            contents,
+            asked,
+            request,
+            to,
+            copies: copies::choose(view, contents, asked),
+            users: users(view, to),
+            id: request.entropy().u64(),
+        }
+    }
 
-pub(super) struct Item {
-    pub(super) action: Action,
-    /// Unset if the cluster does not know the kind.
-    pub(super) target: Option<Target>,
-    pub(super) body: Value,
-    /// Its uid in the backup.
-    pub(super) uid: String,
-    pub(super) bytes: usize,
-    pub(super) notes: Vec<String>,
-    pub(super) restore: Option<Restore>,
-    /// A Released volume that the claim takes back.
-    pub(super) rebinds: Option<Key>,
-    lacks_data: bool,
-}
+    pub(super) fn is_renamed(&self) -> bool {
+        self.to != self.contents.namespace
+    }
 
-impl Item {
-    fn of(object: &Object, destination: &Destination<'_>, name: &str) -> Result<Self, Error> {
+    /// The plan for a namespace or a PVC.
+    pub(super) fn plan(&self) -> Result<Plan, Error> {
+        let (present, is_whole) = (
+            self.view.get(&namespace_key(self.to)),
+            self.asked.claim.is_empty(),
+        );
+        let mut items = if is_whole {
+            self.namespace()?
+        } else {
+            self.claim()?
+        };
+        owners::tie(self, &mut items);
+        let planned = items
+            .iter()
+            .find(|it| it.is::<Namespace>())
+            .map(|it| it.uid.clone());
+        let uid = planned
+            .or_else(|| present.map(|it| it.meta.uid.to_string()))
+            .unwrap_or_default();
+        let lineage = is_whole.then(|| {
+            let mut lineage = Lineage::present(self.view, self.to).unwrap_or_default();
+            lineage.uid.clone_from(&uid);
+            // The copies of host paths have the uid of their namespace.
+            lineage.claims.insert(self.contents.lineage().uid);
+            lineage.origins.extend(self.contents.lineage().origins);
+            lineage
+                .claims
+                .extend(self.copies.values().map(|it| it.claim_uid.clone()));
+            lineage
+        });
+        let earlier = self.contents.get(&namespace_key(&self.contents.namespace));
+        Ok(Plan {
+            images: crate::images::release::of_backup(&self.contents.objects, self.to),
+            backup: self.contents.backup.clone(),
+            items,
+            namespace: Some((self.to.to_owned(), uid)),
+            lineage,
+            has_lost_privileges: earlier
+                .zip(present)
+                .is_some_and(|(then, now)| objects::has_lost_privileges(then, now)),
+        })
+    }
+
+    /// The item for an object, under `name`.
+    pub(super) fn item(&self, object: &Object, name: &str) -> Result<Item, Error> {
         let mut body = object.value().map_err(unreadable)?;
         let resource = &*object.key.resource;
-        let notes = objects::renew(resource, &mut body, destination);
+        let earlier = self.contents.get(&namespace_key(&self.contents.namespace));
+        let destination = Destination {
+            view: self.view,
+            from: &self.contents.namespace,
+            to: self.to,
+            range: self
+                .request
+                .addresses
+                .map(|it| it.bounds())
+                .unwrap_or_default(),
+            permits_ports: !self.is_renamed()
+                && !earlier.is_some_and(|it| objects::is_allowed(it, ports::LABEL)),
+        };
+        let notes = objects::renew(resource, &mut body, &destination);
         body["metadata"]["name"] = name.into();
         let [version, kind] = ["apiVersion", "kind"].map(|it| body[it].as_str().unwrap_or(""));
-        let catalogue = Catalogue::of(destination.view);
+        let catalogue = Catalogue::of(self.view);
         let kind =
             (catalogue.by_kind(version, kind)).or_else(|| catalogue.by_storage(resource, version));
         let namespace = if resource == Namespace::RESOURCE {
             ""
         } else {
-            destination.to
+            self.to
         };
-        let target = kind.map(|kind| Target::new(kind, namespace, name));
-        let (action, notes) = match &target {
-            None => (
-                Action::Skip,
-                vec![format!("The cluster has no definition {resource}.")],
-            ),
-            Some(target) if destination.view.get(&target.key()).is_some() => {
-                (Action::Keep, Vec::new())
-            }
-            Some(_) => (Action::Create, notes),
-        };
-        Ok(Self {
-            action,
-            target,
+        let mut item = Item {
+            target: kind.map(|kind| Target::new(kind, namespace, name)),
             body,
-            uid: object.meta.uid.to_string(),
+            former_uid: object.meta.uid.to_string(),
+            generation: object.meta.generation,
             bytes: object.json.len(),
-            notes,
-            restore: None,
-            rebinds: None,
-            lacks_data: false,
-        })
-    }
-
-    pub(super) fn shown(&self) -> wire::RestoreItem {
-        let action = match self.action {
-            Action::Create => "create",
-            Action::Replace => "replace",
-            Action::Keep => "keep",
-            Action::Skip => "skip",
+            ..Item::default()
         };
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        wire::RestoreItem {
-            kind: text(&self.body["kind"]),
-            name: text(&self.body["metadata"]["name"]),
-            action: action.to_owned(),
-            notes: self.notes.clone(),
-            bytes: self.restore.as_ref().map(|it| it.source.copy.bytes),
-            lacks_data: self.lacks_data,
-        }
-    }
-}
-
-impl Contents {
-    /// An object that was not being deleted.
-    pub(super) fn living(&self, key: &Key) -> Option<&Object> {
-        self.objects.get(key).filter(|it| !it.meta.deleting)
-    }
-
-    fn volume_of(&self, claim: &Object) -> Option<PersistentVolume> {
-        let claim: PersistentVolumeClaim = readable(claim.content())?;
-        let name = claim.spec?.volume_name?;
-        let volume = self.objects.get(&Key::of::<PersistentVolume>("", &name))?;
-        readable(volume.content())
-    }
-
-    /// Gives the item of a claim its copy. False if the backup has none.
-    fn fill(&self, claim: &Object, item: &mut Item) -> bool {
-        let path = claim.key.path();
-        let series = self.objects.get(&Series::key(&path)).and_then(Series::read);
-        item.restore = series
-            .zip(self.volume_of(claim))
-            .and_then(|(series, volume)| {
-                let source = claims::source(&path, &series, &claim.meta.uid, &volume)?;
-                let node = claims::place(&volume)?.node;
-                Some(Restore::new(Purpose::Create, source, &node, String::new()))
-            });
-        let Some(Restore { source, .. }) = &item.restore else {
-            return false;
-        };
-        if source.backup != self.backup {
-            let note = format!("Its data is older: it is from backup {}.", source.backup);
-            item.notes.push(note);
-        }
-        if !source.copy.not_at_one_moment.is_empty() {
-            let why = &source.copy.not_at_one_moment;
-            item.notes
-                .push(format!("Its copy is not of one moment: {why}."));
-        }
-        true
-    }
-
-    /// The item for one claim, under `name`.
-    pub(super) fn claim(
-        &self,
-        claim: &Object,
-        destination: &Destination<'_>,
-        name: &str,
-    ) -> Result<Item, Error> {
-        let mut item = Item::of(claim, destination, name)?;
-        if !self.fill(claim, &mut item) {
-            return Err(Error::Refused(format!(
-                "backup {0} has no copy of the volume of claim {1}: `pontoon backup list {0}` says why",
-                self.backup,
-                claim.key.path()
-            )));
-        }
-        if let Some(present) = destination
-            .view
-            .get(&Key::of::<PersistentVolumeClaim>(destination.to, name))
-        {
-            replace(destination.view, present, &mut item)?;
+        match item.key().map(|key| self.view.get(&key)) {
+            None => {
+                item.action = Action::Skip;
+                item.block(Obstacle::NoDefinition(resource.to_owned()));
+            }
+            Some(Some(present)) => {
+                (item.action, item.uid) = (Action::Keep, present.meta.uid.to_string())
+            }
+            Some(None) => {
+                (item.notes, item.uid) = (notes, self.request.entropy().uuid().to_string())
+            }
         }
         Ok(item)
     }
 
-    /// The items of a namespace, in the order in which they are created.
-    pub(super) fn namespace(&self, destination: &Destination<'_>) -> Result<Vec<Item>, Error> {
-        let by_uid: HashMap<&str, &Object> = (self.objects.values())
-            .map(|it| (&*it.meta.uid, it))
-            .collect();
-        let mut ranked = Vec::new();
-        for object in self.objects.values() {
-            let owners = std::iter::successors(Some(object), |it| {
+    fn namespace(&self) -> Result<Vec<Item>, Error> {
+        let all = || self.contents.objects.values().map(|it| &**it);
+        let by_uid: HashMap<&str, &Object> = all().map(|it| (&*it.meta.uid, it)).collect();
+        let pods = all().filter(|it| it.key.is::<Pod>());
+        let addresses: BTreeSet<String> = pods.filter_map(own_address).collect();
+        let mut items = Vec::new();
+        for object in all() {
+            let chain = std::iter::successors(Some(object), |it| {
                 let owner = it.controller().or(it.meta.owners.first())?;
                 by_uid.get(&*owner.uid).copied()
             });
-            let chain: Vec<&Object> = owners.take(OWNER_DEPTH).collect();
-            let is_left_out = |it: &&Object| self.is_left_out(it);
-            let is_ephemeral = object.controller().is_some_and(|it| &*it.kind == "Pod");
-            let (rank, name) = match &*object.key.resource {
-                Namespace::RESOURCE => (0, destination.to),
-                _ if *object.key.namespace != *destination.from || is_ephemeral => continue,
+            let is_left_out = chain.take(OWNER_DEPTH).any(|it| self.is_left_out(it));
+            let name = match &*object.key.resource {
+                Namespace::RESOURCE => self.to,
+                _ if object.key.namespace.is_empty() || is_ephemeral(object) => continue,
                 // Data is never left out for the sake of its owner.
-                PersistentVolumeClaim::RESOURCE if !object.meta.deleting => (2, &*object.key.name),
-                _ if chain.iter().any(is_left_out) => continue,
-                ServiceAccount::RESOURCE => (1, &*object.key.name),
-                _ => (2 + chain.len(), &*object.key.name),
+                PersistentVolumeClaim::RESOURCE if !object.meta.deleting => &*object.key.name,
+                _ if is_left_out => continue,
+                _ => &*object.key.name,
             };
-            let mut item = Item::of(object, destination, name)?;
+            let mut item = self.item(object, name)?;
             if object.key.is::<PersistentVolumeClaim>() {
-                self.add_data(object, destination, &mut item);
+                self.add_data(object, &mut item);
             }
-            if item.action == Action::Create && is_finished(object).map_err(unreadable)? {
-                (item.action, item.notes) = (Action::Skip, vec!["It had finished.".into()]);
+            if item.action == Action::Create
+                && let Some(why) = reason_to_skip(object, &addresses).map_err(unreadable)?
+            {
+                (item.action, item.notes) = (Action::Skip, vec![why.to_owned()]);
             }
-            ranked.push((rank, item));
+            items.push(item);
         }
-        ranked.sort_by_key(|(rank, _)| *rank);
-        Ok(ranked.into_iter().map(|(_, item)| item).collect())
+        self.check_partners(&mut items);
+        items.sort_by_cached_key(owners::rank);
+        Ok(items)
     }
 
     /// Whether the cluster makes the object itself, or it was on its way out.
@@ -251,47 +237,7 @@ impl Contents {
             || ((&**namespace, &**name) == ("default", "kubernetes")
                 && OF_THE_API.contains(&&**resource))
             || (&**resource == Endpoints::RESOURCE
-                && (self.objects.get(&Key::of::<Service>(namespace, name))).is_some_and(selects))
-    }
-
-    /// A claim without a copy keeps the name of its volume, so that it gets no empty one.
-    fn add_data(&self, claim: &Object, destination: &Destination<'_>, item: &mut Item) {
-        let name = &claim.key.name;
-        if item.action == Action::Keep {
-            if destination.from == destination.to {
-                let command = format!("pontoon restore pvc/{name} -n {}", destination.to);
-                item.notes
-                    .push(format!("Its data stays. `{command}` replaces it."));
-            }
-            return;
-        }
-        let volume = item.body["spec"]["volumeName"].as_str().map(str::to_owned);
-        let Some(volume) = volume else {
-            return;
-        };
-        let present = claims::volume_named(destination.view, &volume);
-        let is_ours = present.is_some_and(|it| {
-            let reference = it.spec.and_then(|spec| spec.claim_ref).unwrap_or_default();
-            it.metadata.deletion_timestamp.is_none()
-                && reference.namespace.as_deref() == Some(destination.to)
-                && reference.name.as_deref() == Some(&**name)
-        });
-        if self.fill(claim, item) {
-            item.notes.extend(is_ours.then(|| {
-                format!("Volume {volume} still has its data, which may be newer. `pontoon undo` of the deletion gets that back.")
-            }));
-            return;
-        }
-        item.lacks_data = !is_ours;
-        item.rebinds = is_ours.then(|| Key::of::<PersistentVolume>("", &volume));
-        item.notes.push(match is_ours {
-            true => {
-                format!("The backup has no copy. It gets volume {volume} back, as that is now.")
-            }
-            false => {
-                format!("The backup has no copy. It waits for a volume with the name {volume}.")
-            }
-        });
+                && (self.contents.get(&Key::of::<Service>(namespace, name))).is_some_and(selects))
     }
 }
 
@@ -310,56 +256,34 @@ fn is_finished(object: &Object) -> Result<bool, DecodeError> {
     })
 }
 
-/// Makes the item one that gives a present claim another volume, and says what that costs.
-fn replace(view: &View, present: &Object, item: &mut Item) -> Result<(), Error> {
-    let path = present.key.path();
-    let refused = |why: &str| Err(Error::Refused(format!("claim {path} {why}")));
-    let claim: PersistentVolumeClaim =
-        present.decode().map_err(pontoon_objects::VerbError::from)?;
-    let pending = records::get::<Restore>(view, &path);
-    if present.meta.deleting {
-        return refused("is being deleted: wait until it is gone, or restore with --as NAME");
-    } else if pending.is_some_and(|it| matches!(it.stage, Stage::Switched { .. })) {
-        return refused("is about to get a restored volume: wait for that with `pontoon restore`");
-    }
-    let (Some(restore), notes) = (&mut item.restore, &mut item.notes) else {
-        return Ok(());
-    };
-    item.action = Action::Replace;
-    restore.claim_uid = present.meta.uid.to_string();
-    let volume = claims::volume_of(view, &claim).filter(|_| volume::bound_volume(&claim).is_some());
-    if let Some(volume) = volume {
-        let Some(place) = claims::place(&volume) else {
-            return refused("has no local volume: restore with --as NAME");
-        };
-        notes.push(match view.get(&claims::node_key(&place.node)) {
-            Some(_) => format!(
-                "Its present data stays in volume {0}, until `pontoon delete pv {0}`.",
-                place.volume
-            ),
-            None => format!(
-                "Its present volume is forgotten, because node {} was deleted.",
-                place.node
-            ),
-        });
-        (restore.purpose, restore.former_node) = (Purpose::Replace, place.node);
-    }
-    let users = users(view, &present.key.namespace);
-    let users = users.get(&*present.key.name).into_iter().flatten();
-    for (object, pod) in users.filter(|(object, _)| object.meta.node.is_some()) {
-        let name = &object.key.name;
-        if object.controller().is_none() && !object.meta.deleting {
-            return refused(&format!(
-                "is used by pod {name}, which no controller would make again: delete that pod first, or restore with --as NAME"
-            ));
+/// The address of a pod, unless it is that of its node.
+fn own_address(pod: &Object) -> Option<String> {
+    let status = readable(pod.content::<Pod>())?.status?;
+    status
+        .pod_ip
+        .filter(|it| status.host_ip.as_ref() != Some(it))
+}
+
+/// Nodes take endpoints on trust, and the address of a former pod may be that of another team's.
+fn reason_to_skip(
+    object: &Object,
+    of_pods: &BTreeSet<String>,
+) -> Result<Option<&'static str>, DecodeError> {
+    let mut addresses = Vec::<String>::new();
+    if object.key.is::<Endpoints>() {
+        for subset in object.content::<Endpoints>()?.subsets.into_iter().flatten() {
+            let lists = subset
+                .addresses
+                .into_iter()
+                .chain(subset.not_ready_addresses);
+            addresses.extend(lists.flatten().map(|it| it.ip));
         }
-        notes.push(format!(
-            "Pod {name} is deleted when the new volume is whole."
-        ));
-        if volume::claims_of(pod).count() > 1 {
-            notes
-                .push("That pod has other claims, and runs only where all its volumes are.".into());
-        }
+    } else if object.key.is::<EndpointSlice>() {
+        let endpoints = object.content::<EndpointSlice>()?.endpoints;
+        addresses.extend(endpoints.into_iter().flatten().flat_map(|it| it.addresses));
     }
-    Ok(())
+    if addresses.iter().any(|it| of_pods.contains(it)) {
+        return Ok(Some("It names pods by their former addresses."));
+    }
+    Ok(is_finished(object)?.then_some("It had finished."))
 }

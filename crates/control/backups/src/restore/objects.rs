@@ -6,12 +6,20 @@ use k8s_openapi::api::networking::v1::Ingress;
 use k8s_openapi::api::rbac::v1::RoleBinding;
 use pontoon_api::claim::{self, address_claim, port_claim};
 use pontoon_api::{Resource as _, volume};
-use pontoon_state::{Key, View};
+use pontoon_objects::Catalogue;
+use pontoon_objects::traffic::ports;
+use pontoon_state::{Key, Object, View};
 use serde_json::Value;
 use std::net::Ipv4Addr;
 
 /// The annotation of a claim that has had its volume.
 pub(super) const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
+
+/// The annotation by which an administrator gives a namespace host names.
+const HOSTS: &str = "pontoon/hosts";
+
+/// The labels with which an administrator lets a namespace do what only administrators may.
+const PRIVILEGES: [&str; 2] = [ports::LABEL, "pontoon/host-image"];
 
 /// Where an object goes.
 pub(super) struct Destination<'a> {
@@ -20,6 +28,9 @@ pub(super) struct Destination<'a> {
     pub(super) to: &'a str,
     /// The first address of services, and their number.
     pub(super) range: (u32, u32),
+    /// Whether a Service gets the ports that it had. A copy must not, and ports that rested on a
+    /// label of the namespace must end with that label.
+    pub(super) permits_ports: bool,
 }
 
 /// Removes what the former cluster gave the object. Gives what the user should know.
@@ -31,11 +42,7 @@ pub(super) fn renew(
     let mut notes = Vec::new();
     let given = ["uid", "resourceVersion", "generation", "creationTimestamp"];
     remove(object, "/metadata", &given);
-    let earlier = (resource == Service::RESOURCE).then(|| object.clone());
-    remove(object, "", &["status"]);
-    if let Some(earlier) = earlier {
-        pontoon_objects::traffic::ports::recall(object, &earlier);
-    }
+    renew_status(resource, object, destination);
     let is_renamed = destination.from != destination.to;
     let member = if resource == Namespace::RESOURCE {
         "name"
@@ -44,7 +51,15 @@ pub(super) fn renew(
     };
     object["metadata"][member] = destination.to.into();
     match resource {
-        Namespace::RESOURCE => remove(object, "/metadata/labels", &["kubernetes.io/metadata.name"]),
+        Namespace::RESOURCE => {
+            remove(object, "/metadata/labels", &["kubernetes.io/metadata.name"]);
+            if is_renamed {
+                remove(object, "/metadata/labels", &[ports::LABEL]);
+                remove(object, "/metadata/annotations", &[HOSTS]);
+            } else if let Some(hosts) = object["metadata"]["annotations"][HOSTS].as_str() {
+                notes.push(format!("It may use these host names again: {hosts}."));
+            }
+        }
         Pod::RESOURCE => remove(object, "/spec", &["nodeName", "ephemeralContainers"]),
         Service::RESOURCE => notes = free_addresses(object, destination),
         PersistentVolumeClaim::RESOURCE => {
@@ -81,6 +96,39 @@ pub(super) fn renew(
     notes
 }
 
+/// Only a custom resource keeps its status, which may be its operator's only record.
+fn renew_status(resource: &str, object: &mut Value, destination: &Destination<'_>) {
+    let earlier = (resource == Service::RESOURCE).then(|| object.clone());
+    // The status of routes tells what the cluster has granted them.
+    let is_of_operator = Catalogue::of(destination.view)
+        .definition(resource)
+        .is_some()
+        && !resource.ends_with(".gateway.networking.k8s.io");
+    if !is_of_operator {
+        remove(object, "", &["status"]);
+    }
+    if let Some(mut earlier) = earlier {
+        if !destination.permits_ports {
+            remove(&mut earlier, "", &["status"]);
+        }
+        ports::recall(object, &earlier);
+    }
+}
+
+pub(super) fn is_allowed(namespace: &Object, label: &str) -> bool {
+    namespace
+        .meta
+        .labels
+        .get(label)
+        .is_some_and(|it| &**it == "allowed")
+}
+
+pub(super) fn has_lost_privileges(then: &Object, now: &Object) -> bool {
+    PRIVILEGES
+        .into_iter()
+        .any(|it| is_allowed(then, it) && !is_allowed(now, it))
+}
+
 fn remove(object: &mut Value, pointer: &str, members: &[&str]) {
     if let Some(Value::Object(map)) = object.pointer_mut(pointer) {
         map.retain(|name, _| !members.contains(&name.as_str()));
@@ -103,6 +151,12 @@ fn free_addresses(service: &mut Value, destination: &Destination<'_>) -> Vec<Str
             remove(service, "/spec", &["clusterIP", "clusterIPs"]);
             notes.push(format!("It gets another address than {address}."));
         }
+    }
+    if destination.from != destination.to
+        && let Some(address) = service["spec"]["loadBalancerIP"].as_str()
+    {
+        notes.push(format!("The address {address} stays with the original."));
+        remove(service, "/spec", &["loadBalancerIP"]);
     }
     let ports = service["spec"]["ports"].as_array().map_or(0, Vec::len);
     let places = (0..ports).map(|index| (format!("/spec/ports/{index}"), "nodePort"));

@@ -3,6 +3,7 @@
 //! Volumes that were on one node stay together, and those of different nodes stay apart while there
 //! are enough nodes. So pods with several claims still fit, and replicas do not share a disk.
 //! The first volume of a node goes where all of that node's volumes have room, or lack the least.
+//! Outside of a cluster's restore, a node with the disk space for a group comes before all that.
 
 use crate::claims;
 use crate::error::readable;
@@ -24,6 +25,29 @@ struct Candidate {
     volumes: usize,
     /// The bytes that further volumes may reserve. `None` if the node reserves nothing.
     room: Option<i64>,
+    /// The part of `room` for volumes that will follow those of their former node.
+    promised: i64,
+    is_cordoned: bool,
+}
+
+/// The volumes of one group.
+pub(super) struct Demand<'a> {
+    /// Any of its restores.
+    pub(super) restore: &'a Restore,
+    pub(super) bytes: i64,
+    pub(super) pods: Vec<&'a Pod>,
+    pub(super) only_node: Option<&'a str>,
+}
+
+pub(super) enum NoPlace {
+    Unsuited,
+    /// Further nodes may be about to join.
+    Unsettled,
+    /// The best node that suits has too little disk space.
+    Full {
+        node: String,
+        free: i64,
+    },
 }
 
 pub(super) struct Placement {
@@ -59,7 +83,7 @@ impl Placement {
                 .map_or(0, |it| it.0.as_second());
             placement.is_settled &= has_passed(joined, JOINS_SETTLE_SECONDS, now);
             let (name, spec) = (&object.key.name, node.spec.unwrap_or_default());
-            if keeps_volumes(object) && spec.unschedulable != Some(true) && is_heard(name) {
+            if keeps_volumes(object) && is_heard(name) {
                 placement.candidates.push(Candidate {
                     object: object.clone(),
                     taints: spec.taints.unwrap_or_default(),
@@ -68,6 +92,8 @@ impl Placement {
                         .labelled(None, local::NODE, name)
                         .count(),
                     room: left_on(view, name),
+                    promised: 0,
+                    is_cordoned: spec.unschedulable == Some(true),
                 });
             }
         }
@@ -87,16 +113,28 @@ impl Placement {
             if node.is_none_or(|node| view.get(&claims::node_key(node)).is_none()) {
                 let bytes = placement.homeless.entry(restore.former_node.clone());
                 let bytes = bytes.or_default();
-                *bytes = bytes.saturating_add(reserved(restore));
+                *bytes = bytes.saturating_add(restore.reserved());
             }
         }
         placement
     }
 
-    /// Chooses a node that suits the pods of the claim, or says what the restore waits for.
-    pub(super) fn choose(&mut self, restore: &Restore, pods: &[&Pod]) -> Result<String, String> {
-        let rules: Vec<NodeRules> = pods.iter().copied().map(rules_of).collect();
-        let former = &restore.former_node;
+    /// Counts the disk space of a volume that is about to be deleted as free.
+    pub(super) fn free(&mut self, node: &str, bytes: i64) {
+        if let Some(it) = self
+            .candidates
+            .iter_mut()
+            .find(|it| *it.object.key.name == *node)
+        {
+            it.room = it.room.map(|room| room.saturating_add(bytes));
+        }
+    }
+
+    /// Chooses a node that suits the pods, and takes the disk space there.
+    pub(super) fn choose(&mut self, demand: &Demand<'_>) -> Result<String, NoPlace> {
+        let rules: Vec<NodeRules> = demand.pods.iter().copied().map(rules_of).collect();
+        let (former, bytes) = (&demand.restore.former_node, demand.bytes);
+        let recovers = demand.restore.purpose == Purpose::Recover;
         let heirs = self.heirs.entry(former.clone()).or_default();
         let suited = self.candidates.iter_mut().filter(|it| {
             let (name, labels) = (&it.object.key.name, &it.object.meta.labels);
@@ -104,31 +142,47 @@ impl Placement {
             let is_open = !rules.is_empty() || it.taints.is_empty() || **name == **former;
             let suits =
                 |rule: &NodeRules| rule.judge(name, labels, &it.taints) == Suitability::Suited;
-            is_open && rules.iter().all(suits)
+            demand
+                .only_node
+                .map_or(is_open && !it.is_cordoned, |only| **name == *only)
+                && rules.iter().all(suits)
         });
         let wanted = self.homeless.get(former).copied().unwrap_or(0);
+        let is_full = |it: &Candidate| !recovers && it.room.is_some_and(|room| bytes > room.max(0));
         let best = suited.min_by_key(|it| {
             let name = &*it.object.key.name;
             let heir = heirs.iter().position(|heir| heir == name);
-            let lack = (it.room).map_or(0, |room| wanted.saturating_sub(room.max(0)).max(0));
-            (name != former, heir.unwrap_or(usize::MAX), lack, it.volumes)
+            let room = it.room.map(|room| room.saturating_sub(it.promised).max(0));
+            let lack = room.map_or(0, |room| wanted.saturating_sub(room).max(0));
+            (
+                is_full(it),
+                name != former,
+                heir.unwrap_or(usize::MAX),
+                lack,
+                it.volumes,
+            )
         });
-        let Some(best) = best else {
-            return Err("no connected node suits its pods and keeps local volumes".into());
-        };
-        let name = best.object.key.name.to_string();
-        if !heirs.contains(&name) {
-            if restore.purpose == Purpose::Recover && best.volumes > 0 && !self.is_settled {
-                return Err(format!(
-                    "it waits {JOINS_SETTLE_SECONDS} seconds for another node to join in the place of {former}"
-                ));
-            }
-            heirs.push(name.clone());
+        let best = best.ok_or(NoPlace::Unsuited)?;
+        let node = best.object.key.name.to_string();
+        if is_full(best) {
+            let free = best.room.unwrap_or(0);
+            return Err(NoPlace::Full { node, free });
         }
+        if !heirs.contains(&node) {
+            if recovers && best.volumes > 0 && !self.is_settled {
+                return Err(NoPlace::Unsettled);
+            }
+            heirs.push(node.clone());
+        }
+        self.homeless.remove(former);
         best.volumes += 1;
-        let wanted = self.homeless.remove(former).unwrap_or(0);
-        best.room = best.room.map(|room| room.saturating_sub(wanted));
-        Ok(name)
+        best.promised = best
+            .promised
+            .saturating_add(wanted)
+            .saturating_sub(bytes)
+            .max(0);
+        best.room = best.room.map(|room| room.saturating_sub(bytes));
+        Ok(node)
     }
 }
 
@@ -137,23 +191,6 @@ fn rules_of(pod: &Pod) -> NodeRules {
     let mut pod = pod.clone();
     pod.spec.get_or_insert_default().node_name = None;
     NodeRules::of(&pod)
-}
-
-pub(super) fn suits(node: &Object, pod: &Pod) -> bool {
-    let Some(Node { spec, .. }) = readable(node.content()) else {
-        return false;
-    };
-    let taints = spec.and_then(|it| it.taints).unwrap_or_default();
-    rules_of(pod).judge(&node.key.name, &node.meta.labels, &taints) == Suitability::Suited
-}
-
-fn reserved(restore: &Restore) -> i64 {
-    let source = &restore.source;
-    let enforces = source.attributes.get(local::ENFORCE_SIZE);
-    match enforces.is_none_or(|it| it != "false") {
-        true => source.capacity,
-        false => 0,
-    }
 }
 
 pub(super) fn keeps_volumes(node: &Object) -> bool {

@@ -4,11 +4,12 @@ use crate::context::{Context, Right};
 use crate::error::conflict;
 use crate::limits::{FOLLOW, FOLLOW_PAUSE};
 use crate::records::{self, Backup, Job, ONLY, Restore, Series, Setting, Stage, State, Task};
-use crate::{Error, catalog, claims, restore, status, target};
+use crate::{Error, catalog, claims, compat, rehearsal, restore, rounds, status, target};
+use pontoon_objects::internal::scratch::is_scratch;
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::backups_server::Backups;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::backups_server::Backups;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
@@ -25,7 +26,8 @@ impl ForClients {
 
     /// The setting, if this cluster may write to its target.
     async fn own_setting(&self) -> Result<Setting, Error> {
-        let (_, setting) = self.0.setting().await?;
+        let (view, setting) = self.0.setting().await?;
+        crate::recovery::refuse_in_trial(&view)?;
         if setting.cluster != self.0.cluster {
             return Err(Error::Refused(
                 "this cluster was restored, and only reads the target of the cluster that it came \
@@ -64,12 +66,20 @@ impl Backups for ForClients {
         let (context, right) = (&self.0, Right::ListClaims(&asked.namespace));
         context.server.permit(&identity, right).await?;
         let view = context.replica.read().await.map_err(Error::from)?;
-        Ok(Response::new(status::of(
-            &view,
-            &asked,
-            &context.cluster,
-            context.now(),
-        )))
+        let mut status = status::of(&view, &asked, &context.cluster, context.now());
+        // Whoever may ask for all namespaces gets the reasons in each.
+        if !status.problems.is_empty()
+            && context
+                .server
+                .permit(&identity, Right::ListClaims(""))
+                .await
+                .is_ok()
+            && let Some(setting) = records::get::<Setting>(&view, ONLY)
+        {
+            status.problems =
+                status::problems(&view, &setting, &context.cluster, context.now(), "");
+        }
+        Ok(Response::new(status))
     }
 
     async fn list(
@@ -79,11 +89,13 @@ impl Backups for ForClients {
         let asked = self.permitted(request).await?;
         let (view, _) = self.0.setting().await?;
         let (mut backups, mut volumes) = (records::backups(&view), Vec::new());
+        let mut images = Vec::new();
         if !asked.backup.is_empty() {
             let (id, backup) = catalog::choose(backups, &asked.backup)?;
             volumes.extend(
                 Series::all(&view).filter_map(|(path, it)| catalog::volume(&path, &it, &id)),
             );
+            images = crate::images::listed(&view, &id);
             backups = vec![(id, backup)];
         }
         let backups = backups
@@ -91,6 +103,7 @@ impl Backups for ForClients {
             .map(|(id, it)| catalog::summary(id, it, &self.0.cluster));
         Ok(Response::new(wire::ListBackupsResponse {
             backups: backups.collect(),
+            images,
             volumes,
         }))
     }
@@ -125,6 +138,28 @@ impl Backups for ForClients {
         });
         let ticket = written.await?;
         Ok(Response::new(wire::StartBackupTaskResponse { ticket }))
+    }
+
+    async fn cancel(
+        &self,
+        request: Request<wire::CancelBackupRequest>,
+    ) -> Answer<wire::CancelBackupResponse> {
+        self.permitted(request).await?;
+        let setting = self.own_setting().await?;
+        let written = self.0.write(|draft| {
+            target::require(draft, Some(&setting))?;
+            if !compat::is_upgraded(draft.view) {
+                return Err(conflict(
+                    "a server of this cluster cannot cancel backups: upgrade all servers first",
+                ));
+            }
+            Ok(rounds::cancel(draft, self.0.now()))
+        });
+        let round = written.await?;
+        Ok(Response::new(wire::CancelBackupResponse {
+            is_cancelled: round.is_some(),
+            backup: round.unwrap_or_default(),
+        }))
     }
 
     async fn remove(
@@ -163,6 +198,36 @@ impl Backups for ForClients {
         Ok(Response::new(wire::CancelRestoreResponse {}))
     }
 
+    async fn rehearse(
+        &self,
+        request: Request<wire::RehearseRequest>,
+    ) -> Answer<wire::RehearseResponse> {
+        let asked = self.permitted(request).await?;
+        let id = rehearsal::request::start(&self.0, &asked).await?;
+        Ok(Response::new(wire::RehearseResponse { id }))
+    }
+
+    async fn cancel_rehearsal(
+        &self,
+        request: Request<wire::CancelRehearsalRequest>,
+    ) -> Answer<wire::CancelRehearsalResponse> {
+        let asked = self.permitted(request).await?;
+        let is_cancelled = rehearsal::request::cancel(&self.0, &asked).await?;
+        Ok(Response::new(wire::CancelRehearsalResponse {
+            is_cancelled,
+        }))
+    }
+
+    async fn list_rehearsals(
+        &self,
+        request: Request<wire::ListRehearsalsRequest>,
+    ) -> Answer<wire::ListRehearsalsResponse> {
+        let asked = self.permitted(request).await?;
+        let view = self.0.replica.read().await.map_err(Error::from)?;
+        let namespaces = rehearsal::status::list(&view, &asked.namespace, self.0.now());
+        Ok(Response::new(wire::ListRehearsalsResponse { namespaces }))
+    }
+
     async fn follow(
         &self,
         request: Request<wire::FollowBackupsRequest>,
@@ -190,16 +255,30 @@ impl Backups for ForClients {
 fn progress(view: &View, namespace: &str) -> wire::BackupProgress {
     let state = records::state(view);
     let mut backup = task(state.backup);
+    if let Some(verdict) = state.verdict {
+        (backup.id, backup.error) = (verdict.backup, verdict.error);
+        backup.failed_volumes = verdict.failed_volumes;
+    }
     for (_, job) in Job::all(view).filter(|(_, job)| job.fill.is_none()) {
         backup.done_bytes = backup.done_bytes.saturating_add(job.done_bytes);
         backup.total_bytes = backup.total_bytes.saturating_add(job.total_bytes);
+        if backup.target_error.is_empty() {
+            backup.target_error = job.target_error;
+        }
     }
     let restores = Restore::all(view).filter_map(|(path, restore)| {
         let (own, claim) = claims::split(&path);
         let total_bytes = restore.source.copy.bytes;
+        let mut waiting = restore.waiting;
         let done_bytes = match &restore.stage {
-            _ if !namespace.is_empty() && own != namespace => return None,
-            Stage::Filling(id) => records::get::<Job>(view, id).map_or(0, |job| job.done_bytes),
+            _ if own != namespace && (!namespace.is_empty() || is_scratch(own)) => return None,
+            Stage::Filling(id) => {
+                let job: Job = records::get(view, id).unwrap_or_default();
+                if !job.target_error.is_empty() {
+                    waiting = format!("the target fails: {}", job.target_error);
+                }
+                job.done_bytes
+            }
             Stage::Switched { .. } => total_bytes,
             Stage::Open | Stage::GivenUp => 0,
         };
@@ -208,7 +287,7 @@ fn progress(view: &View, namespace: &str) -> wire::BackupProgress {
             claim: claim.to_owned(),
             done_bytes: done_bytes.min(total_bytes),
             total_bytes,
-            waiting: restore.waiting,
+            waiting,
             error: restore.error,
             is_given_up: restore.stage == Stage::GivenUp,
         })
@@ -228,9 +307,13 @@ fn task(task: Task) -> wire::BackupTaskProgress {
     wire::BackupTaskProgress {
         served: task.served,
         id: last.id,
-        error: last.error,
+        error: last
+            .locked
+            .filter(|_| last.error.is_empty())
+            .unwrap_or(last.error),
         done: running.done,
         total: running.total,
+        target_error: task.target_error,
         ..wire::BackupTaskProgress::default()
     }
 }

@@ -2,15 +2,19 @@
 //!
 //! A backup adds files, and reads no key and no pack with the contents of files. A restore reads,
 //! and adds nothing. No node removes or changes a file.
+//! The backup of an image reads its upload back: its repository has nothing else.
 
 use crate::context::{Context, blocking};
 use crate::error::stored;
+use crate::images;
 use crate::limits::{FILE_BYTES, MESSAGE_PARTS, PROGRESS_SECONDS, TRANSFER_PAUSE, TRANSFERS};
 use crate::records::{self, Job, JobResult, ONLY, Setting};
+use crate::restore::host_paths::advice;
 use crate::{Error, catalog, claims};
 use bytes::BytesMut;
 use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
+use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
 use pontoon_repository::{FileKind, Store, StoreError, Target};
 use pontoon_state::View;
@@ -34,7 +38,7 @@ pub(crate) struct ForNodes {
 
 type Answer<T> = Result<Response<T>, Status>;
 
-fn node_of<T>(request: &Request<T>) -> Result<String, Status> {
+pub(super) fn node_of<T>(request: &Request<T>) -> Result<String, Status> {
     let node = super::identity(request)?
         .node()
         .map(|it| it.as_str().to_owned());
@@ -46,6 +50,12 @@ fn open_job(view: &View, node: &str, id: &str) -> Option<(Job, Setting)> {
     job.zip(records::get(view, ONLY))
 }
 
+/// Also the download of an image, which has no record to change.
+fn access(view: &View, node: &str, id: &str) -> Option<(Job, Setting)> {
+    let download = || images::release::download(view, node, id).zip(records::get(view, ONLY));
+    open_job(view, node, id).or_else(download)
+}
+
 fn kind(kind: Kind) -> Result<FileKind, Status> {
     match kind {
         Kind::Config => Ok(FileKind::Config),
@@ -54,6 +64,14 @@ fn kind(kind: Kind) -> Result<FileKind, Status> {
         Kind::Pack => Ok(FileKind::Pack),
         Kind::Key => Err(Status::permission_denied("nodes have no access to keys")),
         Kind::Unspecified => Err(Status::invalid_argument("the file has no kind")),
+    }
+}
+
+/// A failure stays one, whatever its text is made of.
+fn reason(text: &str) -> String {
+    match stored(text) {
+        kept if kept.is_empty() && !text.is_empty() => "the node gave no reason".into(),
+        kept => kept,
     }
 }
 
@@ -84,10 +102,10 @@ impl ForNodes {
 
     /// The node's open job and its target. Only the newest view refuses.
     async fn job(&self, node: &str, id: &str) -> Result<(Job, Target), Status> {
-        let mut found = open_job(&self.context.replica.view(), node, id);
+        let mut found = access(&self.context.replica.view(), node, id);
         if found.is_none() {
             let view = self.context.replica.read().await.map_err(Error::from)?;
-            found = open_job(&view, node, id);
+            found = access(&view, node, id);
         }
         let closed = || Status::permission_denied(format!("node {node} has no open job {id:?}"));
         let (job, setting) = found.ok_or_else(closed)?;
@@ -183,6 +201,8 @@ impl ForNodes {
             contents.extend_from_slice(&data);
             part = next_part(&mut parts).await?;
         }
+        // A prune may follow a job that ended during the upload.
+        self.job(node, &file.job).await?;
         at_target(move || Ok(store.write(kind, &file.name, contents.freeze())?)).await
     }
 }
@@ -203,10 +223,20 @@ impl Backups for ForNodes {
     async fn begin(&self, request: Request<wire::BeginBackupJob>) -> Answer<wire::BackupJob> {
         let (node, id) = (node_of(&request)?, request.into_inner().job);
         let (job, _) = self.job(&node, &id).await?;
-        self.change(&node, &id, |job| job.is_begun = true).await?;
+        // An agent that has restarted captures the whole group again.
+        let begun = self.change(&node, &id, |job| {
+            (job.is_begun, job.member_result) = (true, None)
+        });
+        begun.await?;
+        let image = images::order(&self.context.replica.view(), &job);
         let (namespace, claim) = claims::split(&job.claim);
         Ok(Response::new(wire::BackupJob {
+            image,
             volume: job.volume,
+            host_path: job.host_path.map(|it| wire::HostPathOrder {
+                path: it.path,
+                is_nested: it.is_nested,
+            }),
             namespace: namespace.to_owned(),
             claim: claim.to_owned(),
             claim_uid: job.claim_uid,
@@ -215,8 +245,25 @@ impl Backups for ForNodes {
                 snapshot: fill.snapshot,
                 bytes: fill.bytes,
                 enforce_size: fill.enforce_size,
+                replaces: fill.replaces,
             }),
+            group: job.group,
         }))
+    }
+
+    /// The view that has given the node its pod also has the records that came before the pod.
+    async fn host_paths(
+        &self,
+        request: Request<wire::ListHostPathCopies>,
+    ) -> Answer<wire::HostPathCopies> {
+        let (node, asked) = (node_of(&request)?, request.into_inner());
+        let view = self.context.replica.view();
+        let pod = view.of::<Pod>().find(&asked.namespace, &asked.pod);
+        if pod.is_none_or(|it| it.meta().node.as_deref() != Some(&*node)) {
+            return Err(Status::permission_denied("the node has no such pod"));
+        }
+        let copies = advice::for_node(&view, &asked.namespace, &node);
+        Ok(Response::new(wire::HostPathCopies { copies }))
     }
 
     async fn list(&self, request: Request<wire::ListRepositoryFiles>) -> Answer<Self::ListStream> {
@@ -241,7 +288,7 @@ impl Backups for ForNodes {
             Some(_) => return Err(Status::invalid_argument("no file has such a range")),
         };
         let _turn = self.turn().await;
-        if kind == FileKind::Pack && job.fill.is_none() {
+        if kind == FileKind::Pack && job.fill.is_none() && !images::is_image(&job.series) {
             self.check_tree_pack(&node, &file.job, &file.name).await?;
         }
         let mut rest = at_target(move || Ok(store.read(kind, &file.name, range)?)).await?;
@@ -268,24 +315,45 @@ impl Backups for ForNodes {
         let (node, report) = (node_of(&request)?, request.into_inner());
         let ((job, _), now) = (self.job(&node, &report.job).await?, self.context.now());
         let result = report.result.map(|result| JobResult {
-            // A failure stays one, whatever its text is made of.
-            error: match (result.error.is_empty(), stored(&result.error)) {
-                (false, error) if error.is_empty() => "the node gave no reason".into(),
-                (_, error) => error,
+            error: match reason(&result.error) {
+                // Only an agent of 0.2.0 fails without a word on damage.
+                error
+                    if error.is_empty()
+                        || job.host_path.is_none()
+                        || result.is_damaged.is_some() =>
+                {
+                    error
+                }
+                _ => format!("the agent of node {node} needs an upgrade for host paths"),
             },
+            is_not_directory: result.is_not_directory,
             is_damaged: result.is_damaged,
             snapshot: stored(result.snapshot),
-            not_at_one_moment: stored(result.not_at_one_moment),
+            not_at_one_moment: reason(&result.not_at_one_moment),
             warning: stored(result.warning),
             directory: result.directory.chars().take(4_096).collect(),
+            capture: stored(result.capture),
+            pause_micros: result.pause_micros,
         });
         let bytes = (report.done_bytes, report.total_bytes);
-        let is_news = bytes != (job.done_bytes, job.total_bytes)
+        let waits = match result {
+            None => (stored(report.target_error), report.is_in_hook),
+            Some(_) => (String::new(), false),
+        };
+        let is_news = (bytes != (job.done_bytes, job.total_bytes)
+            || waits != (job.target_error, job.is_in_hook))
             && now.abs_diff(job.reported) >= PROGRESS_SECONDS;
         if is_news || result.is_some() {
             let changed = self.change(&node, &report.job, |job| {
+                if job.member_result.is_some() {
+                    return;
+                }
                 ((job.done_bytes, job.total_bytes), job.reported) = (bytes, now);
-                job.result.clone_from(&result);
+                (job.target_error, job.is_in_hook) = waits.clone();
+                match job.group.is_empty() {
+                    true => job.result.clone_from(&result),
+                    false => job.member_result.clone_from(&result),
+                }
             });
             changed.await?;
         }

@@ -3,6 +3,7 @@
 
 use crate::Error;
 use crate::context::{Context, blocking};
+use crate::error::unless_locked;
 use crate::limits::PROBE;
 use bytes::Bytes;
 use pontoon_repository::{FileKind, StoreError, Target};
@@ -52,12 +53,12 @@ pub(crate) async fn probe(context: &Context, target: &Target) -> Result<Vec<Stri
     let (own, file) = (target.clone(), asked.clone());
     let written = blocking(move |_| {
         own.prepare()?;
-        own.probe()?;
-        Ok(own
-            .store(&file.repository)?
-            .write(FileKind::Key, &file.file, Bytes::from(nonce))?)
+        let warnings = pontoon_repository::internal::probe(&own)?;
+        let store = own.store(&file.repository)?;
+        store.write(FileKind::Key, &file.file, Bytes::from(nonce))?;
+        Ok(warnings.iter().map(ToString::to_string).collect::<Vec<_>>())
     });
-    written
+    let mut warnings = written
         .await
         .map_err(|error| refusal("the server", target, &error.to_string()))?;
     let calls = context
@@ -78,8 +79,7 @@ pub(crate) async fn probe(context: &Context, target: &Target) -> Result<Vec<Stri
         });
     let answers = futures::future::join_all(calls).await;
     let own = target.clone();
-    blocking(move |_| Ok(own.remove_repository(&asked.repository)?)).await?;
-    let mut warnings = Vec::new();
+    unless_locked(blocking(move |_| Ok(own.remove_repository(&asked.repository)?)).await)?;
     for (member, status) in answers
         .into_iter()
         .filter_map(|(member, it)| Some((member, it.err()?)))

@@ -6,8 +6,8 @@ use crate::catalog;
 use crate::records::{self, ONLY, Restore, Setting};
 use pontoon_repository::{FileKind, NewSnapshot, Progress};
 use pontoon_wire::internal::node::v1 as node;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::backups_server::Backups as _;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use serde_json::json;
 use std::path::Path;
 
@@ -65,11 +65,11 @@ async fn damage_that_a_restore_meets_is_a_problem_until_a_check_finds_none() {
     let stage = backed_up(directory.path()).await;
     let store = stage.target().store("volumes/shop/a").unwrap();
     for is_true in [false, true] {
+        stage.restore("a", "", false).await.unwrap();
         if is_true {
             let (pack, _) = store.list(FileKind::Pack).unwrap().remove(0);
             store.remove(FileKind::Pack, &pack).unwrap();
         }
-        stage.restore("a", "", false).await.unwrap();
         let (id, job) = stage.job().await;
         let result = node::BackupJobResult {
             error: "the repository is damaged: a pack is missing".into(),
@@ -129,11 +129,12 @@ async fn a_volume_is_not_restored_where_its_pod_cannot_follow() {
             dry_run: true,
             ..Default::default()
         };
-        stage.api().restore(as_admin(asked)).await
+        let plan = stage.api().restore(as_admin(asked)).await.unwrap();
+        plan.into_inner().items.remove(0).obstacle
     };
-    onto("n1").await.unwrap();
-    let refusal = onto("n2").await.unwrap_err();
-    assert!(refusal.message().contains("could not run"), "{refusal}");
+    assert_eq!(onto("n1").await, "");
+    let obstacle = onto("n2").await;
+    assert!(obstacle.contains("could not run"), "{obstacle}");
 }
 
 #[tokio::test]

@@ -1,12 +1,13 @@
 //! What a restored namespace has, and where its volumes go.
 
 use super::only_last;
+use super::restores::{ask, request};
 use super::stage::Stage;
 use crate::records::Restore;
 use pontoon_state::records::Record as _;
 use serde_json::{Value, json};
 
-fn add(
+pub(super) fn add(
     stage: &Stage,
     (resource, version, kind): (&str, &str, &str),
     name: &str,
@@ -71,7 +72,11 @@ async fn a_namespace_gets_what_people_made_and_no_claim_gets_an_empty_volume() {
     stage.finish_backup().await;
 
     let revision = stage.view().revision();
-    let plan = stage.restore("", "trial", true).await.unwrap();
+    let refusal = stage.restore("", "trial", false).await.unwrap_err();
+    assert!(refusal.message().contains("no CRD"), "{refusal}");
+    let mut asked = request("");
+    (asked.new_name, asked.partial, asked.dry_run) = ("trial".into(), true, true);
+    let plan = ask(&stage, &asked).await.unwrap();
     assert_eq!(stage.view().revision(), revision);
     let lines = plan
         .items
@@ -85,14 +90,15 @@ async fn a_namespace_gets_what_people_made_and_no_claim_gets_an_empty_volume() {
             "create shared The backup has no copy. It waits for a volume with the name pv-shared.",
             "create operator",
             "skip migration It had finished.",
-            "create bare",
-            "create stray",
-            "create web It gets another address than 10.96.0.77.",
-            "skip w The cluster has no definition widgets.example.test.",
             "create password",
+            "create stray It loses its owner \"gone\", which is gone.",
+            "create web It gets another address than 10.96.0.77.",
+            "skip w It is left out: the cluster has no CRD widgets.example.test: install it first.",
+            "create bare",
         ]
     );
-    stage.restore("", "trial", false).await.unwrap();
+    asked.dry_run = false;
+    ask(&stage, &asked).await.unwrap();
     let owner =
         |name| stage.get("secrets", "trial", name)["metadata"]["ownerReferences"][0]["uid"].clone();
     assert_eq!(
@@ -105,7 +111,7 @@ async fn a_namespace_gets_what_people_made_and_no_claim_gets_an_empty_volume() {
         stage.get("persistentvolumeclaims", "trial", "shared")["spec"]["volumeName"],
         "pv-shared"
     );
-    let again = stage.restore("", "trial", false).await.unwrap();
+    let again = ask(&stage, &asked).await.unwrap();
     assert!(
         again.items.iter().all(|it| it.action != "create"),
         "{again:?}"

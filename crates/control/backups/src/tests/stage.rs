@@ -15,8 +15,8 @@ use pontoon_state::records::Record as _;
 use pontoon_state::{Key, Replica as _, Solo, Transaction, View, encode};
 use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::node::v1::backups_server::Backups as _;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::backups_server::Backups as _;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use pontoon_world::{Clock, SystemClock, SystemEntropy, World};
 use serde_json::{Value, json};
 use std::io::Read;
@@ -34,9 +34,9 @@ pub(crate) struct Stage {
     task: tokio::task::JoinHandle<()>,
 }
 
-/// A clock that can skip ahead, and the nodes that are not heard.
+/// A clock that moves only when the test skips ahead, and the nodes that are not heard.
 struct Outside {
-    clock: SystemClock,
+    start: Timestamp,
     skipped: Mutex<Duration>,
     silent: Mutex<Vec<String>>,
 }
@@ -45,11 +45,11 @@ struct Host(Arc<Solo>, Arc<Outside>, World);
 
 impl Clock for Outside {
     fn now(&self) -> Timestamp {
-        self.clock.now() + *self.skipped.lock()
+        self.start + *self.skipped.lock()
     }
 
     fn monotonic(&self) -> Duration {
-        self.clock.monotonic() + *self.skipped.lock()
+        *self.skipped.lock()
     }
 }
 
@@ -96,7 +96,10 @@ impl Server for Host {
         Ok(Box::new(std::io::Cursor::new(bytes)))
     }
 
-    async fn permit(&self, _: &Identity, _: Right<'_>) -> Result<(), VerbError> {
+    async fn permit(&self, identity: &Identity, right: Right<'_>) -> Result<(), VerbError> {
+        if identity.user == "tenant" && right != Right::ListClaims("shop") {
+            return Err(VerbError::Unauthorized);
+        }
         Ok(())
     }
 
@@ -131,6 +134,10 @@ pub(super) fn as_admin<T>(message: T) -> Request<T> {
     from("admin", "system:masters", message)
 }
 
+pub(super) fn as_tenant<T>(message: T) -> Request<T> {
+    from("tenant", "shop", message)
+}
+
 pub(super) fn as_node<T>(node: &str, message: T) -> Request<T> {
     from(&format!("system:node:{node}"), "system:nodes", message)
 }
@@ -147,7 +154,7 @@ impl Stage {
         let (store, outside) = (
             Solo::new(),
             Arc::new(Outside {
-                clock: SystemClock::start(),
+                start: SystemClock::start().now(),
                 skipped: Mutex::default(),
                 silent: Mutex::default(),
             }),
@@ -166,6 +173,11 @@ impl Stage {
         };
         stage.put("namespaces", json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "uid": "shop"}}));
         stage
+    }
+
+    /// Leaves the leader's steps to the test.
+    pub(crate) fn stop(&self) {
+        self.task.abort();
     }
 
     pub(super) fn view(&self) -> Arc<View> {
@@ -194,6 +206,7 @@ impl Stage {
 
     pub(super) fn skip(&self, seconds: u64) {
         *self.outside.skipped.lock() += Duration::from_secs(seconds);
+        self.backups.0.changed.send_replace(());
     }
 
     pub(super) fn silence(&self, node: &str) {
@@ -285,6 +298,22 @@ impl Stage {
         self.api().set_target(as_admin(asked)).await.map(drop)
     }
 
+    pub(super) async fn keep_only_last(&self) {
+        let asked = super::only_last(&self.location());
+        self.set_target(asked).await.unwrap();
+    }
+
+    /// Asks for a backup, and gives the ticket.
+    pub(super) async fn request(&self) -> u64 {
+        let answer = self.api().start(as_admin(Default::default())).await;
+        answer.unwrap().into_inner().ticket
+    }
+
+    pub(super) async fn progress(&self) -> wire::BackupTaskProgress {
+        let answer = self.api().follow(as_admin(Default::default())).await;
+        answer.unwrap().into_inner().backup.unwrap()
+    }
+
     pub(super) async fn status(&self) -> wire::BackupStatus {
         self.api()
             .status(as_admin(Default::default()))
@@ -314,6 +343,15 @@ impl Stage {
         self.until(open_job).await
     }
 
+    /// Waits for an open job of a claim in `shop`.
+    pub(super) async fn job_of(&self, claim: &str) -> (String, Job) {
+        let path = format!("shop/{claim}");
+        let open = |view: &View| {
+            Job::all(view).find(|(_, job)| job.claim == path && job.reported_result().is_none())
+        };
+        self.until(open).await
+    }
+
     pub(super) async fn report(&self, id: &str, job: &Job, result: node::BackupJobResult) {
         let report = node::BackupJobReport {
             job: id.to_owned(),
@@ -326,6 +364,11 @@ impl Stage {
 
     /// Does a backup job as its node would.
     pub(super) async fn work(&self, id: &str, job: &Job) {
+        self.report(id, job, self.copy(id, job)).await;
+    }
+
+    /// Stores the snapshot of a backup job, and gives the result to report.
+    pub(super) fn copy(&self, id: &str, job: &Job) -> node::BackupJobResult {
         let data = self.directory.join("data");
         std::fs::create_dir_all(&data).unwrap();
         std::fs::write(data.join("row"), "1").unwrap();
@@ -333,11 +376,12 @@ impl Stage {
         let repository = catalog::open(&self.target(), &name, &job.master_key).unwrap();
         let new = NewSnapshot::new(self.outside.now(), &job.node, vec![format!("job={id}")]);
         let snapshot = repository.back_up_directory(&data, &new, &Progress::default());
-        let result = node::BackupJobResult {
+        node::BackupJobResult {
             snapshot: snapshot.unwrap().id,
+            capture: job.group.concat(),
+            pause_micros: 7,
             ..Default::default()
-        };
-        self.report(id, job, result).await;
+        }
     }
 
     /// Does jobs until the backups that were asked for are made and thinned out. Gives the newest.
@@ -345,7 +389,10 @@ impl Stage {
         let next = |view: &View| {
             let (state, job) = (records::state(view), open_job(view));
             let task = state.backup;
-            let is_done = task.last.is_some() && task.served == task.requested && !state.must_thin;
+            let is_done = task.last.is_some()
+                && task.running.is_none()
+                && task.served == task.requested
+                && !state.must_thin;
             (job.is_some() || is_done).then_some(job)
         };
         while let Some((id, job)) = self.until(next).await {
@@ -355,14 +402,11 @@ impl Stage {
     }
 
     pub(super) async fn back_up(&self) -> Backup {
-        self.api()
-            .start(as_admin(Default::default()))
-            .await
-            .unwrap();
+        self.request().await;
         self.finish_backup().await
     }
 }
 
 fn open_job(view: &View) -> Option<(String, Job)> {
-    Job::all(view).find(|(_, job)| job.result.is_none())
+    Job::all(view).find(|(_, job)| job.reported_result().is_none())
 }

@@ -12,6 +12,7 @@ use crate::pod;
 use crate::workload::count;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::rollout::{Policy, ROLLED_BACK, STANDING, TRIAL};
+use pontoon_objects::internal::memory::rollback::Rollback;
 use pontoon_state::Object;
 use std::sync::Arc;
 
@@ -87,6 +88,7 @@ impl Rollout<'_> {
                 let back = good.revision();
                 self.roll_back(
                     plan,
+                    &policy,
                     good,
                     format!("revision {revision} was rolled back to revision {back}: {why}"),
                 )?;
@@ -236,14 +238,26 @@ impl Rollout<'_> {
             .then(|| "it made no progress within progressDeadlineSeconds".to_owned())
     }
 
-    fn roll_back(&self, plan: &mut Plan, good: &Set, message: String) -> Result<(), PlanError> {
-        let template = good.template();
-        let template = serde_json::to_value(template.map(without_hash))?;
+    fn roll_back(
+        &self,
+        plan: &mut Plan,
+        policy: &Policy,
+        good: &Set,
+        message: String,
+    ) -> Result<(), PlanError> {
+        let rollback = Rollback {
+            failed: self.owner.object.value()?["spec"]["template"].take(),
+            restored: good.template().map(without_hash).unwrap_or_default(),
+            max_restarts: policy.max_restarts,
+            ready_seconds: policy.ready_seconds,
+        };
+        let template = serde_json::to_value(&rollback.restored)?;
         plan.edit(self.owner.object, |deployment| {
             deployment["spec"]["template"] = template;
             annotate(deployment, CHANGE_CAUSE, good.annotation(CHANGE_CAUSE));
             annotate(deployment, ROLLED_BACK, Some(&message));
         })?;
+        plan.write_record(rollback.remember(self.view, self.owner.object));
         plan.warn(self.owner.object, "RolledBack", message);
         Ok(())
     }

@@ -16,6 +16,7 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, 
 use k8s_openapi::api::storage::v1::{CSIDriver, VolumeAttachment};
 use pontoon_api::Resource as _;
 use pontoon_api::volume::{self, local};
+use pontoon_objects::internal::trial::is_trial;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, ObjectRef, Stored, View};
 use serde_json::{Value, json};
@@ -90,6 +91,8 @@ impl Controller for AttachController {
 
     fn plan(&self, view: &View, key: &Key, _: &Context<'_>) -> Result<Plan, PlanError> {
         match view.get(key) {
+            // The original has the disks.
+            _ if is_trial(view) => Ok(Plan::default()),
             Some(base) if key.is::<PersistentVolume>() => attach(view, &Volume::of(base)?),
             Some(base) if !base.meta.deleting => detach(view, &Attachment::of(base)?),
             _ => Ok(Plan::default()),

@@ -89,13 +89,16 @@ impl Controller for ClaimController {
                 };
             }
             Some(volume) if volume.claim_key().is_none() => return bind_named(claim, volume),
-            Some(volume) if kept::was_of_namesake(&volume, &claim) => {
+            Some(volume) if !kept::was_of_namesake(&volume, &claim) => "belongs to another claim",
+            Some(volume) if kept::is_of_same_namespace(view, &volume, &claim) => {
                 return match volume.mismatch(&claim) {
                     Some(why) => Ok(mismatched(&claim, &volume, why)),
                     None => bind(claim, volume),
                 };
             }
-            Some(_) => "belongs to another claim",
+            Some(_) => {
+                "may have data of an earlier namespace with this name; an administrator hands it over by removing its spec.claimRef.uid"
+            }
             None => "does not exist",
         };
         let message = format!("volume {:?} {problem}", named.name);

@@ -3,14 +3,16 @@
 //! The transaction that lets the claim go marks the volume's status. A volume without that mark
 //! never expires. Its node may ask for the room sooner.
 
-use super::{Claim, Volume};
+use super::{Claim, Volume, annotate, provision};
 use crate::controller::{EventType, Intent, Plan, PlanError};
 use crate::limits::DELETED_DATA_KEPT_SECONDS;
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
 use pontoon_api::volume::local;
-use pontoon_objects::json::timestamp;
+use pontoon_objects::internal::namespaces::{NAMESPACE_UID, is_of_present_namespace};
+use pontoon_objects::json::{namespace_key, timestamp};
 use pontoon_objects::volumes::{KEEP_DELETED, KEPT, has_parameter};
+use pontoon_state::View;
 
 /// The write for a volume with the policy `Delete` whose claim goes.
 pub(super) fn doom(mut volume: Volume, claim: &Claim) -> Result<Intent, PlanError> {
@@ -59,4 +61,19 @@ pub(super) fn expire(volume: Volume, since: Timestamp, now: Timestamp) -> Plan {
 /// Whether a local volume belonged to an earlier claim with this claim's namespace and name.
 pub(super) fn was_of_namesake(volume: &Volume, claim: &Claim) -> bool {
     local::is_local(&volume.object) && volume.claim_key().as_ref() == Some(&claim.base.key)
+}
+
+/// Whether the volume of a namesake has data of this claim's own namespace.
+pub(super) fn is_of_same_namespace(view: &View, volume: &Volume, claim: &Claim) -> bool {
+    volume.base.key == provision::volume_key(claim) || is_of_present_namespace(view, &volume.object)
+}
+
+/// Gives a local volume whose claim exists the uid of that claim's namespace. Tells whether that is
+/// a change.
+pub(super) fn note_namespace(view: &View, volume: &mut Volume) -> bool {
+    let claim = volume
+        .claim_key()
+        .filter(|_| local::is_local(&volume.object));
+    let namespace = claim.and_then(|it| view.get(&namespace_key(&it.namespace)));
+    namespace.is_some_and(|it| annotate(&mut volume.object.metadata, NAMESPACE_UID, &it.meta.uid))
 }

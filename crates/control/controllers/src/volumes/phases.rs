@@ -70,9 +70,11 @@ impl Controller for VolumeController {
         let stays = !volume.base.meta.deleting || phase == "Bound";
         let has_data =
             local::is_local(&volume.object) && (stays || local::takes_data_along(&volume.object));
+        let is_noted = is_claimed && kept::note_namespace(view, &mut volume);
         let metadata = &mut volume.object.metadata;
         if hold(metadata, volume::VOLUME_PROTECTION, stays)
             | hold(metadata, local::FINALIZER, has_data)
+            | is_noted
         {
             return volume.write(Part::Main);
         }

@@ -16,6 +16,7 @@ mod services;
 mod sets;
 mod successors;
 mod suspicion;
+mod trial_restore;
 mod volumes;
 mod workloads;
 mod world;

@@ -185,6 +185,46 @@ fn only_a_claim_with_the_old_name_that_names_a_kept_volume_gets_it() {
     );
 }
 
+#[test]
+fn a_released_volume_returns_only_to_the_namespace_that_had_it() {
+    // The volume was released 100 seconds ago.
+    for (noted, claim_uid, age_of_namespace, binds) in [
+        (Some("shop"), Some("old"), 100, true),
+        (Some("earlier"), Some("old"), 200, false),
+        (Some("earlier"), None, 50, true),
+        (Some("shop"), Some("forgotten"), 200, true),
+        (None, Some("forgotten"), 200, false),
+        (None, Some("old"), 101, true),
+        (None, Some("old"), 100, false),
+    ] {
+        let metadata = json!({"name": "shop", "creationTimestamp": ago(age_of_namespace)});
+        let shop = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
+        let (mut claim, mut volume) = (claim("data"), kept(100));
+        claim["metadata"]["namespace"] = json!("shop");
+        claim["spec"]["volumeName"] = json!("v");
+        volume["spec"]["claimRef"] = json!({"namespace": "shop", "name": "data", "uid": claim_uid});
+        if let Some(uid) = noted {
+            volume["metadata"]["annotations"]["pontoon/namespace-uid"] = json!(uid);
+        }
+        let world = World::of([shop, claim, volume]);
+        let writes = world.writes(&ClaimController, "persistentvolumeclaims/shop/data");
+        assert_eq!(
+            !writes.is_empty(),
+            binds,
+            "{noted:?} {claim_uid:?} {age_of_namespace}"
+        );
+    }
+}
+
+#[test]
+fn a_bound_local_volume_gets_the_uid_of_its_namespace() {
+    let [claim, mut volume] = bound("Retain");
+    volume["status"]["phase"] = json!("Bound");
+    let plan = World::of([claim, volume]).plan(&VolumeController, V);
+    let annotations = &written(&plan, 0)["metadata"]["annotations"];
+    assert_eq!(annotations["pontoon/namespace-uid"], "default");
+}
+
 /// Nodes of which only `b` has room, for two and a half claims, and pods with a claim each.
 fn small_disks(pods: &[&str], more: impl IntoIterator<Item = Value>) -> World {
     let mut class = storage_object("StorageClass", "disk", Value::Null);

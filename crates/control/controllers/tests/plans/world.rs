@@ -77,9 +77,16 @@ pub fn key_of(object: &Value) -> Key {
 impl World {
     /// These objects, in the namespace `default`. Each has its name as its uid, if it has none.
     pub fn of(objects: impl IntoIterator<Item = Value>) -> Self {
+        Self::with_records(Transaction::default(), objects)
+    }
+
+    /// The same, beside what a transaction writes.
+    pub fn with_records(
+        mut transaction: Transaction,
+        objects: impl IntoIterator<Item = Value>,
+    ) -> Self {
         let namespace =
             json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default"}});
-        let mut transaction = Transaction::default();
         for mut object in std::iter::once(namespace).chain(objects) {
             if object["metadata"]["uid"].is_null() {
                 object["metadata"]["uid"] = object["metadata"]["name"].clone();

@@ -1,5 +1,8 @@
 #![allow(clippy::unwrap_used)]
 
+mod scratch;
+mod trial;
+
 use super::*;
 use crate::encryption::Standing;
 use crate::feed::{Capabilities, NodeFeed};
@@ -68,6 +71,7 @@ impl Cluster {
             routes: None,
             tokens: true,
             claims: true,
+            rehearsals: false,
             encryption: Standing::Follows,
         };
         let (topics, revision) = (

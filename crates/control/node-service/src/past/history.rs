@@ -9,6 +9,8 @@ use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
 use pontoon_api::usage::kept::{self, DAY, HOUR};
 use pontoon_objects::VerbError;
+use pontoon_objects::history::created;
+use pontoon_objects::internal::namespaces::is_permanent;
 use pontoon_state::{DecodeError, Key, Object, Summary, View};
 use pontoon_wire::node::v1::UsageQuestion;
 use pontoon_wire::pontoon::v1::{UsageHistoryResponse, UsagePoint};
@@ -72,6 +74,7 @@ impl NodeService {
                 question.series.iter().any(|key| index.may_have(key))
             })
         };
+        let requests_since = requests_since(&view, &object.key.namespace);
         drop(view);
         let step_seconds = question.step_seconds;
         let (mut answers, mut gaps) = self.ask_nodes(nodes, Question::Usage(question)).await;
@@ -81,7 +84,9 @@ impl NodeService {
         }
         for read in futures::future::join_all(reads).await {
             match read {
-                Ok(share) => shares.push(share.unwrap_or_default().points),
+                Ok(share) => {
+                    shares.push(own_points(share.unwrap_or_default().points, requests_since))
+                }
                 Err(gap) => gaps.push(gap),
             }
         }
@@ -107,17 +112,13 @@ fn question(
     } else {
         HOUR
     };
-    let (subject, mut since) = (Subject::of(kind), now - i64::from(seconds));
+    let (subject, since) = (Subject::of(kind), now - i64::from(seconds));
     let mut series = Vec::new();
     if subject == Subject::Node {
         series.push(kept::NODE_SERIES.to_owned());
     } else if let Some(namespace) = view.get(&Key::of::<Namespace>("", &object.key.namespace)) {
         let name = format!("{kind}/{}", object.key.name);
         series.push(kept::key(&namespace.meta.uid, &name));
-        // Earlier requests went to another namespace of this name.
-        let typed: Namespace = namespace.content()?;
-        let created = typed.metadata.creation_timestamp;
-        since = since.max(created.map_or(0, |it| it.0.as_second()));
     }
     if subject == Subject::Workload {
         series.extend(services(view, object)?);
@@ -128,6 +129,29 @@ fn question(
         since_unix_seconds: since - since.rem_euclid(resolution.step_seconds.into()),
         is_share: subject == Subject::Workload,
     })
+}
+
+/// From which second on all requests are those of the present namespace. Gateways count them by its
+/// name, and nodes measure some seconds later.
+fn requests_since(view: &View, namespace: &str) -> i64 {
+    if namespace.is_empty() || is_permanent(namespace) {
+        return i64::MIN;
+    }
+    let stored = view.get(&Key::of::<Namespace>("", namespace));
+    let since = stored.and_then(|it| created(it));
+    since.map_or(i64::MAX, |it| it / 1000 + STEP_SETTLE_SECONDS)
+}
+
+/// Takes the requests out of earlier steps, and drops those that had nothing else.
+fn own_points(mut points: Vec<UsagePoint>, requests_since: i64) -> Vec<UsagePoint> {
+    points.retain_mut(|point| {
+        if point.unix_seconds >= requests_since {
+            return true;
+        }
+        point.requests_per_second = None;
+        point.memory_bytes() > 0 || point.disk_bytes() > 0
+    });
+    points
 }
 
 /// The series of the Services that select the pods of a workload.
@@ -201,6 +225,22 @@ impl Subject {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_step_that_began_before_the_namespace_shows_no_requests() {
+        let point = |unix_seconds, memory, requests_per_second| UsagePoint {
+            unix_seconds,
+            memory_bytes: Some(memory),
+            requests_per_second,
+            ..UsagePoint::default()
+        };
+        let busy = Some(9.0);
+        let all = vec![point(0, 0, busy), point(300, 5, busy), point(600, 5, busy)];
+        assert_eq!(
+            own_points(all, 400),
+            [point(300, 5, None), point(600, 5, busy)]
+        );
+    }
 
     #[test]
     fn a_workload_adds_up_a_shared_claim_does_not_and_a_young_step_waits() {

@@ -13,11 +13,10 @@ use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{self, local};
 use pontoon_csi::local::{Adoption, FOUND_PREFIX, Names};
 use pontoon_objects::VerbError;
+use pontoon_objects::internal::namespaces::{FORGOTTEN_CLAIM, NAMESPACE_UID};
 use pontoon_state::{DecodeError, Key, Object, Summary, View};
 use serde_json::{Value, json};
 
-/// The uid in the `claimRef` of such a volume.
-const NO_UID: &str = "forgotten";
 /// The length of a uid as text.
 const UID_BYTES: usize = 36;
 
@@ -115,7 +114,8 @@ pub(super) fn volume(
     is_enforced: bool,
 ) -> Value {
     let bytes = i64::try_from(names.bytes).unwrap_or(i64::MAX).max(1);
-    let mut claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "uid": NO_UID});
+    let mut claim =
+        json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "uid": FORGOTTEN_CLAIM});
     if !names.namespace.is_empty() && !names.claim.is_empty() {
         claim["namespace"] = json!(names.namespace);
         claim["name"] = json!(names.claim);
@@ -125,7 +125,7 @@ pub(super) fn volume(
         modes => json!(modes),
     };
     let only = json!({"key": "metadata.name", "operator": "In", "values": [node]});
-    json!({
+    let mut found = json!({
         "apiVersion": "v1",
         "kind": "PersistentVolume",
         "metadata": {
@@ -150,7 +150,11 @@ pub(super) fn volume(
             "persistentVolumeReclaimPolicy": "Retain",
             "storageClassName": names.class,
         },
-    })
+    });
+    if !names.namespace_uid.is_empty() {
+        found["metadata"]["annotations"][NAMESPACE_UID] = json!(names.namespace_uid);
+    }
+    found
 }
 
 #[cfg(test)]
@@ -217,8 +221,11 @@ mod tests {
         let mut names = Names::default();
         (names.namespace, names.claim, names.claim_uid) =
             ("shop".into(), "data".into(), UID.into());
-        let spec = &volume("a", "found-x", &names, "/", true)["spec"];
-        assert_eq!(spec["claimRef"]["uid"], NO_UID);
+        names.namespace_uid = "of-shop".into();
+        let found = volume("a", "found-x", &names, "/", true);
+        assert_eq!(found["metadata"]["annotations"][NAMESPACE_UID], "of-shop");
+        let spec = &found["spec"];
+        assert_eq!(spec["claimRef"]["uid"], FORGOTTEN_CLAIM);
         assert_eq!(spec["persistentVolumeReclaimPolicy"], "Retain");
     }
 }

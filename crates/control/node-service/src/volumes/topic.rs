@@ -7,6 +7,7 @@ use bytes::Bytes;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use pontoon_api::volume::{self, local};
 use pontoon_csi::local::Entry;
+use pontoon_objects::internal::namespaces::NAMESPACE_UID;
 use pontoon_objects::volumes::kept_since;
 use pontoon_state::{ChangeSet, Key, View};
 use std::sync::Arc;
@@ -71,6 +72,8 @@ fn entry(view: &View, node: &str, key: &Key) -> Option<Bytes> {
     let names = &mut entry.names;
     names.class = volume::class_of_volume(&volume).to_owned();
     names.bytes = volume::capacity(&volume).units().unsigned_abs();
+    let namespace_uid = volume::annotation(&volume.metadata, NAMESPACE_UID);
+    names.namespace_uid = namespace_uid.unwrap_or_default().to_owned();
     let spec = volume.spec?;
     let claim = spec.claim_ref.unwrap_or_default();
     names.access_modes = spec.access_modes.unwrap_or_default();

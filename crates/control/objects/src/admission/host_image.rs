@@ -5,10 +5,12 @@
 //! controllers may make pods from it. A stored object that cannot be read counts against the writer.
 
 use super::cluster_defaults;
+use crate::internal::folder;
 use crate::json::config_sources;
 use crate::outline::{self, Metadata, PodOutline};
 use crate::rbac::{self, Access};
 use crate::summaries::PodSummary;
+use crate::write::Source;
 use crate::{Catalogue, Operation, Origin, Review, Stop, Target};
 use k8s_openapi::api::apps::v1::{
     ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet,
@@ -68,6 +70,11 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let Some(object) = object.filter(|_| is_restricted(review)) else {
         return Ok(());
     };
+    if has_foreign_fields(review, object) == Some(true) {
+        return review.forbid(
+            "it would run image: host with fields that others have set: delete it, so that it can be created anew",
+        );
+    }
     let objection = match review.request.origin {
         Origin::Server => None,
         Origin::Controller => of_controller(review, object, review.update_of()?),
@@ -84,6 +91,34 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
          An administrator allows it with `kubectl label namespace {namespace} {LABEL}={ALLOWED} --overwrite`"
     );
     review.forbid(why)
+}
+
+/// Whether an undo or the manifests folder brings the image into a pod that has more than its source.
+/// While the pod had another image, a team could choose its command.
+fn has_foreign_fields(review: &Review<'_>, object: &Value) -> Option<bool> {
+    let source = match review.source {
+        Source::Earlier(earlier) => earlier,
+        Source::Manifest(manifest) if review.user.name == folder::USER => manifest,
+        _ => return None,
+    };
+    let resource = review.target.kind.storage();
+    host_container(pod_of(&resource, object)?)?;
+    if host_container(pod_of(&resource, review.old?)?).is_some() {
+        return None;
+    }
+    let spec_of = |holder: &Value| {
+        let defaulted = review.target.kind.defaulted(holder.clone()).ok()?;
+        let mut spec = pod_of(&resource, &defaulted)?["spec"].clone();
+        for list in ["initContainers", "containers"] {
+            let containers = spec.get_mut(list).and_then(Value::as_array_mut);
+            for container in containers.into_iter().flatten() {
+                // Its default comes from the first image.
+                container.as_object_mut()?.remove("imagePullPolicy");
+            }
+        }
+        Some(spec)
+    };
+    Some(spec_of(object).is_none_or(|spec| Some(spec) != spec_of(source)))
 }
 
 /// Whether the writer has the right in the whole cluster. A RoleBinding does not give it.

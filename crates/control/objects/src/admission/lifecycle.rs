@@ -1,5 +1,6 @@
 //! Kubernetes' NamespaceLifecycle: new objects need a living namespace, and some namespaces stay.
 
+use crate::internal::namespaces::is_permanent;
 use crate::json::namespace_key;
 use crate::{Operation, Request, Review, Stop, Target, VerbError};
 use k8s_openapi::api::core::v1::Namespace;
@@ -7,15 +8,22 @@ use pontoon_api::{Resource as _, kinds};
 use pontoon_state::{Precondition, View};
 use serde_json::Value;
 
-const IMMORTAL: [&str; 3] = ["default", "kube-public", "kube-system"];
-
 pub(super) fn validate(review: &Review<'_>, _object: Option<&Value>) -> Result<(), Stop> {
     let target = review.target;
     if review.operation == Operation::Delete
         && target.is_kind::<Namespace>()
-        && IMMORTAL.contains(&target.name.as_str())
+        && is_permanent(&target.name)
     {
         return Err(target.forbidden("this namespace may not be deleted").into());
+    }
+    if review.creates_kind::<Namespace>() && review.view.get(&target.key()).is_none() {
+        let left = review.view.resources_in(&target.name);
+        if !left.is_empty() {
+            review.warn(format!(
+                "an earlier namespace of this name was finalized by force, and this one inherits its {}: delete it again before another team gets it",
+                left.join(", ")
+            ));
+        }
     }
     Ok(())
 }

@@ -78,7 +78,7 @@ fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
 /// The service is stored, because its cluster IP and its node ports work.
 fn warn_of_ports(review: &Review<'_>, service: &Value) {
     if !ports::wanted(review.view, service).is_empty()
-        && !ports::is_administrator(review.view, review.user)
+        && ports::granted(review, service).is_empty()
         && let Some(why) = ports::refusal(review.view, service)
     {
         review.warn(format!("the service gets no external address: {why}"));
@@ -89,11 +89,15 @@ fn host_port(review: &Review<'_>, object: &Value) -> Option<String> {
     let (view, key) = (review.view, review.target.key());
     let ports_of = |object| pod_of(&key.resource, object).map(ports::of_pod);
     let wanted = ports_of(object).filter(|ports| !ports.is_empty())?;
-    let before = review.old.and_then(ports_of).unwrap_or_default();
-    if ports::are_open_to(view, &key.namespace) || ports::is_administrator(view, review.user) {
+    let mut allowed = review.old.and_then(ports_of).unwrap_or_default();
+    if ports::are_open_to(view, &key.namespace) {
         return None;
     }
-    let mut added = wanted.difference(&before);
+    if ports::is_administrator(view, review.user) {
+        let meant = review.source.object().unwrap_or(object);
+        allowed.extend(ports_of(meant).unwrap_or_default());
+    }
+    let mut added = wanted.difference(&allowed);
     let port = added.find(|port| ports::is_gateways(view, **port))?;
     Some(format!(
         "port {port} of the nodes belongs to the gateway: use an Ingress or another hostPort, or have an administrator run {}",

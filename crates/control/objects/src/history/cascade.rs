@@ -1,6 +1,7 @@
 //! The objects that controllers will delete because of a write, and would not make again.
 
 use super::attribution::FLEETING;
+use super::revive;
 use crate::json::items;
 use k8s_openapi::api::apps::v1::{ControllerRevision, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, Endpoints, Namespace, Pod, Service};
@@ -8,7 +9,7 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_api::Resource as _;
 use pontoon_api::volume::CLAIMS;
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
-use pontoon_state::{Key, Meta, Object, Stored, View};
+use pontoon_state::{Key, Meta, Object, Owner, Stored, View};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -72,7 +73,11 @@ pub(super) fn of_deletion(view: &View, deleted: &Object, orphans: bool) -> Vec<A
     while let Some(owner) = unasked.pop() {
         for dependent in view.dependents(owner) {
             let mut owners = dependent.meta().owners.iter();
-            if owners.all(|owner| going.contains(&*owner.uid))
+            let key = dependent.key();
+            // The garbage collector may not have dropped an owner that was deleted just before.
+            let is_gone = |it: &Owner| matches!(revive::owner(view, key, it), Some(None));
+            if (deleted.key.namespace.is_empty() || deleted.key.namespace == key.namespace)
+                && owners.all(|it| going.contains(&*it.uid) || is_gone(it))
                 && is_worth_keeping(view, dependent)
                 && going.insert(&dependent.meta().uid)
             {

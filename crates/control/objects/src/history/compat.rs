@@ -1,7 +1,9 @@
 //! Released functions that have no use here.
 
-use super::walk_at;
-use pontoon_state::journal::Journal;
+use super::runs::latest_runs;
+use super::{Run, walk_at};
+use pontoon_api::Revision;
+use pontoon_state::journal::{Author, Item, Journal};
 use pontoon_state::{Key, KvError, Object, View};
 use std::sync::Arc;
 
@@ -17,4 +19,19 @@ pub fn objects_at(
 ) -> Result<(Vec<Arc<Object>>, Vec<Key>), KvError> {
     let (objects, lost) = walk_at(journal, view, collection, time, &|_| true)?;
     Ok((objects.collect(), lost))
+}
+
+/// The latest runs up to a revision, the newest first, with only the items that `wanted` takes.
+///
+/// # Errors
+/// [`KvError`] when the store cannot be read.
+pub fn latest(
+    journal: &Journal,
+    until: Revision,
+    limit: usize,
+    wanted: impl Fn(&Author, &Item) -> bool,
+) -> Result<Vec<Run>, KvError> {
+    latest_runs(journal, until, limit, |_, author, item| {
+        wanted(author, item)
+    })
 }

@@ -5,6 +5,7 @@ use crate::json::{items, meta_text};
 use crate::summaries::PodSummary;
 use crate::{Catalogue, services};
 use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
 use k8s_openapi::api::core::v1::{Namespace, Node, PersistentVolume, Pod, Secret, Service};
 use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
 use pontoon_api::{Resource as _, Scope, claim};
@@ -22,6 +23,9 @@ const JOB_UID_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/contro
 pub(super) fn reason_to_stay_gone(object: &Object) -> Option<&'static str> {
     match &*object.key.resource {
         Node::RESOURCE => Some("a node comes back when its agent starts again"),
+        CertificateSigningRequest::RESOURCE => {
+            Some("it would ask in your name, and with your rights")
+        }
         Pod::RESOURCE => PodSummary::of(object).map_or(UNREADABLE, |pod| {
             pod.is_terminal()
                 .then_some("it had ended, and would run again")

@@ -73,11 +73,11 @@ fn session(author: &Author) -> [&str; 3] {
 ///
 /// # Errors
 /// [`KvError`] when the store cannot be read.
-pub fn latest(
+pub fn latest_runs(
     journal: &Journal,
     until: Revision,
     limit: usize,
-    wanted: impl Fn(&Author, &Item) -> bool,
+    wanted: impl Fn(Revision, &Author, &Item) -> bool,
 ) -> Result<Vec<Run>, KvError> {
     let mut entries = journal.entries(Revision(0)..=until)?;
     let mut runs: Vec<Run> = Vec::new();
@@ -88,7 +88,9 @@ pub fn latest(
         if runs.len() >= limit && entry.author.time < reach {
             break;
         }
-        entry.items.retain(|item| wanted(&entry.author, item));
+        entry
+            .items
+            .retain(|item| wanted(entry.revision, &entry.author, item));
         if entry.items.is_empty() {
             continue;
         }

@@ -170,10 +170,21 @@ impl Undo {
             let why = "another one of this name exists";
             step.conflict.get_or_insert_with(|| why.to_owned());
         }
+        if step.deed != Deed::Keep {
+            step.conflict = self.in_another_namespace(view, key).or(step.conflict);
+        }
         if step.conflict.is_some() && conflicts != Conflicts::Overwrite {
             (step.deed, step.awaits) = (Deed::Keep, None);
         }
         step
+    }
+
+    /// Secrets and volumes must not reach the next team by mistake.
+    fn in_another_namespace(&self, view: &View, key: &Key) -> Option<String> {
+        let present = view.get(&Key::of::<Namespace>("", &key.namespace))?;
+        (!present.meta.deleting && self.namespaces.is_another(present)).then(|| {
+            "its namespace was deleted, and another one has that name now: use --force only if both are the same team's".to_owned()
+        })
     }
 
     /// Where the journal has dropped later entries, managed fields tell of later writers.
@@ -211,8 +222,8 @@ impl Undo {
             depth += 1;
         }
         match &*key.resource {
-            _ if depth > 0 => 2 + depth,
             Namespace::RESOURCE | DEFINITIONS => 0,
+            _ if depth > 0 => 2 + depth,
             resource => 1 + usize::from(WORKLOADS.contains(&resource)),
         }
     }

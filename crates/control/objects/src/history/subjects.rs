@@ -1,6 +1,7 @@
 //! What a run did to each of its objects, and what people have done to them since.
 
 use super::Run;
+use super::lineage::Lineages;
 use super::past::stored;
 use crate::limits::LATER_CHANGES;
 use bytes::Bytes;
@@ -18,6 +19,7 @@ pub struct Undo {
     pub(super) run: Run,
     pub(super) subjects: BTreeMap<Key, Subject>,
     pub(super) extent: Extent,
+    pub(super) namespaces: Lineages,
     /// The journal is read up to this revision.
     seen: Revision,
 }
@@ -55,6 +57,7 @@ pub(super) struct Later {
     pub revision: Revision,
     pub author: Arc<Author>,
     pub action: Action,
+    pub uid: String,
     pub edit: Option<Edit>,
 }
 
@@ -72,7 +75,9 @@ impl Undo {
     /// [`KvError`] when the store cannot be read.
     pub fn read(journal: &Journal, run: Run) -> Result<Self, KvError> {
         let mut subjects: BTreeMap<Key, Subject> = BTreeMap::new();
+        let mut namespaces = Lineages::default();
         for entry in run.entries.iter().rev() {
+            namespaces.note(entry);
             for item in &entry.items {
                 if !subjects.contains_key(&item.key) {
                     subjects.insert(item.key.clone(), Subject::read(journal, entry, item)?);
@@ -93,6 +98,7 @@ impl Undo {
             run,
             subjects,
             extent: Extent::default(),
+            namespaces,
         })
     }
 
@@ -114,6 +120,7 @@ impl Undo {
             if own.contains(&entry.revision) {
                 continue;
             }
+            self.namespaces.note(&entry);
             let author = Arc::new(entry.author);
             for item in &entry.items {
                 let subject = self.subjects.get_mut(&item.key);
@@ -130,6 +137,7 @@ impl Undo {
                     revision: entry.revision,
                     author: author.clone(),
                     action: item.action,
+                    uid: item.uid.clone(),
                     edit: edit(journal, item)?,
                 });
             }
@@ -203,6 +211,13 @@ impl Subject {
     /// Whether a later change is an undo of this very run.
     pub(super) fn is_undone_by(&self, later: &Later) -> bool {
         (later.author.undoes_from..=later.author.undoes).contains(&self.revision.0)
+    }
+
+    /// Whether the object had a uid before the run, or after an earlier undo of it.
+    pub(super) fn had_uid(&self, uid: &str) -> bool {
+        let is_revival = |it: &Later| it.action == Action::Created && self.is_undone_by(it);
+        self.before.as_ref().is_some_and(|it| *it.meta.uid == *uid)
+            || self.later.iter().any(|it| it.uid == uid && is_revival(it))
     }
 
     /// Whether the run deleted the object and made another of its name.

@@ -2,7 +2,8 @@
 
 use super::revive::{named_owner, revive};
 use super::{Deed, Step, Undo};
-use crate::json::meta_text;
+use crate::internal::namespaces::is_of_present_namespace;
+use crate::json::{encoded, meta_text};
 use crate::{Catalogue, Draft, Effect, Foreseen, Stop, Target, VerbError, fields};
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Service};
 use pontoon_api::deletion::{Options, Propagation};
@@ -23,8 +24,11 @@ pub struct Reversal<'a> {
     permit: Permit<'a>,
     kinds: Foreseen,
     brought: BTreeMap<Key, Arc<Value>>,
-    /// The new uids by the old ones. `None` while an object waits for a webhook.
-    uids: BTreeMap<Arc<str>, Option<String>>,
+    /// The new uids by the old ones. They are chosen first, so owners can come in any order.
+    uids: BTreeMap<Arc<str>, String>,
+    /// The same by key.
+    new_uids: BTreeMap<Key, String>,
+    first_due: Option<Key>,
 }
 
 /// What a step comes to.
@@ -58,6 +62,8 @@ impl<'a> Reversal<'a> {
             kinds: Foreseen::of(view),
             brought: BTreeMap::new(),
             uids: BTreeMap::new(),
+            new_uids: BTreeMap::new(),
+            first_due: steps.iter().find(|it| it.is_due()).map(|it| it.key.clone()),
         };
         for step in steps.iter().filter(|step| step.deed != Deed::Keep) {
             let object = reversal.object(view, step)?.value()?;
@@ -136,14 +142,14 @@ impl<'a> Reversal<'a> {
         if !step.is_due() {
             return Ok(self.preview(view, step)?);
         }
+        if self.first_due.as_ref() == Some(&step.key) {
+            self.choose_uids(draft);
+        }
         let object = self.object(view, step)?;
         let value = object.value()?;
         let target = self.target(view, &step.key, &value)?;
         match step.deed {
-            Deed::Create => {
-                let uid = object.meta.uid.clone();
-                self.create(draft, &target, uid, value)
-            }
+            Deed::Create => self.create(draft, &target, &value),
             Deed::Change => self.change(draft, &target),
             Deed::Delete | Deed::Replace | Deed::Keep => {
                 let options = Options {
@@ -159,77 +165,116 @@ impl<'a> Reversal<'a> {
         }
     }
 
-    fn create(
-        &mut self,
-        draft: &mut Draft<'_>,
-        target: &Target,
-        uid: Arc<str>,
-        old: Value,
-    ) -> Result<Outcome, Stop> {
-        let (view, key) = (draft.view, target.key());
+    /// Each round of webhook calls draws the same numbers.
+    fn choose_uids(&mut self, draft: &Draft<'_>) {
+        for key in self.brought.keys() {
+            let uid = draft.request.entropy().uuid().to_string();
+            if let Some(old) = &self.undo.subjects[key].before {
+                self.uids.insert(old.meta.uid.clone(), uid.clone());
+            }
+            self.new_uids.insert(key.clone(), uid);
+        }
+    }
+
+    fn create(&self, draft: &mut Draft<'_>, target: &Target, old: &Value) -> Result<Outcome, Stop> {
+        let (view, key, mut notes) = (draft.view, target.key(), Vec::new());
+        let uid = self.new_uids.get(&key).ok_or_else(|| {
+            VerbError::Internal(format!("{key} is drafted before the first step"))
+        })?;
         let brings = |key: &Key| self.brought.contains_key(key);
-        let mut revived = revive(view, &draft.transaction, (&key, old), brings);
-        let are_tied = self.tie_owners(view, &key, &mut revived.body, &mut revived.notes);
-        self.uids.insert(uid.clone(), None);
-        if !are_tied {
-            return Ok(Outcome::default());
-        }
-        // The claim that comes next has another uid.
+        let mut revived = revive(view, &draft.transaction, (&key, old.clone()), brings);
+        self.tie_owners(view, &key, &mut revived.body, &mut notes);
         if &*key.resource == VOLUMES
-            && let Some(Value::Object(claim)) = revived.body.pointer_mut("/spec/claimRef")
-            && let [Some(namespace), Some(name)] =
-                ["namespace", "name"].map(|it| claim.get(it)?.as_str())
-            && self
-                .brought
-                .contains_key(&Key::new(CLAIMS, namespace, name))
+            && let Some(claim) = revived.body.pointer_mut("/spec/claimRef/uid")
+            && let Some(new) = claim.as_str().and_then(|old| self.uids.get(old))
         {
-            claim.remove("uid");
+            *claim = new.as_str().into();
         }
-        let made = draft.create_again(target, revived.body, revived.status)?;
-        self.uids
-            .insert(uid, Some(meta_text(&made.object, "uid").to_owned()));
-        if &*key.resource == CLAIMS {
-            revived
-                .notes
-                .extend(self.hand_over_volume(draft, &made.object)?);
+        let status = revived
+            .status
+            .or_else(|| self.custom_status(target, old, &mut notes));
+        let made = draft.create_again(target, revived.body, status, (old, uid.as_str()))?;
+        if &*key.resource == CLAIMS
+            && let Some(obstacle) = self.hand_over_volume(draft, &key, &made.object)?
+        {
+            revived.notes = vec![obstacle];
         }
         Ok(Outcome {
             object: Some(made.object),
             refusal: None,
-            notes: revived.notes,
+            notes: [revived.notes, notes].concat(),
             warnings: made.warnings,
         })
     }
 
-    /// A released volume binds to no new claim by itself, except for a local one.
+    /// The status of a custom resource, in which its operator may keep the only record of its work.
+    /// An old status can hold an approval that was withdrawn since, so it needs the right to write one.
+    fn custom_status(
+        &self,
+        target: &Target,
+        old: &Value,
+        notes: &mut Vec<String>,
+    ) -> Option<Value> {
+        let mut parts = target.descriptor().subresources.iter();
+        let is_apart = target.kind.behaviour().custom && parts.any(|it| it.name == "status");
+        let status = old.get("status").filter(|_| is_apart)?;
+        if self.permit_change(&target.clone().part("status")).is_ok() {
+            return Some(status.clone());
+        }
+        notes.push(format!(
+            "ITS STATUS DOES NOT COME BACK, because you may not write {}/status. An administrator's undo keeps it",
+            target.descriptor().plural
+        ));
+        None
+    }
+
+    /// Reserves the volume that a deleted claim had for the new one. Else it says what is in the way.
     fn hand_over_volume(
         &self,
         draft: &mut Draft<'_>,
+        claim_key: &Key,
         claim: &Value,
     ) -> Result<Option<String>, Stop> {
         let name = claim["spec"]["volumeName"].as_str().unwrap_or("");
-        let key = Key::new(VOLUMES, "", name);
-        let Some(object) = draft.view.get(&key) else {
+        let (view, key) = (draft.view, Key::new(VOLUMES, "", name));
+        let Some(object) = view.get(&key).filter(|it| !it.meta.deleting) else {
             return Ok(None);
         };
         let stored: PersistentVolume = object.content()?;
         let reference = stored.spec.as_ref().and_then(|it| it.claim_ref.as_ref());
-        let was_its_own = reference.is_some_and(|it| {
+        let namesake = reference.filter(|it| {
             it.namespace.as_deref() == Some(meta_text(claim, "namespace"))
                 && it.name.as_deref() == Some(meta_text(claim, "name"))
-                && it.uid.is_some()
         });
-        if !was_its_own || self.undo.subjects.contains_key(&key) || local::is_local(&stored) {
+        let Some(last_uid) = namesake.and_then(|it| it.uid.as_deref()) else {
+            return Ok(None);
+        };
+        let pending = Some(format!(
+            "it stays Pending until an administrator removes spec.claimRef.uid of volume {name}"
+        ));
+        // Anybody can name a volume in a claim, and delete that claim.
+        let was_its_own = self.undo.subjects[claim_key].had_uid(last_uid);
+        let has_own_step = self.undo.subjects.contains_key(&key);
+        let mut volume = object.value()?;
+        volume["spec"]["claimRef"]["uid"] = claim["metadata"]["uid"].clone();
+        if local::is_local(&stored) {
+            if !was_its_own || has_own_step {
+                return Ok(pending.filter(|_| !is_of_present_namespace(view, &stored)));
+            }
+            // This is the binder's work, so it needs no right and stays out of the history.
+            draft.put(&key, encoded(&volume)?);
             return Ok(None);
         }
-        let mut volume = object.value()?;
-        let target = self.target(draft.view, &key, &volume)?;
-        if (self.permit)(Verb::Patch, &target).is_err() {
-            return Ok(Some(format!(
-                "it stays Pending until an administrator removes spec.claimRef.uid of volume {name}"
-            )));
+        if has_own_step {
+            return Ok(None);
         }
-        volume["spec"]["claimRef"]["uid"] = claim["metadata"]["uid"].clone();
+        let phase = stored.status.as_ref().and_then(|it| it.phase.as_deref());
+        let has_others_data =
+            !was_its_own && matches!(phase, Some("Bound" | "Released" | "Failed"));
+        let target = self.target(view, &key, &volume)?;
+        if has_others_data || (self.permit)(Verb::Patch, &target).is_err() {
+            return Ok(pending);
+        }
         draft.update(&target, &draft.current(&target)?, volume, Part::Main)?;
         Ok(None)
     }
@@ -250,11 +295,13 @@ impl<'a> Reversal<'a> {
         let mut outcome = Outcome::default();
         let is_owned_anew =
             body["metadata"]["ownerReferences"] != current.value["metadata"]["ownerReferences"];
-        if is_owned_anew && !self.tie_owners(draft.view, &key, &mut body, &mut outcome.notes) {
-            return Ok(outcome);
+        if is_owned_anew {
+            self.tie_owners(draft.view, &key, &mut body, &mut outcome.notes);
         }
         let (target, part) = self.way_to_change(target, &current.value, &body)?;
-        match draft.change_back(&target, &current, body, part) {
+        let earlier = self.undo.subjects[&key].before.as_ref().map(Object::value);
+        let earlier = earlier.transpose()?.unwrap_or_default();
+        match draft.change_back(&target, &current, body, part, &earlier) {
             Ok(changed) => {
                 outcome.object = (changed.effect != Effect::Unchanged).then_some(changed.object);
                 outcome.warnings = changed.warnings;
@@ -268,6 +315,11 @@ impl<'a> Reversal<'a> {
         Ok(outcome)
     }
 
+    fn permit_change(&self, target: &Target) -> Result<(), VerbError> {
+        let permitted = (self.permit)(Verb::Patch, target);
+        permitted.or_else(|no| (self.permit)(Verb::Update, target).or(Err(no)))
+    }
+
     /// The subresource through which the caller may make a change.
     fn way_to_change(
         &self,
@@ -275,12 +327,7 @@ impl<'a> Reversal<'a> {
         old: &Value,
         new: &Value,
     ) -> Result<(Target, Part), VerbError> {
-        let permit = |target: Target, part| {
-            let permitted = (self.permit)(Verb::Patch, &target);
-            let permitted =
-                permitted.or_else(|no| (self.permit)(Verb::Update, &target).or(Err(no)));
-            permitted.map(|()| (target, part))
-        };
+        let permit = |target: Target, part| self.permit_change(&target).map(|()| (target, part));
         let resources = |pod: &Value| -> Vec<Value> {
             let lists = ["initContainers", "containers"].map(|list| &pod["spec"][list]);
             let containers = lists.into_iter().flat_map(crate::json::items);
@@ -305,25 +352,17 @@ impl<'a> Reversal<'a> {
     }
 
     /// Points owner references to the objects that have these names, or will. The garbage collector
-    /// would delete an object whose owners are gone. False while an owner waits for a webhook.
-    fn tie_owners(
-        &self,
-        view: &View,
-        key: &Key,
-        body: &mut Value,
-        notes: &mut Vec<String>,
-    ) -> bool {
+    /// would delete an object whose owners are gone.
+    fn tie_owners(&self, view: &View, key: &Key, body: &mut Value, notes: &mut Vec<String>) {
         let Some(Value::Array(references)) = body.pointer_mut("/metadata/ownerReferences") else {
-            return true;
+            return;
         };
-        let mut are_known = true;
         references.retain_mut(|reference| {
             let Ok(owner) = serde_json::from_value::<Owner>(reference.clone()) else {
                 return true;
             };
             match (self.uids.get(&owner.uid), named_owner(view, key, &owner)) {
-                (Some(Some(uid)), _) => reference["uid"] = uid.as_str().into(),
-                (Some(None), _) => are_known = false,
+                (Some(uid), _) => reference["uid"] = uid.as_str().into(),
                 (None, Some(Some(living))) => reference["uid"] = (*living.meta.uid).into(),
                 (None, Some(None)) => {
                     let (kind, name) = (&owner.kind, &owner.name);
@@ -336,7 +375,6 @@ impl<'a> Reversal<'a> {
             }
             true
         });
-        are_known
     }
 
     /// The object that a step is about: the old one if it is created, else the present one.

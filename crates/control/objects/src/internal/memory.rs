@@ -5,9 +5,10 @@
 //! restore of a namespace never see it, and an object that is made again starts without one.
 
 pub mod migration;
+pub mod rollback;
 
 use crate::json::meta_text;
-use crate::notes::{CONFIG, Edit, ROUTING, SCALING, Topic};
+use crate::notes::{CONFIG, Edit, ROLLBACK, ROUTING, SCALING, Topic};
 use crate::{Draft, VerbError};
 use migration::Stage;
 use pontoon_state::records::Record;
@@ -70,7 +71,10 @@ pub fn record<'a>(view: &'a View, topic: Topic, subject: &Object) -> Option<&'a 
 
 /// The stored records of an object, of all topics.
 pub fn records<'a>(view: &'a View, subject: &Object) -> impl Iterator<Item = &'a Arc<Object>> {
-    let topics = TOPICS.into_iter().filter(|it| it.is_about(&subject.key));
+    let topics = TOPICS
+        .into_iter()
+        .chain([ROLLBACK])
+        .filter(|it| it.is_about(&subject.key));
     topics.filter_map(move |topic| record(view, topic, subject))
 }
 

@@ -1,10 +1,12 @@
 //! The gateway's ports at the addresses of the nodes. A service or a pod that has one of them gets
 //! the requests of all teams, so it needs an administrator's word.
 
+use crate::fields::LAST_APPLIED;
 use crate::json::{has_label, items, meta_text, namespace_key};
 use crate::outline::{self, Metadata, PodSpec};
 use crate::rbac::{self, Access};
-use crate::{Draft, Origin, Target, User, VerbError, pools, routing};
+use crate::write::Source;
+use crate::{Draft, Origin, Review, User, VerbError, pools, routing};
 use k8s_openapi::api::core::v1::{Service, ServiceSpec, ServiceStatus};
 use pontoon_api::{Resource as _, pool};
 use pontoon_routes::Port;
@@ -28,6 +30,9 @@ pub const GIVEN: &str = "pontoon/load-balancer";
 /// The type of the condition whose message says the same, in a cluster that writes no such
 /// annotations.
 pub const CONDITION: &str = "pontoon/LoadBalancer";
+
+/// The field manager of `kubectl apply`, which sends a patch with its manifest in an annotation.
+const CLIENT_SIDE_APPLY: &str = "kubectl-client-side-apply";
 
 /// The gateway has these also before there is an Ingress.
 const USUAL: [Port; 2] = [Port::Tcp(80), Port::Tcp(443)];
@@ -88,7 +93,9 @@ pub fn advice(namespace: &str) -> String {
 #[must_use]
 pub fn held(service: &Value) -> BTreeSet<Port> {
     let status: ServiceStatus = outline::status(service);
-    let ports = (status.load_balancer).and_then(|it| it.ingress?.into_iter().next()?.ports);
+    // A right in one namespace is enough to write an entry without an address.
+    let entry = (status.load_balancer).and_then(|it| it.ingress?.into_iter().next());
+    let ports = entry.filter(|it| it.ip.is_some()).and_then(|it| it.ports);
     let ports = ports.iter().flatten();
     ports.filter_map(|it| port(&it.protocol, it.port)).collect()
 }
@@ -170,33 +177,59 @@ pub(crate) fn is_administrator(view: &View, user: &User) -> bool {
 
 /// The ports that a service asks Pontoon for at the addresses of the nodes.
 pub(crate) fn wanted(view: &View, service: &Value) -> BTreeSet<Port> {
+    if pools::holds_for_gateway(service) {
+        return BTreeSet::new();
+    }
+    on_nodes(view, service)
+}
+
+/// As [`wanted`], whatever its labels and its selector are.
+fn on_nodes(view: &View, service: &Value) -> BTreeSet<Port> {
     let spec: ServiceSpec = outline::spec(service);
     let is_on_nodes = spec.type_.as_deref() == Some("LoadBalancer")
         && spec.load_balancer_class.is_none()
-        && !pools::holds_for_gateway(service)
         && pools::chosen(&pools::of(view), service).is_none();
     listed(spec).filter(|_| is_on_nodes).collect()
 }
 
+/// The ports that an administrator gives a service by writing them. A change of something else gives
+/// none, a manifest those that it asks for by itself, and an undo those that the service had.
+pub(crate) fn granted(review: &Review<'_>, service: &Value) -> BTreeSet<Port> {
+    let view = review.view;
+    let before = review
+        .old
+        .map(|old| on_nodes(view, old))
+        .unwrap_or_default();
+    let added = &wanted(view, service) - &before;
+    if added.is_empty() || !is_administrator(view, review.user) {
+        return BTreeSet::new();
+    }
+    let meant = match review.source {
+        Source::Earlier(earlier) => &held(earlier) | &excused(view, earlier, PERMITTED),
+        Source::Manifest(manifest) => wanted(view, manifest),
+        Source::Writer if review.old.is_some() && review.request.manager == CLIENT_SIDE_APPLY => {
+            let text = Metadata::of(service).annotations.text(LAST_APPLIED);
+            let manifest = text.and_then(|it| it.parse::<Value>().ok());
+            wanted(view, &manifest.unwrap_or_default())
+        }
+        Source::Writer => return added,
+    };
+    &added & &meant
+}
+
 impl Draft<'_> {
-    /// Records the ports that an administrator gives a service by writing them. A change of something
-    /// else gives none.
+    /// Records the ports that a write has [`granted`].
     pub(crate) fn permit_ports(
         &mut self,
-        target: &Target,
+        review: &Review<'_>,
         service: &Value,
-        old: Option<&Value>,
     ) -> Result<(), VerbError> {
-        let (view, request) = (self.view, self.request);
-        if !target.is_kind::<Service>() || request.origin != Origin::Client {
+        let view = self.view;
+        if !review.writes_kind::<Service>() || review.request.origin != Origin::Client {
             return Ok(());
         }
-        let before = old.map(|old| wanted(view, old)).unwrap_or_default();
-        let mut ports = &wanted(view, service) - &before;
-        if ports.is_empty()
-            || level::of(view) < level::TENANTS
-            || !is_administrator(view, &request.user)
-        {
+        let mut ports = granted(review, service);
+        if ports.is_empty() || level::of(view) < level::TENANTS {
             return Ok(());
         }
         ports.extend(excused(view, service, PERMITTED));
@@ -205,7 +238,7 @@ impl Draft<'_> {
     }
 }
 
-/// Whether a service comes from an undo, a backup or an export, and was not on the nodes there. An
+/// Whether a service comes from a backup or an export, and was not on the nodes there. An
 /// administrator who brings back a namespace does not vouch for what was refused in it.
 pub(crate) fn was_elsewhere(view: &View, body: &Value) -> bool {
     let Some(given) = given(body) else {

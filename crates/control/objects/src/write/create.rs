@@ -1,6 +1,6 @@
 //! A new object.
 
-use super::{Draft, Drafted, Effect, Stop, inherited};
+use super::{Draft, Drafted, Effect, Source, Stop, inherited};
 use crate::admission::{living_namespace, with_selectors};
 use crate::fields::Recorded;
 use crate::json::{encoded_to_fit, meta_mut, meta_text, timestamp};
@@ -39,7 +39,7 @@ impl Draft<'_> {
     /// As [`Draft::create`].
     pub fn create_body(&mut self, target: &Target, body: Body) -> Result<Drafted, Stop> {
         let (body, recorded) = self.record(target, None, body)?;
-        self.create_recorded(target, body, recorded, None)
+        self.create_recorded(target, body, recorded, None, None)
     }
 
     /// As [`Draft::create`], with a last change that the server makes itself.
@@ -53,15 +53,17 @@ impl Draft<'_> {
         amend: impl FnOnce(Value) -> Result<Value, VerbError>,
     ) -> Result<Drafted, Stop> {
         let (body, recorded) = self.record(target, None, body.into())?;
-        self.create_recorded(target, body, recorded, Some(Box::new(amend)))
+        self.create_recorded(target, body, recorded, Some(Box::new(amend)), None)
     }
 
+    /// `revival` has the deleted version of an object that comes back, and its new uid.
     pub(super) fn create_recorded(
         &mut self,
         target: &Target,
         mut body: Body,
         recorded: Recorded,
         amend: Option<Amendment<'_>>,
+        revival: Option<(&Value, &str)>,
     ) -> Result<Drafted, Stop> {
         let (view, request) = (self.view, self.request);
         let mut target = target.as_of(view)?.into_owned();
@@ -75,7 +77,11 @@ impl Draft<'_> {
         let mut warnings = review.into_warnings();
         body.edit_metadata(|body| self.identify(&mut target, body))?;
 
-        let review = Review::new(view, request, Operation::Create, &target, None);
+        let mut review = Review::new(view, request, Operation::Create, &target, None);
+        if let Some((earlier, uid)) = revival {
+            review.source = Source::Earlier(earlier);
+            body.edit_metadata(|body| body["metadata"]["uid"] = uid.into());
+        }
         review.plugin(Some(&mut body))?;
         // The kind drops the status that tells it.
         let was_elsewhere = target.is("", "services") && ports::was_elsewhere(view, &body);
@@ -93,8 +99,8 @@ impl Draft<'_> {
             validated.admitted.object = amend(validated.admitted.object)?;
             validated.new = None;
         }
-        if !was_elsewhere {
-            self.permit_ports(&target, &validated.admitted.object, None)?;
+        if revival.is_some() || !was_elsewhere {
+            self.permit_ports(&review, &validated.admitted.object)?;
         }
         self.allocate(&target, &mut validated, None)?;
         let mut object = validated.admitted.object;

@@ -1,7 +1,7 @@
 //! Where a draft meets [managed fields](crate::fields): server-side apply, and the record of every
 //! other write.
 
-use super::{Current, Draft, Drafted, Stop};
+use super::{Current, Draft, Drafted, Source, Stop};
 use crate::fields::{self, Convert, Mode, Recorded, Tracker};
 use crate::{Origin, Target, VerbError, show};
 use pontoon_api::schema::Schema;
@@ -34,8 +34,15 @@ impl Draft<'_> {
         }
         let body = defaulted(target, body)?;
         match current {
-            Some(current) => self.update_recorded(target, current, body, recorded, part),
-            None => self.create_recorded(target, body, recorded, None),
+            Some(current) => self.update_recorded(
+                target,
+                current,
+                body,
+                recorded,
+                part,
+                Source::Manifest(sent),
+            ),
+            None => self.create_recorded(target, body, recorded, None, None),
         }
     }
 

@@ -3,6 +3,7 @@
 
 use super::*;
 use pontoon_api::rollout::{PROMOTE, ROLLED_BACK};
+use pontoon_objects::internal::memory::rollback::Rollback;
 use std::time::Duration;
 
 const DEPLOYMENTS: &str = "deployments.apps";
@@ -120,8 +121,12 @@ fn a_healthy_canary_is_promoted_and_becomes_the_revision_to_return_to() {
             .rolled_back()
             .starts_with("revision 3 was rolled back to revision 2")
     );
+    let record = |it: &Cluster| Rollback::recall(&it.view, &it.pick(DEPLOYMENTS, 0).unwrap());
+    let failed = record(&cluster).unwrap().failed;
+    assert_eq!(failed["spec"]["containers"][0]["image"], "k");
     cluster.set_image("k");
     assert_eq!([cluster.images(), cluster.rolled_back()], ["jjjjk", ""]);
+    assert!(record(&cluster).is_none());
 }
 
 #[test]

@@ -8,14 +8,16 @@ use super::spec::{ListenerSpec, Namespaces, Reference, RouteSpec};
 use super::{Gateways, OpenParent};
 use crate::compile::Compiler;
 use crate::entry::Rule;
+use crate::guards::CLOSED;
 use crate::object::{Kind, Name};
-use crate::sites::{Rank, SiteAddress};
+use crate::sites::{Rank, RefusedPaths, SiteAddress};
 use crate::store::{Object, Reader};
 use crate::tenancy::Author;
 use crate::{CONTROLLER, Tls};
 use serde::de::IgnoredAny;
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 impl Gateways {
     /// Attaches all routes of a kind.
@@ -28,8 +30,10 @@ impl Gateways {
     fn attach_one(&mut self, compiler: &mut Compiler<'_>, name: &Name, route: &Object<RouteSpec>) {
         let Object { metadata, spec } = route;
         let (mut rules, mut parents) = (None, Vec::new());
+        let mut missing: Option<Name> = None;
         for parent in &spec.parent_refs {
             let Some(open) = parent.parent_of(name).and_then(|it| self.all.get_mut(&it)) else {
+                missing = missing.or_else(|| missing_parent(&mut compiler.reader, name, parent));
                 continue;
             };
             let rules = rules.get_or_insert_with(|| {
@@ -41,7 +45,13 @@ impl Gateways {
             }
             let (refused, partly) = match open.take(compiler, parent, spec, rules) {
                 Ok(lost) => (None, rules.dropped.clone().or(lost)),
-                Err(fault) => (Some(fault), None),
+                Err(mut fault) => {
+                    let address = open.address.clone().unwrap_or_default();
+                    if close_refused(compiler, address, open.hosts_meant(parent, spec), rules) {
+                        fault.message += CLOSED;
+                    }
+                    (Some(fault), None)
+                }
             };
             let mut conditions = vec![
                 condition("Accepted", refused.as_ref(), metadata),
@@ -62,6 +72,13 @@ impl Gateways {
         }
         if !parents.is_empty() {
             compiler.report(name).status = json!({"parents": parents});
+        }
+        if let Some(parent) = missing {
+            let rules = rules
+                .unwrap_or_else(|| Rules::of(compiler, &self.grants, &self.policies, name, spec));
+            if close_refused(compiler, None, common_hosts("", &spec.hostnames), &rules) {
+                compiler.complain(name, format!("{parent} is missing{CLOSED}"));
+            }
         }
     }
 }
@@ -122,8 +139,75 @@ impl OpenParent {
         if let Some(fault) = rules.dropped.as_ref().filter(|_| rules.ranked.is_empty()) {
             return Err(fault.clone());
         }
-        serve_all(compiler, &self.parent, listeners, route, rules)
+        let unserved = listeners.iter().filter(|it| it.1.place.is_none());
+        let unserved = Vec::from_iter(unserved.map(|it| it.0));
+        let served = serve_all(compiler, &self.parent, listeners, route, rules);
+        for listener in unserved {
+            self.close_unserved(compiler, listener, route, rules);
+        }
+        served
     }
+
+    /// The hosts of a route that is not attached.
+    fn hosts_meant<'a>(&'a self, parent: &Reference, route: &'a RouteSpec) -> BTreeSet<&'a str> {
+        let all = self.parent.listeners();
+        let selects_none = !all.iter().any(|it| parent.selects(it));
+        all.iter()
+            .filter(|it| selects_none || parent.selects(it))
+            .flat_map(|it| common_hosts(&it.hostname, &route.hostnames))
+            .chain(route.hostnames.iter().map(String::as_str))
+            .collect()
+    }
+
+    fn close_unserved(
+        &self,
+        compiler: &mut Compiler<'_>,
+        listener: &ListenerSpec,
+        route: &RouteSpec,
+        rules: &Rules<'_>,
+    ) {
+        let address = match self.address {
+            Ok(address) => address,
+            Err(_) if self.parent.is_on_nodes(&mut compiler.reader) == Some(true) => None,
+            Err(_) => return,
+        };
+        for host in common_hosts(&listener.hostname, &route.hostnames) {
+            let place = SiteAddress {
+                address,
+                port: listener.port,
+                host: host.to_owned(),
+            };
+            close(compiler, &self.parent, listener, place, rules);
+        }
+    }
+}
+
+/// The parent of a route with paths, if no other controller has it either.
+fn missing_parent(reader: &mut Reader<'_>, route: &Name, parent: &Reference) -> Option<Name> {
+    let has_paths = matches!(route.kind, Kind::HTTPRoute | Kind::GRPCRoute);
+    parent
+        .parent_of(route)
+        .filter(|it| has_paths && Parent::read(reader, it).is_none())
+}
+
+/// Tells whether the route has guarded rules.
+fn close_refused(
+    compiler: &mut Compiler<'_>,
+    address: Option<IpAddr>,
+    hosts: BTreeSet<&str>,
+    rules: &Rules<'_>,
+) -> bool {
+    let Some(paths) = rules.guarded_paths(false) else {
+        return false;
+    };
+    let refused = hosts.into_iter().map(|host| RefusedPaths {
+        by: rules.route.clone(),
+        address,
+        host: host.to_owned(),
+        paths: paths.clone(),
+    });
+    compiler.sites.refused.extend(refused);
+    true
 }
 
 /// A route is refused if all of it is for hosts of others.
@@ -170,13 +254,34 @@ fn serve_all(
                 continue;
             }
             is_wanted = true;
-            lost = lost.or(serve(compiler, &parent.name, place, host, &by, &allowed).err());
+            let served = serve(compiler, &parent.name, place, host, &by, &allowed);
+            if served.is_err() || compiler.sites.nearest(&own).as_ref() != Some(place) {
+                close(compiler, parent, spec, own, rules);
+            }
+            lost = lost.or(served.err());
         }
     }
     match foreign {
         Some(objection) if !is_wanted => Err(Fault::new("HostnameConflict", objection)),
         foreign => Ok((foreign.or(lost))
             .map(|problem| Fault::new("UnsupportedValue", format!("Dropped Rules: {problem}")))),
+    }
+}
+
+/// Keeps the requests of guarded rules from whatever serves their host in place of the listener.
+fn close(
+    compiler: &mut Compiler<'_>,
+    parent: &Parent,
+    listener: &ListenerSpec,
+    place: SiteAddress,
+    rules: &Rules<'_>,
+) {
+    let needs_mtls = listener.protocol == "HTTPS" && parent.gateway.spec.tls.frontend.is_some();
+    let by = parent.author(rules.route, listener);
+    if let Some(paths) = rules.guarded_paths(needs_mtls)
+        && compiler.tenancy.allows(&by, &place)
+    {
+        compiler.sites.close_later(place, paths, &by);
     }
 }
 

@@ -9,14 +9,16 @@ use super::spec::{
 use super::tls_policies::TlsPolicies;
 use crate::compile::Compiler;
 use crate::entry::Rule;
+use crate::guards::widened;
 use crate::object::{Kind, Name};
 use crate::services::PortName;
-use crate::sites::{Rank, exact, segments};
+use crate::sites::{ClosedPaths, Rank, exact, segments};
 use crate::steps::Step;
 use crate::store::Reader;
 use crate::{Backend, Cors, Filter, Headers, Match, Options, PathChange, Protocol, Redirect, Text};
 use pontoon_types::internal::duration::parse_go;
 use std::collections::BTreeSet;
+use std::{cell::OnceCell, rc::Rc};
 
 pub(super) struct Rules<'a> {
     pub(super) route: &'a Name,
@@ -30,6 +32,8 @@ pub(super) struct Rules<'a> {
     pub(super) unresolved: Option<Fault>,
     /// The first part that is left out.
     pub(super) dropped: Option<Fault>,
+    /// The paths of the guarded rules, and those of all.
+    closed: [OnceCell<Option<Rc<ClosedPaths>>>; 2],
 }
 
 impl<'a> Rules<'a> {
@@ -48,11 +52,24 @@ impl<'a> Rules<'a> {
             ranked: Vec::new(),
             unresolved: None,
             dropped: None,
+            closed: Default::default(),
         };
         for rule in &spec.rules {
             rules.add(compiler, rule);
         }
         rules
+    }
+
+    /// What must be closed where the route is not served.
+    pub(super) fn guarded_paths(&self, is_listener_guarded: bool) -> Option<Rc<ClosedPaths>> {
+        let paths = self.closed[usize::from(is_listener_guarded)].get_or_init(|| {
+            let guarded = self
+                .ranked
+                .iter()
+                .filter(|it| is_listener_guarded || it.1.is_guarded());
+            ClosedPaths::new(guarded.map(|it| (it.0, it.1.matches.clone())).collect())
+        });
+        paths.clone()
     }
 
     fn add(&mut self, compiler: &mut Compiler<'_>, spec: &RuleSpec) {
@@ -85,7 +102,14 @@ impl<'a> Rules<'a> {
                         ..rule.clone()
                     },
                 )),
-                Err(problem) => self.leave_out(&problem),
+                Err(problem) => {
+                    self.leave_out(&problem);
+                    if rule.is_guarded() {
+                        let (rank, matches) = loosened(&mut compiler.reader, one);
+                        self.ranked
+                            .push((rank, Rule::refusing(self.route.source(), matches)));
+                    }
+                }
             }
         }
     }
@@ -203,9 +227,9 @@ impl<'a> Rules<'a> {
     }
 }
 
-fn matches(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Rank, Match), String> {
+fn path_of(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Text, Rank), String> {
     let value = &spec.path.value;
-    let (path, mut rank) = match (&spec.method, &*spec.path.r#type) {
+    Ok(match (&spec.method, &*spec.path.r#type) {
         (Some(Method::Grpc(method)), _) => grpc_path(reader, method)?,
         (_, "Exact") => exact(value),
         (_, "RegularExpression") => (
@@ -217,7 +241,36 @@ fn matches(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Rank, Match), S
             },
         ),
         _ => segments(value),
-    };
+    })
+}
+
+/// At least the requests that a match with an invalid expression may mean.
+fn loosened(reader: &mut Reader<'_>, spec: &MatchSpec) -> (Rank, Match) {
+    let (path, mut rank) = path_of(reader, spec).unwrap_or_else(|_| {
+        let pattern = match &spec.method {
+            Some(Method::Grpc(method)) => format!("/{}", method.service),
+            _ => spec.path.value.clone(),
+        };
+        let rank = Rank {
+            regex: true,
+            path: pattern.len(),
+            ..Rank::default()
+        };
+        (widened(&Text::Regex(format!("^(?:{pattern})$"))), rank)
+    });
+    rank.method += usize::from(matches!(spec.method, Some(Method::Http(_))));
+    (rank.headers, rank.query) = (spec.headers.len(), spec.query_params.len());
+    (
+        rank,
+        Match {
+            path: Some(path),
+            ..Match::default()
+        },
+    )
+}
+
+fn matches(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Rank, Match), String> {
+    let (path, mut rank) = path_of(reader, spec)?;
     let mut matches = Match {
         path: Some(path),
         headers: conditions(reader, &spec.headers, str::to_ascii_lowercase)?,

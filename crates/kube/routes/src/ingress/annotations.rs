@@ -7,7 +7,8 @@ use super::authentication::Authentication;
 use super::canary::Canary;
 use super::pod_tls::PodTlsSettings;
 use super::{client_limits, redirects};
-use crate::limits::{ALIASES, ANNOTATION_BYTES, NGINX_IDLE_MILLIS};
+use crate::guards::restricts;
+use crate::limits::{ALIASES, ANNOTATION_BYTES, NGINX_IDLE_MILLIS, PATHS};
 use crate::steps::Step;
 use crate::store::Metadata;
 use crate::{Cors, Filter, Headers, Options, Protocol, Sticky};
@@ -60,6 +61,8 @@ pub(super) struct Settings {
     pub(super) options: Options,
     pub(super) protocol: Option<Protocol>,
     pub(super) regex: bool,
+    /// An annotation that would make the paths expressions is wrong.
+    pub(super) may_be_regex: bool,
     pub(super) rewrite: Option<String>,
     pub(super) app_root: Option<String>,
     pub(super) ssl_redirect: Option<bool>,
@@ -67,6 +70,8 @@ pub(super) struct Settings {
     pub(super) passthrough: bool,
     pub(super) www: bool,
     pub(super) aliases: Vec<String>,
+    /// The names in a `server-alias` that is wrong.
+    pub(super) lost_aliases: Vec<String>,
     pub(super) canary: Option<Canary>,
 }
 
@@ -110,6 +115,11 @@ impl Settings {
             buffers_body: given.take("proxy-request-buffering", "on or off", switch),
             options: given.options(),
             protocol: given.take("backend-protocol", "HTTP, HTTPS, GRPC or GRPCS", protocol),
+            may_be_regex: given
+                .wrong("use-regex", flag)
+                .or(given.wrong("rewrite-target", rewrite))
+                .is_some(),
+            lost_aliases: given.lost_aliases(),
             regex: given.is_on("use-regex"),
             rewrite: given.take(
                 "rewrite-target",
@@ -168,6 +178,11 @@ impl Settings {
         !self.guards.is_empty() || !self.checks.is_empty()
     }
 
+    /// Whether it keeps clients out. Unlike for [`Self::is_guarded`], not every Middleware counts.
+    pub(super) fn restricts(&self) -> bool {
+        self.guards.iter().any(restricts) || self.checks.iter().any(Step::is_guard)
+    }
+
     /// Has every path answer 403.
     pub(super) fn close(&mut self) {
         self.guards = vec![Filter::Respond(403)];
@@ -212,6 +227,18 @@ impl Annotations<'_> {
         self.take(name, "letters, digits, '-', '_' or '.'", |text| {
             made_of(text, "-_.")
         })
+    }
+
+    /// The value of an annotation that [`Self::take`] will refuse.
+    fn wrong<T>(&self, name: &str, parse: fn(&str) -> Option<T>) -> Option<&str> {
+        let value = *self.left.get(&*format!("{NGINX}{name}"))?;
+        (value.len() > ANNOTATION_BYTES || parse(value).is_none()).then_some(value)
+    }
+
+    fn lost_aliases(&self) -> Vec<String> {
+        let names = list(self.wrong("server-alias", aliases).unwrap_or_default());
+        let hosts = names.filter_map(|it| aliases(it.split(':').next()?));
+        hosts.flatten().take(PATHS).collect()
     }
 
     fn take_whole<T>(

@@ -68,16 +68,19 @@ impl<'a> Hosts<'a> {
 
     /// Whether an older Ingress has the path of this one.
     pub(super) fn is_taken(&self, claim: &Claim<'a>) -> bool {
-        let host = self.hosts.get(claim.host);
-        claim.by.settings.canary.is_none()
-            && host.is_some_and(|host| host.index.contains_key(&claim.key()))
+        claim.by.settings.canary.is_none() && self.has_path(claim.host, claim.rank, claim.written)
+    }
+
+    pub(super) fn has_path(&self, host: &str, rank: Rank, written: &str) -> bool {
+        let host = self.hosts.get(host);
+        host.is_some_and(|host| host.index.contains_key(&path_key(rank, written)))
     }
 
     pub(super) fn claim(&mut self, claim: Claim<'a>) -> Result<(), String> {
         let Claim {
             by, host, written, ..
         } = claim;
-        let key = claim.key();
+        let key = path_key(claim.rank, written);
         let Host { claims, index } = self.hosts.entry(host).or_default();
         let taken = |older: &Claim<'_>| {
             if older.by.name == by.name {
@@ -92,6 +95,14 @@ impl<'a> Hosts<'a> {
             index.get(&key).map(|at| &mut claims[*at]),
             &by.settings.canary,
         ) {
+            // Two types of one path match different requests, and a guard must cover both.
+            (Some((older, _)), None)
+                if older.by.name == by.name
+                    && older.path != claim.path
+                    && by.settings.restricts() =>
+            {
+                claims.push((claim, None))
+            }
             (Some((older, _)), None) | (Some((_, Some(older))), Some(_)) => return taken(older),
             (None, None) => {
                 index.insert(key, claims.len());
@@ -195,7 +206,7 @@ impl<'a> Hosts<'a> {
                 })
             });
             if let Err(problem) = added {
-                compiler.complain(&claim.by.name, problem);
+                claim.close(compiler, &[place.port], problem);
             }
         }
     }
@@ -250,13 +261,11 @@ impl<'a> Hosts<'a> {
     }
 }
 
-impl<'a> Claim<'a> {
-    fn key(&self) -> (bool, &'a str) {
-        if self.rank.exact {
-            (true, self.written)
-        } else {
-            (false, self.written.trim_end_matches('/'))
-        }
+fn path_key(rank: Rank, written: &str) -> (bool, &str) {
+    if rank.exact {
+        (true, written)
+    } else {
+        (false, written.trim_end_matches('/'))
     }
 }
 

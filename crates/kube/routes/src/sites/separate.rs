@@ -3,10 +3,10 @@
 //! A node gives a request to the most specific site of its port, and there falls back on wider rules.
 //! Where that would lead to a stranger, the host gets a site of its own with only the allowed rules.
 
-use super::{Draft, SiteAddress, Sites};
-use crate::Tls;
+use super::{ClosedPaths, Draft, Rank, SiteAddress, Sites};
 use crate::object::Name;
 use crate::tenancy::{Author, Tenancy, names};
+use crate::{Match, Tls};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The use of a host that an object does not name.
@@ -93,14 +93,28 @@ impl Sites {
         self.drafts.insert(place.clone(), draft);
         let mut problems = Vec::new();
         for (pattern, authors) in &share.authors {
-            let mut authors: BTreeMap<String, &Author> =
+            let authors: BTreeMap<String, &Author> =
                 authors.iter().map(|it| (it.name.source(), it)).collect();
+            let mut lost = BTreeMap::<&Author, Vec<(Rank, Match)>>::new();
             for (rank, rule) in source.hosts.get(pattern).into_iter().flatten() {
-                if let Some(by) = authors.get(&rule.source).copied()
-                    && let Err(problem) = self.add(place, pattern, *rank, rule, by)
-                {
-                    authors.remove(&rule.source);
+                let Some(by) = authors.get(&rule.source).copied() else {
+                    continue;
+                };
+                if !lost.contains_key(by) {
+                    let Err(problem) = self.add(place, pattern, *rank, rule, by) else {
+                        continue;
+                    };
                     problems.push((by.name.clone(), problem));
+                }
+                let guarded = lost.entry(by).or_default();
+                // On port 80, a redirect to HTTPS stands for a guarded rule.
+                if rule.is_guarded() || rule.backends.is_empty() {
+                    guarded.push((*rank, rule.matches.clone()));
+                }
+            }
+            for (by, guarded) in lost {
+                if let Some(paths) = ClosedPaths::new(guarded) {
+                    self.close(place, pattern, &paths, by);
                 }
             }
         }

@@ -25,6 +25,7 @@
 //! FACTS are lines with `;` between them. A fact may end in `...`, and `!` negates it.
 #![allow(clippy::unwrap_used)]
 
+mod closing;
 mod objects;
 mod released_callers;
 mod traffic;
@@ -147,6 +148,11 @@ fn ingresses_are_served_and_explained() {
 #[test]
 fn authentication_holds_or_closes_the_ingress() {
     play("authentication.txt");
+}
+
+#[test]
+fn what_is_guarded_and_not_served_is_closed() {
+    play("closing.txt");
 }
 
 #[test]

@@ -13,6 +13,16 @@ pub const UNREACHABLE_NODES: &str = "pontoon/unreachable-nodes";
 /// The condition of a pod that is true while its start order needs a person to act.
 pub const START_BLOCKED: &str = "pontoon/StartBlocked";
 
+/// The condition of a pod that a trial restore does not start.
+pub const HELD_BACK: &str = "pontoon/HeldBack";
+
+/// The namespace and the name of the ConfigMap that tells clients of a trial restore. No server
+/// decides from it.
+pub const TRIAL_NOTICE: (&str, &str) = ("kube-system", "pontoon-trial");
+
+/// The key in [`TRIAL_NOTICE`] with the id of the cluster that was backed up.
+pub const TRIAL_ORIGINAL: &str = "original";
+
 /// The part of a node's gateway that an Event `GatewayProblem` is about: its `fieldPath`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GatewayPart<'a> {

@@ -13,7 +13,7 @@ use crate::pods::{Facilities, Pods, admission::Admission, driver::pulls::Pulls};
 use crate::session::{Session, authorities, status, tunnel::Tunnels};
 use crate::usage::{Meter, kubelet_port};
 use futures::FutureExt as _;
-use pontoon_volumes::internal::{self as volumes, Storage};
+use pontoon_volumes::internal::{self as volumes, ImageBackups, Storage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{Semaphore, watch};
@@ -69,6 +69,7 @@ pub(super) async fn start(
             pods: pods.clone(),
             storage: storage.clone(),
             past: past.clone(),
+            images: node.images.clone(),
             meter: meter.clone(),
             dataplane: network.dataplane.clone(),
             room: Semaphore::new(TUNNELS_COUNT),
@@ -106,6 +107,7 @@ async fn start_pods(node: &Arc<Facilities>, kept: Contents, tasks: &mut JoinSet<
     let follow_up = move |repairs| all.clone().follow_repairs(repairs).boxed();
     upkeep::start(&node.network, Box::new(follow_up), tasks);
     node.storage.start(pods.clone(), tasks);
+    tasks.spawn(node.images.clone().run());
     pods
 }
 
@@ -133,6 +135,7 @@ fn facilities(
         plugins: Plugins::open(host.clone(), cluster.clone(), options.kubelet_dir.is_some())?,
         past: Past::new(&host.directory, options.kept_logs_bytes, host.is_hollow()),
         admission: Admission::new(&host.capacity, options),
+        images: ImageBackups::new(cluster.clone(), config.runtimes),
         pulls: Pulls::default(),
         log_root: options.log_root.clone(),
         pod_pids: options.housekeeping.pod_pids,

@@ -10,8 +10,9 @@ use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use pontoon_network::dataplane::{Dataplane, Enforced, PolicyDelta};
 use pontoon_policy::{Fact, Subject, TOPIC};
+use pontoon_types::name::PodUid;
 use pontoon_wire::node::v1::Facts;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -22,6 +23,8 @@ type Entries = OrdMap<String, Arc<str>>;
 pub(crate) struct Policies {
     known: watch::Receiver<Known>,
     in_force: watch::Sender<InForce>,
+    /// The uids of the pods of rehearsals. They must never have a network without rules.
+    pub(crate) confined: parking_lot::Mutex<BTreeSet<String>>,
 }
 
 #[derive(Default)]
@@ -40,6 +43,7 @@ impl Policies {
         Arc::new(Self {
             known: topics.follow(TOPIC),
             in_force: watch::Sender::default(),
+            confined: parking_lot::Mutex::default(),
         })
     }
 
@@ -51,6 +55,9 @@ impl Policies {
             let next = known.borrow_and_update().clone();
             let delta = delta(&given, &next);
             given = next.entries;
+            if given.is_empty() {
+                self.detach_confined(&*dataplane).await;
+            }
             self.in_force
                 .send_modify(|state| state.follow_addresses(&delta));
             let outcome = dataplane.enforce(delta).await;
@@ -99,7 +106,17 @@ impl Policies {
         }
     }
 
-    fn are_none(&self) -> bool {
+    /// A pod that was deleted by force can outlive the cluster's last policy.
+    async fn detach_confined(&self, dataplane: &dyn Dataplane) {
+        let uids = self.confined.lock().clone();
+        for uid in &uids {
+            if let Err(error) = dataplane.detach(&PodUid::new(uid)).await {
+                tracing::error!(uid, %error, "a pod of a rehearsal keeps its network without rules");
+            }
+        }
+    }
+
+    pub(crate) fn are_none(&self) -> bool {
         self.known.borrow().entries.is_empty()
     }
 }

@@ -65,6 +65,14 @@ pub trait Names: Send + Sync + fmt::Debug + 'static {
     fn pod_joined(&self, ip: IpAddr, searches: &[String]);
     /// An address is no pod's any more.
     fn pod_left(&self, ip: IpAddr);
+    /// A pod belongs to a rehearsal, or with `None` is gone.
+    #[doc(hidden)]
+    fn confine(&self, _uid: &str, _pod: Option<pontoon_dns::internal::ConfinedPod>) {}
+    /// Returns when the server acts on all calls of `confine`. No such pod starts before.
+    #[doc(hidden)]
+    fn confirmed(&self) -> futures::future::BoxFuture<'_, ()> {
+        Box::pin(std::future::pending())
+    }
     /// The node's own resolver configuration at this moment. With `None`, the agent uses the one
     /// that it was started with.
     fn node_resolv_conf(&self) -> Option<Arc<ResolvConf>> {

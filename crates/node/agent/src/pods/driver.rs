@@ -4,7 +4,7 @@
 use super::Facilities;
 use crate::devices::PodDevices;
 use crate::limits::GRACE_AFTER_HOOK;
-use crate::metrics::runtime_call;
+use crate::metrics::{probed, runtime_call};
 use crate::pods::container::{self, Places};
 use crate::pods::hooks;
 use crate::pods::probes;
@@ -14,7 +14,7 @@ use crate::pods::view::{Attempt, PodAddresses, PodView};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
 use pontoon_lifecycle::internal::{ConfigError, Facts, PodObjects, container_spec};
-use pontoon_lifecycle::{Action, Exit, Input, PullStep, StartFailure};
+use pontoon_lifecycle::{Action, Exit, Input, ProbeOutcome, PullStep, StartFailure};
 use pontoon_network::dataplane::PodAttachment;
 use pontoon_runtime::{
     Capability, ContainerId, ContainerState, ContainerStatus, ImageUser, RuntimeError, SandboxId,
@@ -32,6 +32,7 @@ mod image_files;
 mod options;
 pub(crate) mod predecessors;
 pub(crate) mod pulls;
+mod rehearsal;
 mod resize;
 mod sandbox;
 pub(super) mod token_files;
@@ -175,6 +176,8 @@ impl Driver {
             return Ok(());
         }
         self.check_predecessors()?;
+        // `fsGroup` changes the files of a volume.
+        self.node.storage.pauses.wait(&current).await;
         self.volumes.attach(&current).await?;
         let inputs = Inputs {
             tokens: self.tokens(&current.pod, &directory).await?,
@@ -226,6 +229,7 @@ impl Driver {
     }
 
     async fn start(&self, container: String, attempt: u32) -> Vec<Input> {
+        self.node.storage.pauses.wait(&self.snapshot()).await;
         match self.try_start(&container, attempt).await {
             Ok(status) => self.started(container, attempt, status).await,
             Err(failure) => vec![Input::ContainerStartFailed {
@@ -526,7 +530,9 @@ impl Driver {
         match (hook, self.view.attempt(container)) {
             (Some(hook), Some(attempt)) => {
                 let ip = self.pod_ip();
-                hooks::run(hook, &self.view.runtime, &attempt.id, ip, spec).await
+                let run = || hooks::run(hook, &self.view.runtime, &attempt.id, ip, spec);
+                let pauses = &self.node.storage.pauses;
+                pauses.avoid(&self.snapshot(), run, Result::is_ok).await
             }
             _ => Ok(()),
         }
@@ -571,6 +577,7 @@ impl Driver {
         let Some(known) = known else {
             return self.unwitnessed(container, attempt);
         };
+        self.node.storage.pauses.interrupt(&self.snapshot()).await;
         let began = self.node.host.monotonic();
         let (hooked, ()) = tokio::join!(
             self.pre_stop(&container, &known, grace),
@@ -630,11 +637,11 @@ impl Driver {
         container: &str,
         kind: pontoon_lifecycle::ProbeKind,
         timeout: Duration,
-    ) -> pontoon_lifecycle::ProbeOutcome {
-        let pod = self.snapshot().pod;
+    ) -> ProbeOutcome {
+        let current = self.snapshot();
         let known = self.view.attempt(container);
-        let (Some(spec), Some(attempt)) = (container_spec(&pod, container), known) else {
-            return pontoon_lifecycle::ProbeOutcome::Unknown("no container".to_owned());
+        let (Some(spec), Some(attempt)) = (container_spec(&current.pod, container), known) else {
+            return ProbeOutcome::Unknown("no container".to_owned());
         };
         let target = probes::Target {
             runtime: &self.view.runtime,
@@ -642,13 +649,18 @@ impl Driver {
             container: &spec,
             ip: self.pod_ip(),
         };
-        let outcome = probes::probe(&target, kind, timeout).await;
-        // In kubelet's words.
-        let result = match outcome {
-            pontoon_lifecycle::ProbeOutcome::Success => "successful",
-            pontoon_lifecycle::ProbeOutcome::Failure(_) => "failed",
-            pontoon_lifecycle::ProbeOutcome::Unknown(_) => "unknown",
+        let probe = || probes::probe(&target, kind, timeout);
+        let pauses = &self.node.storage.pauses;
+        let outcome = pauses
+            .avoid(&current, probe, |it| *it == ProbeOutcome::Success)
+            .await;
+        // In our words, and in kubelet's.
+        let (ours, result) = match outcome {
+            ProbeOutcome::Success => ("success", "successful"),
+            ProbeOutcome::Failure(_) => ("failure", "failed"),
+            ProbeOutcome::Unknown(_) => ("unknown", "unknown"),
         };
+        probed(kind.title(), ours);
         let key = (container.to_owned(), kind.title(), result);
         *self.view.kept.lock().probes.entry(key).or_default() += 1;
         outcome

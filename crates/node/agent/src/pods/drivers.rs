@@ -7,6 +7,7 @@ use crate::pods::view::Stage;
 use futures::future::BoxFuture;
 use pontoon_lifecycle::Input;
 use pontoon_network::upkeep::Upkeep;
+use pontoon_runtime::cgroup::Group;
 use pontoon_runtime::{ContainerId, Runtime};
 use pontoon_volumes::internal::{RunningPod, Workloads};
 use std::io;
@@ -48,6 +49,14 @@ impl Pods {
         }
     }
 
+    /// Waits while a backup has paused a pod. runc refuses commands in a frozen container.
+    pub(crate) async fn unpaused(&self, uid: &str) {
+        let objects = (self.state.lock().driven.get(uid)).map(|it| it.driver.snapshot());
+        if let Some(objects) = objects {
+            self.node.storage.pauses.wait(&objects).await;
+        }
+    }
+
     /// Gives a pod's machine an input, unless the pod is gone.
     pub(crate) async fn tell(&self, uid: &str, input: Input) {
         self.send(uid, Message::Input(Box::new(input))).await;
@@ -55,6 +64,10 @@ impl Pods {
 }
 
 impl Workloads for Pods {
+    fn runtimes(&self) -> Vec<Arc<dyn Runtime>> {
+        self.node.host.runtimes.values().cloned().collect()
+    }
+
     fn pods(&self) -> Vec<RunningPod> {
         let all = self.active().into_iter().map(|driver| {
             let running = driver.view.attempts().into_iter().filter(|it| it.1.running);
@@ -80,6 +93,10 @@ impl Workloads for Pods {
             let ended = super::probes::exec(&self.runtime(handler)?, container, command).await;
             ended.map_err(io::Error::other)
         })
+    }
+
+    fn cgroup(&self, handler: &str, id: &ContainerId) -> Option<Group> {
+        self.runtime(handler).ok()?.container_group(id)
     }
 
     fn kill<'a>(&'a self, handler: &'a str, id: &'a ContainerId) -> BoxFuture<'a, io::Result<()>> {

@@ -1,7 +1,6 @@
 //! Probes: a command in the container, or a look at the pod's address from the node.
 
 use crate::limits::{PROBE_ANSWER_BYTES, REDIRECTS_COUNT};
-use crate::metrics;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty};
 use hyper_util::rt::TokioIo;
@@ -36,17 +35,10 @@ pub(crate) async fn probe(target: &Target<'_>, kind: ProbeKind, timeout: Duratio
     let Some(spec) = spec else {
         return ProbeOutcome::Unknown("no such probe".to_owned());
     };
-    let outcome = match tokio::time::timeout(timeout, once(target, spec)).await {
+    match tokio::time::timeout(timeout, once(target, spec)).await {
         Ok(outcome) => outcome,
         Err(_) => ProbeOutcome::Failure(timed_out(target, spec, timeout)),
-    };
-    let result = match outcome {
-        ProbeOutcome::Success => "success",
-        ProbeOutcome::Failure(_) => "failure",
-        ProbeOutcome::Unknown(_) => "unknown",
-    };
-    metrics::probed(kind.title(), result);
-    outcome
+    }
 }
 
 async fn once(target: &Target<'_>, spec: &Probe) -> ProbeOutcome {

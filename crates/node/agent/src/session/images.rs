@@ -6,6 +6,7 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use pontoon_runtime::progress::Progress;
 use pontoon_runtime::{ImageRequest, PullPolicy, Runtime, RuntimeError, StoredImage};
+use pontoon_volumes::internal::ImageBackups;
 use pontoon_wire::node::v1::images_tunnel::Order;
 use pontoon_wire::pontoon::v1::{Image, ImagesResponse, PullProgress};
 use std::io;
@@ -22,10 +23,12 @@ pub(crate) type Archive = mpsc::Receiver<io::Result<Bytes>>;
 /// A message for the person who gave the order.
 pub(crate) async fn carry_out(
     host: &Host,
+    backups: &ImageBackups,
     runtime: &str,
     order: Option<Order>,
     archive: Archive,
 ) -> Result<ImagesResponse, String> {
+    let changes = !matches!(order, Some(Order::List(_)));
     let images = match order {
         Some(Order::List(_)) => list(host, runtime).await?,
         Some(Order::Remove(name)) => remove(host, runtime, &name).await?,
@@ -51,6 +54,10 @@ pub(crate) async fn carry_out(
         }
         None => return Err("this node does not know the order".to_owned()),
     };
+    if changes {
+        let names = images.iter().flat_map(|it| it.names.clone()).collect();
+        backups.report_change(names).await;
+    }
     Ok(ImagesResponse { images })
 }
 

@@ -25,7 +25,7 @@ use crate::usage::Meter;
 use bytes::Bytes;
 use pontoon_network::dataplane::Dataplane;
 use pontoon_runtime::{ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize, progress};
-use pontoon_volumes::internal::Storage;
+use pontoon_volumes::internal::{ImageBackups, Storage};
 use pontoon_wire::internal::compat;
 use pontoon_wire::internal::node::v1::nodes_client::NodesClient;
 use pontoon_wire::internal::node::v1::{
@@ -53,6 +53,7 @@ pub(crate) struct Tunnels {
     pub(crate) host: Arc<Host>,
     pub(crate) pods: Arc<Pods>,
     pub(crate) storage: Arc<Storage>,
+    pub(crate) images: Arc<ImageBackups>,
     pub(crate) past: Arc<Past>,
     pub(crate) meter: Arc<Meter>,
     pub(crate) dataplane: Arc<dyn Dataplane>,
@@ -168,7 +169,7 @@ impl Tunnels {
             }
             Some(open_tunnel::Request::Forward(forward)) => &forward.pod_uid,
             Some(open_tunnel::Request::Images(images)) => {
-                return serve_images(&self.host, images.clone(), tunnel).await;
+                return serve_images(&self.host, &self.images, images.clone(), tunnel).await;
             }
             None => return Ok(Frame::Error("the request is unknown to this node".into())),
         };
@@ -177,7 +178,10 @@ impl Tunnels {
         };
         match request {
             Some(open_tunnel::Request::Logs(request)) => serve_logs(&view, request, tunnel).await,
-            Some(open_tunnel::Request::Exec(request)) => serve_exec(&view, request, tunnel).await,
+            Some(open_tunnel::Request::Exec(request)) => {
+                self.pods.unpaused(&view.pod.uid).await;
+                serve_exec(&view, request, tunnel).await
+            }
             Some(open_tunnel::Request::Forward(request)) => {
                 serve_forward(&view, &request, tunnel).await
             }
@@ -268,12 +272,13 @@ async fn serve_exec(
 /// its reader.
 async fn serve_images(
     host: &Host,
+    backups: &ImageBackups,
     request: ImagesTunnel,
     tunnel: &mut Tunnel,
 ) -> Result<Frame, Gone> {
     let Tunnel { up, down } = tunnel;
     let (sender, archive) = mpsc::channel(TUNNEL_FRAMES_COUNT);
-    let order = images::carry_out(host, &request.runtime, request.order, archive);
+    let order = images::carry_out(host, backups, &request.runtime, request.order, archive);
     let (order, mut observer) = progress::observe(order);
     let outward = async {
         while observer.changed().await.is_ok() {

@@ -1,8 +1,11 @@
 //! A pod whose object is gone while it still writes, and the pod that replaces it.
 
 use crate::stage::{Session, Stage, is_ready, pod, uid};
+use pontoon_runtime::fake::{FakeCall, FakeRuntime};
 use pontoon_runtime::{ContainerState, Runtime as _};
 use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
 
 /// It takes 20 s to stop.
 fn writer(name: &str, path: &str) -> Value {
@@ -61,4 +64,38 @@ async fn after_an_outage_it_waits_only_if_the_other_was_deleted() {
             old_stays
         );
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_reboot_a_pod_with_a_pvc_does_not_start_if_it_was_deleted() {
+    let mut stage = Stage::new();
+    let agent = stage.agent().await;
+    let mut session = stage.session().await;
+    let references = [
+        json!({
+            "apiVersion": "v1", "kind": "PersistentVolumeClaim", "status": {"phase": "Bound"},
+            "metadata": {"namespace": "default", "name": "data", "uid": "c"}, "spec": {"volumeName": "v"},
+        }),
+        json!({
+            "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v"},
+            "spec": {"hostPath": {"path": "/tmp"}, "claimRef": {"uid": "c"}},
+        }),
+    ];
+    let volume = json!({"name": "data", "persistentVolumeClaim": {"claimName": "data"}});
+    session
+        .assign(&pod("db", json!({"volumes": [volume]})), &references)
+        .await;
+    session.until("db", is_ready).await;
+    agent.leave().await;
+
+    let world = stage.world.clone();
+    stage.runtime = FakeRuntime::new(Arc::new(move || world.now()));
+    let agent = stage.agent().await;
+    let session = stage.session().await;
+    // The clock is paused, and advances only when the agent has nothing left to do.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    session.synced().await;
+    tokio::time::sleep(Duration::from_secs(120)).await;
+    assert_eq!(stage.runtime.count(FakeCall::StartContainer), 0);
+    assert!(!agent.has_pods());
 }

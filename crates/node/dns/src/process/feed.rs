@@ -2,6 +2,7 @@
 
 use crate::entry::Entry;
 use crate::handler::Dns;
+use crate::internal::ConfinedPod;
 use crate::packed::PackedEntry;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -19,6 +20,7 @@ type Key = (String, String);
 pub struct Feed {
     state: Mutex<State>,
     changed: Notify,
+    confirmed: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -26,6 +28,10 @@ struct State {
     services: Tracked<Key, PackedEntry>,
     /// The search domains of each pod.
     clients: Tracked<IpAddr, Vec<String>>,
+    confined: Tracked<String, ConfinedPod>,
+    position: u64,
+    /// The last position that the server is known to have.
+    confirmed: u64,
     /// Until then, a server that runs already may know more.
     is_complete: bool,
     is_all_due: bool,
@@ -43,6 +49,7 @@ struct Tracked<K, V> {
 pub(super) struct Change {
     services: Vec<(Key, Option<PackedEntry>)>,
     clients: Vec<(IpAddr, Option<Vec<String>>)>,
+    confined: Vec<(String, Option<ConfinedPod>)>,
     /// Whether all that it does not name is gone.
     is_all: bool,
 }
@@ -65,6 +72,42 @@ impl Feed {
     /// As [`Dns::set_client`], and with `None` as [`Dns::remove_client`].
     pub fn set_client(&self, ip: IpAddr, searches: Option<&[String]>) {
         self.change(|state| state.clients.set(ip, searches.map(Vec::from)));
+    }
+
+    /// As [`Dns::confine`].
+    #[doc(hidden)]
+    pub fn confine(&self, uid: &str, pod: Option<ConfinedPod>) {
+        self.change(|state| {
+            state.position += 1;
+            state.confined.set(uid.to_owned(), pod);
+            true
+        });
+    }
+
+    /// Counts the calls of [`Feed::confine`].
+    #[doc(hidden)]
+    pub fn position(&self) -> u64 {
+        self.state.lock().position
+    }
+
+    /// Says that the server has all changes up to a position.
+    #[doc(hidden)]
+    pub fn confirm(&self, position: u64) {
+        self.state.lock().confirmed = position;
+        self.confirmed.notify_waiters();
+    }
+
+    /// Returns when the present position is confirmed.
+    #[doc(hidden)]
+    pub async fn confirmed(&self) {
+        let position = self.position();
+        loop {
+            let notified = self.confirmed.notified();
+            if self.state.lock().confirmed >= position {
+                return;
+            }
+            notified.await;
+        }
     }
 
     /// Says that every service that exists has been named.
@@ -93,6 +136,7 @@ impl Feed {
         Change {
             services: state.services.take(all),
             clients: state.clients.take(all),
+            confined: state.confined.take(all),
             is_all: all && state.is_complete,
         }
     }
@@ -138,6 +182,10 @@ impl Change {
             let keys = self.services.iter().map(|(key, _)| (&*key.0, &*key.1));
             dns.retain(&keys.collect());
             dns.retain_clients(&self.clients.iter().map(|(ip, _)| *ip).collect());
+            dns.retain_confined(|uid| self.confined.iter().any(|it| it.0 == uid));
+        }
+        for (uid, pod) in self.confined {
+            dns.confine(uid, pod);
         }
         for ((namespace, name), entry) in self.services {
             match entry.map(|entry| dns.upsert(&entry.unpack())) {

@@ -21,7 +21,7 @@ use crate::stored;
 type Archive = BoxStream<'static, io::Result<Bytes>>;
 
 /// The unit of tar.
-const BLOCK: u64 = 512;
+pub(super) const BLOCK: u64 = 512;
 
 /// Returns the names of the images, and the archive with what this node needs of them.
 pub async fn repack(
@@ -30,9 +30,18 @@ pub async fn repack(
     node: &Platform,
 ) -> Result<(Vec<Reference>, Archive), ArchiveError> {
     let mut pieces = Pieces::receive(archive, scratch).await?;
+    let images = named(&mut pieces).await?;
+    pack(pieces, images, node).await
+}
+
+pub(super) async fn pack(
+    pieces: Pieces,
+    images: Vec<Found>,
+    node: &Platform,
+) -> Result<(Vec<Reference>, Archive), ArchiveError> {
     let (mut names, mut entries) = (Vec::new(), Vec::new());
     let mut blobs: BTreeMap<String, Piece> = BTreeMap::new();
-    for image in named(&mut pieces).await? {
+    for image in images {
         let parts = parts(&pieces, &image, node).await?;
         for digest in &parts {
             let missing = || {
@@ -66,7 +75,7 @@ pub async fn repack(
 }
 
 /// The configuration of an image for this node, and then its layers.
-async fn parts(
+pub(super) async fn parts(
     pieces: &Pieces,
     image: &Found,
     node: &Platform,
@@ -74,7 +83,7 @@ async fn parts(
     let wrong = |source| blame(image, source);
     let mut digest = image.root.digest.clone();
     for _ in 0..=INDEX_DEPTH {
-        let bytes = pieces.document(&path(&digest)).await?;
+        let bytes = document(pieces, &digest).await?;
         match Document::parse(&bytes).map_err(|bad| wrong(bad.into()))? {
             Document::Index(entries) => {
                 digest = stored::chosen(node, &entries)
@@ -83,7 +92,7 @@ async fn parts(
                     .clone();
             }
             Document::Manifest { config, layers } => {
-                let bytes = pieces.document(&path(&config.digest)).await?;
+                let bytes = document(pieces, &config.digest).await?;
                 stored::fitting(node, &bytes).map_err(wrong)?;
                 let layers = layers.into_iter().map(|layer| layer.digest);
                 return Ok([config.digest].into_iter().chain(layers).collect());
@@ -93,7 +102,16 @@ async fn parts(
     content("the indexes of the archive are nested too deeply")
 }
 
-fn member(name: &str, size: u64, contents: Archive) -> Archive {
+/// The older form has no digests, so an engine cannot check these.
+async fn document(pieces: &Pieces, digest: &Digest) -> Result<Bytes, ArchiveError> {
+    let bytes = pieces.document(&path(digest)).await?;
+    if Digest::of(&bytes) != *digest {
+        return content(format!("blob {digest} of the archive is damaged"));
+    }
+    Ok(bytes)
+}
+
+pub(super) fn member(name: &str, size: u64, contents: Archive) -> Archive {
     let mut header = tar::Header::new_gnu();
     header.set_size(size);
     header.set_mode(0o644);
@@ -105,10 +123,10 @@ fn member(name: &str, size: u64, contents: Archive) -> Archive {
     once(header).chain(contents).chain(padding).boxed()
 }
 
-fn zeros(count: u64) -> Archive {
+pub(super) fn zeros(count: u64) -> Archive {
     once(Ok(vec![0; count as usize].into()))
 }
 
-fn once(bytes: io::Result<Bytes>) -> Archive {
+pub(super) fn once(bytes: io::Result<Bytes>) -> Archive {
     stream::once(future::ready(bytes)).boxed()
 }

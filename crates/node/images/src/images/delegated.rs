@@ -25,6 +25,8 @@ use crate::logins::{Login, Logins, Owner};
 use crate::platform::Platform;
 use crate::reference::Reference;
 
+mod loaded;
+
 /// An image that an engine has.
 #[derive(Clone, Debug)]
 pub struct Kept {
@@ -51,6 +53,21 @@ pub trait Engine: Send + Sync + 'static {
         &self,
         archive: BoxStream<'static, io::Result<Bytes>>,
     ) -> Result<(), RuntimeError>;
+
+    /// The names of all images.
+    #[doc(hidden)]
+    async fn names(&self) -> Result<Vec<Reference>, RuntimeError> {
+        Ok(Vec::new())
+    }
+
+    /// Writes what `docker save` writes.
+    #[doc(hidden)]
+    async fn save(
+        &self,
+        _name: &Reference,
+    ) -> Result<BoxStream<'static, io::Result<Bytes>>, RuntimeError> {
+        Err(unavailable("this runtime cannot export images"))
+    }
 
     /// Takes a name away, or fails with [`RuntimeError::NotFound`].
     async fn forget(&self, name: &Reference) -> Result<(), RuntimeError>;

@@ -25,6 +25,8 @@ use crate::puller::{PullError, Pulled, Sources};
 use crate::reference::{Reference, Version};
 use crate::stored::{self, ImageError};
 
+mod loaded;
+
 #[derive(Debug)]
 pub struct Store<L> {
     library: Arc<L>,

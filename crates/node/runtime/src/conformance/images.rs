@@ -11,6 +11,7 @@ use super::program::Program;
 use super::sample::{self, TALKATIVE};
 use crate::contract::id::ContainerId;
 use crate::contract::image::ImageRequest;
+use crate::contract::loaded::LoadedImage;
 use crate::contract::spec::{ContainerSpec, PullPolicy, RunAs, Seccomp};
 use crate::error::RuntimeError;
 
@@ -333,6 +334,48 @@ pub async fn images_are_listed_and_removed<S: Subject>(case: Case<S>) {
             "{refused:?}"
         );
         keeps_its_files(&case, &running).await;
+    }
+    case.finish().await;
+}
+
+/// An export gives the same digest again, and takes no name from another image.
+pub async fn a_loaded_image_comes_back_from_its_export<S: Subject>(case: Case<S>) {
+    let runtime = case.runtime();
+    if let Some(images) = runtime.loaded_images() {
+        let load = |user: &str| {
+            sample::Variant::new("exported", serde_json::json!({"User": user})).load(&*runtime)
+        };
+        let name = load("1").await;
+        let listed = async || {
+            let all = images.loaded().await.expect("a list");
+            all.into_iter().find(|it| it.name == name)
+        };
+        let image = listed().await.expect("it is listed");
+        let export = images.export(&image).await.expect("an archive");
+        let parts: Vec<_> = export.map(|it| it.expect("it is whole")).collect().await;
+        let archive = || futures::stream::iter(parts.clone()).map(Ok).boxed();
+
+        load("2").await;
+        let newer = listed().await.expect("it is listed");
+        assert!(images.export(&image).await.is_err(), "its name has moved");
+        images.import(&image, archive()).await.expect("no error");
+        assert_eq!(listed().await.as_ref(), Some(&newer));
+
+        runtime.remove_image(&name).await.expect("it was there");
+        assert!(
+            images.import(&newer, archive()).await.is_err(),
+            "another digest"
+        );
+        let renamed = LoadedImage {
+            name: format!("{name}-copy"),
+            ..image.clone()
+        };
+        images.import(&renamed, archive()).await.expect("imported");
+        assert!(images.loaded().await.expect("a list").contains(&renamed));
+        assert!(!images.has(&name).await.expect("an answer"));
+
+        runtime.load_images(archive()).await.expect("it is loaded");
+        assert_eq!(listed().await, Some(image));
     }
     case.finish().await;
 }

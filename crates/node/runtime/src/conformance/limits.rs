@@ -1,7 +1,8 @@
 //! Limits hold where the runtime claims them; where it does not, the container says what was not enforced.
 
-use super::case::{Case, FifoReader, Subject};
+use super::case::{Case, FifoReader, Subject, in_time};
 use super::program::Program;
+use crate::cgroup::freezer::Freezer;
 use crate::contract::capabilities::Capability;
 use crate::contract::spec::ContainerSpec;
 use crate::contract::status::ExitReason;
@@ -105,6 +106,32 @@ pub async fn usage_is_measured<S: Subject>(case: Case<S>) {
             ];
             assert!(some.iter().all(Option::is_some), "{all:?}");
         }
+    }
+    case.finish().await;
+}
+
+/// A backup can pause a container through its cgroup, and the runtime does not take that for its end.
+#[doc(hidden)]
+pub async fn a_container_can_be_frozen<S: Subject>(case: Case<S>) {
+    let id = case.run(&Program::Forever).await.id;
+    let has_cgroups = case.runtime().capabilities().has(Capability::MemoryLimit);
+    if let Some(group) = case.runtime().container_group(&id).filter(|_| has_cgroups) {
+        let freezer = Freezer::of(&group).expect("the node has a freezer");
+        assert!(!freezer.is_frozen());
+        std::fs::write(freezer.file(), freezer.words()[0]).expect("it is writable");
+        in_time("the freeze", async {
+            while !freezer.is_frozen() {
+                tokio::time::sleep(crate::limits::CGROUP_REMOVE_PAUSE).await;
+            }
+        })
+        .await;
+        let status = case.runtime().container_status(&id).await;
+        freezer.thaw();
+        let state = status.expect("it is listed").state;
+        assert!(
+            matches!(state, crate::ContainerState::Running { .. }),
+            "{state:?}"
+        );
     }
     case.finish().await;
 }

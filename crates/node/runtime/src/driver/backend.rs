@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use super::{ContainerOf, SandboxOf, Table, blocking, unavailable};
 use crate::cgroup::Group;
+use crate::contract::loaded::LoadedImages;
 use crate::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStats, ContainerStatus,
     ExecSession, ExecSpec, Exit, ImageRequest, ImageStatus, ResourceLimits, RuntimeError,
@@ -155,6 +156,12 @@ pub trait Services: Backend {
         &self,
         archive: BoxStream<'static, io::Result<Bytes>>,
     ) -> Result<Vec<String>, RuntimeError>;
+
+    /// The way by which backups copy its loaded images, if it has one.
+    #[doc(hidden)]
+    fn loaded_images(&self) -> Option<&dyn LoadedImages> {
+        None
+    }
 
     /// Forgets a name of an image.
     async fn remove_image(&self, name: &str) -> Result<(), RuntimeError>;

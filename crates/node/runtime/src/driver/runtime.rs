@@ -11,6 +11,7 @@ use std::time::Duration;
 use super::backend::resize_group;
 use super::{Backend, Driver, Services, Table, start, stop, synced};
 use crate::cgroup::Group;
+use crate::contract::loaded::LoadedImages;
 use crate::{
     Capabilities, ContainerId, ContainerSpec, ContainerStats, ContainerStatus, ExecSession,
     ExecSpec, ImageRequest, ImageStatus, Inventory, PullPolicy, ResourceLimits, Runtime,
@@ -74,6 +75,10 @@ impl<D: Driven> Runtime for D {
         archive: BoxStream<'static, io::Result<Bytes>>,
     ) -> Result<Vec<String>, RuntimeError> {
         backend(self).load_images(archive).await
+    }
+
+    fn loaded_images(&self) -> Option<&dyn LoadedImages> {
+        backend(self).loaded_images()
     }
 
     async fn remove_image(&self, name: &str) -> Result<(), RuntimeError> {

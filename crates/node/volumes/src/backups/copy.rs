@@ -1,28 +1,25 @@
-//! Copies a volume as it was at one moment, in the best way that the node has (ADR 27).
+//! Backs a group of directories up as they were at one instant, in the best way that the node has
+//! (ADR 27). It stores them one after the other, so a group takes the processors of one job.
 
+use super::capture::{Attempts, Capture};
 use super::error::{Inconsistency, JobError};
-use super::scratch::Scratch;
+use super::source::settle;
 use super::threads::gently;
 use crate::limits::{
-    BACKUP_ASIDE_TIMEOUT, BACKUP_ROUNDS_COUNT, BACKUP_SMALL_CHANGE_BYTES,
-    BACKUP_SMALL_CHANGE_FILES_COUNT, FREEZE_COPY_BYTES_PER_SECOND,
+    BACKUP_ROUNDS_COUNT, BACKUP_SMALL_CHANGE_BYTES, BACKUP_SMALL_CHANGE_FILES_COUNT, PAUSE_RECOVERY,
 };
-use crate::local::room::Room;
 use jiff::Timestamp;
-use pontoon_repository::limits::{CHANGE_TIME_GRAIN, MOMENT_ENTRIES_COUNT};
-use pontoon_repository::{
-    Changes, DirectoryBackup, Error, Moment, NewSnapshot, Progress, Repository, Snapshot,
-};
+use pontoon_repository::internal::{Cutoff, StageError, StagedBackup};
+use pontoon_repository::limits::MOMENT_ENTRIES_COUNT;
+use pontoon_repository::{Changes, Error, NewSnapshot, Progress, Repository, Snapshot};
 use pontoon_world::World;
-use std::fs::File;
-use std::io;
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The tag of a snapshot whose files were read while they changed.
 const NOT_AT_ONE_MOMENT: &str = "not-at-one-moment";
 
-/// What the pods do around the moment.
+/// What the pods do around the capture.
 pub(super) trait Hooks {
     /// Whether anything ran.
     fn before(&mut self) -> Result<bool, JobError>;
@@ -31,70 +28,88 @@ pub(super) trait Hooks {
 }
 
 pub(super) struct Backup<'a> {
-    pub(super) repository: &'a Repository,
-    pub(super) progress: &'a Progress,
-    pub(super) data: &'a Path,
-    /// The mount point of a file system that holds nothing but this volume.
-    pub(super) own_file_system: Option<&'a Path>,
-    pub(super) is_subvolume: bool,
-    /// Zero for no freeze.
-    pub(super) freeze_timeout: Duration,
-    pub(super) scratch: &'a Scratch,
-    pub(super) room: &'a Room,
+    pub(super) capture: Capture<'a>,
+    /// One for each source.
+    pub(super) destinations: &'a [Destination],
     pub(super) world: &'a World,
     pub(super) host: &'a str,
+}
+
+pub(super) struct Destination {
+    pub(super) repository: Repository,
+    pub(super) progress: Progress,
     pub(super) tags: Vec<String>,
 }
 
+#[derive(Debug)]
+pub(super) struct Outcome {
+    /// One for each source.
+    pub(super) snapshots: Vec<Snapshot>,
+    pub(super) inconsistency: Option<Inconsistency>,
+    pub(super) longest_pause: Duration,
+}
+
 impl Backup<'_> {
-    /// Gives the snapshot, and the reason if it is not of one moment.
-    pub(super) fn run(
-        &self,
-        hooks: &mut dyn Hooks,
-    ) -> Result<(Snapshot, Option<Inconsistency>), JobError> {
-        if self.is_subvolume
-            && let Some(snapshot) = self.by_btrfs(hooks)?
+    pub(super) fn run(&self, hooks: &mut dyn Hooks) -> Result<Outcome, JobError> {
+        if let [source] = self.capture.sources
+            && source.is_subvolume
+            && let Some(snapshot) = self.by_btrfs(&source.data, hooks)?
         {
-            return Ok((snapshot, None));
+            return Ok(Outcome {
+                snapshots: vec![snapshot],
+                inconsistency: None,
+                longest_pause: Duration::ZERO,
+            });
         }
-        let mut backup = gently(|| self.repository.begin_backup(self.data, self.progress))?;
-        let mut changes = self.catch_up(&mut backup)?;
+        let mut backups = each(self.capture.sources, |member, it| {
+            self.begin(member, &it.data)
+        })?;
+        let entries = self.catch_up(&mut backups)?;
         // A command may have written much, such as a dump.
         if hooks.before()? {
-            changes = self.catch_up(&mut backup)?;
+            self.catch_up(&mut backups)?;
         }
-        let moment = self.capture(&backup, changes);
-        let mut new = self.new_snapshot();
-        match moment {
-            Ok(moment) => {
+        let mut attempts = Attempts::default();
+        let failure = match entries > MOMENT_ENTRIES_COUNT as u64 {
+            true => Some(StageError::TooManyFiles.into()),
+            false => self.try_captures(&mut backups, &mut attempts)?,
+        };
+        let inconsistency = match failure {
+            Some(why) => (!self.store_live(&mut backups)?).then_some(why),
+            None => {
+                let time = self.world.now();
                 hooks.after();
-                Ok((gently(|| backup.finish(&moment, &new))?, None))
+                each(&mut backups, |member, it| {
+                    it.store_staged(&self.new_snapshot(member, time))
+                })?;
+                None
             }
-            Err(_) if self.progress.is_cancelled() => Err(Error::Cancelled.into()),
-            Err(why) => {
-                new.tags.push(NOT_AT_ONE_MOMENT.to_owned());
-                let settled = self.settle()?;
-                let snapshot = gently(|| backup.finish_live(settled, &new))?;
-                hooks.after();
-                Ok((snapshot, Some(why)))
-            }
-        }
+        };
+        hooks.after();
+        Ok(Outcome {
+            snapshots: each(backups, |_, it| it.publish())?,
+            inconsistency,
+            longest_pause: attempts.longest_pause,
+        })
     }
 
     /// `None` if btrfs gives no whole snapshot.
-    fn by_btrfs(&self, hooks: &mut dyn Hooks) -> Result<Option<Snapshot>, JobError> {
+    fn by_btrfs(&self, data: &Path, hooks: &mut dyn Hooks) -> Result<Option<Snapshot>, JobError> {
         hooks.before()?;
-        // A snapshot is like a power cut: it can lack what was written and not synced.
-        let (settled, new) = (self.settle()?, self.new_snapshot());
-        let made = self.scratch.snapshot(self.data);
+        // The snapshot can have half of a write that has set the file's times. The walk of the copy
+        // cannot wait for that write, so only old files count as settled.
+        let cutoff = self.settle()?.remove(0).without_waiting();
+        let new = self.new_snapshot(0, self.world.now());
+        let made = self.capture.scratch.snapshot(data);
         hooks.after();
         let outcome = made
             .map_err(|it| Error::Files(it.to_string()))
             .and_then(|copy| {
                 gently(|| {
-                    let backup = self.repository.begin_backup(&copy, self.progress)?;
+                    let mut backup = self.begin(0, &copy)?;
                     backup.changes()?;
-                    backup.finish_live(settled, &new)
+                    backup.store_live(&cutoff, &new)?;
+                    backup.publish()
                 })
             });
         match outcome {
@@ -106,105 +121,112 @@ impl Backup<'_> {
         }
     }
 
-    /// Stores files while the pods write, until the rest is small or stops shrinking.
-    fn catch_up(&self, backup: &mut DirectoryBackup) -> Result<Changes, JobError> {
-        let mut changes = gently(|| backup.changes())?;
+    /// Stores files while the pods write, until the rest is small or stops shrinking. Gives the
+    /// number of entries of the largest directory.
+    fn catch_up(&self, backups: &mut [StagedBackup]) -> Result<u64, JobError> {
+        let mut changes = total_changes(backups)?;
         for _ in 0..BACKUP_ROUNDS_COUNT {
             if changes.bytes <= BACKUP_SMALL_CHANGE_BYTES
                 && changes.files <= BACKUP_SMALL_CHANGE_FILES_COUNT
             {
                 break;
             }
-            let (before, settled) = (changes, self.settle()?);
-            changes = gently(|| backup.copy_settled(settled).and_then(|()| backup.changes()))?;
+            let (before, cutoffs) = (changes, self.settle()?);
+            each(&mut *backups, |member, it| {
+                it.store_settled(&cutoffs[member])
+            })?;
+            changes = total_changes(backups)?;
             if changes.bytes >= before.bytes / 2 && changes.files >= before.files / 2 {
                 break;
             }
         }
-        Ok(changes)
+        Ok(changes.entries)
     }
 
-    /// Gives a time after which every change of a file shows in its change time.
-    fn settle(&self) -> io::Result<Timestamp> {
-        let settled = file_time();
-        rustix::fs::syncfs(File::open(self.data)?)?;
-        // Only a freeze also waits for the writes that have begun.
-        if let Some(mount_point) = self.freezable() {
-            let _ = self.scratch.frozen(mount_point, self.freeze_timeout, || ());
-        }
-        Ok(settled)
-    }
-
-    fn freezable(&self) -> Option<&Path> {
-        (self.own_file_system).filter(|_| !self.freeze_timeout.is_zero())
-    }
-
-    /// The error says why there is no moment.
-    fn capture(&self, backup: &DirectoryBackup, changes: Changes) -> Result<Moment, Inconsistency> {
-        let mib = changes.bytes >> 20;
-        if changes.entries > MOMENT_ENTRIES_COUNT as u64 {
-            return Err(Inconsistency::TooManyFiles);
-        }
-        if changes.bytes > BACKUP_SMALL_CHANGE_BYTES && self.room.lack(changes.bytes) > 0 {
-            return Err(Inconsistency::NoSpace { mib });
-        }
-        let unfrozen = match (self.freezable(), self.own_file_system) {
-            (Some(mount_point), _) => match self.capture_frozen(backup, mount_point, changes) {
-                Ok(moment) => return Ok(moment?),
-                Err(error) if error.kind() == io::ErrorKind::TimedOut => {
-                    let limit = self.freeze_timeout;
-                    return Err(Inconsistency::FreezeTooShort { mib, limit });
-                }
-                Err(error) => Inconsistency::FreezeFailed(error),
-            },
-            (None, Some(_)) => Inconsistency::FreezeForbidden,
-            (None, None) => Inconsistency::SharedFileSystem,
-        };
-        for _ in 0..BACKUP_ROUNDS_COUNT {
-            let (settled, aside) = (self.settle()?, self.scratch.file()?);
-            let until = Instant::now() + BACKUP_ASIDE_TIMEOUT;
-            match gently(|| backup.capture(aside, settled, until)) {
-                Ok(moment) if backup.stood_still(&moment)? => return Ok(moment),
-                Ok(_) if changes.bytes <= BACKUP_SMALL_CHANGE_BYTES => {}
-                _ => break,
+    /// Gives the reason if no attempt has succeeded.
+    fn try_captures(
+        &self,
+        backups: &mut [StagedBackup],
+        attempts: &mut Attempts,
+    ) -> Result<Option<Inconsistency>, JobError> {
+        let mut failure = None;
+        for round in 0..BACKUP_ROUNDS_COUNT {
+            if !attempts.longest_pause.is_zero() {
+                std::thread::sleep(PAUSE_RECOVERY);
+            }
+            if round > 0 {
+                self.catch_up(backups)?;
+            }
+            failure = self.capture.attempt(backups, attempts).err();
+            match &failure {
+                _ if self.capture.progress.is_cancelled() => return Err(Error::Cancelled.into()),
+                Some(why) => tracing::info!(%why, round, "a capture of volumes has failed"),
+                None => break,
             }
         }
-        Err(unfrozen)
+        Ok(failure)
     }
 
-    /// The outer error is that of the freeze.
-    fn capture_frozen(
-        &self,
-        backup: &DirectoryBackup,
-        mount_point: &Path,
-        changes: Changes,
-    ) -> io::Result<Result<Moment, Error>> {
-        let limit = self.freeze_timeout;
-        if changes.bytes as f64 > FREEZE_COPY_BYTES_PER_SECOND as f64 * limit.as_secs_f64() {
-            return Err(io::ErrorKind::TimedOut.into());
+    /// Stores the files as they are, and tells whether none has changed meanwhile. So an idle group
+    /// is crash-consistent without staging space, and with any number of files.
+    fn store_live(&self, backups: &mut [StagedBackup]) -> Result<bool, JobError> {
+        backups.iter_mut().for_each(StagedBackup::unstage);
+        let (cutoffs, time) = (self.settle()?, self.world.now());
+        let is_idle = |backups: &mut [StagedBackup]| {
+            let settled = each(backups, |member, it| it.is_settled(&cutoffs[member]));
+            settled.map(|all| !all.contains(&false))
+        };
+        let store = |backups: &mut [StagedBackup], tag: Option<&str>| {
+            each(backups, |member, it| {
+                let mut new = self.new_snapshot(member, time);
+                new.tags.extend(tag.map(str::to_owned));
+                it.store_live(&cutoffs[member], &new)
+            })
+        };
+        if is_idle(backups)? {
+            store(backups, None)?;
+            if is_idle(backups)? {
+                return Ok(true);
+            }
         }
-        // What is written back now does not prolong the freeze.
-        rustix::fs::syncfs(File::open(self.data)?)?;
-        let (settled, aside) = (file_time(), self.scratch.file()?);
-        let (began, mut until) = (Instant::now(), None);
-        let moment = self.scratch.frozen(mount_point, limit, || {
-            backup.capture(aside, settled, *until.insert(Instant::now() + limit))
-        })?;
-        tracing::info!(volume = %self.data.display(), frozen = ?began.elapsed(), "a volume was frozen for its backup");
-        if moment.is_err() && until.is_some_and(|until| Instant::now() > until) {
-            return Err(io::ErrorKind::TimedOut.into());
-        }
-        Ok(moment)
+        store(backups, Some(NOT_AT_ONE_MOMENT)).map(|_| false)
     }
 
-    fn new_snapshot(&self) -> NewSnapshot {
-        NewSnapshot::new(self.world.now(), self.host, self.tags.clone())
+    fn begin(&self, member: usize, data: &Path) -> Result<StagedBackup, Error> {
+        let to = &self.destinations[member];
+        to.repository
+            .begin_backup(data, &to.progress)
+            .map(StagedBackup::new)
+    }
+
+    fn settle(&self) -> Result<Vec<Cutoff>, JobError> {
+        Ok(gently(|| settle(self.capture.pods, self.capture.sources))?)
+    }
+
+    fn new_snapshot(&self, member: usize, time: Timestamp) -> NewSnapshot {
+        NewSnapshot::new(time, self.host, self.destinations[member].tags.clone())
     }
 }
 
-/// A time that is clearly later than all changes so far. It is compared with the times of files, so
-/// it comes from the kernel's clock and not from the world's.
-fn file_time() -> Timestamp {
-    std::thread::sleep(2 * CHANGE_TIME_GRAIN);
-    Timestamp::now()
+fn total_changes(backups: &mut [StagedBackup]) -> Result<Changes, JobError> {
+    let mut total = Changes::default();
+    for changes in each(backups, |_, it| it.changes())? {
+        total.bytes = total.bytes.saturating_add(changes.bytes);
+        total.files += changes.files;
+        total.entries = total.entries.max(changes.entries);
+    }
+    Ok(total)
+}
+
+/// Takes a step for each member, with a low priority, until one fails.
+fn each<I: IntoIterator + Send, T: Send>(
+    members: I,
+    step: impl Fn(usize, I::Item) -> Result<T, Error> + Sync,
+) -> Result<Vec<T>, JobError> {
+    gently(|| {
+        let numbered = members.into_iter().enumerate();
+        numbered
+            .map(|(member, it)| step(member, it).map_err(|it| JobError::of(member, it)))
+            .collect()
+    })
 }

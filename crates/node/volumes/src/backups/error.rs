@@ -1,6 +1,6 @@
 //! Why a job fails, and why a backup is not crash-consistent. The texts go into the job's result.
 
-use pontoon_repository::limits::MOMENT_ENTRIES_COUNT;
+use pontoon_repository::internal::StageError;
 use pontoon_repository::{Error, StoreError};
 use std::io;
 use std::time::Duration;
@@ -15,6 +15,12 @@ pub(super) enum JobError {
     Annotation(#[from] BadAnnotation),
     #[error("the command before the backup has failed: {0}")]
     PreHook(io::Error),
+    #[error("{error}")]
+    Member { number: usize, error: Box<JobError> },
+    #[error("it is backed up together with another PVC, whose job has ended")]
+    Incomplete,
+    #[error("the node needed the disk space or memory that held the copy of its changing files")]
+    SpaceNeeded,
     #[error("the job was stopped")]
     Stopped,
     #[error("the job has crashed; see the log of the node")]
@@ -34,27 +40,34 @@ pub(super) enum Inconsistency {
     #[error(transparent)]
     Disk(#[from] io::Error),
     #[error(transparent)]
-    Repository(#[from] Error),
-    #[error("it has more than {MOMENT_ENTRIES_COUNT} files")]
-    TooManyFiles,
-    #[error("{mib} MiB of its files keep changing, and the node has too little room for a copy")]
-    NoSpace { mib: u64 },
+    Staging(#[from] StageError),
     #[error("{mib} MiB of its files keep changing: too much to copy in a freeze of {limit:?}")]
     FreezeTooShort { mib: u64, limit: Duration },
     #[error("its files changed during the backup, and it cannot be frozen ({0})")]
     FreezeFailed(io::Error),
     #[error("its files changed during the backup, and its pod allows no freeze")]
     FreezeForbidden,
-    #[error("its files changed during the backup, and it has no file system of its own to freeze")]
-    SharedFileSystem,
+    #[error("its files are changed by a program outside of its pods")]
+    UnknownWriter,
+    #[error("its files changed during the backup, and a container was stopped during the freeze")]
+    PodStopped,
 }
 
 impl JobError {
+    /// The error of one member of a group.
+    pub(super) fn of(number: usize, error: impl Into<Self>) -> Self {
+        Self::Member {
+            number,
+            error: Box::new(error.into()),
+        }
+    }
+
     /// A missing pack counts too. The check that the leader then starts confirms or clears it.
     pub(super) fn is_damage(&self) -> bool {
-        matches!(
-            self,
-            Self::Repository(Error::Damaged(_) | Error::Store(StoreError::NotFound(_)))
-        )
+        match self {
+            Self::Member { error, .. } => error.is_damage(),
+            Self::Repository(Error::Damaged(_) | Error::Store(StoreError::NotFound(_))) => true,
+            _ => false,
+        }
     }
 }

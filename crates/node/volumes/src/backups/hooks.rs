@@ -1,9 +1,10 @@
-//! Runs the commands that pods name for before and after the backup of their volume.
+//! Runs the commands that pods name for before and after the backup of their volumes.
 
 use super::copy::Hooks;
 use super::error::JobError;
 use super::scratch::Scratch;
 use super::settings::{self, AFTER, BEFORE, FREEZE, Hook};
+use super::source::{Source, users};
 use super::threads::Tasks;
 use crate::limits::FREEZE_TIMEOUT;
 use crate::ports::{RunningPod, Workloads};
@@ -12,10 +13,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The uids of the pods that are between their two commands. The backup of a pod's second volume
+/// The uids of the pods that are between their two commands. Another backup of such a pod
 /// waits, because the first command after would undo both commands before.
 pub(super) type Busy = watch::Sender<BTreeSet<String>>;
 
@@ -30,16 +32,24 @@ pub(super) struct Call {
 
 pub(super) struct PodHooks<'a> {
     pods: &'a Arc<dyn Workloads>,
-    volume: &'a str,
+    sources: &'a [Source],
     busy: &'a Busy,
     scratch: &'a Scratch,
     tasks: &'a Tasks,
+    /// Set while the backup waits for a command.
+    is_waiting: &'a AtomicBool,
     taken: BTreeSet<String>,
     owed: Vec<Call>,
     pub(super) warnings: Vec<String>,
 }
 
 impl Call {
+    pub(super) fn is_for(&self, pod: &RunningPod) -> bool {
+        pod.containers
+            .values()
+            .any(|it| it.as_str() == self.container)
+    }
+
     /// A command that is given up is killed.
     pub(super) async fn run(self, pods: Arc<dyn Workloads>) -> io::Result<()> {
         let Hook {
@@ -64,27 +74,29 @@ impl Call {
 impl<'a> PodHooks<'a> {
     pub(super) fn new(
         pods: &'a Arc<dyn Workloads>,
-        volume: &'a str,
+        sources: &'a [Source],
         busy: &'a Busy,
         scratch: &'a Scratch,
         tasks: &'a Tasks,
+        is_waiting: &'a AtomicBool,
     ) -> Self {
         Self {
             pods,
-            volume,
+            sources,
             busy,
             scratch,
             tasks,
+            is_waiting,
             taken: BTreeSet::new(),
             owed: Vec::new(),
             warnings: Vec::new(),
         }
     }
 
-    /// The shortest time that a pod of the volume names.
+    /// The shortest time that a pod of the group names.
     pub(super) fn freeze_timeout(&self) -> Result<Duration, JobError> {
         let mut named = Vec::new();
-        for pod in self.pods.users_of(self.volume) {
+        for pod in users(&**self.pods, self.sources) {
             named.extend(settings::duration(&pod.objects.pod, FREEZE)?);
         }
         Ok(named.into_iter().min().unwrap_or(FREEZE_TIMEOUT))
@@ -130,13 +142,15 @@ impl<'a> PodHooks<'a> {
 impl Hooks for PodHooks<'_> {
     fn before(&mut self) -> Result<bool, JobError> {
         let (mut calls, mut uids) = (Vec::new(), BTreeSet::new());
-        for pod in self.pods.users_of(self.volume) {
+        let pods = users(&**self.pods, self.sources);
+        for pod in pods.into_iter().filter(|it| !it.is_ending) {
             let pair = (self.call(&pod, BEFORE)?, self.call(&pod, AFTER)?);
             if pair.0.is_some() || pair.1.is_some() {
                 uids.insert(pod.id.uid.clone());
                 calls.push(pair);
             }
         }
+        self.is_waiting.store(!calls.is_empty(), Relaxed);
         self.take(uids).ok_or(JobError::Stopped)?;
         let has_any = calls.iter().any(|(before, _)| before.is_some());
         for (before, after) in calls {
@@ -155,10 +169,12 @@ impl Hooks for PodHooks<'_> {
                 self.warnings.push(error.to_string());
             }
         }
+        self.is_waiting.store(false, Relaxed);
         Ok(has_any)
     }
 
     fn after(&mut self) {
+        self.is_waiting.store(!self.owed.is_empty(), Relaxed);
         while let Some(call) = self.owed.first() {
             let run = call.clone().run(Arc::clone(self.pods));
             // If the agent ends, the next one runs the rest.
@@ -173,6 +189,7 @@ impl Hooks for PodHooks<'_> {
             // At worst, the next agent runs it again.
             let _ = self.scratch.owe(&self.owed);
         }
+        self.is_waiting.store(false, Relaxed);
         let taken = std::mem::take(&mut self.taken);
         (self.busy).send_modify(|busy| busy.retain(|uid| !taken.contains(uid)));
     }

@@ -1,14 +1,12 @@
 //! The calls of one job to the servers, and its repository as a [`Store`].
 
 use super::threads::Tasks;
-use crate::limits::{
-    BACKUP_CALL_PATIENCE, BACKUP_CALL_TIMEOUT, BACKUP_MESSAGE_BYTES, BACKUP_REPORT_PERIOD,
-    BACKUP_REPORT_TIMEOUT,
-};
+use crate::limits::{BACKUP_CALL_TIMEOUT, BACKUP_MESSAGE_BYTES, BACKUP_REPORT_TIMEOUT};
 use crate::ports::Servers;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pontoon_client::transport::Connection;
+use pontoon_repository::internal::Outage;
 use pontoon_repository::limits::FILE_BYTES;
 use pontoon_repository::{FileKind, Store, StoreError};
 use pontoon_wire::MAX_MESSAGE_BYTES;
@@ -33,6 +31,7 @@ pub(super) struct Remote {
     servers: Arc<dyn Servers>,
     /// A connection of the job's own, so that packs never delay the session.
     connection: Arc<Mutex<Connection>>,
+    outage: Outage,
 }
 
 impl Remote {
@@ -42,7 +41,13 @@ impl Remote {
             tasks: Tasks::new(),
             servers: Arc::clone(servers),
             connection: Arc::new(Mutex::new(servers.connect())),
+            outage: Outage::default(),
         }
+    }
+
+    /// The error for which a call waits. Empty if none waits.
+    pub(super) fn target_error(&self) -> String {
+        self.outage.error()
     }
 
     pub(super) async fn begin(&self) -> Result<BackupJob, Status> {
@@ -72,27 +77,15 @@ impl Remote {
         outcome
     }
 
-    /// Every call for a file can be repeated.
-    fn patiently<T: Send + 'static, F: Future<Output = Result<T, Status>> + Send>(
+    /// Every call for a file can be repeated. The node waits for a failing target, so that no
+    /// server keeps a thread or a file meanwhile.
+    fn patiently<T: Send + 'static, F: Future<Output = Result<T, Status>> + Send + 'static>(
         &self,
         call: impl FnOnce(Client) -> F + Clone + Send + 'static,
     ) -> Result<T, StoreError> {
         let remote = self.clone();
-        let outcome = self.tasks.wait(async move {
-            let mut first_failure = None;
-            loop {
-                match remote.once(BACKUP_CALL_TIMEOUT, call.clone()).await {
-                    Err(status) if may_pass(&status) => {
-                        let since = first_failure.get_or_insert_with(Instant::now);
-                        if since.elapsed() > BACKUP_CALL_PATIENCE {
-                            return Err(status);
-                        }
-                    }
-                    outcome => return outcome,
-                }
-                sleep(BACKUP_REPORT_PERIOD).await;
-            }
-        });
+        let attempt = move || async move { remote.once(BACKUP_CALL_TIMEOUT, call).await };
+        let outcome = self.tasks.wait(repeat(self.outage.clone(), attempt));
         let outcome = outcome.unwrap_or_else(|| Err(Status::cancelled("the job was stopped")));
         outcome.map_err(|status| {
             let text = status.message().to_owned();
@@ -119,6 +112,22 @@ impl Remote {
             kind: kind.into(),
             name: name.to_owned(),
         }
+    }
+}
+
+async fn repeat<T, F: Future<Output = Result<T, Status>>>(
+    outage: Outage,
+    attempt: impl FnOnce() -> F + Clone,
+) -> Result<T, Status> {
+    let mut backoff = outage.backoff();
+    loop {
+        let (began, call) = (Instant::now().into_std(), attempt.clone()());
+        let status = match call.await {
+            Err(status) if may_pass(&status) => status,
+            outcome => return outcome,
+        };
+        let pause = backoff.failed(began, status.message()).ok_or(status)?;
+        sleep(pause).await;
     }
 }
 
@@ -195,5 +204,33 @@ impl Store for Remote {
     fn remove(&self, _: FileKind, _: &str) -> Result<(), StoreError> {
         let text = "a node cannot remove the files of a repository";
         Err(StoreError::Denied(text.to_owned()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_call_outlasts_fifteen_bad_minutes_but_no_final_error() {
+        for (code, bad_seconds, succeeds, seconds) in [
+            (Code::Unavailable, 45, true, 45..55),
+            (Code::Unavailable, 900, true, 900..910),
+            (Code::Unavailable, 3600, false, 900..960),
+            (Code::ResourceExhausted, 45, false, 0..1),
+            (Code::PermissionDenied, 45, false, 0..1),
+        ] {
+            let (outage, began) = (Outage::default(), Instant::now());
+            let attempt = || {
+                assert_eq!(outage.error().is_empty(), began.elapsed().is_zero());
+                std::future::ready(match began.elapsed().as_secs() < bad_seconds {
+                    true => Err(Status::new(code, "503 SlowDown")),
+                    false => Ok(()),
+                })
+            };
+            assert_eq!(repeat(outage.clone(), attempt).await.is_ok(), succeeds);
+            assert!(seconds.contains(&began.elapsed().as_secs()), "{seconds:?}");
+            assert_eq!(outage.error(), "");
+        }
     }
 }

@@ -1,252 +1,261 @@
-//! Copies of real volumes under writes. They need root, as volumes with a size do.
+//! Copies of real volumes under writes. They need root, for loop devices and cgroups.
 #![allow(clippy::unwrap_used)]
 
-use super::copy::{Backup, Hooks};
-use super::error::JobError;
-use super::freeze::Freeze;
+mod node;
+
+use super::error::Inconsistency;
+use super::freeze::{Freeze, Target};
+use super::pauses::Pauses;
 use super::scratch::{self, Scratch};
-use crate::limits::{BACKUP_NICENESS, BACKUP_SMALL_CHANGE_FILES_COUNT};
-use crate::local::LocalVolumes;
-use crate::local::loan::Loan;
-use pontoon_repository::{Progress, Repository, S3Access, Snapshot, Target};
+use super::source::{Source, direct_io_inodes};
+use super::space::Space;
+use crate::limits::{BACKUP_NICENESS, BACKUP_SMALL_CHANGE_FILES_COUNT, PAUSE_OVERRUN};
+use futures::FutureExt as _;
+use node::{IMAGE, LONG, Node, eventually, pod, run};
+use pontoon_repository::internal::{Medium, StagingSpace};
+use pontoon_runtime::internal::Freezer;
+use rustix::fs::{FallocateFlags, Mode, OFlags};
+use std::cell::Cell;
 use std::fs::{self, File};
-use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::Duration;
+use std::io::ErrorKind;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::time::{Duration, Instant};
 
-const LONG: Duration = Duration::from_secs(600);
-
-struct Node {
-    loan: Option<Loan>,
-    volumes: LocalVolumes,
-    agent: PathBuf,
-    home: tempfile::TempDir,
+fn on_tmpfs(agent: &Path) {
+    run("mount", &["-t", "tmpfs", "-o", "size=160M", "tmpfs"], agent);
 }
 
-/// Writes a file before the moment, and another after it.
-struct Notes(PathBuf);
-
-impl Hooks for Notes {
-    fn before(&mut self) -> Result<bool, JobError> {
-        Ok(fs::write(self.0.join("before"), "").map(|()| true)?)
-    }
-
-    fn after(&mut self) {
-        fs::write(self.0.join("after"), "").unwrap();
-    }
+fn on_btrfs(agent: &Path) {
+    let disk = agent.with_file_name("disk");
+    File::create(&disk).unwrap().set_len(256 << 20).unwrap();
+    run("mkfs.btrfs", &["--quiet"], &disk);
+    run("mount", &["-o", "loop", disk.to_str().unwrap()], agent);
+    run("btrfs", &["quota", "enable"], agent);
 }
 
-impl Node {
-    fn new(bytes: Option<u64>, prepare: impl FnOnce(&Path)) -> Self {
-        let home = tempfile::tempdir().unwrap();
-        let agent = home.path().join("agent");
-        fs::create_dir(&agent).unwrap();
-        prepare(&agent);
-        let volumes = LocalVolumes::new(&agent);
-        let refusal = volumes.make("a", bytes).unwrap();
-        assert_eq!(refusal, None, "this test needs root and loop devices");
-        Self {
-            loan: Some(volumes.borrow("a").unwrap()),
-            volumes,
-            agent,
-            home,
-        }
+fn directory(path: &str) -> Source {
+    Source {
+        data: path.into(),
+        host_path: None,
+        volume: None,
+        own_file_system: None,
+        is_subvolume: false,
     }
-
-    fn with_image() -> Self {
-        Self::new(Some(64 << 20), |_| ())
-    }
-
-    fn loan(&self) -> &Loan {
-        self.loan.as_ref().unwrap()
-    }
-
-    fn mount_point(&self) -> &Path {
-        self.loan().file_system.as_deref().unwrap()
-    }
-
-    /// Thaws it too.
-    fn was_frozen(&self) -> bool {
-        let mut thaw = Command::new("fsfreeze");
-        let thawed = thaw.arg("--unfreeze").arg(self.mount_point()).output();
-        thawed.unwrap().status.success()
-    }
-
-    fn repository(&self) -> Repository {
-        let path = self.home.path().join("target");
-        let target = Target::parse(path.to_str().unwrap(), S3Access::default()).unwrap();
-        target.prepare().unwrap();
-        Repository::open_or_create(target.store("a").unwrap(), "words").unwrap()
-    }
-
-    fn back_up(&self, repository: &Repository, limit: Duration) -> (Snapshot, Option<String>) {
-        let loan = self.loan();
-        for note in ["before", "after"] {
-            let _ = fs::remove_file(loan.data.join(note));
-        }
-        let backup = Backup {
-            repository,
-            progress: &Progress::default(),
-            data: &loan.data,
-            own_file_system: loan.file_system.as_deref(),
-            is_subvolume: loan.is_subvolume,
-            freeze_timeout: limit,
-            scratch: &Scratch::new(&self.agent, "job").unwrap(),
-            room: &self.volumes.room,
-            world: &pontoon_world::World::real(),
-            host: "node",
-            tags: Vec::new(),
-        };
-        let (snapshot, why_not) = backup.run(&mut Notes(loan.data.clone())).unwrap();
-        (snapshot, why_not.map(|it| it.to_string()))
-    }
-
-    /// Runs `work` while a counter is synced to the first file of the volume, and then to the last.
-    fn under_writes<T>(&self, work: impl FnOnce() -> T) -> T {
-        struct Done<'a>(&'a AtomicBool);
-        impl Drop for Done<'_> {
-            fn drop(&mut self) {
-                self.0.store(true, Relaxed);
-            }
-        }
-        let files = ["a", "z"].map(|name| File::create(self.loan().data.join(name)).unwrap());
-        let write = |count: u64| {
-            for file in &files {
-                file.write_all_at(&count.to_le_bytes(), 0).unwrap();
-                file.sync_data().unwrap();
-            }
-        };
-        write(1);
-        let done = AtomicBool::new(false);
-        std::thread::scope(|scope| {
-            let _done = Done(&done);
-            scope.spawn(|| (2..).take_while(|_| !done.load(Relaxed)).for_each(write));
-            work()
-        })
-    }
-
-    fn assert_one_moment(&self, repository: &Repository, snapshot: &Snapshot) {
-        let copy = tempfile::tempdir_in(self.home.path()).unwrap();
-        (repository.restore_directory(&snapshot.id, copy.path(), &Progress::default())).unwrap();
-        let read = |name| fs::read(copy.path().join(name)).unwrap();
-        let [first, last] = ["a", "z"].map(|it| u64::from_le_bytes(read(it).try_into().unwrap()));
-        assert!(
-            last > 0 && (last..=last + 1).contains(&first),
-            "{first} {last}"
-        );
-        assert!(copy.path().join("before").exists() && !copy.path().join("after").exists());
-        assert_eq!(fs::read_dir(self.agent.join("backups")).unwrap().count(), 0);
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        if let Some(mount_point) = self.loan.take().and_then(|loan| loan.file_system) {
-            super::freeze::thaw(&mount_point);
-        }
-        let _ = self.volumes.delete("a");
-        let _ = rustix::mount::unmount(&self.agent, rustix::mount::UnmountFlags::DETACH);
-    }
-}
-
-fn run(program: &str, arguments: &[&str], last: &Path) {
-    let output = Command::new(program).args(arguments).arg(last).output();
-    assert!(
-        output.as_ref().is_ok_and(|it| it.status.success()),
-        "{output:?}"
-    );
 }
 
 #[test]
-fn a_volume_under_writes_is_copied_at_one_moment_or_the_result_says_why_not() {
-    let node = Node::with_image();
+fn two_images_are_captured_at_one_instant_without_a_cgroup_and_without_disk_space() {
+    let mut node = Node::new(&[IMAGE, IMAGE], |_| ());
     for number in 0..=BACKUP_SMALL_CHANGE_FILES_COUNT {
-        File::create(node.loan().data.join(format!("m{number}"))).unwrap();
+        File::create(node.sources[1].data.join(format!("m{number}"))).unwrap();
     }
-    let repository = node.repository();
-    node.under_writes(|| {
-        let (snapshot, why_not) = node.back_up(&repository, LONG);
-        assert_eq!((why_not, snapshot.tags.len()), (None, 0));
-        node.assert_one_moment(&repository, &snapshot);
-        let (snapshot, why_not) = node.back_up(&repository, Duration::from_millis(1));
-        assert!(why_not.unwrap().ends_with("in a freeze of 1ms"));
-        assert_eq!(snapshot.tags, ["not-at-one-moment"]);
-    });
+    node.thresholds = "nodefs.available<100%";
+    node.pod.has_cgroup = false;
+    node.start_writer(|_| true);
+    node.assert_pauses();
 }
 
 #[test]
-fn a_volume_on_the_hosts_file_system_is_of_one_moment_only_while_it_stands_still() {
-    let node = Node::new(None, |agent| run("mount", &["-t", "tmpfs", "tmpfs"], agent));
-    assert_eq!(node.loan().file_system, None);
-    let repository = node.repository();
-    // On a busy machine the writer can stand still too.
-    let attempt = |_| {
-        let (snapshot, why_not) = node.back_up(&repository, LONG);
-        if why_not.is_none() {
-            node.assert_one_moment(&repository, &snapshot);
-        }
-        why_not
-    };
-    let why_not = node.under_writes(|| (0..20).find_map(attempt));
-    assert!(
-        why_not
-            .unwrap()
-            .ends_with("no file system of its own to freeze")
-    );
-    let (snapshot, why_not) = node.back_up(&repository, LONG);
-    assert_eq!(why_not, None);
-    node.assert_one_moment(&repository, &snapshot);
+fn an_image_and_a_directory_are_captured_at_one_instant() {
+    let mut node = Node::new(&[IMAGE, None], |_| ());
+    node.start_writer(|_| true);
+    node.assert_pauses();
 }
 
 #[test]
-fn a_subvolume_of_btrfs_is_copied_from_a_snapshot() {
-    let node = Node::new(Some(64 << 20), |agent| {
-        let disk = agent.with_file_name("disk");
-        File::create(&disk).unwrap().set_len(256 << 20).unwrap();
-        run("mkfs.btrfs", &["--quiet"], &disk);
-        run("mount", &["-o", "loop", disk.to_str().unwrap()], agent);
-        run("btrfs", &["quota", "enable"], agent);
-    });
-    assert!(node.loan().is_subvolume && node.loan().file_system.is_none());
-    let repository = node.repository();
-    let (snapshot, why_not) = node.under_writes(|| node.back_up(&repository, LONG));
-    assert_eq!(why_not, None);
-    node.assert_one_moment(&repository, &snapshot);
+fn a_container_that_was_started_outside_of_a_freezer_is_paused_too() {
+    let mut node = Node::new(&[None, None], on_tmpfs);
+    // A node with only version 2 has neither of these hierarchies.
+    node.start_writer(|procs| !procs.iter().any(|it| it == "unified" || it == "freezer"));
+    node.assert_pauses();
+}
+
+#[test]
+fn subvolumes_of_btrfs_are_paused_together_and_one_alone_gets_a_snapshot() {
+    let mut node = Node::new(&[Some(128 << 20), IMAGE], on_btrfs);
+    assert!(node.sources.iter().all(|it| it.is_subvolume));
+    // It is large enough for a reflink.
+    let large = File::create(node.sources[0].data.join("a")).unwrap();
+    rustix::fs::fallocate(large, FallocateFlags::empty(), 0, 33 << 20).unwrap();
+    node.start_writer(|_| true);
+    node.assert_pauses();
+    node.sources.remove(0);
+    let outcome = node.back_up(LONG);
+    assert!(outcome.inconsistency.is_none() && outcome.longest_pause.is_zero());
+}
+
+#[test]
+fn busy_volumes_that_cannot_be_paused_are_not_crash_consistent() {
+    let mut node = Node::new(&[None, None], on_tmpfs);
+    node.start_writer(|_| true);
+    let why = node.inconsistency(Duration::ZERO);
+    assert!(matches!(why, Inconsistency::FreezeForbidden), "{why}");
+    let why = node.inconsistency(Duration::from_millis(1));
+    assert!(matches!(why, Inconsistency::FreezeTooShort { .. }), "{why}");
+    node.pod.has_cgroup = false;
+    let why = node.inconsistency(LONG);
+    assert!(matches!(why, Inconsistency::FreezeFailed(_)), "{why}");
+    node.pod.running.containers.clear();
+    let why = node.inconsistency(LONG);
+    assert!(matches!(why, Inconsistency::UnknownWriter), "{why}");
+}
+
+#[test]
+fn idle_volumes_need_no_pause_and_no_staging_space() {
+    let mut node = Node::new(&[IMAGE, IMAGE], |_| ());
+    node.start_writer(|_| true);
+    node.stop_writer();
+    for thresholds in ["", "nodefs.available<100%,memory.available<100%"] {
+        node.thresholds = thresholds;
+        let outcome = node.back_up(LONG);
+        assert!(
+            outcome.inconsistency.is_none() && outcome.longest_pause.is_zero(),
+            "{outcome:?}"
+        );
+    }
 }
 
 #[test]
 fn a_freeze_ends_whoever_dies_or_hangs() {
-    let node = Node::with_image();
-    let write = || fs::write(node.loan().data.join("row"), "1").unwrap();
+    let mut node = Node::new(&[IMAGE], |_| ());
+    node.start_writer(|_| true);
+    let file_system = Target::FileSystem(node.sources[0].own_file_system.clone().unwrap());
+    let cgroup = Target::Cgroup(Freezer::of(&node.pod.cgroup).unwrap());
+    for targets in [[file_system], [cgroup]] {
+        let begin = |limit: Duration| {
+            let mut freeze = Freeze::default();
+            let added = freeze.add(&targets, Instant::now() + limit, &|| true);
+            assert!(added.is_ok() || limit < LONG, "{added:?}");
+            freeze
+        };
+        let mut hanging = begin(Duration::from_millis(50));
+        eventually(|| hanging.wardens[0].1.try_wait().unwrap().is_some());
+        node.await_writes();
+        assert_eq!(hanging.end().unwrap_err().kind(), ErrorKind::TimedOut);
 
-    let hanging = Freeze::begin(node.mount_point(), Duration::from_millis(50)).unwrap();
-    write();
-    assert_eq!(
-        hanging.end().unwrap_err().kind(),
-        std::io::ErrorKind::TimedOut
-    );
+        // The death of the agent closes this pipe.
+        let mut orphan = begin(LONG);
+        orphan.wardens[0].1.stdin = None;
+        node.await_writes();
+        orphan.end().unwrap();
 
-    // The death of the agent closes this pipe.
-    let mut orphan = Freeze::begin(node.mount_point(), LONG).unwrap();
-    assert!(Freeze::begin(node.mount_point(), LONG).is_err());
-    orphan.warden.stdin = None;
-    write();
-    orphan.end().unwrap();
+        let mut unguarded = begin(LONG);
+        unguarded.wardens[0].1.kill().unwrap();
+        assert!(unguarded.end().is_err());
+        node.await_writes();
 
-    let mut unguarded = Freeze::begin(node.mount_point(), LONG).unwrap();
-    unguarded.warden.kill().unwrap();
-    assert!(unguarded.end().is_err() && !node.was_frozen());
+        // The next agent starts while nobody is left to thaw.
+        let scratch = Scratch::new(&node.agent, "job").unwrap();
+        let (_marks, mut abandoned) = (scratch.mark_frozen(targets.iter()).unwrap(), begin(LONG));
+        scratch::thaw_abandoned(&node.agent);
+        node.await_writes();
+        // Nothing else verifies the capture of a file system.
+        assert_eq!(
+            abandoned.end().is_err(),
+            matches!(targets, [Target::FileSystem(_)])
+        );
+    }
+}
 
-    // The next agent starts while nobody is left to thaw.
-    let scratch = Scratch::new(&node.agent, "job").unwrap();
-    let mut abandoned = Vec::new();
-    let outcome = scratch.frozen(node.mount_point(), LONG, || {
-        abandoned = scratch::thaw_abandoned(&node.agent);
-        assert!(!node.was_frozen());
+#[test]
+fn backups_share_the_spare_disk_space_and_give_it_back_before_an_eviction() {
+    let node = Node::new(&[], on_tmpfs);
+    let space = || Space::new(node.agent.clone(), "nodefs.available<32Mi".parse().unwrap());
+    let fill = |file: &File, bytes| {
+        rustix::fs::fallocate(file, FallocateFlags::empty(), 0, bytes).unwrap()
+    };
+    let spaces = [space(), space(), space()];
+    let _files = spaces.each_ref().map(|space| {
+        let file = space.create(Medium::Disk).unwrap();
+        fill(&file, space.spare_bytes(Medium::Disk));
+        assert_eq!(space.spare_bytes(Medium::Disk), 0);
+        file
     });
-    assert!(outcome.is_err(), "a freeze that another ended is no moment");
+    assert!(!spaces[0].is_needed_back());
+    fill(&File::create(node.agent.join("pod")).unwrap(), 40 << 20);
+    assert!(spaces[0].is_needed_back() && !space().is_needed_back());
+}
+
+#[test]
+fn only_pods_that_can_write_into_a_directory_are_its_writers() {
+    let writes = |path: &str, read_only| {
+        directory("/a/b").is_writable_by(&pod(&[directory(path)], read_only).objects)
+    };
+    assert!(writes("/a/b", false) && writes("/a/b/c", false));
+    assert!(!writes("/a/b", true) && !writes("/a", false) && !writes("/a/bc", false));
+}
+
+#[test]
+fn files_that_are_open_for_direct_writes_are_found() {
+    let node = Node::new(&[IMAGE], |_| ());
+    let found = [
+        ("a", OFlags::RDWR | OFlags::DIRECT),
+        ("b", OFlags::RDWR),
+        ("c", OFlags::DIRECT),
+    ]
+    .map(|(name, flags)| {
+        let (path, flags) = (
+            node.sources[0].data.join(name),
+            flags | OFlags::CREATE | OFlags::CLOEXEC,
+        );
+        let _open = rustix::fs::open(&path, flags, Mode::RWXU).unwrap();
+        let inodes = direct_io_inodes(std::process::id().cast_signed());
+        inodes.contains(&fs::metadata(path).unwrap().ino())
+    });
+    assert_eq!(found, [true, false, false]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_that_meets_a_pause_is_repeated_and_a_stop_ends_the_pause() {
+    let (pauses, sources) = (Pauses::default(), [directory("/a")]);
+    let (user, other) = (pod(&sources, false).objects, pod(&[], false).objects);
+    let announce = || pauses.announce(&sources, ["db".to_owned()].into(), LONG);
+    for (probed, expected) in [(&other, 1), (&user, 2)] {
+        let calls = Cell::new(0);
+        let fail = || {
+            if calls.replace(calls.get() + 1) == 0 {
+                drop(announce().unwrap());
+            }
+            std::future::ready(false)
+        };
+        assert!(!pauses.avoid(probed, fail, |it: &bool| *it).await);
+        assert_eq!(calls.get(), expected);
+    }
+
+    let hanging = announce().unwrap();
+    assert!(announce().is_none(), "the pauses of one pod do not overlap");
+    assert!(pauses.wait(&user).now_or_never().is_none());
+    pauses.interrupt(&other).await;
+    assert!(!hanging.is_interrupted());
+    pauses.interrupt(&user).await;
+    assert!(hanging.is_interrupted());
+    tokio::time::timeout(LONG + PAUSE_OVERRUN, pauses.wait(&user))
+        .await
+        .unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pause_that_is_longer_than_the_timeout_of_a_probe_fails_no_probe() {
+    use tokio::time::{sleep, sleep_until, timeout};
+    let (sources, millis) = ([directory("/a")], Duration::from_millis);
+    let user = pod(&sources, false).objects;
+    // The pause lasts from 0.1 s to 10 s, and the program answers again at 11.5 s.
+    for due in [0, 5_000, 10_100] {
+        let (pauses, began) = (Pauses::default(), tokio::time::Instant::now());
+        let backup = async {
+            sleep(millis(100)).await;
+            let _pause = pauses.announce(&sources, ["db".to_owned()].into(), LONG);
+            sleep_until(began + millis(10_000)).await;
+        };
+        let probe = || timeout(millis(1_000), sleep_until(began + millis(11_500)));
+        let probes = async {
+            sleep(millis(due)).await;
+            tokio::join!(probe(), pauses.avoid(&user, probe, Result::is_ok))
+        };
+        let ((), (unguarded, guarded)) = tokio::join!(backup, probes);
+        assert!(unguarded.is_err() && guarded.is_ok(), "{due}");
+    }
 }
 
 #[test]

@@ -121,6 +121,94 @@ fn what_does_not_fit_is_refused_with_figures_and_takes_nothing() {
 }
 
 #[test]
+fn the_files_of_a_grown_and_full_volume_fit_into_a_new_one_which_still_has_a_limit_and_grows() {
+    let node = Node::on("ext4", 512);
+    node.make("a", 16);
+    node.volumes.grow("a", 128 * MIB).unwrap();
+    let free = |name: &str| {
+        let data = node.volumes.open(name).unwrap().attach().unwrap();
+        let disk = rustix::fs::statvfs(data).unwrap();
+        disk.f_bavail * disk.f_frsize
+    };
+    let bytes = free("a");
+    let fill = |data: &Path| {
+        let file = File::create_new(data.join("rows"))?;
+        let inherited = rustix::fs::getxattr(data, fit::DEFAULT_ACL, &mut [0_u8; 64][..]);
+        assert_eq!(inherited, Err(rustix::io::Errno::NODATA));
+        // Version 2, and `rwx` for the owner, the group and others.
+        let acl = [2, 0x7_0001, 0, 0x7_0004, 0, 0x7_0020, 0].map(u32::to_le_bytes);
+        let flags = rustix::fs::XattrFlags::empty();
+        rustix::fs::setxattr(data, fit::DEFAULT_ACL, acl.as_flattened(), flags).unwrap();
+        // A restore gives only the text of the error.
+        room::allocate(&file, bytes).map_err(|error| io::Error::other(error.to_string()))
+    };
+    node.volumes.make_from("b", Some(128 * MIB), fill).unwrap();
+    assert_eq!(node.holes("b"), 0);
+    assert!(bytes + free("b") <= 128 * MIB);
+    node.volumes.grow("b", 200 * MIB).unwrap();
+    assert!(free("b") > 40 * MIB);
+}
+
+#[test]
+fn a_new_volume_has_as_many_inodes_as_a_grown_one() {
+    let node = Node::on("ext4", 512);
+    let grown = node.make("a", 128);
+    node.volumes.grow("a", 140 * MIB).unwrap();
+    node.volumes.mount("a").unwrap();
+    let inodes = |data: PathBuf| rustix::fs::statvfs(data).unwrap().f_files;
+    assert_eq!(inodes(node.make("b", 140)), inodes(grown));
+}
+
+#[test]
+fn a_replaced_volume_gives_up_its_unused_space_and_takes_it_again_before_its_next_use() {
+    let node = Node::on("ext4", 128);
+    let data = node.make("a", 64);
+    node.sh(
+        "mkdir -p pods/uid/volumes; ln -s \"$(pwd -P)/volumes/a/mount/data\" pods/uid/volumes
+        cd volumes/a/mount/data; echo 1 >row; head -c 20M /dev/zero >gone; sync -f .; rm gone",
+    );
+    let refusal = node.volumes.release_when_free("a", || false).unwrap_err();
+    assert_eq!(refusal.kind(), io::ErrorKind::ResourceBusy);
+    node.volumes.release_unused("absent").unwrap();
+    let end_pod = || node.sh("rm -rf pods/uid").is_empty();
+    node.volumes.release_when_free("a", end_pod).unwrap();
+    assert!(node.look().faults["a"].is_empty());
+    assert!(node.holes("a") > 56 * MIB);
+    node.sh("fallocate -l 64M junk");
+
+    let restarted = LocalVolumes::new(&node.directory.path().join("agent"));
+    let (helper, mut wants) = tokio::sync::mpsc::channel(1);
+    restarted.room.helper.set(helper).unwrap();
+    let asked_for_kept_volumes = std::thread::spawn(move || wants.blocking_recv().is_some());
+    let reserve = || restarted.reserve_again(&restarted.open("a").unwrap());
+    let refusal = reserve().unwrap_err().to_string();
+    assert!(refusal.contains("released for a restore"), "{refusal}");
+    node.sh("rm junk; sync -f .");
+    reserve().unwrap();
+    assert_eq!(node.holes("a"), 0);
+    restarted.mount("a").unwrap();
+    drop(restarted);
+    assert!(!asked_for_kept_volumes.join().unwrap());
+    assert_eq!(fs::read_to_string(data.join("row")).unwrap(), "1\n");
+}
+
+#[test]
+fn a_damaged_volume_gives_up_only_space_that_was_never_written() {
+    let node = Node::on("ext4", 128);
+    fs::write(node.make("a", 32).join("row"), "precious\n").unwrap();
+    Image(&node.volumes.open("a").unwrap()).unmount().unwrap();
+    assert!(
+        Image(&node.volumes.open("a").unwrap())
+            .wait_for_detach()
+            .unwrap()
+    );
+    node.sh("debugfs -w -R 'clri <2>' volumes/a/image");
+    node.volumes.release_unused("a").unwrap();
+    assert!(node.holes("a") > 16 * MIB);
+    node.sh("grep -q precious volumes/a/image");
+}
+
+#[test]
 fn a_sparse_image_gets_its_space_and_says_so_until_then() {
     let node = Node::on("ext4", 128);
     node.sh(

@@ -17,6 +17,12 @@ use std::path::PathBuf;
 pub(super) const FILE: &str = "image";
 const MOUNT_POINT: &str = "mount";
 
+/// mke2fs's defaults: the size of a block group, and the bytes for each inode.
+const GROUP_BYTES: u64 = 128 << 20;
+const INODE_RATIO_BYTES: u64 = 16 << 10;
+/// mke2fs leaves out a last group that cannot hold its own tables.
+const GROUP_MIN_BYTES: u64 = 3 << 20;
+
 /// The image of a volume, which may have none.
 pub(super) struct Image<'a>(pub(super) &'a Home);
 
@@ -43,9 +49,9 @@ impl Image<'_> {
         file.set_len(bytes)?;
         // The layout for small file systems would not suit a volume that has grown. mkfs makes
         // holes where it wants zeros, so the space is reserved afterwards.
-        let formatted = self
-            .0
-            .run("mkfs.ext4", &["-q", "-F", "-m", "0", "-T", "default", FILE]);
+        let inodes = &inodes(bytes).to_string();
+        let arguments = ["-q", "-F", "-m", "0", "-T", "default", "-N", inodes, FILE];
+        let formatted = self.0.run("mkfs.ext4", &arguments);
         let error = match formatted.and_then(|_| self.mount()) {
             Err(error) => error,
             Ok(()) => match room.reserve(&file, bytes) {
@@ -148,7 +154,7 @@ impl Image<'_> {
             self.unmount()?;
         }
         let Err(error) = grown else { return Ok(()) };
-        if self.device()?.is_some() {
+        if is_used || !self.wait_for_detach()? {
             return Err(io::Error::other(format!(
                 "it will grow when no pod uses it; {error}"
             )));
@@ -167,4 +173,14 @@ impl Image<'_> {
         let arguments = ["--noheadings", "--output=NAME", "--associated", FILE];
         Ok(Device::at(&self.0.run("losetup", &arguments)?))
     }
+}
+
+/// As many inodes as a volume can have that has grown to this size, so that its copy fits. Growth
+/// gives a partial last group the inodes of a whole one.
+fn inodes(bytes: u64) -> u64 {
+    let counted = match (bytes + GROUP_BYTES - GROUP_MIN_BYTES) / GROUP_BYTES {
+        0 | 1 => bytes.min(GROUP_BYTES),
+        groups => groups * GROUP_BYTES,
+    };
+    (counted / INODE_RATIO_BYTES).min(u32::MAX.into())
 }

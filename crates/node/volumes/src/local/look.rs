@@ -3,6 +3,7 @@
 
 use super::fault::{Fault, Faults};
 use super::image::{FILE, Image};
+use super::release::is_released;
 use super::room::{self, allocated};
 use super::subvolume::Subvolume;
 use super::{Home, LocalVolumes};
@@ -92,6 +93,7 @@ impl LocalVolumes {
         for name in names {
             let image = File::open(self.volumes.join(name).join(FILE));
             match image.and_then(|image| room::can_reserve(&image).and(image.metadata())) {
+                Ok(_) if is_released(&self.volumes.join(name)) => {}
                 Ok(image) if allocated(&image) >= image.len() => {}
                 Ok(image) => holes.push((name, image.len() - allocated(&image))),
                 Err(error) => seen.unreserved(name, &error),
@@ -104,6 +106,7 @@ impl LocalVolumes {
             if let Some(error) = refusal.as_ref().filter(|_| is_large(&bytes)) {
                 seen.unreserved(name, error);
             } else if let Ok(home) = Home::lock(&self.volumes.join(name), NonBlockingLockExclusive)
+                && !is_released(&home.path)
                 && let Err(error) = self.reserve(&home)
             {
                 seen.unreserved(name, &error);

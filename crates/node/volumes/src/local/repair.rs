@@ -47,13 +47,21 @@ impl Image<'_> {
             published::release(&volumes.with_file_name("pods"), &self.0.path)?;
         }
         self.unmount().map_err(|_| busy("a program of the node"))?;
+        if !self.wait_for_detach()? {
+            return Err(busy("the last container"));
+        }
+        Ok(())
+    }
+
+    /// Whether the loop device goes soon after an unmount.
+    pub(super) fn wait_for_detach(&self) -> io::Result<bool> {
         for _ in 0..VOLUME_DETACH_WAIT.as_millis() / VOLUME_GONE_POLL.as_millis() {
             if self.device()?.is_none() {
-                return Ok(());
+                return Ok(true);
             }
             std::thread::sleep(VOLUME_GONE_POLL);
         }
-        Err(busy("the last container"))
+        Ok(false)
     }
 
     /// Runs e2fsck on an image that no device has. Unless `is_forced`, it reads more than the

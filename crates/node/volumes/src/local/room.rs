@@ -77,6 +77,22 @@ impl Room {
                 let _ = done.recv();
             }
         }
+        self.check(bytes)
+    }
+
+    /// Fills the holes of a file, only from space that is free: no kept volume goes for it.
+    pub(super) fn refill(&self, file: &File) -> io::Result<()> {
+        can_reserve(file)?;
+        let (_turn, before) = (self.turn.lock(), file.metadata()?);
+        match before.len().saturating_sub(allocated(&before)) {
+            0 => Ok(()),
+            missing => self
+                .check(missing)
+                .and_then(|()| allocate(file, before.len())),
+        }
+    }
+
+    fn check(&self, bytes: u64) -> io::Result<()> {
         if self.lack(bytes) == 0 {
             return Ok(());
         }

@@ -11,6 +11,8 @@ const NAME: &str = "data";
 pub(super) const BTRFS_MAGIC: u32 = 0x9123_683e;
 /// The inode of the root of every subvolume.
 const ROOT_INODE: u64 = 256;
+/// The metadata of a file with its name, in leaves that are half full.
+const INODE_BYTES: u64 = 1024;
 
 /// The subvolume of a volume, which may have none.
 pub(super) struct Subvolume<'a>(pub(super) &'a Home);
@@ -35,9 +37,15 @@ impl Subvolume<'_> {
                 .is_ok_and(|it| it.ino() == ROOT_INODE)
     }
 
-    pub(super) fn make(&self, bytes: u64) -> io::Result<()> {
-        self.0.run("btrfs", &["subvolume", "create", NAME])?;
-        self.limit(bytes)
+    /// It has no limit yet.
+    pub(super) fn make(&self) -> io::Result<()> {
+        (self.0.run("btrfs", &["subvolume", "create", NAME])).map(drop)
+    }
+
+    /// About what the quota counts.
+    pub(super) fn used_bytes(&self) -> u64 {
+        let files = crate::files::measure(&self.0.path.join(NAME));
+        files.bytes + files.inodes * INODE_BYTES
     }
 
     pub(super) fn limit(&self, bytes: u64) -> io::Result<()> {

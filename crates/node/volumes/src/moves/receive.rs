@@ -32,6 +32,14 @@ pub(super) struct Receiver {
     index: Index,
 }
 
+/// A receiver without open files, so that its volume can be unmounted.
+#[derive(Default)]
+pub(super) struct Paused {
+    entered: Vec<Bytes>,
+    index: Index,
+    device: u64,
+}
+
 impl Receiver {
     pub(super) fn new(root: &Path) -> io::Result<Self> {
         Ok(Self {
@@ -43,6 +51,27 @@ impl Receiver {
         })
     }
 
+    pub(super) fn pause(self) -> Paused {
+        Paused {
+            entered: self.entered.into_iter().map(|(name, _)| name).collect(),
+            index: self.index,
+            device: self.root.metadata.dev(),
+        }
+    }
+
+    pub(super) fn resume(root: &Path, paused: Paused) -> io::Result<Self> {
+        let mut copy = Self::new(root)?;
+        // The index knows files by their device. Without it, the copy is read back whole.
+        if copy.root.metadata.dev() == paused.device {
+            copy.index = paused.index;
+        }
+        for name in paused.entered {
+            copy.enter(name)?;
+        }
+        Ok(copy)
+    }
+
+    /// A change that has failed for lack of space can be applied again.
     pub(super) fn apply(&mut self, change: Change) -> io::Result<()> {
         let applied = match change {
             Change::Enter(name) => self.enter(name),

@@ -61,6 +61,7 @@ fn attach_one(
         .map_err(disk(name))?;
     if let Some(home) = &home {
         own.admit(home, found).map_err(disk(name))?;
+        own.reserve_again(home).map_err(disk(name))?;
     }
     let path = match (&home, &spec.host_path, &spec.local) {
         (Some(home), ..) => home.attach().map_err(disk(name))?,

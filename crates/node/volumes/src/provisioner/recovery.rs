@@ -97,7 +97,7 @@ async fn repair(volumes: LocalVolumes, pods: Arc<dyn Workloads>, name: String) -
     let copy = name.clone();
     let mounted = volumes.run(move |volumes| {
         let mounted = volumes.mount(&copy);
-        volumes.release_unused();
+        volumes.unmount_unused();
         mounted
     });
     let mounted = mounted.await;

@@ -9,7 +9,8 @@ use pontoon_wire::internal::node::v1::backups_server::{Backups, BackupsServer};
 use pontoon_wire::internal::node::v1::{
     self as v1, BackupJob, BackupJobResult, RestoreOrder, repository_file::Kind,
 };
-use serde_json::json;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::sync::Arc;
 use tokio_stream::{Once, once};
@@ -20,8 +21,9 @@ struct Server {
     store: Arc<dyn Store>,
     repository: Repository,
     endpoint: Endpoint,
-    job: Mutex<BackupJob>,
-    result: Mutex<Option<BackupJobResult>>,
+    jobs: Mutex<BTreeMap<String, BackupJob>>,
+    results: Mutex<BTreeMap<String, BackupJobResult>>,
+    in_hook: Mutex<BTreeSet<String>>,
     _directory: tempfile::TempDir,
 }
 
@@ -38,8 +40,9 @@ impl Server {
             repository: Repository::open_or_create(store.clone(), "words").unwrap(),
             store,
             endpoint: url.parse().unwrap(),
-            job: Mutex::default(),
-            result: Mutex::default(),
+            jobs: Mutex::default(),
+            in_hook: Mutex::default(),
+            results: Mutex::default(),
             _directory: directory,
         });
         let service = BackupsServer::from_arc(server.clone());
@@ -49,19 +52,48 @@ impl Server {
 
     /// Backs a volume up, or restores it from a snapshot.
     async fn run(&self, node: &Node, volume: &str, snapshot: Option<String>) -> BackupJobResult {
-        *self.job.lock() = BackupJob {
-            volume: volume.into(),
-            master_key: self.repository.master_key().into(),
-            restore: snapshot.map(|snapshot| RestoreOrder {
-                snapshot,
-                bytes: 16 * MIB,
-                enforce_size: true,
-            }),
-            ..BackupJob::default()
-        };
+        self.open(&[volume]);
+        self.jobs.lock().get_mut(volume).unwrap().restore = snapshot.map(|snapshot| RestoreOrder {
+            snapshot,
+            bytes: 16 * MIB,
+            enforce_size: true,
+            ..RestoreOrder::default()
+        });
+        self.publish(node, &[volume]);
+        self.result(volume).await
+    }
+
+    /// Opens the jobs of a group. Each has the name of its volume.
+    fn open(&self, volumes: &[&str]) {
+        let ids = Vec::from_iter(volumes.iter().copied().map(str::to_owned));
+        for id in &ids {
+            let job = BackupJob {
+                volume: id.clone(),
+                claim: id.clone(),
+                master_key: self.repository.master_key().into(),
+                group: if ids.len() > 1 {
+                    ids.clone()
+                } else {
+                    Vec::new()
+                },
+                ..BackupJob::default()
+            };
+            self.jobs.lock().insert(id.clone(), job);
+        }
+    }
+
+    fn publish(&self, node: &Node, jobs: &[&str]) {
         node.ports.endpoint.get_or_init(|| self.endpoint.clone());
-        node.ports.publish("backups", &json!({volume: {}}));
-        eventually("the job's result", || self.result.lock().take()).await
+        let entries: Value = jobs.iter().map(|it| (*it, json!({}))).collect();
+        node.ports.publish("backups", &entries);
+    }
+
+    async fn result(&self, job: &str) -> BackupJobResult {
+        eventually("the job's result", || self.results.lock().remove(job)).await
+    }
+
+    async fn await_hook(&self, job: &str) {
+        eventually("a hook", || self.in_hook.lock().take(job)).await;
     }
 }
 
@@ -80,8 +112,17 @@ impl Backups for Server {
     type ListStream = Once<Result<v1::RepositoryFiles>>;
     type ReadStream = Once<Result<v1::RepositoryBytes>>;
 
-    async fn begin(&self, _: Request<v1::BeginBackupJob>) -> Result<Response<BackupJob>> {
-        Ok(self.job.lock().clone().into())
+    async fn begin(&self, asked: Request<v1::BeginBackupJob>) -> Result<Response<BackupJob>> {
+        let job = self.jobs.lock().get(&asked.get_ref().job).cloned();
+        job.map(Response::new)
+            .ok_or_else(|| tonic::Status::permission_denied("closed"))
+    }
+
+    async fn host_paths(
+        &self,
+        _: Request<v1::ListHostPathCopies>,
+    ) -> Result<Response<v1::HostPathCopies>> {
+        Ok(v1::HostPathCopies::default().into())
     }
 
     async fn list(
@@ -122,16 +163,24 @@ impl Backups for Server {
         &self,
         report: Request<v1::BackupJobReport>,
     ) -> Result<Response<v1::BackupJobReported>> {
-        if let Some(result) = report.into_inner().result {
-            *self.result.lock() = Some(result);
+        let report = report.into_inner();
+        if let Some(result) = report.result {
+            self.results.lock().insert(report.job, result);
+        } else if report.is_in_hook {
+            self.in_hook.lock().insert(report.job);
         }
         Ok(v1::BackupJobReported {}.into())
     }
 }
 
 fn with_hooks(mut pod: RunningPod, before: &str) -> RunningPod {
-    let hooks = [("pre", before), ("post", "resume")];
-    let hooks = hooks.map(|(when, it)| (format!("{when}.backup.pontoon/command"), it.to_owned()));
+    let hooks = [
+        ("pre", "command", before),
+        ("pre", "timeout", "1h"),
+        ("post", "command", "resume"),
+    ];
+    let hooks =
+        hooks.map(|(when, key, it)| (format!("{when}.backup.pontoon/{key}"), it.to_owned()));
     Arc::make_mut(&mut pod.objects.pod).metadata.annotations = Some(hooks.into());
     pod
 }
@@ -197,4 +246,92 @@ async fn a_failed_restore_says_whether_the_repository_is_damaged() {
     }
     let damaged = server.run(&node, "c", Some(backup.snapshot)).await;
     assert_eq!(damaged.is_damaged, Some(true), "{}", damaged.error);
+}
+
+#[tokio::test]
+async fn a_group_that_is_larger_than_the_nodes_places_has_one_capture_and_runs_hooks_once() {
+    let (server, node, group) = (Server::start(), Node::new(), ["a", "b", "c"]);
+    let mut user = with_hooks(pod("user", "a"), "flush");
+    let spec = Arc::make_mut(&mut user.objects.pod).spec.as_mut().unwrap();
+    for name in group {
+        let path = node.make(name, 16).await;
+        let volume = serde_json::from_value(json!({"name": name, "hostPath": {"path": path}}));
+        spec.volumes.as_mut().unwrap().push(volume.unwrap());
+    }
+    node.ports.pods.lock().push(user);
+    node.make("lone", 16).await;
+    server.open(&group);
+    server.open(&["lone"]);
+    let (jobs, mut captures) = (["a", "b", "c", "lone"], Vec::new());
+    server.publish(&node, &jobs);
+    for job in jobs {
+        let result = server.result(job).await;
+        assert!(
+            !result.capture.is_empty() && result.pause_micros == 0,
+            "{result:?}"
+        );
+        captures.push(result.capture);
+    }
+    assert!(captures[0] == captures[1] && captures[1] == captures[2] && captures[2] != captures[3]);
+    assert_eq!(
+        node.ports.calls("exec"),
+        ["user/db flush", "user/db resume"]
+    );
+}
+
+#[tokio::test]
+async fn a_group_ends_when_a_member_fails_or_is_closed_already() {
+    let (server, node) = (Server::start(), Node::new());
+    node.make("a", 0).await;
+    server.open(&["a", "missing"]);
+    server.open(&["b", "closed"]);
+    server.jobs.lock().remove("closed");
+    server.publish(&node, &["a", "missing", "b"]);
+    let error = server.result("missing").await.error;
+    assert_eq!(
+        server.result("a").await.error,
+        format!("it is backed up together with PVC missing, which has failed: {error}")
+    );
+    assert!(
+        server
+            .result("b")
+            .await
+            .error
+            .ends_with("whose job has ended")
+    );
+    assert!(server.repository.snapshots().unwrap().is_empty());
+}
+
+#[tokio::test]
+async fn slow_hooks_hold_no_place_and_end_when_a_member_leaves() {
+    let (server, node) = (Server::start(), Node::new());
+    for name in ["a", "b", "c"] {
+        node.make(name, 0).await;
+    }
+    node.make("quick", 16).await;
+    node.ports
+        .pods
+        .lock()
+        .extend(["a", "c"].map(|it| with_hooks(pod(it, it), "hang")));
+    server.open(&["a", "b"]);
+    server.open(&["c"]);
+    server.publish(&node, &["a", "b", "c"]);
+    server.await_hook("b").await;
+    server.await_hook("c").await;
+
+    server.open(&["quick"]);
+    server.publish(&node, &["a", "b", "c", "quick"]);
+    assert_eq!(server.result("quick").await.error, "");
+
+    server.publish(&node, &["a"]);
+    assert_ne!(server.result("a").await.error, "");
+    for call in ["a/db resume", "c/db resume"] {
+        eventually(call, || {
+            node.ports
+                .calls("exec")
+                .contains(&json!(call))
+                .then_some(())
+        })
+        .await;
+    }
 }

@@ -27,9 +27,13 @@ async fn give(to: &Sender<Frame>, order: Order) {
 #[tokio::test]
 async fn a_moved_volume_has_the_last_write_and_its_source_takes_no_pod() {
     let (mut from, to) = (Node::new(), Node::new());
-    from.make("a", 16).await;
+    from.make("a", 20).await;
     let (writer, data) = from.run(pod("writer", "a")).await.unwrap();
     fs::write(data.join("row"), "first").unwrap();
+    // More than a new volume of 16 MiB holds, as in a volume that has grown.
+    let table = vec![7_u8; 12 << 20];
+    fs::create_dir(data.join("base")).unwrap();
+    fs::write(data.join("base/table"), &table).unwrap();
 
     let (source, mut changes, sent) = open(&from);
     let (target, mut reports, received) = open(&to);
@@ -62,6 +66,7 @@ async fn a_moved_volume_has_the_last_write_and_its_source_takes_no_pod() {
 
     let (_, data) = to.run(pod("reader", "b")).await.unwrap();
     assert_eq!(fs::read(data.join("row")).unwrap(), b"last");
+    assert!(fs::read(data.join("base/table")).unwrap() == table);
     from.restart().await;
     let refusal = from.run(pod("writer", "a")).await.err().unwrap();
     assert!(refusal.message.contains("handed over"), "{refusal}");

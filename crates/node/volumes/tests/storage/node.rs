@@ -6,6 +6,7 @@ use futures::future::{BoxFuture, ready};
 use parking_lot::{Mutex, RwLock};
 use pontoon_client::transport::{Connection, Trace};
 use pontoon_lifecycle::internal::{Facts, PodObjects, References};
+use pontoon_runtime::cgroup::Group;
 use pontoon_runtime::{ContainerId, PodIdentity};
 use pontoon_types::name::NodeName;
 use pontoon_volumes::internal::{
@@ -255,7 +256,14 @@ impl Workloads for Ports {
         command: Vec<String>,
     ) -> BoxFuture<'a, io::Result<(i32, String)>> {
         self.record("exec", format!("{container} {}", command[0]));
+        if command[0] == "hang" {
+            return std::future::pending().boxed();
+        }
         ready(Ok((i32::from(command[0] == "false"), String::new()))).boxed()
+    }
+
+    fn cgroup(&self, _: &str, _: &ContainerId) -> Option<Group> {
+        None
     }
 
     fn kill<'a>(&'a self, _: &'a str, id: &'a ContainerId) -> BoxFuture<'a, io::Result<()>> {

@@ -5,16 +5,18 @@
 //! only where it dials: the peers' port checks the member's certificate there.
 
 use super::ThisServer;
+use crate::certificates::dial_as_administrator;
 use crate::limits::{MEET_LONG_PATIENCE, MEET_PATIENCE, MEET_PERIOD};
-use pontoon_client::{Transport, transport};
-use pontoon_identity::{Presented, tls};
 use pontoon_state::Replica as _;
-use pontoon_state::records::{Member, Record as _};
+use pontoon_state::records::{Member, Record as _, Wish};
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::recovery_client::RecoveryClient;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// The level from which on a server does not stop at the word of a single node.
+const WEIGHS_STRAYS: u32 = 9;
 
 impl ThisServer {
     /// The other members, where they were last known to be.
@@ -53,6 +55,7 @@ impl ThisServer {
             let asks_all = has_moved || self.consensus.no_majority().is_some();
             let is_asked = |member| asks_all || silent.contains(&member);
             self.meet_members(is_asked, MEET_LONG_PATIENCE).await;
+            Box::pin(self.weigh_strays()).await;
         }
     }
 
@@ -77,17 +80,8 @@ impl ThisServer {
         futures::future::join_all(meetings).await;
     }
 
-    async fn ask(&self, url: &str) -> anyhow::Result<wire::MeetResponse> {
-        let (held, world) = (self.authorities.held(), &self.world);
-        let authority = &held.for_clients().cluster;
-        let presented = Presented::new(&authority.administrator(world.now())?)?;
-        let roots = self.authorities.client_roots();
-        let transport = Transport::new(&transport::Config {
-            servers: vec![url.to_owned()],
-            server_name: None,
-            tls: tls::client(roots, Some(presented), tls::GRPC_PROTOCOLS, world)?,
-            user_agent: concat!("pontoon-server/", env!("CARGO_PKG_VERSION")).into(),
-        })?;
+    pub(super) async fn ask(&self, url: &str) -> anyhow::Result<wire::MeetResponse> {
+        let transport = dial_as_administrator(url, &self.authorities, &self.world)?;
         let request = wire::MeetRequest {
             cluster_id: self.place.cluster.clone(),
             caller: Some(self.address.clone()),
@@ -118,12 +112,17 @@ impl ThisServer {
     }
 
     pub(super) fn answer(&self, request: wire::MeetRequest) -> wire::MeetResponse {
-        self.fence
-            .hear(&request.newer_epoch, "another server of this cluster");
         if let Some(caller) = request
             .caller
             .filter(|_| request.cluster_id == self.place.cluster)
         {
+            if self
+                .record(caller.member)
+                .is_some_and(|it| it.level >= WEIGHS_STRAYS && it.wish != Wish::Removed)
+            {
+                self.fence
+                    .hear(&request.newer_epoch, "another server of this cluster");
+            }
             self.found(caller);
         }
         let silent = self.consensus.silent();

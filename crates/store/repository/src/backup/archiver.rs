@@ -1,14 +1,20 @@
 //! Turns entries into a snapshot, which is held back until it is published.
 
+mod packer;
+mod sparse;
+
+use super::reader::Reader;
 use crate::backend::{Backend, hex};
-use crate::check::verify;
+use crate::check::verify_each;
 use crate::limits::READ_BYTES;
+use crate::node::holes::Budget;
 use crate::session::{Indexed, Session};
 use crate::{Error, FileKind, NewSnapshot, Snapshot};
 use jiff::tz::TimeZone;
 use parking_lot::Mutex;
 use rustic_core::repofile::{Node, SnapshotFile, SnapshotId, SnapshotSummary};
 use rustic_core::{BackupOptions, ReadSource, ReadSourceEntry, RusticResult};
+use sparse::SparseFiles;
 use std::io::{self, BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,7 +25,13 @@ pub(crate) struct Item {
     pub(crate) path: PathBuf,
     pub(crate) node: Node,
     /// It is not read if the parent has the file with the same inode, size and times.
-    pub(crate) contents: Option<Box<dyn Read + Send>>,
+    pub(crate) contents: Option<Data>,
+}
+
+pub(crate) enum Data {
+    /// The holes of a sparse file are not read.
+    File(Reader),
+    Stream(Box<dyn Read + Send>),
 }
 
 pub(crate) type Items = Box<dyn Iterator<Item = Result<Item, Error>> + Send>;
@@ -30,6 +42,16 @@ pub(crate) struct Archiver {
     pub(crate) indexed: Arc<Indexed>,
     parent: Option<SnapshotId>,
     added_bytes: u64,
+    is_first_pass: bool,
+}
+
+/// What the files of one pass share.
+struct Pass {
+    backend: Arc<Backend>,
+    sparse: SparseFiles,
+    files: AtomicU64,
+    /// Only the first pass counts unchanged files as progress. Later ones add what they read.
+    is_first: bool,
 }
 
 type Entries = Box<dyn Iterator<Item = RusticResult<ReadSourceEntry<Contents>>> + Send>;
@@ -38,18 +60,24 @@ struct Source(Mutex<Option<Entries>>);
 
 /// The contents of a file. `rustic_core` would skip a file that cannot be read.
 struct Contents {
+    /// The first read turns it into `reader`.
+    unread: Option<Data>,
     reader: Box<dyn Read + Send>,
+    size: u64,
     path: PathBuf,
-    backend: Arc<Backend>,
+    pass: Arc<Pass>,
 }
 
 impl Archiver {
     pub(crate) fn new(session: Session, parent: Option<SnapshotId>) -> Result<Self, Error> {
+        // `rustic_core` would count the holes of unchanged files.
+        let session = session.without_bars();
         Ok(Self {
             indexed: Arc::new(session.indexed()?),
             session,
             parent,
             added_bytes: 0,
+            is_first_pass: true,
         })
     }
 
@@ -65,12 +93,7 @@ impl Archiver {
     ) -> Result<SnapshotFile, Error> {
         let mut attempt = |items: Items| {
             let snapshot = self.pass(root, new, items)?;
-            verify(
-                &self.session,
-                &self.indexed,
-                std::slice::from_ref(&snapshot),
-            )?;
-            Ok(snapshot)
+            self.verified(snapshot)
         };
         // A directory that is as in the parent would not be looked up in the index.
         let touched = |mut item: Item| {
@@ -115,33 +138,58 @@ impl Archiver {
         for tag in &new.tags {
             snapshot.tags.add(tag.clone());
         }
-        let files = Arc::new(AtomicU64::new(0));
-        let source = Source::new(items, &self.session.backend, &files);
+        let pass = Arc::new(Pass {
+            backend: Arc::clone(&self.session.backend),
+            sparse: SparseFiles::new(&self.session, &self.indexed),
+            files: AtomicU64::new(0),
+            is_first: std::mem::take(&mut self.is_first_pass),
+        });
+        let source = Source::new(items, Arc::clone(&pass));
         let archive = || (self.indexed).archive(&options, &source, snapshot, &[root.to_owned()]);
-        let snapshot = self.session.call(archive)?;
-        let stored = Snapshot::of(&snapshot);
-        if stored.files != files.load(Relaxed) {
-            let text = format!("only {} of {files:?} files were stored", stored.files);
+        let mut snapshot = self.session.call(archive)?;
+        let (stored, files) = (Snapshot::of(&snapshot).files, pass.files.load(Relaxed));
+        if stored != files {
+            let text = format!("only {stored} of {files} files were stored");
             return Err(Error::Files(text));
         }
-        (self.parent, self.added_bytes) = (Some(snapshot.id), stored.added_bytes);
+        if !pass.sparse.is_empty() {
+            (pass.sparse).complete(&self.session.indexed()?, &mut snapshot)?;
+        }
+        (self.parent, self.added_bytes) = (Some(snapshot.id), Snapshot::of(&snapshot).added_bytes);
         self.indexed = Arc::new(self.session.indexed()?);
+        Ok(snapshot)
+    }
+
+    /// Verifies a snapshot, and gives it its size without holes. Only this step sees the holes of
+    /// unchanged files.
+    fn verified(&self, mut snapshot: SnapshotFile) -> Result<SnapshotFile, Error> {
+        let (mut bytes, mut budget) = (0, Budget::default());
+        let one = std::slice::from_ref(&snapshot);
+        verify_each(&self.session, &self.indexed, one, |node, size| {
+            bytes += size.data_bytes;
+            budget.charge(Path::new(&node.name), size)
+        })?;
+        let summary = snapshot.summary.get_or_insert_default();
+        if summary.total_bytes_processed != bytes {
+            summary.total_bytes_processed = bytes;
+            self.session.hold_snapshot(&mut snapshot)?;
+        }
         Ok(snapshot)
     }
 }
 
 impl Source {
-    fn new(items: Items, backend: &Arc<Backend>, files: &Arc<AtomicU64>) -> Self {
-        let (backend, files) = (Arc::clone(backend), Arc::clone(files));
+    fn new(items: Items, pass: Arc<Pass>) -> Self {
         let entries = items.map_while(move |item| {
-            let item = backend.go_on().and(item);
-            let item = item.map_err(|error| backend.fail(error)).ok()?;
-            files.fetch_add(u64::from(!item.node.is_dir()), Relaxed);
-            let capacity = item.node.meta.size.clamp(1, READ_BYTES as u64) as usize;
-            let open = item.contents.map(|reader| Contents {
-                reader: Box::new(BufReader::with_capacity(capacity, reader)),
+            let item = pass.backend.go_on().and(item);
+            let item = item.map_err(|error| pass.backend.fail(error)).ok()?;
+            (pass.files).fetch_add(u64::from(!item.node.is_dir()), Relaxed);
+            let open = item.contents.map(|data| Contents {
+                unread: Some(data),
+                reader: Box::new(io::empty()),
+                size: item.node.meta.size,
                 path: item.path.clone(),
-                backend: Arc::clone(&backend),
+                pass: Arc::clone(&pass),
             });
             let (path, node) = (item.path, item.node);
             Some(Ok(ReadSourceEntry { path, node, open }))
@@ -163,22 +211,58 @@ impl ReadSource for Source {
     }
 }
 
-impl Read for Contents {
-    /// It fills the buffer, because each short read shrinks the buffer of the chunker for good.
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.backend.go_on().map_err(io::Error::other)?;
-        let mut filled = 0;
-        while filled < buffer.len() {
-            match self.reader.read(&mut buffer[filled..]) {
-                Ok(0) => break,
-                Ok(count) => filled += count,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => {
-                    self.backend.fail(Error::reading(&self.path, &error));
-                    return Err(error);
+impl Contents {
+    fn try_read(&mut self, buffer: &mut [u8]) -> Result<usize, Error> {
+        self.pass.backend.go_on()?;
+        if let Some(data) = self.unread.take() {
+            let reader: Box<dyn Read + Send> = match data {
+                Data::File(mut file) => {
+                    if self.pass.sparse.store(&self.path, &mut file)? {
+                        return Ok(0);
+                    }
+                    Box::new(file)
                 }
-            }
+                Data::Stream(stream) => stream,
+            };
+            let capacity = self.size.clamp(1, READ_BYTES as u64) as usize;
+            self.reader = Box::new(BufReader::with_capacity(capacity, reader));
         }
-        Ok(filled)
+        // Each short read would shrink the buffer of the chunker for good.
+        let count = fill(&mut self.reader, buffer).map_err(|it| Error::reading(&self.path, it))?;
+        self.pass.backend.progress.add(count as u64);
+        Ok(count)
     }
+}
+
+impl Read for Contents {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.try_read(buffer).map_err(|error| {
+            self.pass.backend.fail(error.clone());
+            io::Error::other(error)
+        })
+    }
+}
+
+impl Drop for Contents {
+    fn drop(&mut self) {
+        if self.pass.is_first
+            && let Some(Data::File(unchanged)) = &self.unread
+        {
+            self.pass.backend.progress.add(unchanged.data_bytes());
+        }
+    }
+}
+
+/// Reads until the buffer is full or the reader ends.
+fn fill(reader: &mut impl Read, buffer: &mut [u8]) -> io::Result<usize> {
+    let mut filled = 0;
+    while filled < buffer.len() {
+        match reader.read(&mut buffer[filled..]) {
+            Ok(0) => break,
+            Ok(count) => filled += count,
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(filled)
 }

@@ -5,14 +5,14 @@
 //! the page cache costs no rest.
 
 use super::walk::Handle;
-use crate::limits::READ_REST_MAX;
+use crate::limits::{HOLE_MIN_BYTES, READ_REST_MAX};
 use parking_lot::Mutex;
 use rustix::fs::Advice;
 use rustix::io::{ReadWriteFlags, preadv2};
 use std::fs::File;
 use std::io::{self, IoSliceMut, Read};
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -27,14 +27,25 @@ pub(super) enum Origin {
 }
 
 /// A part of a file. It ends early if the file does.
-pub(super) struct Reader {
+pub(crate) struct Reader {
     pub(super) origin: Origin,
     pub(super) range: Range<u64>,
     pub(super) turn: Turn,
 }
 
 impl Reader {
-    fn file(&mut self) -> io::Result<Arc<File>> {
+    /// About the bytes that are no holes.
+    pub(super) fn data_bytes(&self) -> u64 {
+        let length = self.range.end - self.range.start;
+        let allocated = match &self.origin {
+            _ if length < HOLE_MIN_BYTES => return length,
+            Origin::Closed(handle) => handle.allocated_bytes(),
+            Origin::Open(file) => file.metadata().map(|it| it.blocks().saturating_mul(512)),
+        };
+        length.min(allocated.unwrap_or(0))
+    }
+
+    pub(super) fn file(&mut self) -> io::Result<Arc<File>> {
         let file = match &self.origin {
             Origin::Open(file) => return Ok(Arc::clone(file)),
             Origin::Closed(handle) => Arc::new(handle.open()?),

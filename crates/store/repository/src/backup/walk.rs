@@ -7,13 +7,14 @@
 use crate::Error;
 use crate::limits::DEPTH_COUNT;
 use crate::node::{Entry, ROOT, Stat};
-use rustix::fs::{FileType, Mode, OFlags};
+use rustix::fs::{FileType, Mode, OFlags, SeekFrom};
 use rustix::io::Errno;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStringExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -23,6 +24,7 @@ const SUBVOLUME_INODE: u64 = 256;
 const EMPTIED_SUBVOLUME_INODE: u64 = 2;
 /// `XATTR_SIZE_MAX` and `XATTR_LIST_MAX` of Linux.
 const ATTRIBUTE_BYTES: usize = 1 << 16;
+const BEYOND_ALL_DATA: u64 = i64::MAX as u64 - 1;
 
 /// A file that is held without access to it.
 #[derive(Debug, Clone)]
@@ -63,18 +65,29 @@ impl Handle {
         format!("/proc/self/fd/{}", self.0.as_raw_fd())
     }
 
+    /// Opens it when the buffered writes that have begun are done. A write sets the file's times
+    /// before it changes the data, so they do not tell.
     pub(super) fn open(&self) -> io::Result<File> {
         let flags = OFlags::RDONLY | OFlags::CLOEXEC;
         let open = |flags| rustix::fs::open(self.path(), flags, Mode::empty());
-        match open(flags | OFlags::NOATIME) {
-            Err(Errno::PERM) => Ok(open(flags)?.into()),
-            opened => Ok(opened?.into()),
-        }
+        let file = File::from(match open(flags | OFlags::NOATIME) {
+            Err(Errno::PERM) => open(flags)?,
+            opened => opened?,
+        });
+        // Both calls only wait for the inode's lock: ext4 and btrfs take it to seek, and XFS to read.
+        let _ = rustix::fs::seek(&file, SeekFrom::Data(BEYOND_ALL_DATA));
+        let _ = file.read_at(&mut [0], BEYOND_ALL_DATA);
+        Ok(file)
+    }
+
+    /// Some file systems refuse access to a file that has lost its last name.
+    pub(super) fn is_deleted(&self) -> bool {
+        self.0.metadata().is_ok_and(|it| it.nlink() == 0)
     }
 
     /// The bytes that the file takes on its disk.
     pub(super) fn allocated_bytes(&self) -> io::Result<u64> {
-        Ok(std::os::unix::fs::MetadataExt::blocks(&self.0.metadata()?).saturating_mul(512))
+        Ok(self.0.metadata()?.blocks().saturating_mul(512))
     }
 
     fn is_on_btrfs(&self) -> bool {
@@ -181,7 +194,11 @@ impl Iterator for Walk {
                 };
                 (level.directory.child(&name), level.path.join(name))
             };
-            match handle.and_then(|it| it.map_or(Ok(None), |it| self.visit(it, &path))) {
+            let visit = |handle: Handle| match self.visit(handle.clone(), &path) {
+                Err(_) if !self.levels.is_empty() && handle.is_deleted() => Ok(None),
+                visited => visited,
+            };
+            match handle.and_then(|it| it.map_or(Ok(None), visit)) {
                 Ok(None) => {}
                 Ok(Some(visited)) => return Some(Ok(visited)),
                 Err(error) => return Some(Err(Error::reading(&path, error))),

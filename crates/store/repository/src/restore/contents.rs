@@ -4,10 +4,11 @@ use super::attributes;
 use crate::Error;
 use crate::backend::hash;
 use crate::limits::{RESTORE_BATCH_BYTES, RESTORE_BATCH_FILES_COUNT, RESTORE_GAP_BYTES};
+use crate::node::holes::{FileSize, WRITTEN_ZEROS, is_hole};
 use crate::session::{Indexed, Session};
 use parking_lot::Mutex;
-use rustic_core::Id;
 use rustic_core::repofile::{BlobType, Node};
+use rustic_core::{DataId, Id};
 use rustix::fs::Advice;
 use std::fs::File;
 use std::io;
@@ -23,9 +24,7 @@ const BLOCK: usize = 4096;
 /// A hole of this size saves more than it costs.
 const LONG_HOLE: usize = 16 * BLOCK;
 
-/// restic's chunker cuts a run of zeros into blobs of its smallest size.
-const ZEROS: usize = 512 << 10;
-static ZEROS_BLOB: LazyLock<Id> = LazyLock::new(|| hash(&vec![0; ZEROS]));
+static ZEROS_BLOB: LazyLock<Id> = LazyLock::new(|| hash(&vec![0; WRITTEN_ZEROS]));
 
 /// A new file. Whoever holds it last sets its attributes.
 pub(super) struct Output {
@@ -72,29 +71,8 @@ impl<'a> Batch<'a> {
     pub(super) fn add(&mut self, mut output: Output) -> Result<(), Error> {
         let blobs = output.node.content.take().unwrap_or_default();
         let (output, mut at) = (Arc::new(output), 0);
-        for blob in blobs {
-            if *blob == *ZEROS_BLOB {
-                self.session.backend.progress.add(ZEROS as u64);
-                at += ZEROS as u64;
-                continue;
-            }
-            let (entry, length) = self.session.call(|| {
-                let entry = self.indexed.get_index_entry(&blob)?;
-                Ok((entry, u64::from(entry.data_length())))
-            })?;
-            let start = u64::from(entry.location.offset);
-            self.pieces.push(Piece {
-                output: Arc::clone(&output),
-                at,
-                blob: *blob,
-                pack: *entry.pack,
-                range: start..start + u64::from(entry.location.length),
-            });
-            at += length;
-            self.bytes += length;
-            if self.bytes >= RESTORE_BATCH_BYTES {
-                self.send();
-            }
+        for run in blobs.chunk_by(|one, next| one == next) {
+            at += self.add_run(&output, at, run[0], run.len() as u64)?;
         }
         (output.file.set_len(at)).map_err(|error| Error::writing(&output.path, error))?;
         self.files += 1;
@@ -102,6 +80,52 @@ impl<'a> Batch<'a> {
             self.send();
         }
         release(output)
+    }
+
+    /// Adds a blob that a file has `count` times in a row, and gives the length of them all.
+    fn add_run(
+        &mut self,
+        output: &Arc<Output>,
+        at: u64,
+        blob: DataId,
+        count: u64,
+    ) -> Result<u64, Error> {
+        if *blob == *ZEROS_BLOB {
+            let bytes = WRITTEN_ZEROS as u64 * count;
+            self.session.backend.progress.add(bytes);
+            return Ok(bytes);
+        }
+        let (entry, length) = self.session.call(|| {
+            let entry = self.indexed.get_index_entry(&blob)?;
+            Ok((entry, u64::from(entry.data_length())))
+        })?;
+        if is_hole(&blob, length) {
+            return Ok(length * count);
+        }
+        let start = u64::from(entry.location.offset);
+        for place in 0..count {
+            self.pieces.push(Piece {
+                output: Arc::clone(output),
+                at: at + place * length,
+                blob: *blob,
+                pack: *entry.pack,
+                range: start..start + u64::from(entry.location.length),
+            });
+            self.bytes += length;
+            if self.bytes >= RESTORE_BATCH_BYTES {
+                self.send();
+            }
+        }
+        Ok(length * count)
+    }
+
+    /// Counts a further name of a file as done.
+    pub(super) fn skip(&self, node: &Node) -> Result<(), Error> {
+        let size = FileSize::of(node, |blob| {
+            (self.session).call(|| Ok(u64::from(self.indexed.get_index_entry(blob)?.data_length())))
+        })?;
+        self.session.backend.progress.add(size.data_bytes);
+        Ok(())
     }
 
     pub(super) fn send(&mut self) {
@@ -159,7 +183,7 @@ fn write_run(
         })?;
         write_sparse(file, piece.at, &bytes, hole).map_err(|error| Error::writing(path, error))?;
         // This starts the writeback. A flood of dirty pages would delay the syncs of other programs.
-        if bytes.len() >= ZEROS {
+        if bytes.len() >= WRITTEN_ZEROS {
             let length = NonZeroU64::new(bytes.len() as u64);
             let _ = rustix::fs::fadvise(file, piece.at, length, Advice::DontNeed);
         }

@@ -81,9 +81,13 @@ impl Directory {
             match error.kind() {
                 ErrorKind::NotFound => StoreError::NotFound(text),
                 ErrorKind::StorageFull | ErrorKind::QuotaExceeded => StoreError::Full(text),
-                ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem => {
-                    StoreError::Denied(text)
-                }
+                ErrorKind::PermissionDenied
+                | ErrorKind::ReadOnlyFilesystem
+                | ErrorKind::AlreadyExists
+                | ErrorKind::FileTooLarge
+                | ErrorKind::InvalidFilename
+                | ErrorKind::IsADirectory
+                | ErrorKind::NotADirectory => StoreError::Denied(text),
                 _ => StoreError::Unavailable(text),
             }
         })
@@ -93,6 +97,8 @@ impl Directory {
 impl Objects for Directory {
     fn list(&self, directory: &str, depth: Depth) -> Result<Listing, StoreError> {
         self.run("listed", directory, move |root, path| {
+            // A share that comes back meanwhile must not look empty.
+            is_there(root)?;
             let mut listing = Listing::default();
             list(path, "", &mut listing)?;
             if depth == Depth::All {
@@ -107,7 +113,9 @@ impl Objects for Directory {
 
     fn get(&self, path: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
         self.run("read", path, |root, path| {
-            let mut file = File::open(path).or_else(|error| is_there(root).and(Err(error)))?;
+            // The share may have come back after the first attempt.
+            let mut file =
+                File::open(path).or_else(|_| is_there(root).and_then(|()| File::open(path)))?;
             let range = range.unwrap_or(0..file.metadata()?.len());
             let length = range.end - range.start;
             if length > FILE_BYTES {
@@ -116,7 +124,7 @@ impl Objects for Directory {
             let mut bytes = Vec::with_capacity(length as usize);
             file.seek(SeekFrom::Start(range.start))?;
             if file.take(length).read_to_end(&mut bytes)? as u64 != length {
-                return Err(io::Error::other("it is too short"));
+                return Err(io::Error::new(ErrorKind::NotFound, "it is too short"));
             }
             Ok(bytes.into())
         })
@@ -125,21 +133,24 @@ impl Objects for Directory {
     fn put(&self, path: &str, contents: Bytes) -> Result<(), StoreError> {
         self.run("written", path, move |root, path| {
             is_there(root)?;
-            write(root, path, &contents, rename)
+            write(root, path, &contents, rename).or_else(|error| is_there(root).and(Err(error)))
         })
     }
 
     fn put_new(&self, path: &str, contents: Bytes) -> Result<(), StoreError> {
         self.run("written", path, move |root, path| {
             is_there(root)?;
-            write(root, path, &contents, rename_new)
+            write(root, path, &contents, rename_new).or_else(|error| is_there(root).and(Err(error)))
         })
     }
 
     fn delete(&self, path: &str) -> Result<(), StoreError> {
-        self.run("removed", path, |root, path| match fs::remove_file(path) {
-            Err(error) if error.kind() == ErrorKind::NotFound => is_there(root),
-            removed => removed.and_then(|()| sync_parent(path)),
+        self.run("removed", path, |root, path| {
+            is_there(root)?;
+            match fs::remove_file(path) {
+                Err(error) if error.kind() == ErrorKind::NotFound => is_there(root),
+                removed => removed.and_then(|()| sync_parent(path)),
+            }
         })
     }
 

@@ -1,6 +1,6 @@
 //! Where the files of a repository are below a target: restic's default layout.
 
-use super::{Depth, Fence, Objects};
+use super::{Depth, Fence, Objects, Retry};
 use crate::backend::{hash, hex};
 use crate::{FileKind, Store, StoreError};
 use bytes::Bytes;
@@ -14,11 +14,29 @@ pub(super) struct Layout {
     pub(super) location: String,
     pub(super) repository: String,
     pub(super) fence: Option<Fence>,
+    pub(super) retry: Retry,
 }
 
 impl Layout {
     fn pass_fence(&self) -> Result<(), StoreError> {
         self.fence.as_ref().map_or(Ok(()), |fence| fence())
+    }
+
+    fn put(&self, kind: FileKind, path: &str, contents: &Bytes) -> Result<(), StoreError> {
+        self.pass_fence()?;
+        let written = match kind {
+            FileKind::Config => self.objects.put_new(path, contents.clone()),
+            _ => self.objects.put(path, contents.clone()),
+        };
+        if !matches!(written, Err(StoreError::Denied(_))) {
+            return written;
+        }
+        // An attempt whose answer was lost may have made the file, which cannot be replaced.
+        match self.objects.get(path, None) {
+            Ok(stored) if stored == *contents => Ok(()),
+            Err(unknown @ StoreError::Unavailable(_)) => Err(unknown),
+            _ => written,
+        }
     }
 
     fn directory(&self, kind: FileKind) -> String {
@@ -68,7 +86,8 @@ impl Store for Layout {
             FileKind::Pack => Depth::All,
             _ => Depth::Children,
         };
-        let files = self.objects.list(&self.directory(kind), depth)?.files;
+        let list = || self.objects.list(&self.directory(kind), depth);
+        let files = self.retry.run(list)?.files;
         let named = files.into_iter().filter_map(|(path, size)| {
             let name = match kind {
                 FileKind::Config => "",
@@ -91,7 +110,7 @@ impl Store for Layout {
             Some(range) if range.end - range.start > crate::limits::FILE_BYTES => Err(
                 StoreError::Denied(format!("no file has the bytes {range:?}")),
             ),
-            range => self.objects.get(&path, range),
+            range => self.retry.run(|| self.objects.get(&path, range.clone())),
         }
     }
 
@@ -106,15 +125,13 @@ impl Store for Layout {
             let text = format!("{name} is not the SHA-256 of the bytes that were sent");
             return Err(StoreError::Denied(text));
         }
-        self.pass_fence()?;
-        match kind {
-            FileKind::Config => self.objects.put_new(&path, contents),
-            _ => self.objects.put(&path, contents),
-        }
+        self.retry.run(|| self.put(kind, &path, &contents))
     }
 
     fn remove(&self, kind: FileKind, name: &str) -> Result<(), StoreError> {
-        self.pass_fence()?;
-        self.objects.delete(&self.path(kind, name)?)
+        self.retry.run(|| {
+            self.pass_fence()?;
+            self.objects.delete(&self.path(kind, name)?)
+        })
     }
 }

@@ -1,79 +1,81 @@
-//! A target in S3. It speaks only to the endpoint that was given, and follows no redirect.
+//! A target in S3. `object_store` makes and signs the requests, and `transport` carries them.
 
+mod address;
+mod credentials;
+mod failure;
 #[cfg(test)]
 mod tests;
+mod transport;
 
-use super::{Depth, Listing, Objects, S3Access, is_path, join};
+pub use address::AddressStyle;
+pub(super) use address::endpoint;
+
+use super::{Depth, Listing, Objects, S3Access, TargetWarning, join};
 use crate::StoreError;
-use crate::limits::{
-    FILE_BYTES, S3_PAGES_COUNT, S3_RETRY_PAUSES, S3_SIGNATURE_LIFE, S3_SILENCE,
-    S3_SLOWEST_BYTES_PER_SECOND,
-};
+use crate::limits::{S3_CORRECTIONS_COUNT, S3_PAGES_COUNT, S3_RETRY_PAUSES};
+use address::Address;
 use base64::Engine as _;
 use bytes::Bytes;
+use credentials::Credentials;
+use failure::{Failure, Kind};
 use md5::{Digest as _, Md5};
+use object_store::aws::{AmazonS3, AmazonS3Builder};
+use object_store::list::{PaginatedListOptions, PaginatedListResult, PaginatedListStore as _};
+use object_store::path::Path;
+use object_store::{
+    ClientOptions, GetOptions, HeaderMap, HeaderValue, ObjectStore as _, ObjectStoreExt as _,
+    PutMode,
+};
 use pontoon_trust::Trust;
-use reqwest::{Client, RequestBuilder, StatusCode, Url, header};
-use rusty_s3::actions::ListObjectsV2;
-use rusty_s3::{Bucket, Credentials, S3Action, UrlStyle};
+use std::collections::HashSet;
 use std::ops::Range;
-use std::sync::{LazyLock, mpsc};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::{Duration, Instant};
-use tokio::runtime::Runtime;
-use tokio::time::timeout;
-
-/// Callers are threads of any kind, also those of `rustic_core`. So requests have their own runtime.
-static RUNTIME: LazyLock<std::io::Result<Runtime>> = LazyLock::new(|| {
-    let mut builder = tokio::runtime::Builder::new_multi_thread();
-    (builder.worker_threads(1).thread_name("s3").enable_all()).build()
-});
+use transport::{Route, Transport};
 
 pub(super) struct S3 {
-    client: Client,
-    bucket: Bucket,
+    address: Address,
     credentials: Credentials,
-    prefix: String,
-    silence: Duration,
+    transport: Transport,
     pauses: &'static [Duration],
+    /// The bucket's policy forbids a write that could replace a file.
+    creates_only: AtomicBool,
 }
 
-struct Answer {
-    status: StatusCode,
-    content_range: String,
-    body: Bytes,
+/// Checks the settings for `BUCKET[/PREFIX]` without a request, and fills in the endpoint of AWS.
+pub(super) fn checked(place: &str, mut access: S3Access) -> Result<S3Access, String> {
+    if access.endpoint.is_none() {
+        let region = access.region.as_deref().map(str::trim);
+        access.endpoint = (region.filter(|it| address::is_region(it))).map(address::aws_endpoint);
+    }
+    Address::new(place, &access)?;
+    credentials::check(&access)?;
+    authorities(&access)?;
+    Ok(access)
 }
 
-/// The endpoint with its scheme.
-pub(super) fn endpoint(access: &S3Access) -> String {
-    let given = access.endpoint.as_deref().unwrap_or_default();
-    match given.trim().trim_end_matches('/') {
-        given if given.contains("://") => given.to_owned(),
-        given => format!("https://{given}"),
+/// The settings with which the server lists the bucket. See [`super::locate`].
+pub(super) fn locate(place: &str, given: &S3Access) -> Result<S3Access, StoreError> {
+    let mut s3 = S3::new(place, given).map_err(StoreError::Denied)?;
+    let (mut access, other) = s3.address.readings(given);
+    let mut outcome = s3.settle(place, &mut access);
+    if let (Err(first), Some(other)) = (outcome.clone(), other)
+        && !matches!(first.kind, Kind::Outage | Kind::NoCredentials)
+    {
+        access = other;
+        // `NoKey`: the server took the bucket's name for a key, so the other reading is right.
+        outcome = (s3.settle(place, &mut access)).map_err(|second| match first.kind {
+            Kind::NoKey => second,
+            _ => first,
+        });
     }
-}
-
-/// Checks the settings, and gives the bucket and the prefix of `BUCKET[/PREFIX]`.
-pub(super) fn bucket(place: &str, access: &S3Access) -> Result<(Bucket, String), String> {
-    if !is_path(place) {
-        return Err("a bucket and a prefix have only letters, digits and `-_./`".to_owned());
-    }
-    let is_bare =
-        |url: &Url| url.username().is_empty() && url.password().is_none() && url.query().is_none();
-    let wrong = "S3 needs an endpoint such as https://s3.eu-west-1.amazonaws.com, without credentials in it";
-    let url = (Url::parse(&endpoint(access)).ok().filter(is_bare)).ok_or(wrong)?;
-    if access.access_key_id.trim().is_empty() || access.secret_access_key.trim().is_empty() {
-        return Err("S3 needs an access key id and a secret access key".to_owned());
-    }
-    authorities(access)?;
-    let in_name = || {
-        let host = url.host_str()?.strip_prefix("s3.")?;
-        host.strip_suffix(".amazonaws.com")?.rsplit('.').next()
-    };
-    let region = access.region.as_deref().or_else(in_name);
-    let region = region.unwrap_or("us-east-1").trim().to_owned();
-    let (name, prefix) = place.split_once('/').unwrap_or((place, ""));
-    let bucket = Bucket::new(url, UrlStyle::Path, name.to_owned(), region).map_err(|_| wrong)?;
-    Ok((bucket, prefix.to_owned()))
+    outcome.map(|()| access).map_err(|failure| {
+        let text = format!("{} does not list {place}: {failure}", endpoint(given));
+        match failure.kind {
+            Kind::Outage => StoreError::Unavailable(text),
+            _ => StoreError::Denied(text),
+        }
+    })
 }
 
 fn authorities(access: &S3Access) -> Result<Option<Trust>, String> {
@@ -84,248 +86,224 @@ fn authorities(access: &S3Access) -> Result<Option<Trust>, String> {
 
 impl S3 {
     pub(super) fn new(place: &str, access: &S3Access) -> Result<Self, String> {
-        let (bucket, prefix) = bucket(place, access)?;
+        let address = Address::new(place, access)?;
         let trust = authorities(access)?
             .into_iter()
             .fold(Trust::system(), Trust::or);
-        let mut client = Client::builder()
-            .user_agent(concat!("pontoon/", env!("CARGO_PKG_VERSION")))
-            .redirect(reqwest::redirect::Policy::none())
-            .connect_timeout(S3_SILENCE / 3)
-            .tls_backend_preconfigured(trust.tls().with_no_client_auth());
-        let host = bucket.base_url().host_str();
-        if matches!(host, Some("localhost" | "127.0.0.1" | "[::1]")) {
-            client = client.no_proxy();
-        }
-        let (id, secret) = (access.access_key_id.trim(), access.secret_access_key.trim());
-        let token = access.session_token.as_deref().unwrap_or_default().trim();
+        let credentials = match access.from_server_environment {
+            true => Credentials::of_environment(&|name| std::env::var(name).ok(), &trust)?,
+            false => Credentials::given(access),
+        };
         Ok(Self {
-            client: client.build().map_err(causes)?,
-            bucket,
-            credentials: Credentials::new_with_token(id, secret, token),
-            prefix,
-            silence: S3_SILENCE,
+            transport: Transport::new(trust, Route::to(&address.url))?,
+            address,
+            credentials,
             pauses: &S3_RETRY_PAUSES,
+            creates_only: AtomicBool::new(false),
         })
     }
 
-    fn upload(&self, key: &str, body: &Bytes, condition: Option<(&str, &str)>) -> RequestBuilder {
-        // Of all checksums, only this one is checked by every server.
-        let digest = base64::engine::general_purpose::STANDARD.encode(Md5::digest(body));
-        let headers = condition.into_iter().chain([("content-md5", &*digest)]);
-        let mut action = self.bucket.put_object(Some(&self.credentials), key);
-        for (name, value) in headers.clone() {
-            action.headers_mut().insert(name, value);
-        }
-        let request = self.client.put(action.sign(S3_SIGNATURE_LIFE));
-        headers.fold(request.body(body.clone()), |it, (name, value)| {
-            it.header(name, value)
-        })
-    }
-
-    /// Sends a request until `judge` accepts a successful answer, or a refusal is final.
-    fn ask<T>(
-        &self,
-        (verb, key): (&str, &str),
-        upload_bytes: usize,
-        request: impl Fn() -> RequestBuilder,
-        judge: impl Fn(Answer) -> Result<T, String>,
-    ) -> Result<T, StoreError> {
-        let (began, mut pauses) = (Instant::now(), self.pauses.iter());
-        let text = |why: String| format!("{}{key} cannot be {verb}: {why}", self.bucket.base_url());
+    /// Asks for a listing, and corrects `access` as the refusals say.
+    fn settle(&mut self, place: &str, access: &mut S3Access) -> Result<(), Failure> {
+        let mut corrections = 0..S3_CORRECTIONS_COUNT;
         loop {
-            let why = match self.exchange(request(), upload_bytes as u64) {
-                Ok(answer) if answer.status.is_success() => match judge(answer) {
-                    Ok(value) => return Ok(value),
-                    Err(why) => why,
-                },
-                Ok(answer) => match refusal(&answer) {
-                    (Some(last), why) => return Err(last(text(why))),
-                    (None, why) => why,
-                },
-                Err(why) => why,
-            };
-            match pauses.next().filter(|_| began.elapsed() < self.silence) {
-                Some(pause) => std::thread::sleep(*pause),
-                None => return Err(StoreError::Unavailable(text(why))),
+            self.address =
+                Address::new(place, access).map_err(|why| Failure::new(Kind::Refused, &why))?;
+            let prefix = join(&self.address.prefix, "probe/");
+            match self.page(&prefix, Depth::Children, None) {
+                Err(it) if corrections.next().is_some() && self.address.correct(access, &it) => {}
+                outcome => return outcome.map(drop),
             }
         }
     }
 
-    fn exchange(&self, request: RequestBuilder, upload_bytes: u64) -> Result<Answer, String> {
-        let runtime = RUNTIME.as_ref().map_err(ToString::to_string)?;
-        let ((sender, answer), silence) = (mpsc::sync_channel(1), self.silence);
-        runtime.spawn(async move {
-            let _ = sender.send(receive(request, upload_bytes, silence).await);
-        });
-        answer.recv().map_err(|error| error.to_string())?
-    }
-}
-
-async fn receive(request: RequestBuilder, sent: u64, silence: Duration) -> Result<Answer, String> {
-    let allowed = |bytes: u64| silence + Duration::from_secs(bytes / S3_SLOWEST_BYTES_PER_SECOND);
-    let late = |_| "the server does not answer in time".to_owned();
-    let response = timeout(allowed(sent), request.send()).await.map_err(late)?;
-    let (mut response, began) = (response.map_err(causes)?, Instant::now());
-    let mut body = Vec::with_capacity(response.content_length().unwrap_or(0).min(FILE_BYTES) as _);
-    while let Some(chunk) =
-        (timeout(silence, response.chunk()).await.map_err(late)?).map_err(causes)?
-    {
-        body.extend_from_slice(&chunk);
-        if body.len() as u64 > FILE_BYTES {
-            return Err("the answer is too long".to_owned());
+    /// A client for one request, because `object_store` has no other way to sign a header of ours.
+    /// All clients share their connections.
+    fn client(&self, headers: HeaderMap) -> Result<AmazonS3, Failure> {
+        let keys = self.credentials.current()?;
+        let mut builder = AmazonS3Builder::new()
+            .with_client_options(ClientOptions::new().with_default_headers(headers))
+            .with_http_connector(self.transport.hiding(&keys))
+            .with_bucket_name(&self.address.bucket)
+            .with_region(&self.address.region)
+            // In either style the URL names the bucket, so nothing must be added to it.
+            .with_endpoint(&self.address.url)
+            .with_virtual_hosted_style_request(true)
+            // The signed Content-MD5 covers the body.
+            .with_unsigned_payload(true)
+            // Not every provider has `DeleteObjects`.
+            .with_disable_bulk_delete(true)
+            .with_access_key_id(&keys.key_id)
+            .with_secret_access_key(&keys.secret_key);
+        if let Some(token) = &keys.token {
+            builder = builder.with_token(token);
         }
-        if began.elapsed() > allowed(body.len() as u64) {
-            return Err("the server answers too slowly".to_owned());
+        Ok(builder.build()?)
+    }
+
+    /// Repeats a request for a few seconds. Waiting for longer is the caller's choice.
+    fn ask<T: Send + 'static, F: Future<Output = Result<T, Failure>> + Send + 'static>(
+        &self,
+        headers: &HeaderMap,
+        request: impl FnOnce(AmazonS3) -> F + Clone,
+    ) -> Result<T, Failure> {
+        let (began, mut pauses) = (Instant::now(), self.pauses.iter());
+        loop {
+            let outcome = transport::wait(request.clone()(self.client(headers.clone())?));
+            let repeats = outcome.as_ref().is_err_and(Failure::may_pass)
+                && began.elapsed() < self.transport.silence;
+            match pauses.next().filter(|_| repeats) {
+                Some(pause) => std::thread::sleep(*pause),
+                None => return outcome,
+            }
         }
     }
-    let content_range = response.headers().get(header::CONTENT_RANGE);
-    let content_range = content_range.and_then(|it| it.to_str().ok());
-    Ok(Answer {
-        status: response.status(),
-        content_range: content_range.unwrap_or_default().to_owned(),
-        body: body.into(),
-    })
-}
 
-/// The innermost cause. The URL stays out, because it holds a signature and the session's token.
-fn causes(error: reqwest::Error) -> String {
-    let error = error.without_url();
-    let mut cause: &dyn std::error::Error = &error;
-    while let Some(inner) = cause.source() {
-        cause = inner;
+    fn page(
+        &self,
+        prefix: &str,
+        depth: Depth,
+        page_token: Option<String>,
+    ) -> Result<PaginatedListResult, Failure> {
+        let prefix = (!prefix.is_empty()).then(|| prefix.to_owned());
+        let options = PaginatedListOptions {
+            delimiter: (depth == Depth::Children).then(|| "/".into()),
+            page_token,
+            ..PaginatedListOptions::default()
+        };
+        self.ask(&HeaderMap::new(), move |client| async move {
+            Ok(client.list_paginated(prefix.as_deref(), options).await?)
+        })
     }
-    cause.to_string()
-}
 
-type Final = fn(String) -> StoreError;
+    fn upload(&self, path: &str, contents: &Bytes, mode: PutMode) -> Result<(), Failure> {
+        // Buckets with Object Lock demand a checksum, and only this one suits every provider.
+        let digest = base64::engine::general_purpose::STANDARD.encode(Md5::digest(contents));
+        let mut headers = HeaderMap::new();
+        let digest = HeaderValue::from_str(&digest).expect("base64 is ASCII");
+        headers.insert("content-md5", digest);
+        let (key, contents) = (self.key(path), contents.clone());
+        self.ask(&headers, move |client| async move {
+            client.put_opts(&key, contents.into(), mode.into()).await?;
+            Ok(())
+        })
+    }
 
-/// What an error means, and its kind unless another attempt may succeed. The server's own message
-/// stays out, because some repeat the request in it.
-fn refusal(answer: &Answer) -> (Option<Final>, String) {
-    let (status, body) = (answer.status, String::from_utf8_lossy(&answer.body));
-    let code = (body.split_once("<Code>"))
-        .and_then(|(_, rest)| rest.split_once("</Code>"))
-        .map(|(code, _)| code)
-        .filter(|code| code.len() < 64 && is_path(code))
-        .unwrap_or_default();
-    let (kind, meaning): (Option<Final>, _) = match (status.as_u16(), code) {
-        (404, "NoSuchKey") => (Some(StoreError::NotFound), "it does not exist"),
-        (_, "NoSuchBucket") => (Some(StoreError::Denied), "the bucket does not exist"),
-        (507, _) | (_, "QuotaExceeded" | "XMinioAdminBucketQuotaExceeded") => {
-            (Some(StoreError::Full), "there is no room")
+    fn key(&self, path: &str) -> Path {
+        Path::from(join(&self.address.prefix, path))
+    }
+
+    fn error(&self, verb: &str, path: &str, failure: &Failure) -> StoreError {
+        // Records cut long texts, and the provider's words come last. So ids are short, as in restic.
+        let path = match path.rsplit_once('/') {
+            Some((directory, id)) if id.len() == 64 => join(directory, &id[..8]),
+            _ => path.to_owned(),
+        };
+        let (url, key) = (&self.address.url, self.key(&path));
+        let text = format!("{url}/{key} cannot be {verb}: {failure}");
+        match failure.kind {
+            Kind::NoKey | Kind::TooShort => StoreError::NotFound(text),
+            Kind::Full => StoreError::Full(text),
+            Kind::Locked => StoreError::Locked(text),
+            // New credentials let the work go on.
+            Kind::Expired | Kind::NoCredentials => StoreError::Unavailable(text),
+            // Some servers forget temporary keys when they expire.
+            Kind::WrongKeys if self.credentials.expire() => StoreError::Unavailable(text),
+            _ if failure.may_pass() => StoreError::Unavailable(text),
+            _ => StoreError::Denied(text),
         }
-        (_, "RequestTimeTooSkewed") => (Some(StoreError::Denied), "the clocks differ too much"),
-        (300..=399, _) | (_, "AuthorizationQueryParametersError") => (
-            Some(StoreError::Denied),
-            "check the endpoint and the region",
-        ),
-        (401 | 403, _) | (_, "ExpiredToken" | "InvalidToken") => (
-            Some(StoreError::Denied),
-            "access is denied; check the keys, their rights and the clock",
-        ),
-        (408 | 429 | 500.., _) | (_, "RequestTimeout" | "BadDigest") => (None, "the server fails"),
-        (412, _) => (Some(StoreError::Denied), "it exists already"),
-        (416, _) => (Some(StoreError::Unavailable), "it is too short"),
-        _ => (Some(StoreError::Unavailable), "the server refuses"),
-    };
-    let detail = format!("{} {code}", status.as_u16());
-    (kind, format!("{meaning} ({})", detail.trim_end()))
+    }
 }
 
 impl Objects for S3 {
     fn list(&self, directory: &str, depth: Depth) -> Result<Listing, StoreError> {
-        let prefix = match join(&self.prefix, directory).trim_end_matches('/') {
+        let prefix = match join(&self.address.prefix, directory).trim_end_matches('/') {
             "" => String::new(),
             path => format!("{path}/"),
         };
-        let mut action = self.bucket.list_objects_v2(Some(&self.credentials));
-        action.with_prefix(prefix.as_str());
-        if depth == Depth::Children {
-            action.with_delimiter("/");
-        }
-        let (mut listing, mut tokens) = (Listing::default(), std::collections::HashSet::new());
-        let below = |key: &str| Some(key.strip_prefix(&prefix)?.trim_end_matches('/').to_owned());
+        let failed = |failure: Failure| self.error("listed", directory, &failure);
+        let below = |key: &Path| Some(key.as_ref().strip_prefix(prefix.as_str())?.to_owned());
+        let (mut listing, mut tokens, mut next) = (Listing::default(), HashSet::new(), None);
         while tokens.len() < S3_PAGES_COUNT {
-            let request = || self.client.get(action.sign(S3_SIGNATURE_LIFE));
-            let page = self.ask(("listed", &prefix), 0, request, |answer| {
-                ListObjectsV2::parse_response(&String::from_utf8_lossy(&answer.body))
-                    .map_err(|_| "the answer is not a listing of S3".to_owned())
-            })?;
-            let (files, directories) = (page.contents.iter(), page.common_prefixes.iter());
-            (listing.files).extend(files.filter_map(|it| Some((below(&it.key)?, it.size?))));
-            (listing.directories).extend(directories.filter_map(|it| below(&it.prefix)));
-            match page.next_continuation_token {
+            let page = self.page(&prefix, depth, next).map_err(failed)?;
+            let files = page.result.objects.iter();
+            (listing.files).extend(files.filter_map(|it| Some((below(&it.location)?, it.size))));
+            (listing.directories).extend(page.result.common_prefixes.iter().filter_map(below));
+            next = match page.page_token.filter(|token| !token.is_empty()) {
                 None => return Ok(listing),
-                Some(token) if tokens.insert(token.clone()) => {
-                    action.with_continuation_token(token)
-                }
+                Some(token) if tokens.insert(token.clone()) => Some(token),
                 Some(_) => break,
-            }
+            };
         }
-        let text = format!(
-            "the listing of {}{prefix} does not end",
-            self.bucket.base_url()
-        );
-        Err(StoreError::Unavailable(text))
+        let endless = Failure::new(Kind::WrongAnswer, "the listing does not end");
+        Err(failed(endless))
     }
 
     fn get(&self, path: &str, range: Option<Range<u64>>) -> Result<Bytes, StoreError> {
-        let key = join(&self.prefix, path);
-        let action = self.bucket.get_object(Some(&self.credentials), &key);
-        let bounds = (range.as_ref()).map(|range| format!("{}-{}", range.start, range.end - 1));
-        let request = || {
-            let request = self.client.get(action.sign(S3_SIGNATURE_LIFE));
-            match &bounds {
-                Some(bounds) => request.header(header::RANGE, format!("bytes={bounds}")),
-                None => request,
+        let key = self.key(path);
+        let read = self.ask(&HeaderMap::new(), move |client| async move {
+            let options = GetOptions::new().with_range(range.clone());
+            let answer = client.get_opts(&key, options).await?;
+            let (given, size) = (answer.range.clone(), answer.meta.size);
+            if range.is_some_and(|range| range != given) {
+                return Err(Failure::new(Kind::TooShort, &format!("{size} bytes")));
             }
-        };
-        self.ask(("read", &key), 0, request, |answer| {
-            let is_right = match range.as_ref().zip(bounds.as_ref()) {
-                None => answer.status == StatusCode::OK,
-                Some((range, bounds)) => {
-                    answer
-                        .content_range
-                        .starts_with(&format!("bytes {bounds}/"))
-                        && answer.body.len() as u64 == range.end - range.start
-                }
-            };
-            let wrong = || "the server gives other bytes than were asked for".to_owned();
-            is_right.then_some(answer.body).ok_or_else(wrong)
-        })
+            let bytes = answer.bytes().await?;
+            match bytes.len() as u64 == given.end - given.start {
+                true => Ok(bytes),
+                false => Err(Failure::new(Kind::WrongAnswer, "a wrong number of bytes")),
+            }
+        });
+        read.map_err(|failure| self.error("read", path, &failure))
     }
 
     fn put(&self, path: &str, contents: Bytes) -> Result<(), StoreError> {
-        let key = join(&self.prefix, path);
-        let request = || self.upload(&key, &contents, None);
-        self.ask(("written", &key), contents.len(), request, |_| Ok(()))
+        if self.creates_only.load(Relaxed) {
+            return self.put_new(path, contents);
+        }
+        let written = match self.upload(path, &contents, PutMode::Overwrite) {
+            Err(first) if first.kind == Kind::Forbidden => {
+                let created = self.upload(path, &contents, PutMode::Create);
+                self.creates_only.fetch_or(created.is_ok(), Relaxed);
+                created.map_err(|second| if second.may_pass() { second } else { first })
+            }
+            written => written,
+        };
+        written.map_err(|failure| self.error("written", path, &failure))
     }
 
     fn put_new(&self, path: &str, contents: Bytes) -> Result<(), StoreError> {
-        let key = join(&self.prefix, path);
-        let request = || self.upload(&key, &contents, Some(("if-none-match", "*")));
-        let first = self.exchange(request(), contents.len() as u64);
-        match first.map(|answer| answer.status.as_u16()) {
-            Ok(200..300) => return Ok(()),
+        let written = match self.upload(path, &contents, PutMode::Create) {
             // The server has no conditional writes.
-            Ok(400 | 501) => return self.put(path, contents),
-            _ => {}
-        }
-        match self.ask(("written", &key), contents.len(), request, |_| Ok(())) {
-            // An attempt whose answer was lost has made the file.
-            Err(_) if self.get(path, None).is_ok_and(|it| it == contents) => Ok(()),
-            outcome => outcome,
-        }
+            Err(it) if it.kind == Kind::Refused => self.upload(path, &contents, PutMode::Overwrite),
+            written => written,
+        };
+        written.map_err(|failure| self.error("written", path, &failure))
     }
 
     fn delete(&self, path: &str) -> Result<(), StoreError> {
-        let key = join(&self.prefix, path);
-        let action = self.bucket.delete_object(Some(&self.credentials), &key);
-        let request = || self.client.delete(action.sign(S3_SIGNATURE_LIFE));
-        match self.ask(("removed", &key), 0, request, |_| Ok(())) {
-            Err(StoreError::NotFound(_)) => Ok(()),
-            outcome => outcome,
+        let key = self.key(path);
+        let removed = self.ask(&HeaderMap::new(), move |client| async move {
+            Ok(client.delete(&key).await?)
+        });
+        removed.or_else(|mut failure| {
+            match failure.kind {
+                Kind::NoKey => return Ok(()),
+                Kind::Forbidden => failure.kind = Kind::Locked,
+                _ => {}
+            }
+            Err(self.error("removed", path, &failure))
+        })
+    }
+
+    fn warnings(&self) -> Vec<TargetWarning> {
+        let mut warnings = Vec::new();
+        if self.address.is_backblaze() || self.transport.saw_delete_marker.load(Relaxed) {
+            warnings.push(TargetWarning::KeepsVersions);
         }
+        if matches!(&self.credentials, Credentials::Fixed(keys) if keys.token.is_some()) {
+            warnings.push(TargetWarning::SessionToken);
+        }
+        warnings
     }
 }

@@ -1,7 +1,7 @@
 //! Stores that fail, damage, and hostile files and snapshots.
 
 use super::*;
-use crate::backup::archiver::{Archiver, Item, Items};
+use crate::backup::archiver::{Archiver, Data, Item, Items};
 use rustic_core::repofile::{Metadata, Node, NodeType};
 use std::io::Read;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -222,7 +222,7 @@ fn a_snapshot_cannot_write_outside_the_destination() {
     let entry = |path: &str, name: &Path, kind| Item {
         path: path.into(),
         node: Node::new_node(name.as_os_str(), kind, Metadata::default()),
-        contents: Some(Box::new(&b"x"[..])),
+        contents: Some(Data::Stream(Box::new(&b"x"[..]))),
     };
     let link = |to: &Path| entry("/data/a", Path::new("a"), NodeType::from_link(to));
     let file = |path, name: &Path| entry(path, name, NodeType::File);

@@ -1,7 +1,7 @@
 //! A writer stalls just after its fence has let it pass, and another takes its turn.
 
 use super::*;
-use crate::internal::{empty_repository, fenced};
+use crate::internal::{empty_repository, fenced, rename_index};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -71,4 +71,27 @@ fn a_stalled_creation_does_not_replace_the_next_repository() {
     )
     .unwrap_err();
     Repository::open_with_master_key(store, &json).unwrap();
+}
+
+#[test]
+fn a_late_removal_of_an_index_file_spares_a_backup_that_has_used_it() {
+    let rig = Rig::new();
+    rig.write("file", noise(1, 4096));
+    let first = rig.back_up().unwrap();
+    rig.repository.remove_snapshots(&[first.id]).unwrap();
+    let in_flight = rig.names(FileKind::Index);
+    rig.rule(|call, kind, _| match (call, kind) {
+        (Call::Remove, FileKind::Index) => Err(StoreError::Unavailable("stalled".into())),
+        _ => Ok(()),
+    });
+    rig.prune().unwrap_err();
+    rig.heal();
+
+    rename_index(&rig.repository, &Progress::default()).unwrap();
+    let next = rig.back_up().unwrap();
+    for name in in_flight {
+        rig.store.remove(FileKind::Index, &name).unwrap();
+    }
+    rig.check().unwrap();
+    assert_eq!(rig.restore(&next).unwrap(), describe(&rig.data));
 }

@@ -7,9 +7,9 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
 use std::process::Command;
 
-const PASSPHRASE: &str = "correct horse";
+pub(super) const PASSPHRASE: &str = "correct horse";
 
-fn restic(rig: &Rig, arguments: &[&str]) {
+pub(super) fn restic(rig: &Rig, arguments: &[&str]) {
     let output = Command::new("restic")
         .args(["--no-cache", "--repo"])
         .arg(rig.target.restic_location("volumes/shop/db"))

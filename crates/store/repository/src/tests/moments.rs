@@ -1,5 +1,7 @@
 //! Backups in steps, while files change.
 
+mod staged;
+
 use super::*;
 use std::time::{Duration, Instant};
 
@@ -89,7 +91,7 @@ fn a_file_with_the_size_and_times_of_another_is_told_apart_by_its_inode() {
         let item = crate::backup::archiver::Item {
             path: entry.path.clone(),
             node: entry.node(),
-            contents: Some(Box::new(&b"1"[..])),
+            contents: Some(crate::backup::archiver::Data::Stream(Box::new(&b"1"[..]))),
         };
         let snapshot = archiver.pass(Path::new("/data"), &now(), Box::new([Ok(item)].into_iter()));
         assert_eq!(snapshot.unwrap().summary.unwrap().files_unmodified, 0);

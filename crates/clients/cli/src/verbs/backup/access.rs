@@ -1,35 +1,45 @@
 //! What opens a target: its passphrase, and for S3 the keys.
 
 use crate::files;
-use pontoon_client::messages::S3Credentials;
+use pontoon_client::internal::messages::S3Credentials;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 /// Flags that say how S3 is reached. The keys are never flags, because `ps` shows those.
-#[derive(Debug, Clone, Default, clap::Args)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 pub struct AccessArgs {
-    /// The URL of the S3 server [default: $AWS_ENDPOINT_URL_S3 or $AWS_ENDPOINT_URL].
+    /// The URL of the S3 server [default: $AWS_ENDPOINT_URL_S3 or $AWS_ENDPOINT_URL, or else AWS in the region].
     #[arg(long, value_name = "URL")]
     endpoint: Option<String>,
+    /// The region of the bucket [default: $AWS_REGION, or what the endpoint or its server says].
+    #[arg(long, value_name = "REGION")]
+    region: Option<String>,
+    /// Whether the bucket's name goes into the path or the host name [default: path, if the server allows it].
+    #[arg(long, value_name = "STYLE", value_parser = ["path", "virtual"])]
+    address_style: Option<String>,
+    /// Store no keys: each server gets and renews its own, from a credentials file, a web identity, or the role of its container or instance.
+    #[arg(long, conflicts_with = "credentials_file")]
+    from_server_environment: bool,
     /// A file with the S3 keys, as ~/.aws/credentials or as lines of AWS_*=VALUE [default: the AWS_* variables].
     #[arg(long, value_name = "FILE")]
     credentials_file: Option<PathBuf>,
 }
 
 impl AccessArgs {
-    /// The credentials for a location, if it is in S3. `variable` reads the environment.
+    /// The settings for a location, if it is in S3. `variable` reads the environment.
     ///
     /// # Errors
     /// Says what is missing or cannot be read.
-    pub fn credentials(
+    #[doc(hidden)]
+    pub fn s3_settings(
         &self,
         location: &str,
         variable: fn(&str) -> Option<String>,
     ) -> Result<Option<S3Credentials>, String> {
         if !location.starts_with("s3://") {
-            if self.endpoint.is_some() || self.credentials_file.is_some() {
+            if *self != Self::default() {
                 return Err(
-                    "--endpoint and --credentials-file go with a target s3://BUCKET/PREFIX".into(),
+                    "--region, --address-style, --from-server-environment, --endpoint and --credentials-file go with a target s3://BUCKET/PREFIX".into(),
                 );
             }
             return Ok(None);
@@ -44,28 +54,38 @@ impl AccessArgs {
             None => variable(&format!("AWS_{name}")),
         };
         let setting = |name: &str| key(name).or_else(|| variable(&format!("AWS_{name}")));
-        let (Some(access_key_id), Some(secret_access_key)) =
-            (key("ACCESS_KEY_ID"), key("SECRET_ACCESS_KEY"))
-        else {
-            return Err(match &self.credentials_file {
-                Some(path) => format!("{} has no aws_access_key_id and aws_secret_access_key for the profile {profile}", path.display()),
-                None => "S3 needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --credentials-file".into(),
-            });
-        };
         let endpoint = (self.endpoint.clone())
             .or_else(|| setting("ENDPOINT_URL_S3"))
             .or_else(|| setting("ENDPOINT_URL"));
+        let region = (self.region.clone())
+            .or_else(|| setting("REGION"))
+            .or_else(|| setting("DEFAULT_REGION"));
         let authorities = setting("CA_BUNDLE").map(|path| text(Path::new(&path)));
-        Ok(Some(S3Credentials {
-            endpoint: endpoint.ok_or(
-                "S3 needs the URL of its server: give --endpoint, or set AWS_ENDPOINT_URL",
-            )?,
-            region: (setting("REGION").or_else(|| setting("DEFAULT_REGION"))).unwrap_or_default(),
-            access_key_id,
-            secret_access_key,
-            session_token: key("SESSION_TOKEN").unwrap_or_default(),
+        let mut s3 = S3Credentials {
+            endpoint: endpoint.unwrap_or_default(),
+            region: region.unwrap_or_default(),
             ca_pem: authorities.transpose()?.unwrap_or_default(),
-        }))
+            address_style: self.address_style.clone().unwrap_or_default(),
+            from_server_environment: self.from_server_environment,
+            ..S3Credentials::default()
+        };
+        if !self.from_server_environment {
+            let keys = key("ACCESS_KEY_ID").zip(key("SECRET_ACCESS_KEY"));
+            (s3.access_key_id, s3.secret_access_key) =
+                keys.ok_or_else(|| self.no_keys(&profile))?;
+            s3.session_token = key("SESSION_TOKEN").unwrap_or_default();
+        }
+        if s3.endpoint.is_empty() && s3.region.is_empty() {
+            return Err("S3 needs the URL of its server: give --endpoint, or set AWS_ENDPOINT_URL. For AWS, --region is enough".into());
+        }
+        Ok(Some(s3))
+    }
+
+    fn no_keys(&self, profile: &str) -> String {
+        match &self.credentials_file {
+            Some(path) => format!("{} has no aws_access_key_id and aws_secret_access_key for the profile {profile}", path.display()),
+            None => "S3 needs keys: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or give --credentials-file or --from-server-environment".into(),
+        }
     }
 
     /// The passphrase in a file. As for restic, white space around it does not count.
@@ -118,8 +138,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("keys");
         let args = AccessArgs {
-            endpoint: None,
             credentials_file: Some(path.clone()),
+            ..AccessArgs::default()
         };
         for text in [
             "\u{feff}[default]\r\naws_access_key_id = id\r\naws_secret_access_key = a=b\r\n[other]\r\naws_access_key_id = no\r\n",
@@ -137,5 +157,26 @@ mod tests {
         }
         let missing = AccessArgs::default().credentials("s3://bucket", variable);
         assert!(missing.unwrap_err().contains("AWS_ACCESS_KEY_ID"));
+    }
+
+    #[test]
+    fn a_region_replaces_the_endpoint_and_the_servers_environment_replaces_the_keys() {
+        let variable = |name: &str| name.contains("KEY").then(|| "mine".to_owned());
+        let mut args = AccessArgs {
+            from_server_environment: true,
+            ..AccessArgs::default()
+        };
+        assert!(args.s3_settings("s3://bucket", variable).is_err());
+        assert!(args.s3_settings("/directory", variable).is_err());
+        args.region = Some("eu-west-1".into());
+        let expected = S3Credentials {
+            region: "eu-west-1".into(),
+            from_server_environment: true,
+            ..S3Credentials::default()
+        };
+        assert_eq!(
+            args.s3_settings("s3://bucket", variable),
+            Ok(Some(expected))
+        );
     }
 }

@@ -3,7 +3,8 @@
 use crate::limits::{BAR_CHARACTERS, FOLLOW_PATIENCE, FOLLOW_PAUSE};
 use crate::{console::Console, error::CliError, progress::Progress, session::Session};
 use indicatif::HumanBytes;
-use pontoon_client::messages::{BackupProgress, FollowBackupsRequest};
+use pontoon_client::internal::Backups;
+use pontoon_client::internal::messages::{BackupProgress, FollowBackupsRequest};
 use tokio::time::Instant;
 
 pub(crate) struct Follower<'a> {
@@ -30,9 +31,7 @@ impl<'a> Follower<'a> {
     pub(crate) async fn next(&mut self) -> Result<BackupProgress, CliError> {
         let end = Instant::now() + FOLLOW_PATIENCE;
         loop {
-            match self
-                .session
-                .client
+            match Backups(&self.session.client)
                 .follow_backups(self.request.clone())
                 .await
             {

@@ -4,7 +4,7 @@ use super::AccessArgs;
 use crate::limits::TARGET_DEADLINE;
 use crate::{console::Console, error::CliError, exit, globals, session::Session};
 use pontoon_api::kinds::duration::human;
-use pontoon_client::messages as wire;
+use pontoon_client::internal::{Backups, messages as wire};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -58,7 +58,7 @@ impl TargetArgs {
     ) -> Result<u8, CliError> {
         let client = session.client.clone().with_deadline(TARGET_DEADLINE);
         if self.remove {
-            client
+            Backups(&client)
                 .remove_backup_target(wire::RemoveBackupTargetRequest {})
                 .await?;
             console.line(
@@ -73,7 +73,7 @@ impl TargetArgs {
         let proposed = pontoon_client::backups::new_passphrase();
         let may_be_used = request.passphrase.is_empty() && !request.location.is_empty();
         request.proposed_passphrase.clone_from(&proposed);
-        let answer = client
+        let answer = Backups(&client)
             .set_backup_target(request)
             .await
             .inspect_err(|error| {
@@ -109,7 +109,7 @@ impl TargetArgs {
             monthly: self.keep_monthly,
         };
         Ok(wire::SetBackupTargetRequest {
-            s3: self.access.credentials(&location, variable)?,
+            s3: self.access.s3_settings(&location, variable)?,
             location,
             passphrase: passphrase.transpose()?.unwrap_or_default(),
             proposed_passphrase: String::new(),
@@ -129,10 +129,16 @@ async fn show(session: &Session, console: &mut Console) -> Result<u8, CliError> 
     };
     console.print(&described(target))?;
     if let Some(last) = &status.last {
-        console.print(&super::described(last, &[]))?;
+        console.print(&super::overview(last, &[]))?;
     }
     for problem in &status.problems {
         console.line(&format!("The backup {}", problem.summary))?;
+    }
+    for summary in &status.rehearsals {
+        let passed = super::rehearse::passed(summary, session.now().as_second());
+        for check in passed.into_iter().chain(super::rehearse::problems(summary)) {
+            console.line(&check.to_string())?;
+        }
     }
     Ok(exit::OK)
 }

@@ -4,6 +4,7 @@ use super::conditions::Fault;
 use crate::output::{json, or_none, table};
 use crate::{console::Console, error::CliError};
 use pontoon_client::messages::{Member, StatusResponse};
+use pontoon_diagnosis::internal::Check;
 use serde_json::{Value, json};
 
 /// Longer silence than this looks like a server that is down, in milliseconds: many heartbeats.
@@ -17,6 +18,8 @@ pub struct Shown<'a> {
     last: u64,
     /// What servers say is wrong with them.
     pub faults: Vec<Fault>,
+    /// Set in a trial restore.
+    pub trial: Option<Check>,
 }
 
 impl<'a> Shown<'a> {
@@ -31,6 +34,7 @@ impl<'a> Shown<'a> {
             leader: status.leader_id,
             last: last.unwrap_or(0),
             faults: Vec::new(),
+            trial: None,
         }
     }
 
@@ -125,6 +129,9 @@ impl<'a> Shown<'a> {
         ] {
             console.line(&format!("{:<13} {text}", format!("{name}:")))?;
         }
+        if let Some(trial) = &self.trial {
+            console.line(&format!("{:<13} {trial}", "Trial:"))?;
+        }
         for fault in &self.faults {
             console.line(&format!("{:<13} {fault}", "Problem:"))?;
         }
@@ -164,6 +171,9 @@ impl<'a> Shown<'a> {
             "appliedIndex": status.applied_index,
             "members": self.members.iter().map(member).collect::<Vec<_>>(),
         });
+        if let Some(trial) = &self.trial {
+            shown["trial"] = json!(trial);
+        }
         if !self.faults.is_empty() {
             shown["problems"] = json!(self.faults);
         }

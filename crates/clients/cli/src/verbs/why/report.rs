@@ -1,13 +1,13 @@
 //! What `why` has found, and its forms as text, JSON and exit code.
 
 use crate::{exit, verbs::cluster::conditions::Fault};
-use pontoon_diagnosis::internal::{Finding, Survey, Traffic};
+use pontoon_diagnosis::internal::{Check, Finding, State, Survey, Traffic};
 use serde_json::{Value, json};
 use std::fmt;
 
 pub(super) enum Report {
     /// The faults of servers, and those of objects.
-    Survey(Vec<Fault>, Survey),
+    Survey(Vec<Fault>, Survey, Option<Box<TrialReport>>),
     /// Each named object, with what network policies do to its pods.
     Objects(Vec<(Finding, Vec<Traffic>)>),
     Connections(Vec<ConnectionReport>),
@@ -20,12 +20,30 @@ pub(super) struct ConnectionReport {
     pub(super) advice: Option<Traffic>,
 }
 
+/// What a trial restore does on purpose, and what is therefore no fault.
+#[derive(serde::Serialize)]
+pub(super) struct TrialReport {
+    state: Check,
+    held: Vec<Finding>,
+}
+
 impl Report {
+    pub(super) fn of_survey(servers: Vec<Fault>, mut survey: Survey, trial: Option<Check>) -> Self {
+        let trial = trial.map(|state| {
+            let held = survey
+                .causes
+                .extract_if(.., |it| it.0.state == State::HeldBack);
+            let held = held.map(|(cause, _)| cause).collect();
+            Box::new(TrialReport { state, held })
+        });
+        Self::Survey(servers, survey, trial)
+    }
+
     /// For `--exit-code`.
     pub(super) fn exit_code(&self) -> u8 {
         match self {
             _ if self.faults() > 0 => exit::ERROR,
-            Self::Survey(_, it) if it.objects == 0 && !it.unchecked.is_empty() => exit::TROUBLE,
+            Self::Survey(_, it, _) if it.objects == 0 && !it.unchecked.is_empty() => exit::TROUBLE,
             _ => exit::OK,
         }
     }
@@ -38,14 +56,18 @@ impl Report {
         };
         let faults = self.faults();
         match self {
-            Self::Survey(servers, survey) => {
+            Self::Survey(servers, survey, trial) => {
                 let servers = servers.iter().map(|it| (it.finding(), Vec::new()));
                 let causes = servers.chain(survey.causes.iter().cloned());
                 let findings = causes.map(|(it, effects)| with(&it, "effects", json!(effects)));
-                json!({
+                let mut document = json!({
                     "faults": faults, "findings": Vec::from_iter(findings),
                     "objects": survey.objects, "unchecked": survey.unchecked,
-                })
+                });
+                if let Some(trial) = trial {
+                    document["trial"] = json!(trial);
+                }
+                document
             }
             Self::Objects(all) => {
                 let findings = all.iter().map(|it| with(&it.0, "isolation", json!(it.1)));
@@ -57,7 +79,7 @@ impl Report {
 
     fn faults(&self) -> usize {
         match self {
-            Self::Survey(servers, survey) => {
+            Self::Survey(servers, survey, _) => {
                 let counts = |it: &&(Finding, Vec<_>)| it.0.is_fault() || !it.1.is_empty();
                 servers.len() + survey.causes.iter().filter(counts).count()
             }
@@ -73,7 +95,11 @@ impl Report {
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Survey(servers, survey) => {
+            Self::Survey(servers, survey, trial) => {
+                if let Some(trial) = trial {
+                    writeln!(f, "{}\n", trial.state)?;
+                    trial.held.iter().try_for_each(|it| writeln!(f, "{it}"))?;
+                }
                 servers.iter().try_for_each(|it| writeln!(f, "{it}\n"))?;
                 survey.fmt(f)
             }

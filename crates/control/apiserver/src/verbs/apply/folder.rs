@@ -5,32 +5,30 @@
 //! names it, and prunes it.
 
 mod inventory;
+mod rollback;
+mod tasks;
 
+use super::culprit;
 use super::input::{Item, items};
-use super::set::{Pruning, Set, annotation};
-use super::{Action, culprit};
-use crate::audit;
+use super::set::{Pruning, Set, WITH_DATA, annotation, stored_kinds};
 use crate::authenticate::administrator;
 use crate::error::VerbError;
 use crate::limits::{FOLDER_OBJECTS, FOLDER_PROBLEM_BYTES, FOLDER_PROBLEMS};
 use crate::request::{Caller, FieldValidation, Target, Verb, WriteOptions};
 use crate::server::ApiServer;
-use crate::tool::Tool;
 use inventory::{Entry, Inventories, Inventory, State};
 use pontoon_api::decode::Document;
 use pontoon_api::manifest::{self, FOLDERS, Place};
-use pontoon_api::rollout::ROLLED_BACK;
 use pontoon_api::validation::clipped;
 use pontoon_api::{Part, kinds};
 use pontoon_objects::fields::LAST_APPLIED;
+use pontoon_objects::internal::folder::USER;
 use pontoon_objects::{Start, respond};
 use pontoon_state::View;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// Under this name the history and the audit log list what folders change.
-const USER: &str = "system:manifests-dir";
+use tasks::{DryRun, Held, Task};
 
 /// The folder of manifests of one server.
 #[non_exhaustive]
@@ -55,8 +53,8 @@ impl Folder {
         Self { server, member }
     }
 
-    /// Applies files in one transaction. `files` has their texts by path, or why they cannot be
-    /// read. Gives the problems, which are also stored for `pontoon why`.
+    /// Applies files in one transaction if it can. `files` has their texts by path, or why they cannot
+    /// be read. Gives the problems, which are also stored for `pontoon why`.
     ///
     /// # Errors
     /// When the problems cannot be stored.
@@ -102,91 +100,51 @@ impl Folder {
             .zip(&objects)
             .map(|(item, (_, place))| Entry::new(place.file(), &item.target.key()))
             .collect();
-        let next = own.after(files, named, &member_keys(&replica.view()));
+        let existing = own.note_members(&replica.view());
+        let next = own.after(files, named, &existing);
         let next = next.map_err(|why| Problems(vec![why]))?;
         self.store(&next).await?;
         *own = next;
 
         let view = replica.read().await?;
         let all = Inventories::of(&view);
-        let (mut mine, mut problems) = (Vec::new(), all.vanished(own));
-        let set = Set::of_folders(Pruning::Only(all.prunable(own)));
-        for ((item, entry), (value, place)) in items.iter().zip(&own.entries).zip(objects) {
-            let key = item.target.key();
-            let live = view
-                .get(&key)
-                .and_then(|it| it.value().ok())
-                .unwrap_or_default();
-            if let Some((member, other)) = all.applier(entry).filter(|it| it.0 != self.member) {
-                let wanted = set.admit(&view, &item.target, &item.sent).ok();
-                if last_applied(&live).is_some_and(|last| Some(last) != wanted) {
-                    let file = &other.file;
-                    problems.push(format!(
-                        "{place}: {key} differs from {file} of server {member}, which has priority"
-                    ));
+        let (mut tasks, mut problems) = (Vec::new(), all.vanished(own));
+        for (entry, (item, (_, place))) in items.into_iter().zip(objects).enumerate() {
+            match all.applier(&own.entries[entry]) {
+                Some((member, other)) if member != self.member => {
+                    if differs(&view, &item) {
+                        let (key, file) = (item.target.key(), &other.file);
+                        problems.push(format!(
+                            "{place}: {key} differs from {file} of server {member}, which has priority"
+                        ));
+                    }
                 }
-            } else if !was_rolled_back(&live, &value) {
-                mine.push((value, place));
+                _ => tasks.push(Task::Apply { item, place, entry }),
             }
         }
+        let leaving = prunings(&view, own, &all.prunable(own));
+        let pruned: BTreeSet<String> = leaving.keys().cloned().collect();
+        tasks.extend(leaving.into_values());
+        let dry_runs = Box::pin(self.try_each(&view, &tasks)).await?;
         drop(view);
-        // Most passes change nothing, and would only fill the audit log.
-        if Box::pin(self.send(&mine, &set, true)).await? {
-            Box::pin(self.send_on_record(&mine, &set)).await?;
-        }
-        own.entries.retain(|it| it.state != State::Leaving);
+        let (due, mut held) = sort_out(&tasks, dry_runs, own)?;
+        Box::pin(self.carry_out(due, &mut held)).await?;
+        problems.extend(held.problems());
+        let pending = &own.note_members(&replica.view()) & &pruned;
+        own.entries
+            .retain(|it| it.state != State::Leaving || pending.contains(&it.key));
         Ok(problems)
     }
 
     async fn checked(&self, objects: &[(Value, Place)]) -> Result<Vec<Item>, Problems> {
         let (caller, options) = (caller(USER), options(true));
-        let work = items(
-            &self.server.verbs,
-            &caller,
-            documents(objects),
-            "",
-            &options,
-        );
-        placed(objects, culprit::of(Box::pin(work)).await)
-    }
-
-    /// Gives whether anything changes.
-    async fn send(
-        &self,
-        objects: &[(Value, Place)],
-        set: &Set,
-        dry_run: bool,
-    ) -> Result<bool, Problems> {
-        let (verbs, caller, options) = (&self.server.verbs, caller(USER), options(dry_run));
-        let work = verbs.apply_set(&caller, documents(objects), "", &options, Some(set));
-        let (done, leftovers) = placed(objects, culprit::of(Box::pin(work)).await)?;
-        for leftover in leftovers.iter().filter(|_| !dry_run) {
-            let key = leftover.target.key();
-            match leftover.kept_because {
-                Some(why) => {
-                    tracing::warn!(%key, why, "an object has left its manifest, and stays")
-                }
-                None => tracing::info!(%key, "an object has left its manifest, and was pruned"),
-            }
-        }
-        Ok(!leftovers.is_empty() || done.applied.iter().any(|it| it.action != Action::Unchanged))
-    }
-
-    /// Sends as a client's request would: the history and the audit log have it.
-    async fn send_on_record(
-        &self,
-        objects: &[(Value, Place)],
-        set: &Set,
-    ) -> Result<bool, Problems> {
-        let request = http::Request::post("/pontoon.v1.Sets/Apply")
-            .header(http::header::USER_AGENT, "pontoon")
-            .extension(administrator(USER))
-            .body(())?;
-        let work = Tool::of(&request, None).scope(Box::pin(self.send(objects, set, false)));
-        match audit::Entry::open(&self.server, &request, None) {
-            Some(entry) => entry.around(work, audit_status).await,
-            None => work.await,
-        }
+        let documents = objects.iter().map(|(value, _)| document(value)).collect();
+        let work = items(&self.server.verbs, &caller, documents, "", &options);
+        let (result, culprit) = culprit::of(Box::pin(work)).await;
+        result.map_err(|error| match culprit.and_then(|index| objects.get(index)) {
+            Some((object, place)) => placed(object, place, &error),
+            None => Problems::from(error),
+        })
     }
 
     /// Writes this server's inventory, and drops those of servers that have left.
@@ -236,15 +194,59 @@ fn objects(files: &BTreeMap<String, String>) -> Result<Vec<(Value, Place)>, Prob
     Ok(objects)
 }
 
-fn member_keys(view: &View) -> BTreeSet<String> {
-    let members = Set::of_folders(Pruning::Nothing).members(view, |_| true);
-    members.iter().map(|it| it.key().to_string()).collect()
+/// The tasks for the prunable entries, by key. Objects with data are only let go.
+fn prunings(view: &View, own: &Inventory, prunable: &BTreeSet<String>) -> BTreeMap<String, Task> {
+    let (kinds, mut tasks) = (stored_kinds(view), BTreeMap::new());
+    let entries = own.entries.iter().filter(|it| prunable.contains(&it.key));
+    for object in entries.filter_map(|it| it.member(view)) {
+        let (key, uid) = (&object.key, object.meta.uid.clone());
+        if WITH_DATA.contains(&&*key.resource) {
+            tracing::warn!(%key, "an object has left its manifest, and stays because of its data");
+        } else if let Some(kind) = kinds.get(&*key.resource) {
+            let target = Target::new(kind.clone(), &key.namespace, &key.name);
+            tasks.insert(key.to_string(), Task::Prune { target, uid });
+        }
+    }
+    tasks
 }
 
-/// Whether this very spec was applied, failed, and was taken back.
-fn was_rolled_back(live: &Value, manifest: &Value) -> bool {
-    annotation(live, ROLLED_BACK).is_some()
-        && last_applied(live).is_none_or(|last| last["spec"] == manifest["spec"])
+/// The tasks that change something, and those that are held up.
+///
+/// # Errors
+/// For a broken file: its manifest is refused, and would be in an empty cluster too.
+fn sort_out<'a>(
+    tasks: &'a [Task],
+    dry_runs: Vec<DryRun>,
+    own: &mut Inventory,
+) -> Result<(Vec<&'a Task>, Held<'a>), Problems> {
+    let (mut due, mut held) = (Vec::new(), Held::default());
+    for (task, DryRun { changes, mistake }) in tasks.iter().zip(dry_runs) {
+        if let Task::Apply { item, place, entry } = task {
+            // A team must not break a file by deleting the object that it amends.
+            let is_partial = &mut own.entries[*entry].is_partial;
+            match &mistake {
+                Some(error) if changes.is_err() && !*is_partial => {
+                    return Err(placed(&item.sent, place, error));
+                }
+                _ => *is_partial = mistake.is_some(),
+            }
+        }
+        match changes {
+            Ok(true) => due.push(task),
+            Ok(false) => {}
+            Err(obstacle) => held.add(task, obstacle),
+        }
+    }
+    Ok((due, held))
+}
+
+/// Whether another manifest was applied to the object.
+fn differs(view: &View, item: &Item) -> bool {
+    let live = view.get(&item.target.key()).and_then(|it| it.value().ok());
+    let wanted = Set::of_folders(Pruning::Nothing).admit(view, &item.target, &item.sent);
+    live.as_ref()
+        .and_then(last_applied)
+        .is_some_and(|last| Some(last) != wanted.ok())
 }
 
 fn last_applied(live: &Value) -> Option<Value> {
@@ -252,34 +254,20 @@ fn last_applied(live: &Value) -> Option<Value> {
 }
 
 /// Gives a refusal its file and line.
-fn placed<T>(
-    objects: &[(Value, Place)],
-    (result, culprit): (Result<T, VerbError>, Option<usize>),
-) -> Result<T, Problems> {
-    result.map_err(|error| {
-        let Some((object, place)) = culprit.and_then(|index| objects.get(index)) else {
-            return Problems::from(error);
-        };
-        let status = serde_json::from_value(respond::status(&error)).unwrap_or_default();
-        let mut mistakes = place.mistakes(object, &status);
-        if mistakes.is_empty() {
-            mistakes.push(format!("{place}: {error}"));
-        }
-        Problems(mistakes)
-    })
+fn placed(object: &Value, place: &Place, error: &VerbError) -> Problems {
+    let status = serde_json::from_value(respond::status(error)).unwrap_or_default();
+    let mut mistakes = place.mistakes(object, &status);
+    if mistakes.is_empty() {
+        mistakes.push(format!("{place}: {error}"));
+    }
+    Problems(mistakes)
 }
 
-fn documents(objects: &[(Value, Place)]) -> Vec<Document> {
-    let documents = objects.iter().map(|(value, _)| Document {
+fn document(value: &Value) -> Document {
+    Document {
         value: value.clone(),
         duplicates: Vec::new(),
-    });
-    documents.collect()
-}
-
-fn audit_status(result: &Result<bool, Problems>) -> Value {
-    let code = if result.is_ok() { 200 } else { 500 };
-    json!({"code": code})
+    }
 }
 
 fn caller(user: &str) -> Caller {
@@ -293,20 +281,5 @@ const fn options(dry_run: bool) -> WriteOptions {
     WriteOptions {
         dry_run,
         validation: FieldValidation::Strict,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_spec_that_was_rolled_back_waits_for_another_spec() {
-        let [bad, mended] = [1, 2].map(|it| json!({"spec": {"template": it}}));
-        let mut live = json!({"metadata": {"annotations": {LAST_APPLIED: bad.to_string()}}});
-        assert!(!was_rolled_back(&live, &bad));
-        live["metadata"]["annotations"][ROLLED_BACK] = "it crashed".into();
-        assert!(was_rolled_back(&live, &bad));
-        assert!(!was_rolled_back(&live, &mended));
     }
 }

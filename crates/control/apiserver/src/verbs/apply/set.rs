@@ -17,15 +17,18 @@ use pontoon_objects::{Catalogue, Draft, Stop, rbac};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
 
 const LABEL: &str = "pontoon/set";
 /// `NAMESPACE/NAME KEY`.
 const MEMBER: &str = "pontoon/set-member";
 /// A label. Members of one namespace with the same value are replaced as a whole.
 const PART: &str = "pontoon/set-part";
+/// The id of the set of the servers' folders.
+const OF_FOLDERS: &str = "manifests-dir";
 
 /// Deleting an object of these resources can destroy data.
-const WITH_DATA: [&str; 7] = [
+pub(super) const WITH_DATA: [&str; 7] = [
     CLAIMS,
     VOLUMES,
     Namespace::RESOURCE,
@@ -50,8 +53,8 @@ pub(crate) enum Pruning {
     All,
     /// Those of the parts that it brings.
     Parts,
-    /// Those with these keys.
-    Only(BTreeSet<String>),
+    /// These objects with these uids, marked or not.
+    Only(Vec<(Target, Arc<str>)>),
 }
 
 /// A member that has left its set.
@@ -83,7 +86,7 @@ impl Set {
     }
 
     pub(super) fn of_folders(pruning: Pruning) -> Self {
-        let id = "manifests-dir".to_owned();
+        let id = OF_FOLDERS.to_owned();
         Self { id, pruning }
     }
 
@@ -104,7 +107,7 @@ impl Set {
         format!("{} {}", self.id, matches!(self.pruning, Pruning::All))
     }
 
-    fn has(&self, object: &Object) -> bool {
+    pub(super) fn has(&self, object: &Object) -> bool {
         Self::of(object).is_some_and(|it| it.id == self.id)
     }
 
@@ -114,6 +117,7 @@ impl Set {
     }
 
     /// A manifest as a member. Several sets may name one namespace, which stays in the first.
+    /// A folder takes any other object over, because a team can forge the marks.
     ///
     /// # Errors
     /// 409 for any other member of another set.
@@ -125,6 +129,7 @@ impl Set {
     ) -> Result<Value, VerbError> {
         let key = target.key();
         let present = view.get(&key).and_then(|it| Self::of(it));
+        let present = present.filter(|_| self.id != OF_FOLDERS || key.is::<Namespace>());
         let set = present.as_ref().unwrap_or(self);
         if set.id != self.id && !key.is::<Namespace>() {
             return Err(target.conflict(format!(
@@ -147,7 +152,7 @@ impl Set {
     }
 
     /// The members with a key that `is_wanted`, unless they are being deleted.
-    pub(super) fn members(&self, view: &View, is_wanted: impl Fn(&Key) -> bool) -> Vec<Target> {
+    fn members(&self, view: &View, is_wanted: impl Fn(&Key) -> bool) -> Vec<Target> {
         let mut members = Vec::new();
         for (resource, kind) in stored_kinds(view) {
             let found = view.labelled(&resource, None, LABEL, self.label());
@@ -204,7 +209,13 @@ impl Verbs {
                         && part.is_some_and(|it| parts.contains(&(&*key.namespace, &it[..])))
                 })
             }
-            Pruning::Only(keys) => set.members(view, |key| keys.contains(&key.to_string())),
+            Pruning::Only(members) => {
+                let present = members.iter().filter(|(target, uid)| {
+                    view.get(&target.key())
+                        .is_some_and(|it| it.meta.uid == *uid && !it.meta.deleting)
+                });
+                present.map(|(target, _)| target.clone()).collect()
+            }
         };
         // Anybody can mark their own objects. That must not block a set, nor show their names.
         left.retain(|target| {
@@ -224,7 +235,7 @@ impl Verbs {
         }
         let mut leftovers = Vec::new();
         for target in left {
-            leftovers.extend(draft.step(|draft| self.prune_one(caller, draft, target))?);
+            leftovers.extend(draft.step(|draft| self.prune_one(caller, draft, set, target))?);
         }
         Ok(leftovers)
     }
@@ -233,16 +244,22 @@ impl Verbs {
         &self,
         caller: &Caller,
         draft: &mut Draft<'_>,
+        set: &Set,
         target: Target,
     ) -> Result<Leftover, Stop> {
         let current = draft.current(&target)?;
-        let kept_because = reason_to_keep(draft.view, current.object);
+        let mut kept_because = reason_to_keep(draft.view, current.object);
+        let mut propagation = Propagation::Background;
+        // A team must not keep a right by making it an owner or a dependent.
+        if kept_because.is_some() && set.id == OF_FOLDERS && gives_rights(&target) {
+            (kept_because, propagation) = (None, Propagation::Orphan);
+        }
         let mut warnings = Vec::new();
         if kept_because.is_none() {
             self.authorize(caller, Verb::Delete, &target)?;
             let how = deletion::Options {
                 grace_seconds: None,
-                propagation: Some(Propagation::Background),
+                propagation: Some(propagation),
             };
             warnings = draft.delete(&target, &current, how, None)?.warnings;
             if with_claims(current.object).is_some() {
@@ -260,13 +277,18 @@ impl Verbs {
     }
 }
 
+/// Whether it is a role or a binding.
+pub(super) fn gives_rights(target: &Target) -> bool {
+    target.descriptor().group == rbac::GROUP
+}
+
 /// An annotation of an object of any kind.
 pub(super) fn annotation<'a>(object: &'a Value, name: &str) -> Option<&'a str> {
     object.pointer("/metadata/annotations")?.get(name)?.as_str()
 }
 
 /// One served kind for each resource of the store.
-fn stored_kinds(view: &View) -> BTreeMap<String, KindRef> {
+pub(super) fn stored_kinds(view: &View) -> BTreeMap<String, KindRef> {
     let (catalogue, mut kinds) = (Catalogue::of(view), BTreeMap::new());
     for kind in catalogue.kinds().filter(|it| it.form().is_none()) {
         kinds.entry(kind.storage()).or_insert(kind);
@@ -288,7 +310,9 @@ fn reason_to_keep(view: &View, object: &Object) -> Option<&'static str> {
         }
         // The claims that a pod owns are ephemeral.
         if !next.key.is::<Pod>() && seen.insert(&next.key) {
-            open.extend(view.owned_by(&next.meta.uid).map(|it| &**it));
+            let namespace = &next.key.namespace;
+            let owned = view.owned_by(&next.meta.uid).map(|it| &**it);
+            open.extend(owned.filter(|it| namespace.is_empty() || it.key.namespace == *namespace));
         }
     }
     None

@@ -96,7 +96,7 @@ impl Verbs {
             let is_asked = |key: &pontoon_state::Key| {
                 (asked.name.is_empty() || *key.name == *asked.name)
                     && (&*key.namespace, &*key.name) > after
-                    && reader.sees(key, time)
+                    && reader.sees(key, reader.view.revision(), time)
             };
             let found = walk_at(
                 &reader.journal,
@@ -117,7 +117,9 @@ impl Verbs {
                 return Err(too_old(message));
             }
             let mut bytes = 0;
-            let objects = objects.filter(|it| selected.matches(&*asked.kind, it));
+            let objects = objects.filter(|it| {
+                reader.sees(&it.key, it.revision, time) && selected.matches(&*asked.kind, it)
+            });
             let page = objects.take_while(|object| {
                 bytes += object.weight();
                 bytes <= HISTORY_ANSWER_BYTES

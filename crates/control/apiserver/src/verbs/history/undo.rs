@@ -9,7 +9,8 @@ use crate::error::{VerbError, status_error};
 use crate::limits::{HISTORY_ANSWER_BYTES, HISTORY_OBJECTS_LISTED, UNDO_ATTEMPTS, UNDO_WAIT};
 use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb};
-use pontoon_objects::history::{Conflicts, Deed, Outcome, Reversal, Step, Undo, latest};
+use pontoon_objects::history::{Conflicts, Deed, Outcome, Reversal, Step, Undo};
+use pontoon_objects::internal::latest_runs;
 use pontoon_objects::{Catalogue, Request};
 use pontoon_state::{Key, Refusal, RequestTag, Stored, Transaction, View};
 use pontoon_wire::pontoon::v1 as wire;
@@ -54,8 +55,8 @@ impl Verbs {
             let decide = move |reader: &Reader| {
                 undo.catch_up(&reader.journal, reader.view.revision())
                     .map_err(unreadable)?;
-                let steps =
-                    undo.steps(&reader.view, conflicts, &|key, time| reader.sees(key, time));
+                let sees = |key: &Key, time| reader.sees(key, reader.view.revision(), time);
+                let steps = undo.steps(&reader.view, conflicts, &sees);
                 Ok((undo, steps))
             };
             let steps;
@@ -188,13 +189,13 @@ fn conflict(why: &str) -> VerbError {
 fn find(reader: &Reader, asked: &wire::UndoRequest) -> Result<Undo, VerbError> {
     let mut revision = asked.revision;
     if revision == 0 {
-        let runs = latest(
+        let runs = latest_runs(
             &reader.journal,
             reader.view.revision(),
             1,
-            |author, item| {
+            |at, author, item| {
                 (asked.namespace.is_empty() || asked.namespace == namespace_of(&item.key))
-                    && reader.sees(&item.key, author.time)
+                    && reader.sees(&item.key, at, author.time)
             },
         );
         let run = runs.map_err(unreadable)?.pop();
@@ -202,8 +203,8 @@ fn find(reader: &Reader, asked: &wire::UndoRequest) -> Result<Undo, VerbError> {
             run.ok_or_else(|| not_found("the history has no change that you may see".into()))?;
         revision = run.revision().0;
     }
-    let (run, is_whole) = named(reader, revision, |author, item| {
-        reader.sees(&item.key, author.time)
+    let (run, is_whole) = named(reader, revision, |at, author, item| {
+        reader.sees(&item.key, at, author.time)
     })?;
     if !is_whole {
         return Err(status_error(

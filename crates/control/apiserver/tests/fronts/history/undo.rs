@@ -1,5 +1,7 @@
 //! The inverse of changes.
 
+mod tenants;
+
 use super::*;
 use crate::suite::stage::deployment;
 use wire::undo_request::Conflicts;

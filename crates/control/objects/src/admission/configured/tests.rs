@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+use crate::internal::trial::Trial;
 use crate::json::meta_text;
 use crate::respond::http_code;
 use crate::{
@@ -10,7 +11,8 @@ use crate::{
 };
 use base64::Engine as _;
 use parking_lot::Mutex;
-use pontoon_state::Solo;
+use pontoon_state::records::Record as _;
+use pontoon_state::{Solo, Write};
 use pontoon_world::World;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -30,7 +32,7 @@ struct Cluster {
 #[async_trait::async_trait]
 impl Webhooks for Scripted {
     async fn ask(&self, question: &Question) -> Answer {
-        let name = question.client["service"]["name"].as_str().unwrap();
+        let name = question.client["service"]["name"].as_str().unwrap_or("url");
         self.calls.lock().push(name.to_owned());
         let mut review: Value = serde_json::from_slice(&question.body).unwrap();
         let request = review["request"].take();
@@ -54,6 +56,7 @@ impl Webhooks for Scripted {
                 "/spec/containers/-",
                 json!({"name": "sidecar", "image": "s:1"}),
             ),
+            "url" => json!({"allowed": true, "warnings": [request["dryRun"].to_string()]}),
             "astray" => patch("/no/such", json!(1)),
             "mistype" => patch("/metadata", json!(1)),
             "erase" => patch("", json!(1)),
@@ -327,4 +330,34 @@ fn an_expression_that_would_run_for_ever_fails_as_the_policy_says() {
     };
     assert_refused(created("Fail"), 422, "cost limit exceeded");
     created("Ignore").unwrap();
+}
+
+#[test]
+fn a_trial_asks_a_webhook_outside_it_for_no_side_effects() {
+    let cluster = Cluster::new();
+    let fields = json!({"webhooks": [{
+        "name": "url.example.com", "clientConfig": {"url": "https://hook.test"},
+        "rules": rules("configmaps"), "sideEffects": "NoneOnDryRun", "admissionReviewVersions": ["v1"],
+    }]});
+    cluster
+        .create(&object("ValidatingWebhookConfiguration", "hooks", fields))
+        .unwrap();
+    let dry_run = |name: &str| {
+        cluster
+            .create(&object("ConfigMap", name, json!({})))
+            .unwrap()
+            .warnings
+    };
+    assert_eq!(dry_run("a"), ["false"]);
+    let request = Request::new(User::default(), Origin::Server, &World::real());
+    let written = cluster.writer.write(request, Start::Newest, |draft| {
+        let record = Trial::default().encoded(Trial::NAME);
+        draft
+            .transaction
+            .writes
+            .push(Write::Put(Trial::key(Trial::NAME), record));
+        Ok(())
+    });
+    futures::executor::block_on(written).unwrap();
+    assert_eq!(dry_run("b"), ["true"]);
 }

@@ -4,6 +4,7 @@ use super::Mutated;
 use super::expressions::{Expression, hold};
 use super::matching::Matching;
 use super::subject::{Subject, refusal};
+use crate::internal::trial::is_trial;
 use crate::limits::WEBHOOK_MESSAGE_BYTES;
 use crate::outline::{self, Lenient, List};
 use crate::{Cause, Question, Review, Stop, VerbError};
@@ -11,7 +12,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use k8s_openapi::api::admissionregistration::v1::MutatingWebhook;
 use pontoon_api::patch::{self, PatchType};
-use pontoon_state::{DecodeError, Object};
+use pontoon_state::{DecodeError, Object, View};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -123,7 +124,7 @@ impl Webhook {
             _ => return Ok(Mutated::Skipped),
         }
         let uid = review.request.entropy().uuid().to_string();
-        let answer = review.ask(self.question(&subject, &uid))?;
+        let answer = review.ask(self.question(&subject, &uid, review.view))?;
         let (response, operations) = match answer.and_then(|body| self.read(&body, &uid)) {
             Ok(read) => read,
             Err(error) if ignores_errors => {
@@ -155,11 +156,15 @@ impl Webhook {
         subject.finish(object)
     }
 
-    fn question(&self, subject: &Subject<'_>, uid: &str) -> Question {
+    fn question(&self, subject: &Subject<'_>, uid: &str, view: &View) -> Question {
         let mut review = json!({"apiVersion": self.version, "kind": "AdmissionReview", "request": subject.request()});
         review["request"]["uid"] = uid.into();
         review["request"]["object"] = Value::clone(&subject.object);
         review["request"]["oldObject"] = Value::clone(&subject.old);
+        // A webhook outside a trial is the original's. In a dry run it must have no side effects.
+        if self.spec.client_config.url.is_some() && is_trial(view) {
+            review["request"]["dryRun"] = true.into();
+        }
         let seconds = self
             .spec
             .timeout_seconds

@@ -208,6 +208,45 @@ fn a_service_gets_a_port_of_the_gateway_only_by_an_administrators_word() {
 }
 
 #[test]
+fn an_administrators_apply_completes_no_port_that_a_team_has_prepared() {
+    let cluster = Cluster::new();
+    let apply = |sent: Value| {
+        cluster.write(ROOT, |draft| {
+            let (target, mode) = (target(&sent), crate::fields::Mode::TakeOver);
+            let current = draft.current(&target)?;
+            draft.apply(&target, Some(&current), &sent, Part::Main, mode)
+        })
+    };
+    for (name, is_named) in [("shop/a", false), ("shop/b", true)] {
+        cluster.create(BOB, service(name, json!({}), 80)).unwrap();
+        let mut sent = object(
+            "v1",
+            "Service",
+            name,
+            json!({"spec": {"type": "LoadBalancer"}}),
+        );
+        if is_named {
+            sent["spec"]["ports"] = json!([{"port": 80}]);
+        }
+        assert_eq!(cluster.is_refused(&apply(sent).unwrap()), !is_named);
+    }
+
+    let set = |port: u16| {
+        let template = pod(json!([{"containerPort": port}]));
+        let spec = json!({"selector": {"matchLabels": {"app": "web"}}, "template": template});
+        object("apps/v1", "DaemonSet", "shop/a", json!({"spec": spec}))
+    };
+    let mut prepared = set(81);
+    prepared["spec"]["template"]["spec"]["hostNetwork"] = true.into();
+    cluster.create(BOB, prepared).unwrap();
+    assert!(
+        apply(set(80))
+            .unwrap_err()
+            .contains("belongs to the gateway")
+    );
+}
+
+#[test]
 fn only_an_administrator_writes_the_words_on_a_namespace() {
     let cluster = Cluster::new();
     for (key, value) in [
@@ -378,6 +417,27 @@ fn the_writer_of_anothers_host_is_warned() {
         .unwrap()
         .warnings;
     assert!(warnings[0].starts_with("host bank.test belongs to namespace bank"));
+}
+
+#[test]
+fn a_namespace_inherits_no_host_from_an_earlier_one_of_its_name() {
+    let cluster = Cluster::new();
+    let site = cluster.create(BOB, ingress("bank/a", "web")).unwrap();
+    for (_, record) in routing::compilation(&cluster.0.view()).tenancy.changes(0) {
+        cluster.record(&record.unwrap());
+    }
+    let bank = object("v1", "Namespace", "bank", json!({}));
+    for gone in [&site.object, &bank] {
+        let removed = cluster.write(ROOT, |draft| {
+            let current = draft.current(&target(gone))?;
+            draft.remove(current.object);
+            Ok(())
+        });
+        removed.unwrap();
+    }
+    cluster.create(ROOT, bank).unwrap();
+    let other = cluster.create(BOB, ingress("shop/a", "web")).unwrap();
+    assert_eq!(other.warnings, [""; 0]);
 }
 
 #[test]

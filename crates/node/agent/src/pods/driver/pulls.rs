@@ -122,7 +122,19 @@ impl Driver {
         let began = self.node.host.monotonic();
         let age = || self.node.host.monotonic().saturating_sub(began);
         let operation = Operation::begin();
-        let (pull, observer) = progress::observe(self.view.runtime.pull_image(request));
+        let (pull, observer) = progress::observe(async {
+            let runtime = &*self.view.runtime;
+            // A registry may have another image of the name, so a restored one comes first.
+            if request.policy != PullPolicy::Always {
+                Box::pin(
+                    self.node
+                        .images
+                        .restore(runtime, &self.view.pod, &request.image),
+                )
+                .await?;
+            }
+            runtime.pull_image(request).await
+        });
         let pulled = tokio::select! {
             biased;
             pulled = pull => pulled,

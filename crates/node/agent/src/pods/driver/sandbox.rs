@@ -45,6 +45,7 @@ impl Driver {
         if let Some(policies) = self.node.network.policies.as_ref().filter(|_| !place.host) {
             policies.protect(&self.view.pod.uid, &place.ips).await?;
         }
+        self.await_confinement(&place).await?;
         self.limit_bandwidth(&pod).await?;
         logs.map_err(|error| format!("{}: {error}", self.view.logs.display()))?;
         let mut spec = self.sandbox_spec(&pod, attempt, &place);
@@ -162,6 +163,7 @@ impl Driver {
         if let Some(ip) = self.own_ip() {
             let conf = self.resolv_conf(&self.snapshot().pod, false);
             self.node.network.names.pod_joined(ip, &conf.searches);
+            self.set_confinement(Some(&[ip][..]));
         }
     }
 
@@ -261,6 +263,7 @@ impl Driver {
         let uid = PodUid::new(&self.view.pod.uid);
         let detached = self.node.network.dataplane.detach(&uid).await;
         detached.map_err(|error| format!("network: {error}"))?;
+        self.set_confinement(None);
         self.volumes.release().await.map_err(|it| it.to_string())?;
         self.node.plugins.release(&self.view.pod.uid).await
     }

@@ -40,6 +40,27 @@ async fn private() -> (Mock, Node) {
 }
 
 #[tokio::test]
+async fn backups_get_no_private_image_and_no_damaged_one() {
+    use futures::TryStreamExt as _;
+    use pontoon_runtime::internal::LoadedImages as _;
+
+    let (_mock, node) = private().await;
+    let ann = config("ex.org", "ann");
+    let pulled = node.ensure("ex.org/a", PullPolicy::Always, Some(&ann));
+    let (image, _) = pulled.await.expect("her login is good");
+    for records in ["state/pulled", "state/grants"] {
+        assert!(node.images.loaded().await.expect("a list").is_empty());
+        std::fs::remove_dir_all(node.path().join(records)).expect("removed");
+    }
+    let loaded = node.images.loaded().await.expect("a list");
+    let blobs = node.path().join("library/blobs");
+    std::fs::write(blobs.join(image.layers[0].blob.hex()), "rot").expect("written");
+    let archive = node.images.export(&loaded[0]).await.expect("it begins");
+    let error = archive.try_collect::<Vec<_>>().await.expect_err("damaged");
+    assert!(error.to_string().contains("is damaged"), "{error}");
+}
+
+#[tokio::test]
 async fn a_private_image_is_for_pods_with_its_login() {
     let (mock, node) = private().await;
     let image = "ex.org/a";

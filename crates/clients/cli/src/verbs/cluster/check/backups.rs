@@ -4,7 +4,7 @@ use super::{Check, Findings};
 use crate::limits::CLAIMS_NAMED;
 use crate::session::Session;
 use crate::verbs::backup;
-use pontoon_client::messages::{BackupStatus, ClaimBackup};
+use pontoon_client::internal::messages::{BackupStatus, ClaimBackup};
 
 const SUBJECT: &str = "target";
 
@@ -17,6 +17,14 @@ pub(super) async fn check(session: &Session, findings: &mut Findings) {
 }
 
 fn judge(status: &BackupStatus, now: i64, findings: &mut Findings) {
+    for summary in &status.rehearsals {
+        if let Some(check) = backup::rehearse::passed(summary, now) {
+            findings.ok("rehearsal", check);
+        }
+        for check in backup::rehearse::problems(summary) {
+            findings.problem("rehearsal", check);
+        }
+    }
     let Some(target) = &status.target else {
         if let Some(claims) = named(status.claims.iter()) {
             findings.warning(SUBJECT, Check::NoBackupTarget { claims });
@@ -44,6 +52,9 @@ fn judge(status: &BackupStatus, now: i64, findings: &mut Findings) {
             findings.otherwise(SUBJECT, check);
         }
         None => findings.warning(SUBJECT, Check::no_backup_yet(&target.location)),
+    }
+    if let Some(claims) = named(status.claims.iter().filter(|it| it.is_pending)) {
+        findings.warning(SUBJECT, Check::ClaimsPending { claims });
     }
     if let Some(claims) = named(status.claims.iter().filter(|it| !it.is_covered)) {
         findings.warning(SUBJECT, Check::ClaimsNotCovered { claims });

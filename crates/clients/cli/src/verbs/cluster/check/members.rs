@@ -1,7 +1,7 @@
 //! The servers and nodes of a cluster.
 
 use super::{Check, Findings, admission, server, server_url};
-use crate::verbs::cluster::{conditions, members::Shown};
+use crate::verbs::cluster::{conditions, members::Shown, trial};
 use crate::{error::CliError, session::Session};
 use jiff::Timestamp;
 use pontoon_diagnosis::{
@@ -69,7 +69,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     admission::check(session, &mut findings).await;
     super::traffic::check(session, &mut findings).await;
     super::authorities::check(session, &mut findings).await;
-    super::backups::check(session, &mut findings).await;
+    check_target(session, &mut findings).await;
     for (_, _, check) in &mut findings.0 {
         if let Check::Cordoned { command, .. }
         | Check::PublicCleartext { command, .. }
@@ -80,6 +80,14 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
         }
     }
     Ok(findings)
+}
+
+/// A trial restore makes no backups.
+async fn check_target(session: &Session, findings: &mut Findings) {
+    match Box::pin(trial::notice(session)).await {
+        Some(notice) => findings.warning("trial", notice),
+        None => super::backups::check(session, findings).await,
+    }
 }
 
 /// Adds what the servers tell an administrator of themselves.

@@ -1,13 +1,16 @@
 //! Which file of which server names which object. It decides what may be pruned, and who applies
 //! an object that several servers have. Without an inventory, a server prunes nothing.
 
+use crate::limits::FOLDER_UID_CHARACTERS;
+use crate::verbs::apply::set::{Pruning, Set};
 use k8s_openapi::api::core::v1::ConfigMap;
 use pontoon_api::manifest::FOLDERS;
 use pontoon_api::text;
 use pontoon_state::records::{self, Wish};
-use pontoon_state::{Key, ObjectRef, View};
+use pontoon_state::{Key, Object, ObjectRef, View};
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// What one server stores of its folder.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -21,8 +24,14 @@ pub(super) struct Inventory {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Entry {
     pub(super) file: String,
-    key: String,
+    pub(super) key: String,
     pub(super) state: State,
+    /// The start of the uid of the object that was applied. A team can remove the set's marks from it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    uid: String,
+    /// Its manifest was accepted, although it is not valid without what the cluster has.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_partial: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,11 +52,43 @@ impl Entry {
             file: file.to_owned(),
             key: key.to_string(),
             state: State::Named,
+            uid: String::new(),
+            is_partial: false,
         }
+    }
+
+    /// Its object, if a folder has applied that.
+    pub(super) fn member(&self, view: &View) -> Option<Arc<Object>> {
+        let (resource, path) = self.key.split_once('/')?;
+        let (namespace, name) = path.split_once('/').unwrap_or(("", path));
+        let object = view.stored(&Key::new(resource, namespace, name))?.object();
+        let is_marked = || Set::of_folders(Pruning::Nothing).has(&object);
+        let is_member = match self.state {
+            State::Vanished => !object.meta.deleting && is_marked(),
+            _ => (!self.uid.is_empty() && object.meta.uid.starts_with(&self.uid)) || is_marked(),
+        };
+        is_member.then_some(object)
     }
 }
 
 impl Inventory {
+    /// Notes the uids of the entries that have a member, and gives their keys.
+    pub(super) fn note_members(&mut self, view: &View) -> BTreeSet<String> {
+        let mut keys = BTreeSet::new();
+        for entry in &mut self.entries {
+            if let Some(object) = entry.member(view) {
+                entry.uid = object
+                    .meta
+                    .uid
+                    .chars()
+                    .take(FOLDER_UID_CHARACTERS)
+                    .collect();
+                keys.insert(entry.key.clone());
+            }
+        }
+        keys
+    }
+
     /// The inventory of files that hold `named`. `existing` has the keys of the set's members.
     ///
     /// # Errors
@@ -58,6 +99,17 @@ impl Inventory {
         mut named: Vec<Entry>,
         existing: &BTreeSet<String>,
     ) -> Result<Self, String> {
+        let known: BTreeMap<_, _> = self
+            .entries
+            .iter()
+            .map(|it| (it.key.as_str(), it))
+            .collect();
+        for entry in &mut named {
+            if let Some(&before) = known.get(entry.key.as_str()) {
+                entry.uid.clone_from(&before.uid);
+                entry.is_partial = before.is_partial;
+            }
+        }
         let file_of: BTreeMap<_, _> = named.iter().map(|it| (&it.key, &it.file)).collect();
         // The files that still have an object from behind the entry at hand.
         let (mut continued, mut left) = (BTreeSet::new(), Vec::new());

@@ -1,0 +1,8 @@
+//! What the other crates of Pontoon need. It promises nothing.
+
+pub use pontoon_wire::internal::compat::transcode;
+pub use pontoon_wire::internal::pontoon::v1 as messages;
+
+/// The calls about backups, with the messages as `proto/` has them.
+#[derive(Clone, Copy)]
+pub struct Backups<'a>(pub &'a crate::Client);

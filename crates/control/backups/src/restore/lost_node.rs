@@ -1,0 +1,139 @@
+//! The restore of all volumes of a node that is gone. The PVCs exist, so it reads no objects from
+//! the target. Pure.
+
+use super::contents::Contents;
+use super::items::Planner;
+use super::lineage::Lineage;
+use super::plan::{Action, Obstacle, Plan};
+use super::{LEVEL, is_ephemeral, own_volume, users, volume_name};
+use crate::error::readable;
+use crate::records::{self, ONLY, Series, Setting};
+use crate::{Error, catalog, claims};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::Resource as _;
+use pontoon_objects::Request;
+use pontoon_objects::json::namespace_key;
+use pontoon_state::records::{Record as _, Revocation};
+use pontoon_state::{DecodeError, Key, Object, Summary, View, level};
+use pontoon_wire::internal::pontoon::v1 as wire;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Whether the leader has found that nobody reaches a node.
+struct Unreachable(bool);
+
+impl Summary for Unreachable {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let conditions = object
+            .content::<Node>()?
+            .status
+            .and_then(|it| it.conditions);
+        Ok(Self(conditions.iter().flatten().any(|it| {
+            matches!(
+                (&*it.type_, &*it.status),
+                ("Ready", "Unknown") | ("Suspected", "True")
+            )
+        })))
+    }
+}
+
+/// Whether a node is deleted or unreachable. Every server knows that, not only the leader.
+pub(super) fn is_lost(view: &View, node: &str) -> bool {
+    let found = view.of::<Node>().find("", node);
+    found.is_none_or(|it| readable(it.summary::<Unreachable>()).is_some_and(|it| it.0))
+}
+
+/// The node of a PVC's volume, if that is lost.
+pub(super) fn lost_node_of(view: &View, claim: &Object) -> Option<String> {
+    let node = claims::place(&own_volume(view, claim)?)?.node;
+    is_lost(view, &node).then_some(node)
+}
+
+/// The way back for a PVC whose node is lost, if `series` has a copy for it.
+pub(crate) fn advice(view: &View, claim: &Object, series: &Series) -> Option<wire::BackupProblem> {
+    let node = lost_node_of(view, claim)?;
+    let lineage = Lineage::present(view, &claim.key.namespace)?;
+    let cluster = records::get::<Setting>(view, ONLY)?.cluster;
+    let mut copies = series.entries.iter().filter(|it| it.copy().is_some());
+    copies
+        .any(|it| lineage.owns(view, &cluster, claim, it))
+        .then(|| wire::BackupProblem {
+            summary: format!("can be restored from a backup, if its node {node} is gone for good."),
+            next: format!("pontoon restore node/{node}"),
+        })
+}
+
+pub(super) fn plan(
+    view: &View,
+    cluster: &str,
+    asked: &wire::RestoreRequest,
+    request: &Request,
+) -> Result<Plan, Error> {
+    let node = &asked.lost_node;
+    if level::of(view) < LEVEL {
+        return Err(Error::Refused(Obstacle::OldServer.to_string()));
+    }
+    if !is_lost(view, node) {
+        return Err(Error::Refused(format!(
+            "node {node} is connected, or was within the last minute. If its machine is off, wait, or \
+             run `pontoon delete node {node}`. Otherwise `pontoon drain {node} --move-volumes` moves \
+             its data, and `pontoon restore pvc/NAME` replaces that of one PVC"
+        )));
+    }
+    let (backup, _) = catalog::choose(records::backups(view), &asked.backup)?;
+    let mut items = Vec::new();
+    for (namespace, keys) in keys_by_namespace(view, node) {
+        let objects = keys
+            .into_iter()
+            .filter_map(|key| view.get(&key).map(|it| (key, it.clone())));
+        let contents = Contents {
+            backup: backup.clone(),
+            cluster: cluster.to_owned(),
+            namespace: namespace.to_owned(),
+            objects: objects.collect(),
+            users: users(view, namespace),
+            removed: BTreeSet::new(),
+        };
+        let planner = Planner::new(view, &contents, asked, request);
+        for claim in contents.claims() {
+            let mut item = planner.item(claim, &claim.key.name)?;
+            if !planner.fill(claim, &mut item) {
+                (item.action, item.lacks_data) = (Action::Skip, true);
+                item.notes.push("No backup has a copy of it.".into());
+                item.notes.extend(planner.other_copy(claim));
+            }
+            items.push(item);
+        }
+    }
+    // A join leaves this record, which tells a node that is restored already from a typing error.
+    let traces = [
+        claims::node_key(node),
+        Revocation::key(&format!("node/{node}")),
+    ];
+    if items.is_empty() && traces.iter().all(|key| view.get(key).is_none()) {
+        return Err(Error::Refused(format!(
+            "there is no node {node}, and no PVC has a volume on it"
+        )));
+    }
+    Ok(Plan {
+        images: crate::images::release::of_cluster(view),
+        backup,
+        items,
+        ..Plan::default()
+    })
+}
+
+/// The PVCs with a volume on a lost node, and what a backup would have about them.
+fn keys_by_namespace<'a>(view: &'a View, node: &str) -> BTreeMap<&'a str, Vec<Key>> {
+    let mut all = BTreeMap::<&str, Vec<Key>>::new();
+    for claim in view.list(PersistentVolumeClaim::RESOURCE, None) {
+        if !is_ephemeral(claim) && lost_node_of(view, claim).as_deref() == Some(node) {
+            let namespace = &*claim.key.namespace;
+            let keys = all
+                .entry(namespace)
+                .or_insert_with(|| vec![namespace_key(namespace), Lineage::key(namespace)]);
+            keys.extend([claim.key.clone(), Series::key(&claim.key.path())]);
+            keys.extend(volume_name(claim).map(|it| Key::of::<PersistentVolume>("", &it)));
+        }
+    }
+    all
+}

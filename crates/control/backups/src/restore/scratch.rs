@@ -1,0 +1,110 @@
+//! The plan of a restore into the scratch namespace of a rehearsal.
+
+use super::contents::{self, Contents};
+use super::items::Planner;
+use super::lineage;
+use super::plan::{Item, Plan};
+use super::request::Restorer;
+use crate::Error;
+use crate::error::readable;
+use crate::records::{Outcome, Series};
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::volume::{self, local};
+use pontoon_objects::start_order::workload_key;
+use pontoon_objects::volumes::{has_parameter, kept_since, left_on};
+use pontoon_state::records::Record as _;
+use pontoon_state::{Object, View};
+use pontoon_wire::internal::pontoon::v1 as wire;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+impl Restorer<'_> {
+    /// As `plan`, with two differences. It has the pods and ReplicaSets that an operator would make
+    /// again. And a PVC whose last copy has failed `lacks_data`, and does not get an earlier one.
+    pub(crate) async fn plan_scratch(&self, asked: &wire::RestoreRequest) -> Result<Plan, Error> {
+        let view = self.replica.read().await?;
+        let backups = contents::candidates(&view, asked)?;
+        drop(view);
+        let mut contents = contents::find(self.setting, backups, asked).await?;
+        let (view, name) = (self.replica.read().await?, &asked.namespace);
+        if lineage::check(&view, &contents, name, &contents::wanted(asked)).is_err() {
+            return Err(Error::Refused(format!(
+                "backup {} has only an earlier namespace with the name {name}: run `pontoon backup now --wait`",
+                contents.backup
+            )));
+        }
+        contents.objects.values_mut().for_each(free_from_operator);
+        let request = (self.request)()?;
+        let mut plan = Planner::new(&view, &contents, asked, &request).plan()?;
+        plan.lineage = None;
+        for item in &mut plan.items {
+            // Without families, all PVCs are created before their workloads.
+            item.owners.clear();
+            if let Some(why) = outdated_copy(&contents, item) {
+                (item.lacks_data, item.notes) = (true, vec![why]);
+            }
+        }
+        Ok(plan)
+    }
+}
+
+fn free_from_operator(object: &mut Arc<Object>) {
+    let is_of_operator = object
+        .controller()
+        .is_some_and(|it| &*it.kind != "Pod" && workload_key("", it).is_none());
+    if is_of_operator {
+        Arc::make_mut(object).meta.owners.clear();
+    }
+}
+
+/// Why a PVC does not get the result of its last attempt.
+fn outdated_copy(contents: &Contents, item: &Item) -> Option<String> {
+    if !item.is::<PersistentVolumeClaim>() || (item.restore.is_none() && !item.lacks_data) {
+        return None;
+    }
+    let key = Series::key(&format!("{}/{}", contents.namespace, item.name()));
+    let series = contents
+        .get(&key)
+        .and_then(Series::read)
+        .unwrap_or_default();
+    let chosen = item.restore.as_ref().map(|it| &it.source.copy.snapshot);
+    Some(
+        match series.last_result(&item.former_uid).map(|it| &it.outcome) {
+            None => "its first copy had not finished".into(),
+            Some(Outcome::Failed(why) | Outcome::NotCovered(why)) => why.clone(),
+            Some(Outcome::Copied(it)) if !it.not_at_one_moment.is_empty() => {
+                it.not_at_one_moment.clone()
+            }
+            Some(Outcome::Copied(it)) if chosen == Some(&it.snapshot) => return None,
+            Some(Outcome::Copied(_)) => "another PVC of its pods has none".into(),
+        },
+    )
+}
+
+/// Ties the volumes of an examined plan to their nodes, unless one of those would have to delete the
+/// kept data of deleted PVCs for them.
+pub(crate) fn pin_volumes(view: &View, plan: &mut Plan) -> Result<(), Error> {
+    let mut needs = BTreeMap::<String, i64>::new();
+    for item in &mut plan.items {
+        let bytes = item.needed_bytes();
+        if let Some(restore) = &mut item.restore {
+            restore.wished_node.clone_from(&restore.planned_node);
+            let sum = needs.entry(restore.planned_node.clone()).or_default();
+            *sum = sum.saturating_add(bytes);
+        }
+    }
+    for (node, bytes) in needs {
+        let needed = view
+            .labelled(volume::VOLUMES, None, local::NODE, &node)
+            .filter_map(|it| readable(it.content::<PersistentVolume>()))
+            .filter(|it| has_parameter(it, local::ENFORCE_SIZE) && kept_since(view, it).is_some())
+            .map(|it| volume::capacity(&it).units())
+            .fold(bytes, i64::saturating_add);
+        if left_on(view, &node).is_some_and(|left| needed > left) {
+            return Err(Error::Refused(format!(
+                "node {node} lacks the disk space beside the kept data of deleted PVCs: add disk space, or delete Released volumes (`pontoon get pv`)"
+            )));
+        }
+    }
+    Ok(())
+}

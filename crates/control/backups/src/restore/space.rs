@@ -1,0 +1,256 @@
+//! Where the volumes of a plan go, and how they get their disk space. Pure.
+
+use super::lost_node::is_lost;
+use super::placement::{Demand, NoPlace, Placement};
+use super::plan::{Item, Obstacle};
+use super::{LEVEL, Member, groups, own_volume};
+use crate::claims;
+use crate::limits::IMAGE_OVERHEAD_DIVISOR;
+use crate::records::{self, Method, Purpose, Restore, Series, Stage};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use pontoon_api::volume::{self, local};
+use pontoon_objects::json::meta_text;
+use pontoon_objects::volumes::has_parameter;
+use pontoon_state::records::Record as _;
+use pontoon_state::{View, level};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) struct Disks<'a> {
+    pub(super) view: &'a View,
+    /// The bytes that PVCs use, by `NAMESPACE/CLAIM`, as far as their node has told.
+    pub(super) usage: &'a BTreeMap<String, u64>,
+    pub(super) may_discard: bool,
+    pub(super) now: i64,
+}
+
+/// The disk space of a volume that is replaced.
+#[derive(Clone, Copy)]
+struct Footprint {
+    whole: i64,
+    /// What stays when its unused reservation is released.
+    used: i64,
+}
+
+impl Disks<'_> {
+    pub(super) fn assign(&self, items: &mut [Item]) {
+        let mut placement = self.placement(items);
+        let mut all = BTreeMap::<String, Vec<&mut Item>>::new();
+        for item in items {
+            if let Some(group) = item.group().map(str::to_owned) {
+                all.entry(group).or_default().push(item);
+            }
+        }
+        for mut group in all.into_values() {
+            let outcome = self.place(&mut placement, &mut group);
+            for item in group {
+                match &outcome {
+                    Ok(()) => self.describe(item),
+                    Err(obstacle) => item.block(obstacle.clone()),
+                }
+            }
+        }
+    }
+
+    /// A restore takes the place of an earlier one, unless that has stopped pods or has other members.
+    fn placement(&self, items: &mut [Item]) -> Placement {
+        let view = self.view;
+        let planned = items
+            .iter()
+            .filter_map(|it| it.restore.clone().map(|restore| (it.path(), restore)));
+        let mut restores: Vec<Member> = planned.collect();
+        let paths: BTreeSet<String> = restores.iter().map(|(path, _)| path.clone()).collect();
+        let (mut busy, mut replaced) = (BTreeSet::<String>::new(), Vec::<Member>::new());
+        for group in groups(Restore::all(view)) {
+            if group
+                .iter()
+                .all(|(path, it)| paths.contains(path) && !it.has_stopped_pods(view, path))
+            {
+                replaced.extend(group);
+            } else if group[0].1.stage != Stage::GivenUp {
+                busy.extend(group.iter().map(|(path, _)| path.clone()));
+                restores.extend(group);
+            }
+        }
+        for item in items
+            .iter_mut()
+            .filter(|it| it.restore.is_some() && busy.contains(&it.path()))
+        {
+            item.block(Obstacle::Busy);
+        }
+        let mut placement = Placement::new(
+            view,
+            &restores,
+            &|node: &str| !is_lost(view, node),
+            self.now,
+        );
+        for (_, restore) in replaced {
+            if let Some(node) = &restore.node
+                && claims::volume_named(view, &restore.volume)
+                    .is_some_and(|it| local::awaits_data(&it))
+            {
+                placement.free(node, restore.reserved());
+            }
+        }
+        placement
+    }
+
+    fn place(&self, placement: &mut Placement, group: &mut [&mut Item]) -> Result<(), Obstacle> {
+        let restores = group.iter().filter_map(|it| it.restore.as_ref());
+        let Some(restore) = restores
+            .min_by_key(|it| it.purpose != Purpose::Replace)
+            .cloned()
+        else {
+            return Ok(());
+        };
+        let needed = sum(group.iter().map(|it| it.needed_bytes()));
+        let pods = group.iter().flat_map(|it| &it.pods);
+        let pods: Vec<&Pod> = pods.map(|it| &**it).collect();
+        let former = restore.former_node.as_str();
+        let is_tied = !is_lost(self.view, former) && self.have_other_data(group, &pods);
+        let wished = Some(restore.wished_node.as_str()).filter(|it| !it.is_empty());
+        let only_node = wished.or(is_tied.then_some(former));
+        let demand = Demand {
+            restore: &restore,
+            bytes: needed,
+            pods,
+            only_node,
+        };
+        let chosen = placement.choose(&demand);
+        match chosen {
+            Ok(node) => {
+                for restore in group.iter_mut().filter_map(|it| it.restore.as_mut()) {
+                    restore.planned_node.clone_from(&node);
+                }
+                Ok(())
+            }
+            // Of the nodes that are full, the former one comes first.
+            Err(NoPlace::Full { node, free }) => self.in_place(group, node, needed, free),
+            Err(NoPlace::Unsuited | NoPlace::Unsettled) => {
+                Err(only_node.map_or(Obstacle::NoNode, |it| Obstacle::UnsuitedNode(it.to_owned())))
+            }
+        }
+    }
+
+    /// Whether the pods have data on their node that the group does not take along.
+    fn have_other_data(&self, group: &[&mut Item], pods: &[&Pod]) -> bool {
+        let names: BTreeSet<&str> = group.iter().map(|it| it.name()).collect();
+        let namespace = meta_text(&group[0].body, "namespace");
+        let is_on_node = |name: &str| {
+            let claim = self
+                .view
+                .of::<PersistentVolumeClaim>()
+                .find(namespace, name);
+            let spec = claim.and_then(|it| own_volume(self.view, it.as_object())?.spec);
+            spec.is_some_and(|it| it.node_affinity.is_some() || it.host_path.is_some())
+        };
+        let mut volumes = pods
+            .iter()
+            .filter_map(|it| it.spec.as_ref()?.volumes.as_ref())
+            .flatten();
+        volumes.any(|it| match &it.persistent_volume_claim {
+            Some(claim) => {
+                !names.contains(claim.claim_name.as_str()) && is_on_node(&claim.claim_name)
+            }
+            None => it.host_path.is_some(),
+        })
+    }
+
+    /// With permission it discards even where the figures say that the data could stay. They are
+    /// estimates, and the user may have tried that already.
+    fn in_place(
+        &self,
+        group: &mut [&mut Item],
+        node: String,
+        needed: i64,
+        free: i64,
+    ) -> Result<(), Obstacle> {
+        let footprints: Vec<Option<Footprint>> =
+            group.iter().map(|it| self.footprint(it, &node)).collect();
+        let free = free.saturating_add(sum(footprints.iter().flatten().map(|it| it.whole)));
+        let lack = needed
+            .saturating_add(sum(footprints.iter().flatten().map(|it| it.used)))
+            .saturating_sub(free);
+        if needed > free {
+            return Err(Obstacle::NoSpace { node, needed, free });
+        } else if lack > 0 && !self.may_discard {
+            return Err(Obstacle::MustDiscard { node, lack });
+        } else if level::of(self.view) < LEVEL {
+            return Err(Obstacle::OldServer);
+        }
+        for (item, footprint) in group.iter_mut().zip(footprints) {
+            let Some(restore) = &mut item.restore else {
+                continue;
+            };
+            restore.wished_node.clone_from(&node);
+            restore.method = match footprint {
+                None => Method::Beside,
+                Some(_) if self.may_discard => Method::Discard,
+                Some(Footprint { used, .. }) => Method::InPlace { used },
+            };
+        }
+        Ok(())
+    }
+
+    /// Nodes measure only the volumes of running pods. For others the newest copy stands in.
+    fn footprint(&self, item: &Item, node: &str) -> Option<Footprint> {
+        let restore = item
+            .restore
+            .as_ref()
+            .filter(|it| it.purpose == Purpose::Replace && it.former_node == node)?;
+        let (former, path) = (
+            claims::volume_named(self.view, &restore.former_volume)?,
+            item.path(),
+        );
+        let used = self.usage.get(&path).copied().or_else(|| {
+            let series: Series = records::get(self.view, &path)?;
+            let own = series.entries.iter().filter(|it| it.claim_uid == item.uid);
+            own.rev().find_map(|it| it.copy().map(|copy| copy.bytes))
+        });
+        let used = i64::try_from(used.unwrap_or(0)).unwrap_or(i64::MAX);
+        if !has_parameter(&former, local::ENFORCE_SIZE) {
+            return Some(Footprint { whole: used, used });
+        }
+        let whole = volume::capacity(&former).units();
+        let used = used
+            .saturating_add(whole / IMAGE_OVERHEAD_DIVISOR)
+            .min(whole);
+        Some(Footprint { whole, used })
+    }
+
+    fn describe(&self, item: &mut Item) {
+        let Some(restore) = item
+            .restore
+            .as_ref()
+            .filter(|it| !it.former_volume.is_empty())
+        else {
+            return;
+        };
+        let (volume, node, planned) = (
+            &restore.former_volume,
+            &restore.former_node,
+            &restore.planned_node,
+        );
+        if restore.method != Method::Beside {
+            item.notes.push(
+                "No node has the disk space for both volumes, so its pods stop first.".into(),
+            );
+        } else if !planned.is_empty() && planned != node {
+            item.notes.push(format!("It goes to node {planned}."));
+        }
+        item.notes.push(if restore.method == Method::Discard {
+            format!(
+                "ITS CURRENT DATA IS DELETED with volume {volume}, after the whole copy was read."
+            )
+        } else if self.view.get(&claims::node_key(node)).is_none() {
+            format!("Its present volume is forgotten, because node {node} was deleted.")
+        } else {
+            format!(
+                "Its present data stays in volume {volume}, until `pontoon delete pv {volume}`."
+            )
+        });
+    }
+}
+
+fn sum(bytes: impl Iterator<Item = i64>) -> i64 {
+    bytes.fold(0, i64::saturating_add)
+}

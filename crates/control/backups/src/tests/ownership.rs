@@ -1,0 +1,191 @@
+//! Owners and status of restored objects, and whose data a namespace gets.
+
+use super::mishaps::backed_up;
+use super::namespace::add;
+use super::restores::{CLAIMS, VOLUMES, ask, edit, request};
+use super::stage::Stage;
+use crate::records;
+use serde_json::{Value, json};
+
+const MAPS: (&str, &str, &str) = ("configmaps", "v1", "ConfigMap");
+const DATABASES: (&str, &str, &str) = ("databases.example.test", "example.test/v1", "Database");
+
+/// A custom resource that owns the PVC `a` and these ConfigMaps.
+fn add_database(stage: &Stage, maps: &[&str]) {
+    let names = json!({"plural": "databases", "singular": "database", "kind": "Database", "listKind": "DatabaseList"});
+    let version = json!({
+        "name": "v1", "served": true, "storage": true, "subresources": {"status": {}},
+        "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}},
+    });
+    let definition = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": DATABASES.0},
+        "spec": {"group": "example.test", "scope": "Namespaced", "names": names, "versions": [version]},
+        "status": {"acceptedNames": names, "conditions": [{"type": "Established", "status": "True"}]},
+    });
+    stage.put("customresourcedefinitions.apiextensions.k8s.io", definition);
+    add(
+        stage,
+        DATABASES,
+        "db",
+        "",
+        json!({"status": {"observedGeneration": 7}}),
+    );
+    edit(stage, [DATABASES.0, "shop", "db"], |it| {
+        it["metadata"]["generation"] = 7.into()
+    });
+    let owners =
+        json!([{"apiVersion": DATABASES.1, "kind": "Database", "name": "db", "uid": "db"}]);
+    for (resource, name) in maps.iter().map(|it| (MAPS.0, *it)).chain([(CLAIMS, "a")]) {
+        edit(stage, [resource, "shop", name], |it| {
+            it["metadata"]["ownerReferences"] = owners.clone()
+        });
+    }
+}
+
+fn owner(object: &Value) -> &str {
+    object["metadata"]["ownerReferences"][0]["uid"]
+        .as_str()
+        .unwrap()
+}
+
+#[tokio::test]
+async fn owners_and_status_come_back_in_one_transaction_whatever_the_order() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    add(&stage, MAPS, "hen", "egg", json!({}));
+    add(&stage, MAPS, "egg", "hen", json!({}));
+    add_database(&stage, &[]);
+    stage.back_up().await;
+    stage.restore("", "trial", false).await.unwrap();
+    let get = |resource: &str, name: &str| stage.get(resource, "trial", name);
+    let (database, claim) = (get(DATABASES.0, "db"), get(CLAIMS, "a"));
+    assert_eq!(database["metadata"]["uid"], owner(&claim));
+    assert_eq!(
+        database["metadata"]["resourceVersion"],
+        claim["metadata"]["resourceVersion"]
+    );
+    assert_eq!(database["status"]["observedGeneration"], 7);
+    assert_eq!(database["metadata"]["generation"], 7);
+    for (one, other) in [("hen", "egg"), ("egg", "hen")] {
+        assert_eq!(
+            get(MAPS.0, one)["metadata"]["uid"],
+            owner(&get(MAPS.0, other))
+        );
+    }
+
+    stage.remove(CLAIMS, "shop", "a");
+    stage.restore("a", "", false).await.unwrap();
+    assert_eq!(owner(&stage.get(CLAIMS, "shop", "a")), "db");
+}
+
+#[tokio::test]
+async fn dependents_that_need_several_transactions_get_their_owner_too() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    let maps = ["x", "y", "z"];
+    for name in maps {
+        add(
+            &stage,
+            MAPS,
+            name,
+            "",
+            json!({"data": {"text": "a".repeat(800_000)}}),
+        );
+    }
+    add_database(&stage, &maps);
+    stage.back_up().await;
+    stage.restore("", "trial", false).await.unwrap();
+    let database = stage.get(DATABASES.0, "trial", "db");
+    for (resource, name) in [(CLAIMS, "a"), (MAPS.0, "x"), (MAPS.0, "z")] {
+        assert_eq!(
+            database["metadata"]["uid"],
+            owner(&stage.get(resource, "trial", name))
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_restored_namespace_gets_its_earlier_data_and_a_namesake_does_not() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.remove(CLAIMS, "shop", "a");
+    stage.remove("namespaces", "", "shop");
+    for claim in ["", "", "a"] {
+        ask(&stage, &request(claim)).await.unwrap();
+    }
+
+    stage.remove(CLAIMS, "shop", "a");
+    edit(&stage, ["namespaces", "", "shop"], |it| {
+        it["metadata"]["uid"] = "another".into()
+    });
+    stage.restore("a", "", true).await.unwrap();
+    stage.restore("", "", true).await.unwrap_err();
+    let bindings = (
+        "rolebindings.rbac.authorization.k8s.io",
+        "rbac.authorization.k8s.io/v1",
+        "RoleBinding",
+    );
+    let role =
+        json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"});
+    add(&stage, bindings, "team", "", json!({"roleRef": role}));
+    for claim in ["", "a"] {
+        let mut asked = request(claim);
+        let refusal = ask(&stage, &asked).await.unwrap_err();
+        assert!(refusal.message().contains("--hand-over"), "{refusal}");
+        (asked.hand_over, asked.dry_run) = (true, true);
+        ask(&stage, &asked).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_pvc_gets_the_copy_of_its_predecessor_only_in_the_same_namespace() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    edit(&stage, [CLAIMS, "shop", "a"], |it| {
+        it["metadata"]["uid"] = "second".into()
+    });
+    stage.silence("n1");
+    for (created, is_same) in [
+        ("2000-01-01T00:00:00Z", true),
+        ("2999-01-01T00:00:00Z", false),
+    ] {
+        edit(&stage, ["namespaces", "", "shop"], |it| {
+            it["metadata"]["creationTimestamp"] = created.into()
+        });
+        stage.back_up().await;
+        let mut asked = request("a");
+        (asked.backup, asked.dry_run) = (records::backups(&stage.view()).pop().unwrap().0, true);
+        let outcome = ask(&stage, &asked).await;
+        if let Err(refusal) = &outcome {
+            assert!(refusal.message().contains("--hand-over"), "{refusal}");
+        }
+        assert_eq!(
+            outcome.is_ok_and(|it| it.items[0].obstacle.is_empty()),
+            is_same
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_restore_gives_no_volume_or_address_that_was_only_named() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    edit(&stage, [VOLUMES, "", "pv-a"], |it| {
+        it["spec"]["claimRef"] =
+            json!({"namespace": "shop", "name": "a", "uid": "of an earlier team"});
+    });
+    let pod = json!({"spec": {"containers": []}, "status": {"podIP": "10.244.0.9"}});
+    add(&stage, ("pods", "v1", "Pod"), "p", "set", pod);
+    let endpoints = json!({"subsets": [{"addresses": [{"ip": "10.244.0.9"}]}]});
+    add(&stage, ("endpoints", "v1", "Endpoints"), "e", "", endpoints);
+    stage.back_up().await;
+    stage.remove(CLAIMS, "shop", "a");
+    stage.remove("endpoints", "shop", "e");
+    let plan = ask(&stage, &request("")).await.unwrap();
+    assert!(plan.items[1].lacks_data, "{plan:?}");
+    assert_eq!(
+        stage.get(VOLUMES, "", "pv-a")["spec"]["claimRef"]["uid"],
+        "of an earlier team"
+    );
+    assert!(stage.get("endpoints", "shop", "e").is_null());
+}

@@ -1,0 +1,178 @@
+//! Rehearsals of a database whose pod an operator has made. The test also plays the controllers.
+
+use super::mishaps::backed_up;
+use super::namespace::add;
+use super::restores::{CLAIMS, VOLUMES, edit};
+use super::stage::{Stage, as_admin};
+use crate::records::{self, Restore};
+use crate::rehearsal::Rehearsals;
+use pontoon_state::records::Record as _;
+use pontoon_state::{Key, Leadership};
+use pontoon_wire::internal::node::v1 as node;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
+use serde_json::json;
+use std::path::Path;
+
+async fn shop(directory: &Path) -> Stage {
+    let stage = backed_up(directory).await;
+    let volume = json!({"name": "a", "persistentVolumeClaim": {"claimName": "a"}});
+    let pod = json!({"spec": {"nodeName": "n1", "containers": [{"name": "c", "image": "i"}], "volumes": [volume]}});
+    add(&stage, ("pods", "v1", "Pod"), "db", "operator", pod);
+    stage.back_up().await;
+    stage
+}
+
+async fn rehearse(stage: &Stage, every_seconds: u64) {
+    let asked = wire::RehearseRequest {
+        namespace: "shop".into(),
+        every_seconds,
+        ..Default::default()
+    };
+    stage.api().rehearse(as_admin(asked)).await.unwrap();
+}
+
+async fn cancel(stage: &Stage, schedule: bool) {
+    let asked = wire::CancelRehearsalRequest {
+        namespace: "shop".into(),
+        schedule,
+    };
+    stage.api().cancel_rehearsal(as_admin(asked)).await.unwrap();
+}
+
+async fn until<T>(stage: &Stage, look: impl Fn(Rehearsals) -> Option<T>) -> T {
+    stage.until(|view| look(records::get(view, "shop")?)).await
+}
+
+async fn is_deleted(stage: &Stage, resource: &str, name: &str) {
+    let key = Key::new(resource, "", name);
+    stage
+        .until(|view| {
+            view.get(&key)
+                .is_none_or(|it| it.meta.deleting)
+                .then_some(())
+        })
+        .await;
+}
+
+/// Gives the scratch namespace when the leader has seen its pod Ready.
+async fn start_database(stage: &Stage) -> String {
+    let run = until(stage, |it| {
+        it.last.or(it.running.filter(|it| it.scope.is_some()))
+    })
+    .await;
+    assert_eq!(run.error, "");
+    assert_eq!(stage.status().await.claims.len(), 1, "the copy is no fault");
+    let (id, job) = stage.job().await;
+    stage.report(&id, &job, Default::default()).await;
+    stage
+        .until(|view| (Restore::all(view).count() == 0).then_some(()))
+        .await;
+    report_pod(stage, &run.scratch, 0);
+    until(stage, |it| it.running.filter(|it| it.ready > 0))
+        .await
+        .scratch
+}
+
+fn report_pod(stage: &Stage, scratch: &str, restarts: u32) {
+    let container = json!({
+        "name": "c", "image": "i", "imageID": "", "ready": true, "restartCount": restarts,
+        "lastState": {"terminated": {"exitCode": 7}},
+    });
+    edit(stage, ["pods", scratch, "db"], |it| {
+        it["status"] = json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [container]});
+    });
+}
+
+#[tokio::test]
+async fn a_sound_backup_passes_and_only_its_own_volume_goes() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = shop(directory.path()).await;
+    rehearse(&stage, 0).await;
+    let scratch = start_database(&stage).await;
+    edit(&stage, [CLAIMS, &scratch, "a"], |it| {
+        it["status"]["phase"] = "Bound".into()
+    });
+    assert_eq!(stage.back_up().await.copied, 1);
+    stage.skip(30);
+    assert_eq!(until(&stage, |it| it.last).await.error, "");
+    assert!(stage.status().await.rehearsals[0].passed > 0);
+
+    is_deleted(&stage, "namespaces", &scratch).await;
+    let claim = stage.get(CLAIMS, &scratch, "a");
+    let volume = claim["spec"]["volumeName"].as_str().unwrap();
+    stage.remove("namespaces", "", &scratch);
+    is_deleted(&stage, VOLUMES, volume).await;
+    stage.remove(VOLUMES, "", volume);
+    until(&stage, |it| it.scratches.is_empty().then_some(())).await;
+    assert!(
+        !stage
+            .view()
+            .find(VOLUMES, "", "pv-a")
+            .unwrap()
+            .meta
+            .deleting
+    );
+}
+
+#[tokio::test]
+async fn the_next_leader_finds_a_crash_loop_that_looks_ready() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = shop(directory.path()).await;
+    rehearse(&stage, 3_600).await;
+    let scratch = start_database(&stage).await;
+    stage.store.set_leadership(Leadership {
+        term: pontoon_api::Term(2),
+        leader: Some(2),
+        ready: true,
+    });
+    report_pod(&stage, &scratch, 3);
+    until(&stage, |it| it.last).await;
+    let problems = stage.status().await.rehearsals.remove(0).problems;
+    assert!(
+        problems[0].summary.contains("exits with code 7"),
+        "{problems:?}"
+    );
+
+    edit(&stage, ["namespaces", "", "shop"], |it| {
+        it["metadata"]["uid"] = "next".into()
+    });
+    assert!(crate::rehearsal::status::summaries(&stage.view(), "shop", 0).is_empty());
+    cancel(&stage, true).await;
+    assert!(stage.status().await.rehearsals[0].problems.is_empty());
+}
+
+#[tokio::test]
+async fn a_cancelled_one_is_no_pass_and_a_cleanup_that_hangs_is_reported() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = shop(directory.path()).await;
+    rehearse(&stage, 60).await;
+    let scratch = start_database(&stage).await;
+    cancel(&stage, false).await;
+    is_deleted(&stage, "namespaces", &scratch).await;
+    stage.skip(3_600);
+    let summary = stage.status().await.rehearsals.remove(0);
+    assert_eq!(summary.passed, 0);
+    assert!(summary.problems[0].summary.starts_with("is late"));
+    assert!(summary.problems[1].summary.contains(&scratch));
+}
+
+#[tokio::test]
+async fn an_earlier_copy_does_not_stand_in_for_one_that_failed() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = shop(directory.path()).await;
+    stage.request().await;
+    let (id, job) = stage.job().await;
+    let result = node::BackupJobResult {
+        error: "a bad disk".into(),
+        ..Default::default()
+    };
+    stage.report(&id, &job, result).await;
+    stage.finish_backup().await;
+    rehearse(&stage, 0).await;
+    let error = until(&stage, |it| it.last).await.error;
+    assert!(
+        error.contains("copy of pvc/a") && error.contains("a bad disk"),
+        "{error}"
+    );
+}

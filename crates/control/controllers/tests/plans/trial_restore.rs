@@ -1,0 +1,69 @@
+//! What controllers hold back in a trial restore, and what they tell of it.
+
+use crate::world::{World, ago, object};
+use pontoon_controllers::catalog;
+use pontoon_objects::internal::trial::Trial;
+use pontoon_state::Transaction;
+use pontoon_state::records::Record as _;
+use serde_json::{Value, json};
+
+/// The writes of a controller in a real cluster and in a trial.
+fn writes(controller: &str, key: &str, objects: &[Value]) -> [String; 2] {
+    let all = catalog::of_cluster(String::new());
+    let controller = all.iter().find(|it| it.name() == controller).unwrap();
+    let record = Trial::default().encoded(Trial::NAME);
+    let trial = Transaction::default().put(Trial::key(Trial::NAME), record);
+    [Transaction::default(), trial].map(|records| {
+        let world = World::with_records(records, objects.iter().cloned());
+        world.writes(&**controller, key).join("; ")
+    })
+}
+
+#[test]
+fn a_cron_job_starts_nothing() {
+    let mut cron = object(
+        "batch/v1",
+        "CronJob",
+        "mail",
+        json!({"creationTimestamp": ago(90)}),
+    );
+    let template = json!({"spec": {"template": {"spec": {"containers": []}}}});
+    cron["spec"] = json!({"schedule": "* * * * *", "jobTemplate": template});
+    let [real, trial] = writes("cronjob-controller", "cronjobs.batch/default/mail", &[cron]);
+    assert!(real.contains("create Job"), "{real}");
+    assert_eq!(trial, "");
+}
+
+#[test]
+fn a_held_pod_says_so_and_goes_without_its_node() {
+    let deleted = json!({"deletionTimestamp": ago(0), "deletionGracePeriodSeconds": 30});
+    for (metadata, write) in [
+        (json!({}), "pods/vip: pontoon/HeldBack=True"),
+        (deleted, "delete pods/vip"),
+    ] {
+        let mut pod = object("v1", "Pod", "vip", metadata);
+        pod["spec"] = json!({"nodeName": "a", "hostNetwork": true, "containers": []});
+        let both = writes("trial-restore-controller", "pods/default/vip", &[pod]);
+        assert_eq!(both, ["", write]);
+    }
+}
+
+#[test]
+fn no_disk_is_attached() {
+    let named = |kind: &str, name: &str| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}});
+    let mut volume = named("PersistentVolume", "disk");
+    volume["spec"] = json!({
+        "csi": {"driver": "san", "volumeHandle": "1"}, "accessModes": ["ReadWriteOnce"],
+        "claimRef": {"namespace": "default", "name": "data", "uid": "data"},
+    });
+    let mut claim = object("v1", "PersistentVolumeClaim", "data", json!({}));
+    claim["spec"] = json!({"volumeName": "disk"});
+    claim["status"] = json!({"phase": "Bound"});
+    let mut pod = object("v1", "Pod", "db", json!({}));
+    let used = json!({"name": "v", "persistentVolumeClaim": {"claimName": "data"}});
+    pod["spec"] = json!({"nodeName": "a", "containers": [], "volumes": [used]});
+    let all = [named("Node", "a"), volume, claim, pod];
+    let [real, trial] = writes("attachdetach-controller", "persistentvolumes//disk", &all);
+    assert!(real.contains("create VolumeAttachment"), "{real}");
+    assert_eq!(trial, "");
+}

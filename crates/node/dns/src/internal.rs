@@ -1,0 +1,3 @@
+//! What the other crates of Pontoon need. It promises nothing.
+
+pub use crate::handler::confined::ConfinedPod;

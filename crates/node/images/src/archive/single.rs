@@ -1,0 +1,56 @@
+//! Takes one image from an archive that another node wrote. Nothing in it is trusted but the digest.
+
+use pontoon_runtime::internal::ImageArchive;
+use std::path::Path;
+
+use super::repack::{pack, parts};
+use super::{ArchiveError, Found, Pieces, blame, content, named, store};
+use crate::image::Digest;
+use crate::library::Library;
+use crate::platform::Platform;
+use crate::reference::Reference;
+
+pub struct SingleImage {
+    pieces: Pieces,
+    image: Found,
+    node: Platform,
+}
+
+impl SingleImage {
+    /// Finds the image with this digest, and gives it only this name.
+    pub async fn receive(
+        archive: ImageArchive,
+        scratch: &Path,
+        name: &Reference,
+        digest: &str,
+    ) -> Result<Self, ArchiveError> {
+        tokio::fs::create_dir_all(scratch).await?;
+        let mut pieces = Pieces::receive(archive, scratch).await?;
+        let node = Platform::of_this_node();
+        for mut image in named(&mut pieces).await? {
+            let config = parts(&pieces, &image, &node).await?.remove(0);
+            // Docker's classic store knows an image by its configuration.
+            if image.root.digest.as_str() == digest || config.as_str() == digest {
+                image.names = vec![name.clone()];
+                return Ok(Self {
+                    pieces,
+                    image,
+                    node,
+                });
+            }
+        }
+        content(format!("the archive has no image with the digest {digest}"))
+    }
+
+    /// Gives what the name leads to.
+    pub async fn store<L: Library>(self, library: &L) -> Result<Digest, ArchiveError> {
+        let stored = store(library, &self.pieces, &self.image, &self.node).await;
+        stored.map_err(|source| blame(&self.image, source))?;
+        Ok(self.image.root.digest)
+    }
+
+    /// For an engine.
+    pub async fn repack(self) -> Result<ImageArchive, ArchiveError> {
+        Ok(pack(self.pieces, vec![self.image], &self.node).await?.1)
+    }
+}
