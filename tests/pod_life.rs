@@ -295,6 +295,19 @@ fn pods_follow_their_gates_and_end_in_order_when_the_machine_shuts_down() {
         stage.run(name, spec, json!({"lifecycle": {"preStop": hook}, "volumeMounts": [{"name": "marks", "mountPath": "/marks"}]}));
         stage.runs(name);
     }
+    stage.run(
+        "once",
+        json!({"restartPolicy": "Never", "terminationGracePeriodSeconds": 1}),
+        json!({}),
+    );
+    stage.run(
+        "keeps",
+        json!({"volumes": [{"name": "v", "emptyDir": {}}], "terminationGracePeriodSeconds": 1}),
+        json!({"volumeMounts": [{"name": "v", "mountPath": "/v"}]}),
+    );
+    stage.runs("once");
+    stage.runs("keeps");
+    stage.pontoon("exec keeps -- sh -c echo>/v/mark");
     let ready = "{.status.conditions[?(@.type==\"Ready\")].status}";
     for status in ["True", "False"] {
         stage.patch(
@@ -310,13 +323,18 @@ fn pods_follow_their_gates_and_end_in_order_when_the_machine_shuts_down() {
         "usual\ncritical\n"
     );
     let end = "{.status.phase},{.status.reason},{.status.conditions[?(@.type==\"DisruptionTarget\")].status}";
-    for (name, ..) in pods {
-        stage.until(name, end, "Failed,Terminated,True");
-    }
+    stage.until("once", end, "Failed,Terminated,True");
+    stage.until("keeps", ready, "False");
     assert_eq!(
         stage
             .pontoon(&format!("get node one -o=jsonpath={ready}"))
             .trim(),
         "False"
     );
+    stage.agent.run(&stage.servers, &[]);
+    for name in ["usual", "critical", "keeps"] {
+        stage.until(name, "{.status.containerStatuses[0].restartCount}", "1");
+    }
+    stage.until("keeps", ready, "True");
+    stage.pontoon("exec keeps -- sh -c :</v/mark");
 }

@@ -100,15 +100,21 @@ fn the_last_server_becomes_the_cluster_under_postgres_and_the_old_ones_stay_out(
     );
     std::fs::write(lan.servers.kubeconfig(3), new_kubeconfig).unwrap();
 
-    // They came back without a member, and their only node has left. It dials the server that it joined.
+    // Their only node refuses them. They stop when the new cluster answers at a member's address.
     lan.launch_agent(0, 3, &["--server", "https://192.168.78.1:6443"]);
+    eventually("they see the stray", || {
+        let log = lan.servers.log(1) + &lan.servers.log(2);
+        log.contains("a node of another cluster dials")
+            .then_some(())
+            .ok_or(log)
+    });
+    lan.servers.start(3, &[]);
     is_superseded(&mut lan.servers, 1);
     is_superseded(&mut lan.servers, 2);
     lan.servers.launch(1, &[]);
     is_superseded(&mut lan.servers, 1);
 
     // An old server that has heard of nothing finds the new cluster at a member's address.
-    lan.servers.start(3, &[]);
     std::fs::remove_file(lan.servers.data_dir(2).join("server/superseded")).unwrap();
     lan.servers.launch(2, &[]);
     is_superseded(&mut lan.servers, 2);

@@ -120,6 +120,7 @@ impl Database {
             "name": "main", "image": "host", "volumeMounts": mounts,
             "command": [PYTHON, "/reports/databases.py", "$(NAMESPACE)", engine, size, "/", "/reports"],
             "env": [{"name": "NAMESPACE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.namespace"}}}],
+            "resources": {"requests": {"cpu": "100m"}},
             "startupProbe": probe(PATIENCE.as_secs()), "livenessProbe": probe(1),
         });
         let mut template = json!({

@@ -43,6 +43,7 @@ pub(crate) enum Kind {
     RotateKey,
     Distance,
     IdleReaders,
+    Rollback,
 }
 
 /// What shows that a fault took effect: one that did not is not counted.
@@ -66,7 +67,7 @@ use Sign::{Calls, Clock, Deed, Ended, Frames, Stopped};
 
 /// Each kind: its name, the fewest servers that can have it and come back without loss, and its
 /// sign.
-const KINDS: [(Kind, &str, usize, Sign); 31] = [
+const KINDS: [(Kind, &str, usize, Sign); 32] = [
     (Kind::Kill, "kill", 1, Ended),
     (Kind::KillMajority, "kill-majority", 3, Ended),
     (Kind::KillAll, "kill-all", 1, Ended),
@@ -98,6 +99,7 @@ const KINDS: [(Kind, &str, usize, Sign); 31] = [
     (Kind::RotateKey, "rotate-key", 1, Ended),
     (Kind::Distance, "distance", 3, Deed),
     (Kind::IdleReaders, "idle-readers", 1, Deed),
+    (Kind::Rollback, "rollback", 3, Deed),
 ];
 
 /// A fault that is there.

@@ -126,3 +126,6 @@ pub(crate) const OPERATIONS_PER_WORKLOAD: usize = 50;
 
 /// How long clients go on after the last fault.
 pub(crate) const AFTERMATH: Duration = Duration::from_secs(2);
+
+/// Writes that a rolled-back server forgets, beside those of the workloads. Any number shows the fault.
+pub(crate) const ROLLBACK_WRITES: u64 = 20;

@@ -38,11 +38,21 @@ struct Shared {
     living: Mutex<Weak<log::SimLog>>,
     log: Mutex<log::Image>,
     state: Mutex<state::Image>,
+    /// The log before each rollback.
+    lost_logs: Mutex<Vec<log::Image>>,
     broken: Mutex<Vec<String>>,
     /// Whether a bit of the log turned.
     rotten: AtomicBool,
     /// Whether the log says so itself.
     damaged: AtomicBool,
+}
+
+/// A disk at one instant.
+#[derive(Debug)]
+pub struct DiskCopy {
+    files: MemoryDisk,
+    log: log::Image,
+    state: state::Image,
 }
 
 /// What is wrong with a disk.
@@ -118,6 +128,7 @@ impl SimDisk {
                 living: Mutex::default(),
                 log: Mutex::default(),
                 state: Mutex::default(),
+                lost_logs: Mutex::default(),
                 broken: Mutex::default(),
                 rotten: AtomicBool::default(),
                 damaged: AtomicBool::default(),
@@ -167,6 +178,29 @@ impl SimDisk {
         if loss == Loss::Unsynced {
             self.shared.state.lock().lose(chance);
         }
+    }
+
+    /// Copies all that is written, as a snapshot of a virtual machine's disk does.
+    pub fn copy(&self) -> DiskCopy {
+        let files = self.shared.files.lock();
+        DiskCopy {
+            files: files.after_power_failure(disk::Loss::Nothing),
+            log: self.shared.log.lock().clone(),
+            state: self.shared.state.lock().clone(),
+        }
+    }
+
+    /// Puts a copy back. The member must not run.
+    pub fn roll_back(&self, copy: DiskCopy) {
+        *self.shared.files.lock() = copy.files;
+        *self.shared.state.lock() = copy.state;
+        let lost = std::mem::replace(&mut *self.shared.log.lock(), copy.log);
+        self.shared.lost_logs.lock().push(lost);
+    }
+
+    /// How often a copy was put back.
+    pub fn rollbacks(&self) -> usize {
+        self.shared.lost_logs.lock().len()
     }
 
     /// Forgets the keys that nothing in the log's files is sealed with. The state is a model, and
@@ -238,13 +272,10 @@ impl SimDisk {
     }
 
     /// Whether the entry at `position`, or a state that it led to, would outlive a power failure.
+    /// A rollback does not change that: the member's acknowledgement was true.
     pub fn keeps(&self, position: Position) -> bool {
-        let log = self.shared.log.lock();
-        log.durable.term(position.index) == Some(position.term)
-            || log
-                .live
-                .purged
-                .is_some_and(|purged| purged.index >= position.index)
+        let lost = self.shared.lost_logs.lock();
+        self.shared.log.lock().keeps(position) || lost.iter().any(|log| log.keeps(position))
     }
 
     /// Whether the entry at `position` is in the log, or was and has been purged.

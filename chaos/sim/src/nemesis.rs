@@ -1,9 +1,10 @@
 //! What goes wrong: one fault after the other, several at once.
 
 mod replace;
+mod rollback;
 
 use crate::chance::Chance;
-use crate::disk::Loss;
+use crate::disk::{DiskCopy, Loss};
 use crate::member::{Member, Setting};
 use crate::trace::Trace;
 use pontoon_identity::{KeyId, Keyring, Secret};
@@ -74,10 +75,12 @@ pub enum Kind {
     Distance,
     /// Who watches at a member stops reading for a while.
     IdleReaders,
+    /// A member comes back from an older copy of its disk.
+    Rollback,
 }
 
 impl Kind {
-    /// Every kind.
+    /// The kinds that may overlap freely. A rollback may not, and has its own sort of runs.
     pub const ALL: [Self; 25] = [
         Self::Kill,
         Self::PowerLoss,
@@ -134,6 +137,10 @@ pub struct Nemesis {
     damaged: BTreeMap<u64, Duration>,
     /// Removals that may still be on their way.
     removals: Arc<AtomicU64>,
+    /// Disks that members may go back to.
+    copies: BTreeMap<u64, DiskCopy>,
+    /// A member that went back, and the last index of the log that it lost.
+    catching_up: Option<(u64, u64)>,
     /// How often each kind happened.
     pub happened: BTreeMap<String, u64>,
 }
@@ -153,6 +160,8 @@ impl Nemesis {
             cures: Vec::new(),
             damaged: BTreeMap::new(),
             removals: Arc::default(),
+            copies: BTreeMap::new(),
+            catching_up: None,
             happened: BTreeMap::new(),
         }
     }
@@ -174,7 +183,7 @@ impl Nemesis {
         }
         self.bury(now, members, setting);
         self.replace(now, members, setting);
-        if now >= self.next {
+        if now >= self.next && self.has_caught_up(members) {
             self.next = now
                 + self
                     .chance
@@ -374,6 +383,7 @@ impl Nemesis {
             Kind::Join => return self.join(now, members, setting),
             Kind::Transfer => return self.transfer(victim, members),
             Kind::Remove => return self.remove(victim, members),
+            Kind::Rollback => return self.roll_back(victim, now, members, setting),
             Kind::BitRot => return self.rot(victim, now, members, setting),
             _ => self.ail(kind, victim, now, members),
         }

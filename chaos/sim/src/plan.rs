@@ -22,6 +22,8 @@ pub enum Sort {
     Plain,
     /// Backups, pruning and moves, with few other clients and many changes of leader.
     Storage,
+    /// Members come back from older disks, while others lag.
+    Rollback,
 }
 
 /// The plan of one run.
@@ -124,6 +126,7 @@ impl Plan {
             Sort::Lean => plan.lean(&chance),
             Sort::Parted => plan.bare().parted(&chance),
             Sort::Plain => plan,
+            Sort::Rollback => plan.bare().with_rollbacks(),
             Sort::Storage => plan.for_storage(&chance),
         }
     }
@@ -180,6 +183,20 @@ impl Plan {
             clients: 1,
             callers: 0,
             rest_millis: 500,
+            ..self
+        }
+    }
+
+    /// No fault here keeps a running member from answering.
+    fn with_rollbacks(self) -> Self {
+        let mut faults = vec![Kind::Rollback; 5];
+        faults.extend([Kind::Kill, Kind::Transfer, Kind::Snapshots]);
+        Self {
+            founders: self.founders.max(3),
+            spares: 0,
+            faults,
+            between_millis: (100, 500),
+            lasting_millis: 2_000,
             ..self
         }
     }

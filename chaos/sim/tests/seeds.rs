@@ -36,6 +36,14 @@ fn no_invariant_breaks_in_a_short_campaign() {
 }
 
 #[test]
+fn members_come_back_from_older_disks_and_nothing_is_lost() {
+    let output = simulate(&["--sort=rollback", "--from=1", "--seeds=8"]);
+    passes(&output);
+    let summary = String::from_utf8_lossy(&output.stdout);
+    assert!(summary.contains("Rollback"), "{summary}");
+}
+
+#[test]
 fn seeds_that_found_bugs_find_no_more() {
     for line in include_str!("../seeds.txt").lines() {
         let mut words = line.split_whitespace();

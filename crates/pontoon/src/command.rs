@@ -17,6 +17,7 @@ Defaults for namespaces are stored in the cluster, so they are the same on all s
   pontoon/default-pod-security-warn   The level that gives warnings
   pontoon/default-pod-security-audit  The level that is noted in the audit log
   pontoon/default-host-image          restricted (only cluster administrators run image: host) or allowed
+  pontoon/pod-addresses               closed (only nodes and pods reach the addresses of pods) or open
   pontoon/state-annotations           off (controllers keep their state out of your annotations) or on";
 
 /// Everything that can be typed.

@@ -15,6 +15,7 @@ use address::host_and_port;
 use clap::ArgMatches;
 use ipnet::Ipv4Net;
 use pontoon_api::quantity::Quantity;
+use pontoon_identity::enrolment::Enrolment;
 use pontoon_identity::{KeySource, Wrapping};
 use pontoon_telemetry::log::Format;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -158,7 +159,7 @@ impl Config {
             access: access::Access::read(&values)?,
             repair: values.is("repair", "auto", "off")?,
             new_formats: values.is("new-formats", "auto", "off")?,
-            node_name: node_name(&values)?,
+            node_name: node_name(role, &values)?,
             node_ip: values.parsed("node-ip", str::parse::<Ipv4Addr>)?,
             cluster_domain: values.text("cluster-domain").to_owned(),
             service_cidr: network("service-cidr")?,
@@ -226,11 +227,25 @@ fn wrapping(values: &Values) -> Result<Wrapping, ConfigError> {
     Ok(Wrapping { key, old_key })
 }
 
-fn node_name(values: &Values) -> Result<String, ConfigError> {
+/// The name of the node that has used a data directory. The agent reports a damaged file.
+fn stored_node_name(role: Role, data_dir: &Path) -> Option<String> {
+    match role {
+        Role::Agent => Some(Enrolment::read(data_dir).ok()??.node().as_str().to_owned()),
+        Role::Dev => crate::dev::node_name(data_dir),
+        Role::Server => None,
+    }
+}
+
+/// Without the setting, a node keeps its name when the host gets another.
+fn node_name(role: Option<Role>, values: &Values) -> Result<String, ConfigError> {
     let fine = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.';
     let why = "is not a DNS name of lower case letters, digits, '-' and '.'";
-    let name = values.given("node-name");
+    let role = role.filter(|_| *values.source("node-name") == Source::Default);
+    let stored = role.and_then(|it| stored_node_name(it, Path::new(values.text("data-dir"))));
+    let name = stored.or_else(|| values.given("node-name"));
     name.filter(|name| name.len() <= 253 && name.chars().all(fine))
+        // A server needs the host's name only for its certificate, so any host name lets it start.
+        .or_else(|| (role == Some(Role::Server)).then(|| "localhost".to_owned()))
         .ok_or_else(|| values.wrong("node-name", why))
 }
 

@@ -32,7 +32,7 @@ use std::time::Instant;
 use tokio::sync::watch;
 
 pub(crate) use command::{command, run};
-pub(crate) use directory::disown;
+pub(crate) use directory::{disown, node_name};
 
 #[derive(Debug, Clone, Copy)]
 struct Mode {

@@ -34,8 +34,8 @@ pub(crate) const ENROL_PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) const HOLLOW_STARTING: usize = 32;
 
 /// How often certificates are looked at for renewal: a look costs nothing, and a clock that is put right by months must not leave a server
-/// with expired ones for an hour.
-pub(crate) const ROTATION_PERIOD: Duration = Duration::from_secs(60);
+/// with invalid ones for long.
+pub(crate) const ROTATION_PERIOD: Duration = Duration::from_secs(5);
 
 /// How often an authority that is about to expire is told in the log.
 pub(crate) const WARN_PERIOD: Duration = Duration::from_secs(24 * 3_600);
@@ -186,10 +186,6 @@ pub(crate) const STRAY_REPORT_TRIES_COUNT: u32 = 4;
 
 /// Stray nodes that a server remembers beside its own nodes, and that a message names.
 pub(crate) const STRAYS_COUNT: usize = 8;
-
-/// How long after its start a server waits for the other members before it takes one for lost.
-/// Machines come on at about the same time after a power cut.
-pub(crate) const RETURN_GRACE: Duration = Duration::from_secs(15);
 
 /// How long a restore asks a server of the original that answers without a quorum: several elections.
 pub(crate) const ORIGINAL_PATIENCE: Duration = Duration::from_secs(10);

@@ -61,8 +61,11 @@ pub(crate) struct Options {
 /// What the restored cluster is to the one that was backed up.
 #[derive(Debug, Clone)]
 enum Purpose {
-    /// A copy beside it, whose pods may reach these networks.
-    Trial(Vec<Ipv4Net>),
+    /// A copy beside it, and what its pods may reach.
+    Trial {
+        egress: Vec<Ipv4Net>,
+        host_paths: bool,
+    },
     /// Its successor, even if it still runs.
     Replace,
     /// Its successor, unless it still runs at the first start.
@@ -83,10 +86,14 @@ pub(crate) fn command() -> Clap {
         .requires("trial")
         .conflicts_with("replace")
         .help("IPv4 networks outside the trial that its pods may connect to");
+    let host_paths = switch("trial-host-paths")
+        .requires("trial")
+        .conflicts_with("replace")
+        .help("Let the trial's pods write to host paths. Its machines must not have or mount the original's data");
     let replace = switch("replace")
         .conflicts_with("trial")
         .help("Supersede the original even if its servers still run");
-    TargetArgs::add_to(command_for_files().args([trial, egress, replace]))
+    TargetArgs::add_to(command_for_files().args([trial, egress, host_paths, replace]))
 }
 
 fn command_for_files() -> Clap {
@@ -127,7 +134,10 @@ impl Options {
             .flatten();
         Self {
             purpose: match (given.get_flag("trial"), given.get_flag("replace")) {
-                (true, _) => Purpose::Trial(egress.map(Ipv4Net::trunc).collect()),
+                (true, _) => Purpose::Trial {
+                    egress: egress.map(Ipv4Net::trunc).collect(),
+                    host_paths: given.get_flag("trial-host-paths"),
+                },
                 (false, true) => Purpose::Replace,
                 (false, false) => Purpose::ReplaceIfLost,
             },
@@ -478,8 +488,13 @@ async fn fill(
     let warnings = Box::pin(put_all(consensus, plan, archive)).await?;
     let original = archive.header().cluster.clone();
     match plan.purpose.clone() {
-        Purpose::Trial(egress) => {
-            trial::make(directory, consensus, &Trial { original, egress }, world).await?;
+        Purpose::Trial { egress, host_paths } => {
+            let record = Trial {
+                original,
+                egress,
+                host_paths,
+            };
+            trial::make(directory, consensus, &record, world).await?;
         }
         Purpose::Replace => install_authorities(directory, archive.authorities())?,
         Purpose::ReplaceIfLost => {

@@ -2,6 +2,7 @@
 
 use async_trait::async_trait;
 use bollard::auth::DockerCredentials;
+use bollard::models::ImageSummary;
 use bollard::query_parameters::{
     CreateImageOptions, ImportImageOptions, ListImagesOptions, RemoveImageOptions,
 };
@@ -30,11 +31,7 @@ pub(crate) async fn list(daemon: &Daemon) -> Result<Vec<StoredImage>, CallError>
         .call(client.list_images(None::<ListImagesOptions>))
         .await?
     {
-        let mut names = full(&image.repo_tags);
-        if names.is_empty() {
-            names = full(&image.repo_digests);
-        }
-        let mut names: Vec<String> = names.iter().map(ToString::to_string).collect();
+        let mut names = names_of(&image);
         names.sort();
         if names.iter().any(|name| name != pause::IMAGE) {
             images.push(StoredImage {
@@ -46,6 +43,35 @@ pub(crate) async fn list(daemon: &Daemon) -> Result<Vec<StoredImage>, CallError>
     }
     images.sort_by(|one, other| one.names.cmp(&other.names));
     Ok(images)
+}
+
+/// The bytes of the images that have only these names, without the layers that any two images share.
+pub(crate) async fn own_bytes(daemon: &Daemon, of: &[String]) -> Result<u64, CallError> {
+    if of.is_empty() {
+        return Ok(0);
+    }
+    let client = daemon.ready().await?;
+    let options = ListImagesOptions {
+        shared_size: true,
+        ..Default::default()
+    };
+    let mut bytes = 0;
+    for image in daemon.call(client.list_images(Some(options))).await? {
+        let names = names_of(&image);
+        // Before API 1.42 the shared size is -1.
+        if image.shared_size >= 0 && !names.is_empty() && names.iter().all(|it| of.contains(it)) {
+            bytes += u64::try_from(image.size - image.shared_size).unwrap_or_default();
+        }
+    }
+    Ok(bytes)
+}
+
+fn names_of(image: &ImageSummary) -> Vec<String> {
+    let mut names = full(&image.repo_tags);
+    if names.is_empty() {
+        names = full(&image.repo_digests);
+    }
+    names.iter().map(ToString::to_string).collect()
 }
 
 /// Docker shortens names, and writes `<none>` where an image has none.

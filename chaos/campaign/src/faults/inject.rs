@@ -2,14 +2,17 @@
 
 use super::{Injected, Kind, lasting};
 use crate::cluster::Cluster;
-use crate::limits::{INSTALL_PATIENCE, LOOK, NODES_SPEAK, SNAPSHOT_ENTRIES, STORMS, TRANSFERS};
-use anyhow::{Context as _, Result};
+use crate::limits::{
+    INSTALL_PATIENCE, LOOK, NODES_SPEAK, ROLLBACK_WRITES, SNAPSHOT_ENTRIES, STORMS, TRANSFERS,
+};
+use anyhow::{Context as _, Result, ensure};
 use pontoon_nemesis::damage::{Damage, damage};
 use pontoon_nemesis::disk::Cut;
 use pontoon_nemesis::switch::Rule;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 const CUT: Rule = Rule {
@@ -97,6 +100,7 @@ pub(crate) fn inject(kind: Kind, cluster: &mut Cluster, random: &mut StdRng) -> 
             Ok(of("disks of", minority))
         }
         Kind::BitFlip | Kind::Truncate => spoil(kind, cluster, random, one),
+        Kind::Rollback => roll_back(cluster, one),
         Kind::Transfer => transfer(cluster),
         Kind::Replace => {
             let before = cluster.members.get(&one).copied();
@@ -286,6 +290,30 @@ fn spoil(
     Ok(Injected {
         done: done.is_some(),
         ..injected(format!("server {number}: {story}"), &[number])
+    })
+}
+
+/// Copies one server's disk, lets the server acknowledge more, and starts it on the copy.
+fn roll_back(cluster: &mut Cluster, number: usize) -> Result<Injected> {
+    cluster.machines.machine_mut(number).kill()?;
+    let backing = cluster.machines.machine(number).disk().backing().to_owned();
+    let copy = backing.with_extension("older");
+    let mut cp = Command::new("cp");
+    cp.arg("-aT").arg(&backing).arg(&copy);
+    ensure!(cp.status()?.success(), "the disk cannot be copied");
+    cluster.start(number)?;
+    cluster.eventually("the copied server reads", |cluster| cluster.reads(number))?;
+    let written = cluster.burst(number, ROLLBACK_WRITES)?;
+    // The cut empties the disk's journal, which a later cut would otherwise undo in the copy.
+    cluster.machines.cut_power(&[number])?;
+    std::fs::remove_dir_all(&backing)?;
+    std::fs::rename(&copy, &backing)?;
+    cluster.machines.machine_mut(number).remount_disk()?;
+    cluster.start(number)?;
+    let story = format!("server {number} went back by at least {written} writes");
+    Ok(Injected {
+        done: written > 0,
+        ..injected(story, &[number])
     })
 }
 

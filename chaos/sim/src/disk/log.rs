@@ -49,7 +49,7 @@ pub struct Appended {
 }
 
 /// A log between its lives.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Image {
     pub live: Contents,
     pub durable: Contents,
@@ -92,6 +92,13 @@ impl Contents {
 }
 
 impl Image {
+    /// Whether the entry at `position`, or a state that it led to, would outlive a power failure.
+    pub fn keeps(&self, position: Position) -> bool {
+        let purged = self.live.purged;
+        self.durable.term(position.index) == Some(position.term)
+            || purged.is_some_and(|purged| purged.index >= position.index)
+    }
+
     fn add(&mut self, operation: Operation) {
         self.live.apply(&operation);
         self.pending.push(operation);

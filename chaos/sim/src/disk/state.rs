@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub(super) type Pairs = BTreeMap<(Family, Vec<u8>), Bytes>;
 
 /// A state between a member's lives.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Image {
     live: Pairs,
     durable: Pairs,

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 /// What each member last said.
 #[derive(Debug, Default)]
 pub(super) struct Monotone {
-    last: BTreeMap<u64, Last>,
+    /// By member and number of rollbacks: an older disk has an older vote.
+    last: BTreeMap<(u64, usize), Last>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -43,7 +44,8 @@ impl Invariant for Monotone {
                 ],
                 revision: seen.view.revision().0,
             };
-            if let Some(before) = self.last.insert(seen.id, here) {
+            let rollbacks = sight.members[&seen.id].disk.rollbacks();
+            if let Some(before) = self.last.insert((seen.id, rollbacks), here) {
                 compare(seen.id, &before, &here, &mut found);
             }
         }

@@ -66,6 +66,9 @@ pub const SERVER_START_TIMEOUT: Duration = Duration::from_secs(120);
 /// Between two looks at a unit. One that has failed is inactive for two seconds.
 pub const SETUP_PAUSE: Duration = Duration::from_millis(200);
 
+/// How long a drain waits for a scheduler's decision about a spare. An election fits into it.
+pub(crate) const SPARE_PLACEMENT_WAIT: Duration = Duration::from_secs(5);
+
 /// Between two attempts to evict a pod that a disruption budget holds.
 pub const EVICTION_PAUSE: Duration = Duration::from_secs(1);
 

@@ -15,6 +15,7 @@ use pontoon_client::{
     sign_in::SignIn,
 };
 use pontoon_diagnosis::internal::Command;
+use pontoon_identity::{CertificateSummary, internal::expiry_warning};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::sync::OnceCell;
@@ -33,6 +34,8 @@ pub struct Session {
     now: fn() -> Timestamp,
     /// `--kubeconfig` and `--context`, as they were typed.
     pub(crate) cluster_flags: Vec<String>,
+    /// Set when the kubeconfig's certificate expires soon.
+    pub(crate) expiry_warning: Option<String>,
     is_confined: bool,
     builtin: Catalog,
     served: OnceCell<Catalog>,
@@ -77,12 +80,16 @@ impl Session {
         if let Some(epochs) = kubeconfig::epochs(&profile.base, surroundings.variable) {
             transport.refuse_superseded(epochs);
         }
-        Ok(Self::over(
+        let mut session = Self::over(
             Client::new(&transport),
             &profile.base.namespace,
             globals,
             surroundings,
-        ))
+        );
+        let credentials = profile.base.credentials.as_ref();
+        let shown = credentials.and_then(|it| CertificateSummary::of(it.chain().first()?).ok());
+        session.expiry_warning = shown.and_then(|it| expiry_warning(&it, session.now()));
+        Ok(session)
     }
 
     /// Over a client that exists.
@@ -107,6 +114,7 @@ impl Session {
             variable: surroundings.variable,
             now: surroundings.now,
             cluster_flags: globals.cluster_flags(),
+            expiry_warning: None,
             is_confined: false,
             builtin: Catalog::builtin(),
             served: OnceCell::new(),

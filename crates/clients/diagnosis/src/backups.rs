@@ -1,6 +1,7 @@
 //! Backups in a target. The servers judge them, and the caller answers queries for [`KIND`] with
 //! their judgement: an object for each claim, and always one without a namespace for the cluster.
 //! Each has `problems` with a `summary` and a `next`, and `notes`. Without a target there are none.
+//! A claim that a restore of its lost node would bring back names that node in `restorableNode`.
 
 use crate::{
     collection::{Collection, Key},
@@ -21,10 +22,11 @@ pub const KIND: (&str, &str) = ("pontoon/v1", "Backup");
 pub const REHEARSAL: &str = "Rehearsal";
 
 #[derive(Debug, Default, Deserialize)]
-#[serde(default)]
+#[serde(default, rename_all = "camelCase")]
 pub(crate) struct BackupStatus {
     problems: Vec<Problem>,
     notes: Vec<String>,
+    restorable_node: String,
 }
 
 #[derive(Debug, Default, Deserialize)]
@@ -70,10 +72,9 @@ pub(crate) fn of_claim(look: &Lookup<'_>, mut verdict: Verdict, claim: &Head) ->
 
 /// The command that restores the volumes of a node, if the servers advise it for a claim.
 pub(crate) fn node_restore(look: &Lookup<'_>, namespace: &str, node: &str) -> Option<Command> {
-    let command = Command::new(["restore", &format!("node/{node}")]);
-    let (line, all) = (command.to_string(), statuses(look, namespace)?);
-    let mut problems = all.iter::<Backup>().flat_map(|it| &it.spec.problems);
-    problems.any(|it| it.next == line).then_some(command)
+    let mut claims = statuses(look, namespace)?.iter::<Backup>();
+    let is_advised = !node.is_empty() && claims.any(|it| it.spec.restorable_node == node);
+    is_advised.then(|| Command::new(["restore", &format!("node/{node}")]))
 }
 
 /// Whether the cluster is known to have no target.

@@ -572,6 +572,8 @@ fn leaf(
 ) -> CertificateParams {
     // Seconds since 1970 fit, whatever the sign: rcgen's type comes from a crate that is not ours.
     let seconds = u64::try_from(now.as_second()).unwrap_or(0);
+    // Verifiers cannot read a date before 1970, at which a machine without a clock starts.
+    let seconds = seconds.max(lifetime::BACKDATE.as_secs());
     let issued = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds);
     let mut params = CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();

@@ -4,6 +4,9 @@ use crate::Identity;
 use std::pin::Pin;
 use std::sync::Arc;
 
+pub use crate::expiry::expiry_warning;
+pub use crate::key_proof::KeyProof;
+
 /// Work that stays on one thread.
 pub type LocalWork<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;
 

@@ -29,10 +29,12 @@ mod compat;
 pub mod credentials;
 pub mod enrolment;
 pub mod epoch;
+mod expiry;
 mod files;
 pub mod id_token;
 #[doc(hidden)]
 pub mod internal;
+mod key_proof;
 pub mod key_source;
 pub mod keyring;
 pub mod kubeconfig;

@@ -393,7 +393,8 @@ fn refused_by_server(
 fn another(summary: &CertificateSummary) -> String {
     match (summary.node(), &summary.member) {
         (Some(node), _) => format!(
-            "join the node again: `pontoon cluster token create --role agent --node {node}` makes a token, and without \
+            "its agent renews it with the node's key. If that is refused, \
+             join the node again: `pontoon cluster token create --role agent --node {node}` makes a token, and without \
              enrolment.json in its data directory the agent uses it"
         ),
         (None, Some(_)) => "restart that server: it then makes a new certificate".into(),

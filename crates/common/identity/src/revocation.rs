@@ -167,6 +167,13 @@ impl Revocations {
         self.0.load().has(summary)
     }
 
+    /// Whether the revocation of the certificate's node is dated after this Unix time.
+    pub(crate) fn is_dated_after(&self, summary: &CertificateSummary, seconds: u64) -> bool {
+        let target = summary.node().map(|node| Target::Node(node.to_owned()));
+        let moment = target.and_then(|it| self.0.load().targets.get(&it).copied());
+        moment.is_some_and(|it| u64::try_from(it.as_second()).is_ok_and(|it| it > seconds))
+    }
+
     /// See [`Revoked::is_replaced`].
     #[must_use]
     pub fn is_replaced(&self, summary: &CertificateSummary) -> bool {

@@ -3,6 +3,7 @@
 
 use crate::limits::{WITHDRAWN_LINGER, WITHDRAWN_QUIET};
 use crate::tls::{TlsError, provider};
+use jiff::Timestamp;
 use pontoon_world::World;
 use rustls::RootCertStore;
 use rustls::server::WebPkiClientVerifier;
@@ -82,6 +83,11 @@ impl Roots {
         self.0.borrow().store.clone()
     }
 
+    /// Whether a client's chain is valid at this time.
+    pub(crate) fn vouches(&self, chain: &[CertificateDer<'static>], at: Timestamp) -> bool {
+        self.0.borrow().vouches(chain, at)
+    }
+
     /// Take it before the handshake, so that no change passes unseen.
     pub(crate) fn guard(&self, world: &World) -> Guard {
         let mut changes = self.0.subscribe();
@@ -110,8 +116,8 @@ impl Trusted {
     }
 
     /// The signatures decide. Whoever has the old key can write any issuer's name into a chain.
-    fn vouches(&self, chain: &[CertificateDer<'static>], world: &World) -> bool {
-        let seconds = u64::try_from(world.now().as_second()).unwrap_or(0);
+    fn vouches(&self, chain: &[CertificateDer<'static>], at: Timestamp) -> bool {
+        let seconds = u64::try_from(at.as_second()).unwrap_or(0);
         let now = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
         let verifier = WebPkiClientVerifier::builder_with_provider(self.store.clone(), provider());
         let found = verifier.build().ok().zip(chain.split_first());
@@ -147,7 +153,7 @@ impl Guard {
             let now = self.changes.borrow_and_update().clone();
             let mut before = self.before.certificates.iter();
             let is_less = before.any(|root| !now.certificates.contains(root));
-            if is_less && !now.vouches(chain, &self.world) {
+            if is_less && !now.vouches(chain, self.world.now()) {
                 return;
             }
             self.before = now;

@@ -277,11 +277,24 @@ impl ClientCertVerifier for Verifier {
         let summary = self.shown.get_or_init(|| summary);
         let verified = self
             .inner
-            .verify_client_cert(end_entity, intermediates, now)?;
-        if self.revocations.is_replaced(summary) {
+            .verify_client_cert(end_entity, intermediates, now);
+        // A machine may be replaced while it is off for longer than its certificate lasts.
+        let has_expired = matches!(
+            verified,
+            Err(rustls::Error::InvalidCertificate(
+                CertificateError::Expired | CertificateError::ExpiredContext { .. }
+            ))
+        );
+        // A join that a wrong clock has dated is no reason to end pods.
+        let latest = now.as_secs() + crate::lifetime::BACKDATE.as_secs();
+        if (verified.is_ok() || has_expired)
+            && self.revocations.is_replaced(summary)
+            && !self.revocations.is_dated_after(summary, latest)
+        {
             // Its alert is `access_denied`, by which the machine learns that its pods must end.
             return Err(CertificateError::ApplicationVerificationFailure.into());
         }
+        let verified = verified?;
         if self.revocations.has(summary) {
             return Err(CertificateError::Revoked.into());
         }

@@ -25,6 +25,11 @@ pub use histogram::Histogram;
 pub use metrics::Metrics;
 pub use seldom::Seldom;
 
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::metrics::register_collector;
+}
+
 use opentelemetry::trace::TracerProvider as _;
 use tracing_subscriber::{Layer as _, layer::SubscriberExt as _, util::SubscriberInitExt as _};
 

@@ -5,7 +5,8 @@
 
 use crate::process;
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle};
-use std::{sync::OnceLock, time::Duration};
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, sync::OnceLock, time::Duration};
 
 /// How often histogram samples are sorted into their buckets. Until then, each sample needs 8
 /// bytes. At 100,000 samples per second this is 4 MB.
@@ -37,6 +38,17 @@ pub const SIZE_BYTES: [f64; 10] = [
 pub const COUNTS: [f64; 11] = [
     1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 1_024.0, 4_096.0,
 ];
+
+type Collector = fn() -> String;
+
+static COLLECTORS: Mutex<BTreeMap<&str, Collector>> = Mutex::new(BTreeMap::new());
+
+/// Adds the text of `collector` to every [`Metrics::render`], once for each `name`. This is for
+/// series that end with an object: the registry never drops one.
+#[doc(hidden)]
+pub fn register_collector(name: &'static str, collector: Collector) {
+    COLLECTORS.lock().insert(name, collector);
+}
 
 /// The registry for all components. A clone is cheap.
 #[derive(Clone)]
@@ -79,6 +91,7 @@ impl Metrics {
         process::record();
         let mut text = self.handle.render();
         crate::histogram::render(&mut text);
+        text.extend(COLLECTORS.lock().values().map(|collect| collect()));
         text
     }
 

@@ -13,6 +13,8 @@
 
 pub mod clock;
 pub mod entropy;
+#[doc(hidden)]
+pub mod internal;
 pub mod manual;
 
 use std::sync::Arc;

@@ -150,7 +150,7 @@ impl Registrar {
         self.agent_place(signer, name, csr, issue_time(view, name, self.world.now()))
     }
 
-    fn agent_place(
+    pub(crate) fn agent_place(
         &self,
         signer: &Authorities,
         name: &str,

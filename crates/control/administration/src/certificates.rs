@@ -6,6 +6,7 @@ use crate::limits::{REVOCATION_TTL, REVOCATIONS};
 use jiff::Timestamp;
 use pontoon_identity::Identity;
 use pontoon_identity::Target;
+use pontoon_identity::lifetime::AUTHORITY;
 use pontoon_state::records::{Record as _, Revocation, Token};
 use pontoon_state::{Transaction, View};
 use std::time::Duration;
@@ -48,10 +49,14 @@ impl Registrar {
             let view = self.view().await?;
             let now = self.world.now();
             let before = issue_time(&view, &wanted.target, now);
+            let until = match wanted.target {
+                Target::Node(_) => crate::later(now, AUTHORITY)?,
+                _ => kept_until(now, wanted.expires)?,
+            };
             let record = Revocation {
                 before: before.to_string(),
                 reason: wanted.reason.clone(),
-                until: kept_until(now, wanted.expires)?.to_string(),
+                until: until.to_string(),
                 by: by.user.clone(),
             };
 
@@ -119,15 +124,17 @@ fn listed(view: &View, now: Timestamp) -> impl Iterator<Item = (String, Revocati
     Revocation::all(view).filter(move |(_, record)| !is_over(record, now) && !is_precaution(record))
 }
 
-/// Deletes some revocations that have run out, other than `kept`, unless they are renewed meanwhile.
+/// Deletes some revocations other than `kept`, unless they are renewed meanwhile. A node can renew an
+/// expired certificate, so a record stays until the CA has expired too.
 pub(super) fn forget_expired(
     all: Transaction,
     view: &View,
     kept: &str,
     now: Timestamp,
 ) -> Transaction {
+    let long_ago = now.checked_sub(AUTHORITY).unwrap_or(Timestamp::MIN);
     Revocation::all(view)
-        .filter(|(_, record)| is_over(record, now))
+        .filter(|(_, record)| is_over(record, long_ago))
         .take(FORGOTTEN_AT_ONCE)
         .filter(|(name, _)| name != kept)
         .map(|(name, _)| Revocation::key(&name))

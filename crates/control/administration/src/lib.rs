@@ -11,6 +11,7 @@ pub mod authorities;
 mod backup;
 mod certificates;
 mod compat;
+mod late_renewal;
 pub mod limits;
 mod members;
 mod replacements;

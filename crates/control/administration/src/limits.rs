@@ -15,7 +15,7 @@ pub const REVOCATIONS: usize = 10_000;
 /// slow clocks.
 pub const REPLACEMENT_MARGIN: Duration = Duration::from_secs(60);
 
-/// How long a revocation is kept: the longest life of a client's certificate, and a day for clocks
+/// How long a revocation is listed: the longest life of a client's certificate, and a day for clocks
 /// that are wrong.
 pub const REVOCATION_TTL: Duration =
     pontoon_identity::lifetime::ADMINISTRATOR.saturating_add(Duration::from_secs(24 * 3_600));

@@ -9,6 +9,8 @@ use pontoon_state::{Key, Progress, Solo};
 use pontoon_world::manual::{ManualClock, world};
 use std::time::Duration;
 
+mod late_renewal;
+
 const DAY: Duration = Duration::from_hours(24);
 
 /// A leader that knows what it is told here.

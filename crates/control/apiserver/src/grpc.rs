@@ -49,12 +49,13 @@ use std::sync::Arc;
 use tonic::service::Routes;
 use tower::{Service as _, ServiceExt as _};
 
-/// What answers without a certificate: health, and joining, for which a token stands.
-const OPEN: [&str; 4] = [
+/// What answers without a certificate: health, and joining, for which a token or a node's key stands.
+const OPEN: [&str; 5] = [
     "/grpc.health.v1.Health/",
     "/pontoon.v1.Join/Server",
     "/pontoon.v1.Join/Agent",
     "/pontoon.v1.Join/ReportStray",
+    "/pontoon.v1.Join/RenewWithKey",
 ];
 
 /// Whether a path answers without a certificate.

@@ -27,6 +27,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+use pontoon_identity::internal::expiry_warning;
 use pontoon_identity::roots::Guarded;
 use pontoon_identity::{CertificateSummary, Port, tls, told};
 use pontoon_node_service::Source;
@@ -114,13 +115,21 @@ impl Service {
             request.extensions_mut().insert(visitor.clone());
         }
         if !is_grpc(&request) {
+            let mut warning = None;
             if let Some(shown) = &self.shown {
                 let now = self.server.verbs.world.now();
                 certificate_used(shown.validity.not_after.duration_since(now));
+                warning = expiry_warning(shown, now);
             }
             // Apart, so that a call of the other front does not make room for all that this one may
             // have to remember.
-            return Box::pin(rest::handle(self.server.clone(), request)).await;
+            let mut response = Box::pin(rest::handle(self.server.clone(), request)).await;
+            if let Some(text) = warning
+                && let Ok(value) = http::HeaderValue::from_str(&format!("299 - \"{text}\""))
+            {
+                response.headers_mut().append(http::header::WARNING, value);
+            }
+            return response;
         }
         if let Some(shown) = &self.shown
             && request.uri().path() == "/pontoon.v1.Join/Renew"
@@ -128,7 +137,10 @@ impl Service {
             request.extensions_mut().insert(shown.clone());
         }
         if let Some(from) = self.from
-            && request.uri().path() == "/node.v1.Nodes/Session"
+            && matches!(
+                request.uri().path(),
+                "/node.v1.Nodes/Session" | "/node.v1.Nodes/CheckClone"
+            )
         {
             let source = match self.is_from_here || from.to_canonical().is_loopback() {
                 true => Source::ThisMachine(from.to_canonical()),

@@ -52,6 +52,12 @@ pub trait Server: Send + Sync + 'static {
     /// When the leader last heard of a node, in monotonic time.
     fn heard(&self, node: &str) -> Option<Duration>;
 
+    /// A node that still reaches this node's machine, as far as the leader knows (ADR 26).
+    #[doc(hidden)]
+    fn witness_of(&self, _node: &str) -> Option<String> {
+        None
+    }
+
     /// The other servers by their member ids.
     async fn peers(&self) -> Vec<(u64, Result<Channel, Status>)>;
 

@@ -1,4 +1,4 @@
-//! Loaded images as subjects of backups (ADR 49). Pure.
+//! Loaded images as subjects of backups (ADR 47). Pure.
 //!
 //! Nodes report what they have, into one record for each name. Each digest that a workload uses has
 //! a series. One node copies it once, and later backups list that copy again.

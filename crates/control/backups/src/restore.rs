@@ -28,7 +28,8 @@ mod step;
 mod volumes;
 mod write;
 
-pub(crate) use lost_node::advice;
+pub(crate) use lineage::hide_foreign;
+pub(crate) use lost_node::{advice, sign_of_life};
 pub(crate) use pass::Pass;
 pub(crate) use request::{begin, cancel};
 pub(crate) use step::Step;

@@ -37,11 +37,13 @@ fn problem(summary: String, next: &str) -> wire::BackupProblem {
     }
 }
 
+/// `scope` is the namespace whose errors the caller may read. It is empty for all.
 pub(crate) fn of(
     view: &View,
     asked: &wire::BackupStatusRequest,
     cluster: &str,
     now: i64,
+    scope: &str,
 ) -> wire::BackupStatus {
     let setting = records::get::<Setting>(view, ONLY);
     let namespace = Some(asked.namespace.as_str()).filter(|it| !it.is_empty());
@@ -59,10 +61,10 @@ pub(crate) fn of(
     let (mut claims, mut own) = (Vec::new(), Backup::default());
     for object in view.list(PersistentVolumeClaim::RESOURCE, namespace) {
         let mut series: Series = records::get(view, &object.key.path()).unwrap_or_default();
-        series
-            .entries
-            .retain(|it| *it.claim_uid == *object.meta.uid);
-        if let Some(entry) = series.entry(all.newest) {
+        crate::restore::hide_foreign(view, cluster, object, &mut series);
+        if let Some(entry) = series.entry(all.newest)
+            && *entry.claim_uid == *object.meta.uid
+        {
             own.count(entry);
         }
         claims.extend(claim(view, object, series, &all));
@@ -79,7 +81,7 @@ pub(crate) fn of(
             catalog::summary(id, namespace.map_or(whole, |_| &own), cluster)
         }),
         problems: (setting.iter())
-            .flat_map(|setting| problems(view, setting, cluster, now, &asked.namespace))
+            .flat_map(|setting| problems(view, setting, cluster, now, scope))
             .chain(of_paths)
             .collect(),
         claims,
@@ -179,7 +181,7 @@ pub(crate) fn problems(
     found
 }
 
-/// `series` has only the entries of this claim.
+/// `series` has only the entries of this claim's namespace.
 fn claim(
     view: &View,
     object: &Object,
@@ -204,7 +206,7 @@ fn claim(
     } else {
         add_attempts(&mut status, &series, uid, all);
     }
-    let has_copy = series.newest_copy(uid).is_some();
+    let has_copy = series.entries.iter().any(|it| it.copy().is_some());
     // A restore finds a copy through its own backup or a later one.
     series.entries.retain(|it| *it.backup <= *all.newest);
     match series.newest_copy(uid) {
@@ -225,6 +227,13 @@ fn claim(
         }
         None if status.is_covered && restore.is_none() => {
             status.notes.push("No backup has a copy of it.".into());
+            if let Some(earlier) = series.entries.iter().rfind(|it| it.copy().is_some()) {
+                let note = format!(
+                    "Backup {} has an earlier PVC with its name.",
+                    earlier.backup
+                );
+                status.notes.push(note);
+            }
         }
         None => {}
     }
@@ -235,7 +244,10 @@ fn claim(
         );
         status.problem = Some(problem(summary, "pontoon backup check"));
     }
-    if let Some(advice) = crate::restore::advice(view, object, &series) {
+    if let Some((node, advice)) = crate::restore::advice(view, object, &series) {
+        if restore.as_ref().is_none_or(|it| it.stage == Stage::GivenUp) {
+            status.restorable_node = node;
+        }
         let earlier = status.problem.replace(advice);
         (status.notes).extend(earlier.map(|it| format!("It {}", it.summary)));
     }

@@ -117,6 +117,12 @@ pub trait Liveness: Send + Sync {
     /// When this leadership began.
     fn leading_since(&self) -> Timestamp;
 
+    /// Since when this leadership has seen its clock run without a step.
+    #[doc(hidden)]
+    fn clock_steady_since(&self) -> Timestamp {
+        self.leading_since()
+    }
+
     /// When this leadership saw a node's object go. `None` when it did not, or has forgotten it.
     fn gone_since(&self, _node: &str) -> Option<Timestamp> {
         None

@@ -1,18 +1,22 @@
 //! CronJobs: a Job at set times.
 //!
 //! Follows Kubernetes' controller. A Job and `status.lastScheduleTime` are written in one
-//! transaction, and only later times are due. So no run starts twice, whatever the clock does. Of
-//! the runs that were missed, only the last one starts.
+//! transaction, and only later times are due. So no run starts twice, unless the clock goes back by
+//! hours and the run's Job is gone. Of the runs that were missed, only the last one starts. Unlike
+//! in Kubernetes, runs that cannot start do not pile up: a new run replaces the oldest.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::job;
-use crate::limits::CLOCK_CHECK;
+use crate::limits::{CLOCK_CHECK, RUN_START_WAIT, UNSTARTED_RUNS_COUNT};
+use crate::node_health::NodeHealth;
+use crate::node_health::suspicion::Suspicion;
 use crate::ownership::OwnerKind;
+use crate::pod;
 use crate::workload::{self, Step};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, CronJobStatus, Job, JobStatus};
-use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::core::v1::{Node, ObjectReference, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_api::Resource as _;
 use pontoon_api::batch::{self, Schedule};
@@ -28,6 +32,12 @@ const KIND: OwnerKind = OwnerKind {
 };
 
 const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
+
+/// A clock that goes back further was corrected, and the new time holds at once, as in Vixie cron.
+const CLOCK_CORRECTION_SECONDS: i64 = 3 * 3_600;
+
+/// 2025-01-01, before any release. A clock that shows an earlier time has not been set yet.
+const EARLIEST_CLOCK_SECONDS: i64 = 1_735_689_600;
 
 /// See the module.
 #[derive(Debug, Clone, Copy)]
@@ -189,7 +199,8 @@ fn runs<'a>(step: &Step<'a>) -> Result<Vec<Run<'a>>, PlanError> {
     Ok(runs.into_iter().map(|(_, run)| run).collect())
 }
 
-/// Starts the latest run after `last`, if one is due and may start. Gives its time.
+/// Starts the latest run after `last`, if one is due and may start. Gives the time from which
+/// the schedule goes on.
 fn run_if_due(
     step: &mut Step<'_>,
     spec: &CronJobSpec,
@@ -205,6 +216,15 @@ fn run_if_due(
         step.warn("UnknownTimeZone", "This server does not know spec.timeZone");
         return Ok(None);
     };
+    let now = step.now.as_second();
+    if last.as_second() - now > CLOCK_CORRECTION_SECONDS && now >= EARLIEST_CLOCK_SECONDS {
+        step.warn(
+            "ClockWentBack",
+            format!("The clock was at {last} before; the schedule goes on from the present time"),
+        );
+        step.plan.look_again(CLOCK_CHECK);
+        return Ok(Timestamp::from_second(now).ok());
+    }
     let due = schedule.latest(last, step.now, &zone);
     if let Some(next) = schedule.next(due.unwrap_or(last), &zone) {
         step.plan.look_again(
@@ -250,7 +270,7 @@ fn run_if_due(
             return Ok(None);
         }
         Some("Replace") => active.iter().for_each(|job| delete(step, job)),
-        _ => {}
+        _ => replace_unstarted(step, active)?,
     }
     if let Some(first) = schedule.next(last, &zone).filter(|first| *first < due) {
         step.warn(
@@ -264,6 +284,61 @@ fn run_if_due(
     };
     create(step, spec, name, time)?;
     Ok(Some(due))
+}
+
+/// Deletes the oldest runs that never started, so that the next one stays within their limit.
+fn replace_unstarted(step: &mut Step<'_>, active: &[&Arc<Object>]) -> Result<(), PlanError> {
+    let mut unstarted = Vec::new();
+    for &job in active.iter().rev() {
+        if !job.meta.deleting && is_stuck(step.view, job, step.now)? {
+            unstarted.push(job);
+        }
+    }
+    for job in unstarted.into_iter().skip(UNSTARTED_RUNS_COUNT - 1) {
+        let name = &job.key.name;
+        step.warn(
+            "JobNeverStarted",
+            format!("Job {name} has not started any container, and a new run replaces it"),
+        );
+        delete(step, job);
+    }
+    Ok(())
+}
+
+/// Whether no container of a Job has ever run, and a node fails to start one of its pods. A run
+/// that waits for a node, a quota or a queue holds no place, and is not stuck.
+fn is_stuck(view: &View, job: &Object, now: Timestamp) -> Result<bool, PlanError> {
+    let mut fails = false;
+    for stored in view.of::<Pod>().owned_by(&job.meta.uid) {
+        let pod = pod::outline(&stored.object())?;
+        let Some(node) = pod::node(&pod) else {
+            continue;
+        };
+        // On a node that does not report, the pod may run by now.
+        let is_current = view.of::<Node>().find("", node).is_some_and(|node| {
+            NodeHealth::or_unreported(view, node.as_object()).is_ready()
+                && Suspicion::of(view, node.as_object()).is_none_or(|it| !it.holds)
+        });
+        let mut states = pod::containers(&pod).flat_map(|it| it.state.iter().chain(&it.last_state));
+        let has_run = states.any(|it| it.running.is_some() || it.terminated.is_some());
+        if has_run || !is_current || !pod::is_pending(stored) {
+            return Ok(false);
+        }
+        fails |= fails_to_start(&pod, now);
+    }
+    let status = job.decode::<Job>()?.status.unwrap_or_default();
+    // A Job that was ever suspended has a condition, and may have run before that.
+    Ok(fails
+        && status.conditions.as_ref().is_none_or(Vec::is_empty)
+        && status.succeeded.unwrap_or(0) == 0
+        && status.failed.unwrap_or(0) == 0)
+}
+
+fn fails_to_start(pod: &Pod, now: Timestamp) -> bool {
+    let has_error = pod::containers(pod)
+        .filter_map(|it| it.state.as_ref()?.waiting.as_ref()?.reason.as_deref())
+        .any(|reason| !matches!(reason, "ContainerCreating" | "PodInitializing"));
+    has_error || pod::arrived(pod).is_some_and(|since| now.duration_since(since) >= RUN_START_WAIT)
 }
 
 fn create(

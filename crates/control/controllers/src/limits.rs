@@ -60,6 +60,19 @@ pub const JOB_BACKOFF_FIRST_SECONDS: i64 = 10;
 /// How long it waits at most: Kubernetes' `MaxJobPodFailureBackOff`.
 pub const JOB_BACKOFF_LONGEST_SECONDS: i64 = 600;
 
+/// Runs of one CronJob that nodes may fail to start. Each holds a pod's place and requests.
+pub(crate) const UNSTARTED_RUNS_COUNT: usize = 3;
+
+/// How long a run that shows no error may wait on its node: enough for a large image. A volume that
+/// cannot be mounted looks the same in the pod's status.
+pub(crate) const RUN_START_WAIT: jiff::SignedDuration = jiff::SignedDuration::from_mins(15);
+
+/// The longest wait of a ReplicaSet whose pods nodes reject: that of a container that crashes.
+pub(crate) const REJECTION_BACKOFF_LONGEST: Duration = Duration::from_secs(300);
+
+/// How long a rejection counts: enough attempts fit into it to stay at the longest wait.
+pub(crate) const REJECTION_WINDOW: Duration = Duration::from_secs(3_600);
+
 /// How often a CronJob reads the clock. Timers do not notice when the time of day jumps.
 pub const CLOCK_CHECK: Duration = Duration::from_secs(30);
 

@@ -19,7 +19,7 @@ pub(crate) struct Summarized<'a> {
     /// `None` also when it is gone from the cluster.
     pub(crate) node: Option<Stored<'a, Node>>,
     pub(crate) summary: Arc<PodSummary>,
-    /// That of its node.
+    /// [`Suspicion::for_spares`] of its node.
     pub(crate) suspicion: Option<Suspicion>,
     /// Whether it is Ready, on a node that is not suspected.
     pub(crate) is_ready: bool,
@@ -39,7 +39,7 @@ impl<'a> Summarized<'a> {
             node,
             is_ready: summary.is_ready && suspicion.as_ref().is_none_or(|it| !it.holds),
             summary,
-            suspicion,
+            suspicion: node.and_then(|node| Suspicion::for_spares(view, node.as_object())),
         })
     }
 

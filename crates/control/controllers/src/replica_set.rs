@@ -5,6 +5,7 @@
 //! first. A template whose pods would not be admitted makes none: the condition ReplicaFailure says
 //! why.
 
+mod rejections;
 mod spares;
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError, Requeue};
@@ -195,7 +196,7 @@ fn plan(
     let spares = Spares::of(view, object, template, &pods, wanted, context)?;
     let count = active.clone().count();
     let aim = count.clamp(wanted + spares.least, wanted + spares.most);
-    let mut failure = None;
+    let (mut failure, mut backoff) = (None, None);
     match (aim.checked_sub(count), refused) {
         _ if object.meta.deleting => {}
         (Some(1..), Some(why)) => failure = Some(why.to_owned()),
@@ -204,7 +205,8 @@ fn plan(
         (Some(missing), None) => {
             let pod = workload::pod_of(&owner, &spec.template.clone().unwrap_or_default());
             failure = refusal(view, &pod);
-            if failure.is_none() {
+            backoff = rejections::backoff(view, object, context.now)?;
+            if failure.is_none() && backoff.is_none() {
                 let count = missing.min(workload::allowance(view, object, context));
                 std::iter::repeat_n(serde_json::to_value(pod)?, count)
                     .for_each(|it| workload::create(&mut plan, object, it));
@@ -223,7 +225,7 @@ fn plan(
     // done.
     spares.leave_out_replaced(&mut pods, wanted);
     update_status(&mut plan, object, &set, &pods, failure, context.now)?;
-    if let Some(wait) = spares.changes_in {
+    if let Some(wait) = spares.changes_in.into_iter().chain(backoff).min() {
         plan.look_again(wait);
     }
     Ok(plan)

@@ -1,4 +1,4 @@
-//! The second half of a move of `pontoon rebalance`: a new pod takes the place of an old one.
+//! The second half of a move of `rebalance` or `drain`: a new pod takes the place of an old one.
 //!
 //! The command creates the new pod with the label [`SUCCESSOR`], and with the old pod as its
 //! controller. So services use it, and the ReplicaSet does not count it. When it is available, one

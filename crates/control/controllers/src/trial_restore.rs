@@ -96,6 +96,11 @@ fn mark(view: &View, pod: &Arc<Object>, context: &Context<'_>) -> Result<Plan, P
             "SharedStorage",
             "It has a CSI, NFS or other network volume, which the original cluster may be using.",
         ),
+        Some(Hold::HostPath) => (
+            "True",
+            "HostPath",
+            "It can write to a host path, which may hold the original's data. A restore with --trial-host-paths allows that.",
+        ),
         None if present.is_some() => ("False", "Released", ""),
         None => return Ok(plan),
     };

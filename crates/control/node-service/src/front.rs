@@ -1,6 +1,6 @@
 //! The gRPC service `Nodes`. Each call acts for the node that its certificate names.
 
-use crate::{NodeService, compat, session};
+use crate::{NodeService, compat, session, shutdown};
 use futures::stream::{BoxStream, StreamExt as _, TryStreamExt as _};
 use pontoon_administration::accounts::OfPod;
 use pontoon_administration::authorities;
@@ -77,12 +77,25 @@ impl Nodes for NodesFront {
         Ok(Response::new(wire::AccountToken { token }))
     }
 
+    async fn check_clone(&self, request: Request<wire::CloneCheck>) -> Answer<wire::CloneVerdict> {
+        let node = node_of(&request)?;
+        let source = request.extensions().get::<crate::Source>().copied();
+        let (inner, asked) = (&self.service.inner, request.into_inner());
+        let is_clone = asked.was_refused || inner.is_clone(&node, &asked.boot_id).await?;
+        if is_clone {
+            inner.report_clone(&node, source);
+        }
+        Ok(Response::new(wire::CloneVerdict { is_clone }))
+    }
+
     async fn compare_clocks(
         &self,
         request: Request<wire::ClockReport>,
     ) -> Answer<wire::ServerTime> {
         let node = node_of(&request)?;
         let (inner, ahead) = (&self.service.inner, request.get_ref().ahead_seconds);
+        // Every agent calls this once a minute.
+        inner.forget_clone(&node).await;
         let unix_seconds = inner.compare_clocks(&node, ahead).await?;
         Ok(Response::new(wire::ServerTime { unix_seconds }))
     }
@@ -113,6 +126,25 @@ impl Nodes for NodesFront {
         let report = request.into_inner();
         self.service.inner.take_sleep_report(&node, &report).await?;
         Ok(Response::new(wire::Accepted {}))
+    }
+
+    async fn get_spares(
+        &self,
+        request: Request<wire::ShutdownRequest>,
+    ) -> Answer<wire::SpareProgress> {
+        let (node, view) = (node_of(&request)?, self.service.inner.replica.view());
+        Ok(Response::new(shutdown::spares(&view, &node)))
+    }
+
+    async fn get_replaceable_pods(
+        &self,
+        request: Request<wire::ShutdownRequest>,
+    ) -> Answer<wire::ReplaceablePods> {
+        let (node, view) = (node_of(&request)?, self.service.inner.replica.view());
+        // It reads all pods of the cluster.
+        let uids = tokio::task::spawn_blocking(move || shutdown::replaceable(&view, &node)).await;
+        let uids = uids.map_err(|error| Status::internal(error.to_string()))?;
+        Ok(Response::new(wire::ReplaceablePods { uids }))
     }
 
     async fn get_origins(

@@ -5,7 +5,8 @@
 //! cut off: it ends its sessions, so that agents go to a server that is not, before their nodes are taken for dead.
 
 use super::{Inner, NodeService};
-use crate::limits::{CUT_OFF, SIGNS_DEADLINE, SIGNS_PERIOD};
+use crate::limits::{CUT_OFF, DELETED_NODE_KEPT, SIGNS_DEADLINE, SIGNS_PERIOD};
+use k8s_openapi::api::core::v1::Node;
 use pontoon_wire::internal::node::v1 as wire;
 use pontoon_wire::internal::node::v1::relay_client::RelayClient;
 use std::time::Duration;
@@ -25,10 +26,17 @@ impl NodeService {
         let inner = self.inner;
         let mut told = None;
         let mut reached = inner.monotonic();
+        let mut swept = reached;
         loop {
             tokio::select! {
                 () = inner.stopping.cancelled() => return,
                 () = tokio::time::sleep(SIGNS_PERIOD) => {}
+            }
+            if inner.monotonic() >= swept + DELETED_NODE_KEPT {
+                swept = inner.monotonic();
+                let view = inner.replica.view();
+                let exists = |node: &str| view.of::<Node>().find("", node).is_some();
+                inner.liveness.forget_deleted(swept, exists);
             }
             match inner.tell(told).await {
                 Ok(now) => {

@@ -7,7 +7,7 @@
 //! Invariants:
 //! - a session writes only to its own Node and CSINode, and to the pods, claims, volumes and
 //!   ResourceSlices on it; beyond that, it only reports whether Deployments are idle;
-//! - a node has one session on a server: a newer one ends the older;
+//! - a node has one session on a server: a newer one ends the older, unless it is a clone's;
 //! - liveness is soft state: heartbeats are not written, and reach the leader from whichever server
 //!   has the session;
 //! - any server reaches any connected node.
@@ -17,6 +17,7 @@ mod backlog;
 mod backups;
 mod claims;
 mod clock;
+mod clones;
 mod compat;
 mod csi;
 mod dispatcher;
@@ -37,6 +38,8 @@ mod node;
 mod others;
 mod past;
 mod paths;
+mod placement;
+mod pod_addresses;
 mod pod_routes;
 mod pod_status;
 mod policies;
@@ -48,6 +51,7 @@ mod resources;
 mod services;
 mod session;
 mod settled;
+mod shutdown;
 mod sleep;
 mod streams;
 mod testimony;
@@ -145,6 +149,9 @@ struct Inner {
 struct Handle {
     down: mpsc::Sender<Result<Box<wire::Down>, tonic::Status>>,
     ended: CancellationToken,
+    boot_id: String,
+    /// The date of the node's last join or revocation when the session began.
+    joined: Option<String>,
     capabilities: wire::Capabilities,
 }
 

@@ -108,6 +108,10 @@ pub const SESSION_MESSAGES: usize = 256;
 /// node.
 pub const HEARTBEAT: Duration = Duration::from_secs(4);
 
+/// Silence after which a server forgets a node that has no object, and how often it looks for such.
+/// A node that joins is heard a moment before its object is stored.
+pub(crate) const DELETED_NODE_KEPT: Duration = Duration::from_secs(60);
+
 /// How often a server tells the leader which nodes it has heard of: a fraction of the silence after
 /// which a node can be suspected, and cheap, since it is one message for all nodes.
 pub const SIGNS_PERIOD: Duration = Duration::from_millis(500);
@@ -128,6 +132,15 @@ pub const SIGNS_DEADLINE: Duration = Duration::from_secs(2);
 /// takes, and short enough that an agent is heard of elsewhere long before its node's grace (50 s)
 /// is over.
 pub const CUT_OFF: Duration = Duration::from_secs(6);
+
+/// A session that is silent for this long gives way to another boot id: a heartbeat and a half.
+pub(crate) const BOOT_SILENCE: Duration = Duration::from_secs(6);
+
+/// After these pauses a new session checks that the Node has its boot id. The second outlasts any greeting.
+pub(crate) const BOOT_RECHECKS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(30)];
+
+/// How often the condition `Cloned` is written while a clone asks, which it does every few seconds.
+pub(crate) const CLONE_REPORT_SECONDS: u64 = 60;
 
 /// For another server to say whether a node has its session there. It looks into a map.
 pub const LOCATE_DEADLINE: Duration = Duration::from_secs(2);

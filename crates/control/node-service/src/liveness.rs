@@ -2,6 +2,7 @@
 //! leader every node gets its full grace period again.
 
 use super::testimony::{PeerPath, Testimony};
+use crate::limits::DELETED_NODE_KEPT;
 use parking_lot::RwLock;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -42,9 +43,34 @@ impl NodeLiveness {
         self.testimony.write().replace(witness, paths, now);
     }
 
+    pub(super) fn forget_deleted(&self, now: Duration, exists: impl Fn(&str) -> bool) {
+        let heard = self.heard.read().clone();
+        for (node, last) in heard {
+            if now >= last + DELETED_NODE_KEPT && !exists(&node) {
+                self.forget(&node);
+            }
+        }
+    }
+
     /// Forgets a node whose object is gone.
     pub fn forget(&self, node: &str) {
         self.heard.write().remove(node);
         self.testify(node, BTreeMap::new(), Duration::ZERO);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_silent_node_without_an_object_is_forgotten() {
+        let liveness = NodeLiveness::default();
+        liveness.beat("deleted", Duration::ZERO);
+        liveness.beat("off", Duration::ZERO);
+        liveness.beat("joining", DELETED_NODE_KEPT);
+        liveness.forget_deleted(DELETED_NODE_KEPT, |node| node == "off");
+        let known = ["deleted", "off", "joining"].map(|node| liveness.last(node).is_some());
+        assert_eq!(known, [false, true, true]);
     }
 }

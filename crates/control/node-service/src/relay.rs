@@ -70,6 +70,15 @@ impl Relay for RelayFront {
         }))
     }
 
+    async fn probe_session(
+        &self,
+        request: Request<wire::SessionProbe>,
+    ) -> Answer<wire::CloneVerdict> {
+        let probe = request.into_inner();
+        let is_clone = self.0.probe_session(&probe.node, &probe.boot_id).await?;
+        Ok(Response::new(wire::CloneVerdict { is_clone }))
+    }
+
     async fn nodes_settled(
         &self,
         request: Request<wire::NodesSettledRequest>,
@@ -190,25 +199,7 @@ impl Inner {
     /// Which other server has the node's session: all are asked at once, the first that has it is
     /// it.
     async fn locate(&self, node: &str) -> Option<(u64, wire::Capabilities)> {
-        let ask = |id: u64| async move {
-            let request = wire::LocateRequest {
-                node: node.to_owned(),
-            };
-            let exchange = async {
-                let channel = self.others.channel(id).await?;
-                RelayClient::new(channel).locate(request).await
-            };
-            match tokio::time::timeout(LOCATE_DEADLINE, exchange).await {
-                Ok(Ok(answer)) => {
-                    let wire::LocateResponse { here, capabilities } = answer.into_inner();
-                    here.then_some((id, capabilities.unwrap_or_default()))
-                }
-                Ok(Err(_)) | Err(_) => {
-                    self.others.forget(id);
-                    None
-                }
-            }
-        };
+        let ask = |id: u64| self.locate_at(id, node);
         let mut asked: FuturesUnordered<_> = self.others.ids().into_iter().map(ask).collect();
         while let Some(answer) = asked.next().await {
             if answer.is_some() {
@@ -216,6 +207,27 @@ impl Inner {
             }
         }
         None
+    }
+
+    /// Asks one server whether it has the node's session.
+    pub(super) async fn locate_at(&self, id: u64, node: &str) -> Option<(u64, wire::Capabilities)> {
+        let request = wire::LocateRequest {
+            node: node.to_owned(),
+        };
+        let exchange = async {
+            let channel = self.others.channel(id).await?;
+            RelayClient::new(channel).locate(request).await
+        };
+        match tokio::time::timeout(LOCATE_DEADLINE, exchange).await {
+            Ok(Ok(answer)) => {
+                let wire::LocateResponse { here, capabilities } = answer.into_inner();
+                here.then_some((id, capabilities.unwrap_or_default()))
+            }
+            Ok(Err(_)) | Err(_) => {
+                self.others.forget(id);
+                None
+            }
+        }
     }
 
     /// Opens the tunnel at the other server.

@@ -19,6 +19,7 @@ use pontoon_state::View;
 use pontoon_wire::internal::node::v1 as wire;
 use pontoon_wire::internal::{CAPABILITIES, compat};
 use serde_json::Value;
+use std::collections::hash_map::Entry;
 use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -33,6 +34,7 @@ type Sender = mpsc::Sender<Result<Box<wire::Down>, Status>>;
 
 /// What an agent said when it began its session.
 struct Told {
+    boot_id: String,
     conditions: Bytes,
     capabilities: Capabilities,
     declared: wire::Capabilities,
@@ -85,6 +87,13 @@ impl NodeService {
             Digests::decode(sent).map(Box::new).ok_or_else(unreadable)
         });
         let digests = digests.transpose()?;
+        let boot_id = boot_id_of(&hello.node);
+        if Box::pin(self.inner.is_clone(&node, &boot_id)).await? {
+            self.inner.report_clone(&node, source);
+            return Err(Status::already_exists(format!(
+                "another machine runs as node {node}"
+            )));
+        }
         let _turn = self.inner.starting_sessions.acquire().await;
         let mut sent: Value = serde_json::from_slice(&hello.node).map_err(|error| {
             Status::invalid_argument(format!("Hello's Node cannot be read: {error}"))
@@ -105,6 +114,7 @@ impl NodeService {
             .map_err(|_| Status::cancelled("the agent went"))?;
         let conditions = sent["status"]["conditions"].to_string();
         let agent = Told {
+            boot_id,
             conditions: conditions.into(),
             capabilities: Capabilities {
                 routes: hello.routes.then(|| Encoding::of(&hello)),
@@ -127,6 +137,13 @@ impl NodeService {
     }
 }
 
+/// Empty when the Node names none.
+fn boot_id_of(node: &[u8]) -> String {
+    let node: Value = serde_json::from_slice(node).unwrap_or_default();
+    let boot_id = node["status"]["nodeInfo"]["bootID"].as_str();
+    boot_id.unwrap_or_default().to_owned()
+}
+
 impl Inner {
     fn welcome(&self, pod_cidr: String) -> wire::Welcome {
         wire::Welcome {
@@ -147,6 +164,8 @@ impl Inner {
         let handle = Handle {
             down: sender.clone(),
             ended: ended.clone(),
+            boot_id: told.boot_id.clone(),
+            joined: super::clones::last_join(&self.replica.view(), &node),
             capabilities: told.declared,
         };
         let mut said = Said {
@@ -166,6 +185,7 @@ impl Inner {
                 Err(why) => why,
             },
             () = ended.cancelled() => Status::aborted("a newer session of this node began"),
+            () = self.loses_node(&node, &told.boot_id) => Status::aborted("another machine registered as this node"),
             () = self.stopping.cancelled() => Status::unavailable("the server is stopping"),
             () = self.is_cut_off() => Status::unavailable("this server does not reach the cluster's leader"),
         };
@@ -174,8 +194,10 @@ impl Inner {
             why = why.message(),
             "the node's agent is disconnected"
         );
-        if !ended.is_cancelled() {
-            self.sessions.lock().remove(&node);
+        if let Entry::Occupied(entry) = self.sessions.lock().entry(node)
+            && entry.get().down.same_channel(&sender)
+        {
+            entry.remove();
         }
         // A full queue means that nobody reads: then the end of the stream says enough.
         let _ = sender.try_send(Err(why));

@@ -36,10 +36,11 @@ pub(super) struct Kind {
 }
 
 /// All but network policies, which come to a session as a [`Snapshot`].
-pub(super) static KINDS: [Kind; 9] = [
+pub(super) static KINDS: [Kind; 10] = [
     super::authorities::KIND,
     super::backups::KIND,
     super::encryption::KIND,
+    super::pod_addresses::KIND,
     super::pools::KIND,
     super::ingress::EXTERNAL_NAMES,
     super::ingress::KIND,

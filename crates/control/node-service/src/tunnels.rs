@@ -130,6 +130,11 @@ impl Inner {
         })?;
         let id = self.world.entropy().uuid().to_string();
         let (opened, opening) = oneshot::channel();
+        // A caller that gave up has left its entry.
+        self.tunnels
+            .waiting
+            .lock()
+            .retain(|_, it| !it.opened.is_closed());
         self.tunnels.waiting.lock().insert(
             id.clone(),
             Waiting {

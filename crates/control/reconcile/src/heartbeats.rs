@@ -15,6 +15,7 @@ use pontoon_controllers::node_leases;
 use pontoon_controllers::pods::QUARANTINE;
 use pontoon_state::{Change, Object};
 use pontoon_world::World;
+use pontoon_world::internal::StepDetector;
 use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -28,6 +29,7 @@ pub(crate) struct Heartbeats {
     sessions: Arc<dyn Liveness>,
     world: World,
     began: Duration,
+    clock: StepDetector,
     /// By node, in the world's monotonic time.
     heard: HashMap<Arc<str>, Duration>,
     /// When nodes went, for as long as somebody asks.
@@ -40,6 +42,7 @@ impl Heartbeats {
         let began = world.clock().monotonic();
         Self {
             sessions,
+            clock: StepDetector::new(world.clone()),
             world,
             began,
             heard: HashMap::new(),
@@ -95,6 +98,11 @@ impl Liveness for Heartbeats {
         let since = self.sessions.leading_since();
         self.time_of(self.began)
             .map_or(since, |began| began.max(since))
+    }
+
+    fn clock_steady_since(&self) -> Timestamp {
+        let now = self.world.now();
+        now.checked_sub(self.clock.steady_for()).unwrap_or(now)
     }
 
     fn gone_since(&self, node: &str) -> Option<Timestamp> {

@@ -17,6 +17,8 @@
 )]
 
 pub mod encryption;
+#[doc(hidden)]
+pub mod internal;
 
 mod cluster;
 mod compat;

@@ -5,7 +5,7 @@ mod own_rules;
 mod separate;
 
 pub(crate) use closing::ClosedPaths;
-pub(crate) use own_rules::RefusedPaths;
+pub(crate) use own_rules::{MeantAddress, RefusedPaths};
 
 use crate::entry::{self, Entry, Rule, Site};
 use crate::limits::{OBJECT_BYTES, SITE_BYTES, SITE_SPARE_BYTES, SPARE_BYTES};

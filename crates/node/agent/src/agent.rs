@@ -126,8 +126,9 @@ impl Agent {
         status::shortages(&self.status).await
     }
 
-    /// For a machine that shuts down: ends all pods within `grace`, critical ones last, and reports
-    /// them as failed. The node takes no more pods.
+    /// For a machine that shuts down: waits for spares, and then stops all pods within `grace`,
+    /// critical ones last. Those that do not fail start again with the next agent.
+    /// The node takes no more pods.
     pub async fn end_pods(&self, grace: Duration) {
         self.pods.shut_down(grace).await;
     }

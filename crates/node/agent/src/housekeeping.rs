@@ -3,9 +3,9 @@
 //! This measures and acts; `lifecycle::eviction` decides. Memory has a loop of its own, so that it
 //! never waits for a walk through large directories.
 
+use crate::cluster::Cluster;
 use crate::host::Host;
 use crate::host::options::Housekeeping;
-use crate::ledger::Ledger;
 use crate::limits::{EVICTION_WAIT, MEMORY_LOOK_PERIOD, VOLUME_LOOK_SHARE};
 use crate::past::Past;
 use crate::pods::Pods;
@@ -24,6 +24,8 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
 mod disks;
+mod images;
+mod writable;
 
 pub(crate) struct Housekeeper {
     host: Arc<Host>,
@@ -48,7 +50,7 @@ impl Housekeeper {
         pods: &Arc<Pods>,
         storage: &Arc<Storage>,
         past: &Arc<Past>,
-        ledger: &Arc<Ledger>,
+        cluster: &Arc<Cluster>,
         settings: Housekeeping,
         tasks: &mut JoinSet<()>,
     ) -> Arc<Self> {
@@ -60,7 +62,12 @@ impl Housekeeper {
         });
         if !host.is_hollow() {
             tasks.spawn(guard_memory_and_pids(keeper.clone()));
-            let disks = disks::Disks::new(keeper.clone(), ledger.clone());
+            let (directory, period) = (host.directory.clone(), keeper.settings.period);
+            tasks.spawn(writable::watch(cluster.clone(), directory, period));
+            let images = images::UnusedImages::new(keeper.clone(), cluster.ledger.clone());
+            storage.set_image_cache(&images);
+            tasks.spawn(images.clone().keep_measuring());
+            let disks = disks::Disks::new(keeper.clone(), images);
             tasks.spawn(disks.guard(storage.clone(), past.clone()));
             tasks.spawn(hold_limits(keeper.clone()));
         }

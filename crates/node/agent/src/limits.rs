@@ -15,6 +15,16 @@ pub const SHUTDOWN_SLACK: Duration = Duration::from_secs(5);
 /// How often it looks whether a server has them.
 pub const SHUTDOWN_LOOK_PERIOD: Duration = Duration::from_millis(50);
 
+/// The longest that pods serve on while their spares start. With the longest grace and the slacks it
+/// stays below `TimeoutStopSec` of the agent's unit.
+pub(crate) const SHUTDOWN_SPARES_WAIT: Duration = Duration::from_secs(30);
+
+/// How long controllers have to create spares, and a server to answer: an election fits into it.
+pub(crate) const SHUTDOWN_SPARES_PATIENCE: Duration = Duration::from_secs(3);
+
+/// How often a server is asked about the spares. Each answer reads the sets of all the node's pods.
+pub(crate) const SHUTDOWN_SPARES_PERIOD: Duration = Duration::from_millis(250);
+
 /// The priority from which a pod ends last: that of `system-cluster-critical`.
 pub const SHUTDOWN_LAST_PRIORITY: i32 = 2_000_000_000;
 
@@ -145,6 +155,10 @@ pub const EVICTION_WAIT: Duration = Duration::from_secs(30);
 /// One pod gets at most the node's process ids divided by this, so a fork bomb leaves most of them.
 pub const POD_PIDS_SHARE: u64 = 4;
 
+/// How long making an empty file may take before the disk counts as failed: twice the kernel's
+/// time-out for a SCSI or NVMe command.
+pub(crate) const DISK_PROBE_WAIT: Duration = Duration::from_secs(60);
+
 /// Periods of housekeeping for which an image stays after a pod asked for it: kubelet's two
 /// minutes.
 pub const IMAGE_IDLE_PERIODS: u32 = 12;
@@ -265,7 +279,11 @@ pub const AUTHORITIES_PODS_WAIT: Duration = Duration::from_secs(90);
 /// How often it looks at a pod meanwhile.
 pub const AUTHORITIES_PODS_LOOK: Duration = Duration::from_millis(200);
 
-/// How often the certificate is looked at for renewal. It lives for months, and a third of its life
+/// How often the certificate is compared with the clock, and an invalid one is tried to be renewed.
+/// The node has no session meanwhile.
+pub(crate) const RENEW_CHECK_PERIOD: Duration = Duration::from_secs(5);
+
+/// How often the renewal of a valid certificate is tried. It lives for months, and a third of its life
 /// is left when it is due.
 pub const RENEW_PERIOD: Duration = Duration::from_secs(3_600);
 

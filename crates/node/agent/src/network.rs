@@ -6,6 +6,7 @@ mod nodes;
 mod other_nodes;
 pub(crate) mod overlap;
 pub(crate) mod paths;
+mod pod_addresses;
 mod policies;
 pub mod services;
 pub(crate) mod upkeep;
@@ -71,6 +72,7 @@ impl Network {
         }
         self.services.follow_zone(&self.cluster.topics, tasks);
         services::outside::start(self, tasks);
+        pod_addresses::start(self, tasks);
         let (dataplane, world) = (Arc::clone(&self.dataplane), self.cluster.world.clone());
         if let Some(policies) = &self.policies {
             tasks.spawn(Arc::clone(policies).run(Arc::clone(&dataplane)));

@@ -13,7 +13,7 @@ use driver::predecessors::Predecessor;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
-use pontoon_lifecycle::internal::{PodObjects, References};
+use pontoon_lifecycle::internal::{PodObjects, References, was_suspended};
 use pontoon_lifecycle::{
     Input, Machine, NodeFacts, Phase, Recovered, RecoveredContainer, RecoveredState,
 };
@@ -361,7 +361,11 @@ impl Pods {
             .log_directory(&pod_ref.namespace, &pod_ref.name, &uid);
         let view = Arc::new(PodView::new(pod_ref, Arc::clone(&runtime), logs));
         let (recovered, sandbox) = self.recovered(found, &view, &assignment.pod);
-        let turn = self.turn(&assignment.pod, &recovered, state.named.contains(&uid));
+        let is_in_doubt = !state.named.contains(&uid)
+            && (recovered.containers.iter())
+                .all(|it| matches!(it.state, RecoveredState::Exited(_)));
+        let turn = self.turn(&assignment.pod, is_in_doubt);
+        let is_held = is_in_doubt && was_suspended(&assignment.pod);
         let node = NodeFacts {
             ips: self.node.network.host_ips(),
         };
@@ -403,7 +407,7 @@ impl Pods {
             let uid = uid.clone();
             async move {
                 turn.await;
-                task.run(first).await;
+                task.run(first, is_held).await;
                 pods.ended(&uid);
             }
         });
@@ -420,18 +424,8 @@ impl Pods {
 
     /// After a reboot, a pod with a PVC waits a moment for a server to name the node's pods. Its PVC
     /// may have been restored elsewhere. Its removal is then queued before any container can start.
-    fn turn(
-        &self,
-        pod: &Pod,
-        found: &Recovered,
-        is_named: bool,
-    ) -> impl Future<Output = ()> + use<> {
-        let waits = !is_named
-            && pontoon_types::volume::claims_of(pod).next().is_some()
-            && found
-                .containers
-                .iter()
-                .all(|it| matches!(it.state, RecoveredState::Exited(_)));
+    fn turn(&self, pod: &Pod, is_in_doubt: bool) -> impl Future<Output = ()> + use<> {
+        let waits = is_in_doubt && pontoon_types::volume::claims_of(pod).next().is_some();
         let synced = waits.then(|| self.node.cluster.synced.clone());
         async move {
             if let Some(mut synced) = synced {

@@ -86,6 +86,10 @@ impl Session {
             let was_synced = self.synced.send_replace(false);
             self.network.others.end();
             self.cluster.line.send_replace(None);
+            if matches!(&error, SessionError::Status(it) if it.code() == tonic::Code::AlreadyExists)
+            {
+                self.cluster.dial.check_clone().await;
+            }
             self.cluster.dial.turn_away();
             let lasted = self.cluster.world.clock().monotonic().saturating_sub(began);
             if was_synced && lasted > SESSION_STOOD {

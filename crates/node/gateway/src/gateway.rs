@@ -2,7 +2,7 @@
 
 use crate::access_log::AccessLog;
 use crate::limits::{ALL_GATHERED_COUNT, CONNECTIONS_COUNT, CONNECTIONS_PER_HELD_COUNT};
-use crate::metrics::{Counts, Tally};
+use crate::metrics::{Counts, Tally, UNROUTED};
 use crate::ports::{Placement, Ports, Sockets, address_of};
 use crate::rule::Compiler;
 use crate::settings::{Settings, range};
@@ -214,7 +214,7 @@ impl Gateway {
             self.shared
                 .unrouted
                 .take()
-                .map(|taken| ("none".to_owned(), taken)),
+                .map(|taken| (UNROUTED.to_owned(), taken)),
         );
         self.state.lock().compiler.counts.retain(|route, counts| {
             let used = Arc::strong_count(counts) > 1;
@@ -226,8 +226,10 @@ impl Gateway {
             let count = service.requests.swap(0, Relaxed);
             requests.extend((count > 0).then(|| (target.clone(), count)));
         }
+        let existing = self.state.lock().compiler.counts.keys().cloned().collect();
         Tally {
             routes,
+            existing,
             requests,
             retries: self.shared.retries.swap(0, Relaxed),
             lines_dropped: self.shared.log.as_ref().map_or(0, AccessLog::take_dropped),

@@ -64,6 +64,11 @@ pub mod internal {
     pub fn apply(to: &mut crate::Supervisor, change: Change) -> std::io::Result<Vec<String>> {
         to.update(change)
     }
+
+    /// The series of each route, as of the last [`crate::Supervisor::check`], for Prometheus.
+    pub fn route_metrics() -> String {
+        crate::metrics::ROUTE_TOTALS.lock().to_string()
+    }
 }
 
 /// A connection with or without TLS.

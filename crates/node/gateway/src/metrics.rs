@@ -1,7 +1,10 @@
 //! What the gateway counts. The agent fetches the counts and shows them among its own metrics.
 
 use metrics::{counter, describe_counter, describe_gauge, gauge};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Display};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
@@ -13,6 +16,14 @@ const CONNECTIONS: &str = "pontoon_gateway_connections_count";
 const LINES_DROPPED: &str = "pontoon_gateway_log_lines_dropped_total";
 
 const SLOW_MILLIS: [u32; 4] = [10, 100, 1_000, 10_000];
+
+/// The label of requests that match no route.
+pub(crate) const UNROUTED: &str = "none";
+
+pub(crate) static ROUTE_TOTALS: Mutex<RouteTotals> = Mutex::new(RouteTotals(BTreeMap::new()));
+
+/// The series of the routes that exist. It displays in the text format of Prometheus.
+pub(crate) struct RouteTotals(BTreeMap<String, Counts>);
 
 /// The counts of one route since they were last taken.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -27,20 +38,17 @@ pub(crate) struct Counts {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Tally {
     pub(crate) routes: Vec<(String, Counts)>,
+    /// All routes of the table, also idle ones.
+    #[serde(default)]
+    pub(crate) existing: BTreeSet<String>,
     pub(crate) requests: Vec<(pontoon_routes::Target, u64)>,
     pub(crate) retries: u64,
     pub(crate) lines_dropped: u64,
     pub(crate) connections: usize,
 }
 
-/// Describes every metric.
+/// Describes the metrics of the whole gateway.
 pub fn describe() {
-    describe_counter!(
-        REQUESTS,
-        "Requests from outside, by route and class of status."
-    );
-    describe_counter!(TIME, "Time that these requests took, by route.");
-    describe_counter!(SLOW, "Requests that took longer than over_ms, by route.");
     describe_counter!(RETRIES, "Tries of requests after their first.");
     describe_gauge!(CONNECTIONS, "Open connections of clients.");
     describe_counter!(
@@ -60,6 +68,10 @@ impl Counts {
         }
     }
 
+    fn all(&self) -> impl Iterator<Item = &AtomicU64> {
+        self.classes.iter().chain(&self.slow).chain([&self.micros])
+    }
+
     pub(crate) fn take(&self) -> Option<Self> {
         let take = |count: &AtomicU64| AtomicU64::new(count.swap(0, Relaxed));
         let used = self.classes.iter().any(|count| count.load(Relaxed) > 0);
@@ -76,16 +88,89 @@ impl Tally {
         counter!(RETRIES).increment(self.retries);
         counter!(LINES_DROPPED).increment(self.lines_dropped);
         gauge!(CONNECTIONS).set(self.connections as f64);
-        for (route, counts) in self.routes {
-            for (count, class) in counts.classes.into_iter().zip(1..) {
-                counter!(REQUESTS, "route" => route.clone(), "code" => format!("{class}xx"))
-                    .increment(count.into_inner());
+        ROUTE_TOTALS.lock().update(self);
+    }
+}
+
+impl RouteTotals {
+    fn update(&mut self, tally: Tally) {
+        for (route, counts) in tally.routes {
+            for (total, count) in self.0.entry(route).or_default().all().zip(counts.all()) {
+                total.fetch_add(count.load(Relaxed), Relaxed);
             }
-            for (count, millis) in counts.slow.into_iter().zip(SLOW_MILLIS) {
-                counter!(SLOW, "route" => route.clone(), "over_ms" => millis.to_string())
-                    .increment(count.into_inner());
-            }
-            counter!(TIME, "route" => route).increment(counts.micros.into_inner());
         }
+        self.0
+            .retain(|route, _| route == UNROUTED || tally.existing.contains(route));
+    }
+}
+
+impl Display for RouteTotals {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0.is_empty() {
+            return Ok(());
+        }
+        describe_counter(
+            f,
+            REQUESTS,
+            "Requests from outside, by route and class of status.",
+        )?;
+        for (route, counts) in &self.0 {
+            for (count, class) in counts.classes.iter().zip(1..) {
+                let count = count.load(Relaxed);
+                writeln!(
+                    f,
+                    "{REQUESTS}{{route={route:?},code=\"{class}xx\"}} {count}"
+                )?;
+            }
+        }
+        describe_counter(f, SLOW, "Requests that took longer than over_ms, by route.")?;
+        for (route, counts) in &self.0 {
+            for (count, millis) in counts.slow.iter().zip(SLOW_MILLIS) {
+                let count = count.load(Relaxed);
+                writeln!(f, "{SLOW}{{route={route:?},over_ms=\"{millis}\"}} {count}")?;
+            }
+        }
+        describe_counter(f, TIME, "Time that these requests took, by route.")?;
+        for (route, counts) in &self.0 {
+            writeln!(
+                f,
+                "{TIME}{{route={route:?}}} {}",
+                counts.micros.load(Relaxed)
+            )?;
+        }
+        Ok(())
+    }
+}
+
+fn describe_counter(f: &mut fmt::Formatter<'_>, name: &str, help: &str) -> fmt::Result {
+    writeln!(f, "# HELP {name} {help}\n# TYPE {name} counter")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_idle_route_keeps_its_series_and_a_deleted_one_loses_them() {
+        let mut totals = RouteTotals(BTreeMap::new());
+        let mut check = |asked: &[&str], existing: &[&str]| {
+            let routes = asked.iter().map(|route| {
+                let counts = Counts::default();
+                counts.add(200, Duration::from_millis(20));
+                (route.to_string(), counts)
+            });
+            totals.update(Tally {
+                routes: routes.collect(),
+                existing: existing.iter().map(ToString::to_string).collect(),
+                ..Tally::default()
+            });
+            totals.to_string()
+        };
+        check(&["web"], &["web"]);
+        assert!(check(&["web", "review"], &["web", "review"]).contains("review"));
+        let text = check(&["review"], &["web"]);
+        assert!(text.contains("{route=\"web\",code=\"2xx\"} 2\n"), "{text}");
+        assert!(text.contains("{route=\"web\"} 40000\n"), "{text}");
+        assert!(!text.contains("review"), "{text}");
     }
 }

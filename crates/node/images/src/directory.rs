@@ -54,6 +54,7 @@ pub struct DirectoryLibrary {
     shelf: Arc<Shelf>,
     turns: Turns,
     rights: Rights,
+    layer_sizes: Arc<collect::LayerSizes>,
 }
 
 /// Where things lie, and what must not be collected.
@@ -156,6 +157,7 @@ impl DirectoryLibrary {
         Ok(Self {
             shelf: Arc::new(Shelf { root, holds }),
             turns: Turns::default(),
+            layer_sizes: Arc::default(),
             rights,
         })
     }
@@ -191,6 +193,17 @@ impl DirectoryLibrary {
         let shelf: Arc<Shelf> = Arc::clone(&self.shelf);
         let in_use: Vec<Image> = in_use.to_vec();
         on_disk(move || collect::collect(&shelf, &in_use)).await
+    }
+
+    /// The disk space that [`DirectoryLibrary::collect`] would free without the names `leaving`.
+    #[doc(hidden)]
+    pub async fn collectable_bytes(
+        &self,
+        in_use: Vec<Image>,
+        leaving: Vec<String>,
+    ) -> Result<u64, LibraryError> {
+        let (shelf, sizes) = (Arc::clone(&self.shelf), Arc::clone(&self.layer_sizes));
+        on_disk(move || collect::measure(&shelf, &in_use, &leaving, &sizes)).await
     }
 
     /// Unpacks one layer beside its place, and returns where.

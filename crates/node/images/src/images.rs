@@ -172,6 +172,38 @@ impl<L: Library> Images<L> {
         Ok(loaded.iter().map(|image| image.name.to_string()).collect())
     }
 
+    /// The names that [`Images::remove_unused`] would remove.
+    #[doc(hidden)]
+    pub async fn unused(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<Vec<String>, RuntimeError> {
+        let cache = &self.store.cache;
+        let targets = BTreeMap::from_iter(self.store.names().await?);
+        let mut names = cache.unused(needed, idle);
+        names.retain(|name| {
+            targets
+                .get(&name.to_string())
+                .is_some_and(|it| cache.has(name, it))
+        });
+        Ok(names.iter().map(ToString::to_string).collect())
+    }
+
+    /// The least that their removal frees: a layer is stored packed, and is no smaller unpacked.
+    #[doc(hidden)]
+    pub async fn unused_bytes(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<u64, RuntimeError> {
+        let unused = self.unused(needed, idle).await?;
+        if unused.is_empty() {
+            return Ok(0);
+        }
+        Ok(self.store.own_layer_bytes(&unused).await?.saturating_mul(2))
+    }
+
     /// See [`Runtime::remove_unused_image`](pontoon_runtime::Runtime::remove_unused_image).
     pub async fn remove_unused(
         &self,

@@ -19,6 +19,9 @@ const OWNED: [&str; 5] = [
 /// The reason of a pod that would be ready if its node did not end it.
 pub(crate) const TERMINATING: &str = "Terminating";
 
+/// The reason of Ready for a pod that has stopped until its node is back.
+const NODE_SHUTDOWN: &str = "NodeShutdown";
+
 const RESTARTING: &str = "AllContainersRestarting";
 
 /// What the conditions are computed from.
@@ -30,6 +33,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) has_sandbox: bool,
     pub(crate) resize: Option<&'a Resize>,
     pub(crate) restarts_all: bool,
+    pub(crate) is_suspended: bool,
     /// Why the node ends the pod.
     pub(crate) disruption: Option<&'a String>,
 }
@@ -97,6 +101,9 @@ fn containers_ready(facts: &Facts<'_>) -> Verdict {
 }
 
 fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
+    if !containers.status && facts.is_suspended {
+        return Verdict::no(NODE_SHUTDOWN, containers.message.clone());
+    }
     if !containers.status {
         return containers.clone();
     }
@@ -121,7 +128,7 @@ fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
         }
     }
     // It has no deletion timestamp, so only this takes it out of its services.
-    if unmet.is_empty() && facts.disruption.is_some() {
+    if unmet.is_empty() && (facts.disruption.is_some() || facts.is_suspended) {
         return Verdict::no(TERMINATING, None);
     }
     if unmet.is_empty() {
@@ -206,6 +213,12 @@ pub(crate) fn of(facts: &Facts<'_>, before: &[PodCondition], now: Timestamp) -> 
         }
     }
     conditions
+}
+
+/// Whether a pod's status says that it stopped for a shutdown, and is to start again in place.
+#[must_use]
+pub fn was_suspended(pod: &Pod) -> bool {
+    stored(pod).any(|it| it.type_ == "Ready" && it.reason.as_deref() == Some(NODE_SHUTDOWN))
 }
 
 /// The conditions of the pod as the server has them.

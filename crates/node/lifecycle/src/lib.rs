@@ -61,6 +61,7 @@ pub use pull::PullStep;
 
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::conditions::was_suspended;
     pub use crate::environment::{ConfigError, Facts, build, expand};
     pub use crate::references::{BadReference, PodObjects, References};
     pub use crate::spec::{container_spec, containers, security, volumes};

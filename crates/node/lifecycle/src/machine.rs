@@ -63,6 +63,8 @@ pub(crate) enum Why {
     Deadline,
     /// The node has refused or ended it.
     Evicted,
+    /// Its node shuts down. The next agent starts it again.
+    Suspended,
     /// It was deleted.
     Deleted,
 }
@@ -277,8 +279,9 @@ impl Machine {
     }
 
     fn report(&mut self, now: Timestamp) {
-        let phase = phase::of(&self.slots, self.initialized, self.ended);
-        let failed = self.ended && self.reason.is_some();
+        let is_over = self.ended && !self.is_suspended();
+        let phase = phase::of(&self.slots, self.initialized, is_over);
+        let failed = is_over && self.reason.is_some();
         let phase = if failed { Phase::Failed } else { phase };
         if !self.phase.is_terminal() {
             self.phase = self.phase.max(phase);

@@ -3,9 +3,10 @@
 
 use crate::action::{Action, EventType};
 use crate::fit::Refusal;
+use crate::input::Input;
 use crate::limits::{GRACE_LATE, GRACE_MIN};
 use crate::machine::{End, Machine, Provision, Teardown, Why};
-use crate::restart::{later, since};
+use crate::restart::{Policy, later, since};
 use crate::slot::{Role, Run};
 use jiff::Timestamp;
 use std::time::Duration;
@@ -52,6 +53,31 @@ impl Machine {
             self.event(EventType::Warning, reason, message, None);
         }
         self.begin_end(Why::Evicted, grace.min(self.grace()), now);
+    }
+
+    /// Stops the pod within `grace` and keeps its phase, so that the next agent starts it again.
+    /// `None` unless all its regular containers always restart: the exit of another one would count
+    /// as the result of its work.
+    #[doc(hidden)]
+    pub fn suspend(&mut self, now: Timestamp, grace: Duration) -> Option<Vec<Action>> {
+        let restarts = self
+            .pod
+            .spec
+            .as_ref()?
+            .containers
+            .iter()
+            .all(|it| Policy::parse(it.restart_policy.as_deref()) == Policy::Always);
+        if self.policy != Policy::Always || !restarts || self.end.is_some() {
+            return None;
+        }
+        let message = "The node shuts down. The pod starts again with it.".to_owned();
+        self.event(EventType::Normal, "NodeShutdown", message, None);
+        self.begin_end(Why::Suspended, grace.min(self.grace()), now);
+        Some(self.handle(now, Input::Tick))
+    }
+
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.end.is_some_and(|end| end.why == Why::Suspended)
     }
 
     pub(crate) fn reject(&mut self, Refusal { reason, message }: Refusal, now: Timestamp) {

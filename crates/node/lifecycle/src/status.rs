@@ -144,6 +144,7 @@ impl Machine {
             has_sandbox: self.has_sandbox(),
             resize: Some(&self.resize).filter(|_| self.end.is_none()),
             restarts_all: self.end.is_none() && self.restart_trigger().is_some(),
+            is_suspended: self.is_suspended(),
             disruption: self
                 .reason
                 .as_ref()

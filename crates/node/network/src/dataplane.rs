@@ -431,6 +431,15 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
         Ok(())
     }
 
+    /// Closes the addresses of pods and services to machines that are not nodes, or opens them.
+    ///
+    /// # Errors
+    /// What the kernel said. [`Dataplane::keep`] tries again.
+    #[doc(hidden)]
+    async fn close_pod_addresses(&self, _is_closed: bool) -> Result<(), DataplaneError> {
+        Ok(())
+    }
+
     /// What the other nodes must know to encrypt for this one. `None` while it does not encrypt.
     fn announcement(&self) -> Option<Announcement> {
         None

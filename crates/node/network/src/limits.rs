@@ -193,3 +193,15 @@ pub(crate) const LOCAL_UDP_IDLE: Duration = Duration::from_secs(120);
 
 /// The pause after such a port has failed. A person who frees it hardly waits.
 pub(crate) const LOCAL_PORT_RETRY: Duration = Duration::from_secs(1);
+
+/// Conntrack entries for each core: the default of kube-proxy's `--conntrack-max-per-core`.
+pub(crate) const CONNTRACK_PER_CORE_COUNT: usize = 32_768;
+
+/// The default of kube-proxy's `--conntrack-min`. Linux gives a machine with 1 GB about 8,000.
+pub(crate) const CONNTRACK_LEAST_COUNT: usize = 131_072;
+
+/// The agent raises the limit no further, because so many entries take about 300 MB.
+pub(crate) const CONNTRACK_MOST_COUNT: usize = 1_048_576;
+
+/// A table this full is a fault. That leaves time to act before connections are dropped.
+pub(crate) const CONNTRACK_FULL_PERCENT: usize = 90;

@@ -10,7 +10,7 @@
 //!   node can connect without a default route, the DNS server can be bound to its service address,
 //!   and what no rule translates arrives at the input hook, where it is refused at once.
 //! - Chains of other programs that drop by default accept pods' packets by rules of ours
-//!   (`openings.rs`).
+//!   (`openings.rs`). Their explicit denials still hold for other machines (`denials.rs`).
 //! - A pod sends only from its own address, and VXLAN takes packets only from nodes (`guard.rs`).
 //! - WireGuard takes the place of plain routes and VXLAN when the cluster wants it (`encryption.rs`).
 //! - All of it is wanted state: `keeper.rs` repairs what other programs change.
@@ -20,6 +20,8 @@
 //! and the files it mounts all belong to those of the thread that called [`LinuxDataplane::start`].
 
 mod conntrack;
+mod conntrack_limit;
+mod denials;
 mod encryption;
 mod filter;
 mod forwarding;
@@ -764,6 +766,12 @@ impl Dataplane for LinuxDataplane {
 
     async fn encrypt(&self, mesh: Option<Mesh>) -> Result<(), DataplaneError> {
         self.want_encryption(mesh).await
+    }
+
+    async fn close_pod_addresses(&self, is_closed: bool) -> Result<(), DataplaneError> {
+        let closed = is_closed.then_some(self.config.services);
+        let mut guard = self.guard.lock().await;
+        guard.change(|rules| rules.closed = closed).await
     }
 
     fn announcement(&self) -> Option<Announcement> {

@@ -14,6 +14,10 @@ pub const PODS_COUNT: &str = "pontoon_network_pods_count";
 pub const SERVICES_COUNT: &str = "pontoon_network_services_count";
 /// Repairs of what another program had changed.
 pub const REPAIRS_TOTAL: &str = "pontoon_network_repairs_total";
+/// Entries of the conntrack table.
+const CONNTRACK_COUNT: &str = "pontoon_network_conntrack_entries_count";
+/// The most that it takes.
+const CONNTRACK_LIMIT_COUNT: &str = "pontoon_network_conntrack_limit_count";
 
 /// Says what each metric is. Called once at start.
 pub fn describe() {
@@ -28,6 +32,8 @@ pub fn describe() {
     );
     metrics::describe_gauge!(PODS_COUNT, "Pods that are attached to the network.");
     metrics::describe_gauge!(SERVICES_COUNT, "Services that have rules.");
+    metrics::describe_gauge!(CONNTRACK_COUNT, "Entries of the conntrack table.");
+    metrics::describe_gauge!(CONNTRACK_LIMIT_COUNT, "The limit of the conntrack table.");
     metrics::describe_counter!(
         REPAIRS_TOTAL,
         "Repairs of what another program had changed."
@@ -36,6 +42,11 @@ pub fn describe() {
 
 pub(crate) fn repaired() {
     metrics::counter!(REPAIRS_TOTAL).increment(1);
+}
+
+pub(crate) fn conntrack(entries: usize, limit: usize) {
+    metrics::gauge!(CONNTRACK_COUNT).set(entries as f64);
+    metrics::gauge!(CONNTRACK_LIMIT_COUNT).set(limit as f64);
 }
 
 pub(crate) fn addresses_count(addresses: usize) {

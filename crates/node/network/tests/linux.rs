@@ -7,6 +7,8 @@
 
 #[path = "linux/bandwidth.rs"]
 mod bandwidth;
+#[path = "linux/denials.rs"]
+mod denials;
 #[path = "linux/encryption.rs"]
 mod encryption;
 #[path = "linux/foreign.rs"]

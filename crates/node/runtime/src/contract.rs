@@ -340,6 +340,16 @@ pub trait Runtime: Send + Sync + 'static {
         None
     }
 
+    /// About how much disk space the removal of all unused images would free. It errs on the low side.
+    #[doc(hidden)]
+    async fn unused_image_bytes(
+        &self,
+        _needed: &[String],
+        _idle: Duration,
+    ) -> Result<u64, RuntimeError> {
+        Ok(0)
+    }
+
     /// Removes the image that was unused for the longest time, at least for `idle`, and returns its
     /// name. Only images that this runtime has pulled count, and none of the `needed`.
     ///

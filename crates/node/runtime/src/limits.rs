@@ -74,3 +74,7 @@ pub const CGROUP_REMOVE_PAUSE: std::time::Duration = std::time::Duration::from_m
 
 /// The longest run of a device's hook. Runtimes give a whole start 30 s or more.
 pub const HOOK_SECONDS: u32 = 20;
+
+/// How long the end of a pod waits for the kernel to empty a cgroup. That takes milliseconds, and
+/// the removal of the pod tries again.
+pub(crate) const CGROUP_EMPTY_WAIT: std::time::Duration = std::time::Duration::from_secs(1);

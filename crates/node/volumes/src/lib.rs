@@ -36,7 +36,7 @@ pub mod internal {
     pub use crate::metrics::OPERATION_SECONDS;
     pub use crate::pod::PodVolumes;
     pub use crate::pod::usage::{Amount, ClaimUse, Fill};
-    pub use crate::ports::{EventTarget, RunningPod, Servers, Topic, Workloads};
+    pub use crate::ports::{EventTarget, ImageCache, RunningPod, Servers, Topic, Workloads};
     pub use crate::storage::Storage;
 
     /// What the start of a container needs.

@@ -51,6 +51,10 @@ pub(crate) const VOLUME_RESERVE_STEP_BYTES: u64 = 32 << 20;
 /// reads a few small files for each volume.
 pub(crate) const VOLUME_KEEP_PERIOD: Duration = Duration::from_secs(5);
 
+/// How long one attempt at a reservation waits for the removal of images. A runtime that hangs must
+/// not hold up all other reservations.
+pub(crate) const IMAGE_REMOVAL_WAIT: Duration = Duration::from_secs(60);
+
 /// The node reports its space for volumes again when the free part has changed by one part in so
 /// many. Each report writes the Node.
 pub(crate) const VOLUME_SPACE_PRECISION: u64 = 16;
@@ -181,6 +185,9 @@ pub(crate) const STAGING_MEMORY_PERCENT: u64 = 50;
 
 /// Disk space that is never spare: more than a backup writes between two measurements.
 pub(crate) const STAGING_DISK_MARGIN_BYTES: u64 = 32 << 20;
+
+/// How long a reservation waits for recalled staging space: a few [`BACKUP_REPORT_PERIOD`]s.
+pub(crate) const STAGING_RECALL_WAIT: Duration = Duration::from_secs(5);
 
 /// Memory that is never spare: the job itself needs it.
 pub(crate) const STAGING_MEMORY_MARGIN_BYTES: u64 = 128 << 20;

@@ -144,6 +144,11 @@ impl PodVolumes {
         }
     }
 
+    /// Whether another program mounts one of the volumes.
+    pub fn needs_csi_driver(&self) -> bool {
+        self.csi.has_volumes()
+    }
+
     /// Removes the pod's directory and unmounts its volumes. The data of claims stays.
     pub async fn release(&self) -> io::Result<()> {
         let (pod, uid, home) = (self.snapshot().pod, &self.pod.uid, self.home());

@@ -1,4 +1,4 @@
-//! What storage needs of its node. The agent implements both ports, and tests bring their own.
+//! What storage needs of its node. The agent implements the ports, and tests bring their own.
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
@@ -49,6 +49,19 @@ pub trait Workloads: Send + Sync {
     fn cgroup(&self, handler: &str, id: &ContainerId) -> Option<Group>;
     /// Stops a container without a grace period.
     fn kill<'a>(&'a self, handler: &'a str, id: &'a ContainerId) -> BoxFuture<'a, io::Result<()>>;
+}
+
+/// The container images that no pod needs and that can be pulled again. A file system is named by
+/// its device number.
+pub trait ImageCache: Send + Sync {
+    /// What their removal would free, by the last measurement.
+    fn unused_bytes(&self, device: u64) -> u64;
+    /// Removes them for as long as the disk `is_low`.
+    fn shrink<'a>(
+        &'a self,
+        device: u64,
+        is_low: &'a (dyn Fn() -> bool + Sync),
+    ) -> BoxFuture<'a, ()>;
 }
 
 /// A topic at one moment. A clone is cheap, and `OrdMap::diff` gives the changes between two.

@@ -1,13 +1,14 @@
 //! Carries out the orders for local volumes. It keeps no list of them: a server repeats an order
 //! until the result is stored, and each order can be repeated.
 
+mod images;
 mod keeper;
 mod kept;
 mod recovery;
 
 use crate::limits::{VOLUME_ORDER_PATIENCE, VOLUME_ORDERS_COUNT};
 use crate::local::LocalVolumes;
-use crate::ports::Servers;
+use crate::ports::{ImageCache, Servers};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use pontoon_types::name::NodeName;
@@ -15,7 +16,7 @@ use pontoon_wire::node::v1::volume_order::Wish;
 use pontoon_wire::node::v1::{VolumeOrder, VolumeReport};
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use tokio::sync::Semaphore;
 
 /// Takes the reports on an order. A lost one does no harm, because the order comes again.
@@ -25,6 +26,8 @@ pub(crate) struct Provisioner {
     node: NodeName,
     volumes: LocalVolumes,
     servers: Arc<dyn Servers>,
+    /// Weak, because it holds the pods, which hold the storage.
+    pub(crate) images: Mutex<Option<Weak<dyn ImageCache>>>,
     /// The volumes whose order waits or runs.
     busy: Mutex<BTreeSet<String>>,
     turns: Semaphore,
@@ -42,6 +45,7 @@ impl Provisioner {
             node,
             volumes,
             servers,
+            images: Mutex::default(),
             busy: Mutex::default(),
             turns: Semaphore::new(VOLUME_ORDERS_COUNT),
             deletions: Semaphore::new(VOLUME_ORDERS_COUNT),

@@ -4,7 +4,7 @@ use crate::backups::pauses::Pauses;
 use crate::config::Config;
 use crate::csi::{self, Csi};
 use crate::local::LocalVolumes;
-use crate::ports::{Servers, Workloads};
+use crate::ports::{ImageCache, Servers, Workloads};
 use crate::provisioner::{Provisioner, Reply};
 use crate::trash::Trash;
 use crate::{backups, moves};
@@ -69,6 +69,12 @@ impl Storage {
         }
     }
 
+    /// Counts unused images as space for volumes, for as long as `images` lives.
+    pub fn set_image_cache(&self, images: &Arc<impl ImageCache + 'static>) {
+        let images: Arc<dyn ImageCache> = images.clone();
+        *self.provisioner.images.lock() = Some(Arc::downgrade(&images));
+    }
+
     /// Begins to make, grow or delete a local volume. `reply` hears of a delay, and the result.
     pub fn take_order(&self, order: VolumeOrder, reply: Reply) {
         Arc::clone(&self.provisioner).take(order, reply);
@@ -91,6 +97,6 @@ impl Storage {
 
     /// If the disk is low, asks a server to delete the kept data of deleted PVCs, oldest first.
     pub async fn give_up_kept(&self) {
-        self.provisioner.give_up_kept(0).await;
+        self.provisioner.free_space(0).await;
     }
 }

@@ -292,6 +292,27 @@ fn a_file_with_an_unknown_or_repeated_setting_is_refused() {
 }
 
 #[test]
+fn a_node_keeps_its_name_unless_the_setting_gives_one() {
+    let (directory, world) = (tempfile::tempdir().unwrap(), pontoon_world::World::real());
+    let authorities = pontoon_identity::Authorities::open(directory.path(), &world).unwrap();
+    let node = pontoon_api::NodeName::new("earlier-host");
+    let credentials = authorities.cluster.node(&node, world.now()).unwrap();
+    Enrolment::new(&node, &credentials, "")
+        .write(directory.path())
+        .unwrap();
+    let flags = [
+        "--data-dir",
+        directory.path().to_str().unwrap(),
+        "--node-name",
+        "given",
+    ];
+    for (count, name) in [(2, "earlier-host"), (4, "given")] {
+        let config = read_as(Some(Role::Agent), &flags[..count], &[]).unwrap();
+        assert_eq!(config.node_name, name);
+    }
+}
+
+#[test]
 fn values_in_a_file_are_taken_as_typed() {
     let text = "---\nnew-formats: off # for now\nrepair: off\nnode-suspect-seconds: off\n\
         advertise: &own 10.0.0.1\ntls-san: [no, *own]\nsnapshot-entries: 1_000\n---\n";

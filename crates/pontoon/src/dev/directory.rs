@@ -27,6 +27,7 @@ pub(super) struct Run {
     /// With `boot`, it tells the process from a later one with the same id.
     started: u64,
     boot: String,
+    node: Option<String>,
     pub(super) pod_cidr: String,
     pub(super) service_cidr: String,
     /// It has ended, and left nothing on the machine.
@@ -40,6 +41,7 @@ impl Run {
             pid,
             started: started(pid).context("/proc does not show this process")?,
             boot: boot(),
+            node: Some(ground.node.as_str().to_owned()),
             pod_cidr: ground.cluster_cidr.clone(),
             service_cidr: ground.service_cidr.clone(),
             cleared: false,
@@ -67,6 +69,11 @@ impl Run {
         let process = pidfd_open(Pid::from_raw(self.pid.max(0))?, PidfdFlags::empty()).ok()?;
         (started(self.pid)? == self.started && boot() == self.boot).then_some(process)
     }
+}
+
+/// The node's name in the newest run.
+pub(crate) fn node_name(data_dir: &Path) -> Option<String> {
+    Run::read(data_dir)?.node
 }
 
 fn boot() -> String {

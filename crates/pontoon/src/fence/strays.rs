@@ -4,7 +4,6 @@
 
 use crate::limits::{STRAY_MEMORY, STRAYS_COUNT};
 use k8s_openapi::api::core::v1::Node;
-use pontoon_objects::summaries::NodeSummary;
 use pontoon_state::View;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -24,14 +23,6 @@ pub(crate) struct Sighting {
     pub(crate) at: Duration,
 }
 
-/// More than half of the cluster's nodes have left for the cluster of this epoch.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Departure {
-    SeveralNodes(String),
-    /// The cluster has one node, so it needs other evidence too.
-    OnlyNode(String),
-}
-
 impl Strays {
     /// Says whether the node is new among the strays.
     pub(crate) fn note(&mut self, view: &View, node: &str, sighting: Sighting) -> bool {
@@ -46,24 +37,16 @@ impl Strays {
             .retain(|_, it| now.saturating_sub(it.at) < STRAY_MEMORY);
     }
 
-    pub(crate) fn departure(&self, view: &View) -> Option<Departure> {
+    /// The epoch for which more than half of the cluster's nodes have left, and at least two.
+    ///
+    /// A cluster whose only node has left runs no pod, so its servers need not stop.
+    pub(crate) fn departure(&self, view: &View) -> Option<String> {
         let nodes = view.of::<Node>();
-        let mut left = self
-            .0
-            .iter()
-            .filter_map(|(name, it)| Some((nodes.find("", name)?, it.epoch.as_ref()?, it.from)));
-        let (node, epoch, from) = left.next()?;
-        let count = 1 + left.count();
-        if 2 * count <= nodes.count(None) {
-            return None;
-        }
-        if count > 1 {
-            return Some(Departure::SeveralNodes(epoch.clone()));
-        }
-        // A copy of the cluster may have given the name to another machine.
-        let address = node.summary::<NodeSummary>().ok()?.address;
-        let is_itself = address.is_none_or(|it| from == Some(IpAddr::V4(it)));
-        is_itself.then(|| Departure::OnlyNode(epoch.clone()))
+        let own = self.0.iter().filter(|it| nodes.find("", it.0).is_some());
+        let mut epochs = own.filter_map(|it| it.1.epoch.as_ref());
+        let epoch = epochs.next()?;
+        let count = 1 + epochs.count();
+        (count > 1 && 2 * count > nodes.count(None)).then(|| epoch.clone())
     }
 
     /// For `why`.
@@ -123,7 +106,7 @@ mod tests {
 
     #[test]
     fn only_most_of_the_clusters_own_nodes_count() {
-        let (epoch, several) = (Some("e"), || Some(Departure::SeveralNodes("e".into())));
+        let (epoch, several) = (Some("e"), || Some("e".to_owned()));
         for (nodes, names, epoch, host, expected) in [
             ("", "x", epoch, 1, None),
             ("a", "xyz", epoch, 1, None),
@@ -131,7 +114,7 @@ mod tests {
             ("abcd", "ab", epoch, 1, None),
             ("ab", "ab", None, 1, None),
             ("a", "a", epoch, 2, None),
-            ("a", "a", epoch, 1, Some(Departure::OnlyNode("e".into()))),
+            ("a", "a", epoch, 1, None),
             ("abc", "ab", epoch, 2, several()),
             ("abc", "qrstuvwxyzab", epoch, 1, several()),
         ] {

@@ -21,10 +21,15 @@ fn package(path: &str) -> &str {
 fn labels() -> BTreeMap<(&'static str, &'static str), BTreeSet<String>> {
     let recorded =
         Regex::new(r"[^_](?:counter|gauge|histogram)!\(\s*(?:\w+::)*(\w+),([^;!]*=>)").unwrap();
-    let label = Regex::new(r#""(\w+)" =>"#).unwrap();
+    // A collector writes the text format itself.
+    let written = Regex::new(r#""\{([A-Z_]+)\}\{\{(.*)\}\} "#).unwrap();
+    let label = Regex::new(r#"(\w+)(?:" =>|=[{\\])"#).unwrap();
     let mut all = BTreeMap::<_, BTreeSet<String>>::new();
     for (path, text) in SOURCES.iter().filter(|(_, text)| text.contains("metrics")) {
-        for (_, [constant, rest]) in recorded.captures_iter(text).map(|it| it.extract()) {
+        let uses = recorded
+            .captures_iter(text)
+            .chain(written.captures_iter(text));
+        for (_, [constant, rest]) in uses.map(|it| it.extract()) {
             let names = label.captures_iter(rest).map(|it| format!("`{}`", &it[1]));
             all.entry((package(path), constant))
                 .or_default()
@@ -37,7 +42,7 @@ fn labels() -> BTreeMap<(&'static str, &'static str), BTreeSet<String>> {
 #[test]
 fn the_page_is_current() {
     let named = Regex::new(r#"const (\w+): &str =\s*"(pontoon_([a-z]+)_[a-z_]*[a-z])""#).unwrap();
-    let described = Regex::new(r#"describe_(\w+)!\(\s*(\w+),[^"]*"([^"]*)""#).unwrap();
+    let described = Regex::new(r#"describe_(\w+)!?\(\s*(?:f,\s*)?(\w+),[^"]*"([^"]*)""#).unwrap();
     let labels = labels();
     let mut components = BTreeMap::<&str, BTreeSet<[String; 4]>>::new();
     for (path, text) in SOURCES.iter() {

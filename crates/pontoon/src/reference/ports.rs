@@ -10,6 +10,9 @@ const HEAD: &str = "\
 A firewall must let these through for those who connect. Agents connect to servers, and no server connects
 to an agent. The last column names [settings](settings.md). [`pontoon dev`](../getting-started/dev.md)
 without root listens on 127.0.0.1.
+
+Node ports, load balancers and host ports are open even if the node's firewall denies by default.
+[An explicit denial](../concepts/network.md#closing-a-published-port) closes them.
 ";
 
 /// The value of a number or a range that its crate does not export.

@@ -105,7 +105,7 @@ pub(crate) async fn settle(
         original.write(directory)?;
         let record = Trial {
             original: original.cluster.clone(),
-            egress: Vec::new(),
+            ..Trial::default()
         };
         let consensus = Box::pin(open_store(place, wrapping, world)).await?;
         let made = Box::pin(trial::make(directory, &consensus, &record, world)).await;

@@ -289,7 +289,14 @@ fn entangled() -> Arc<View> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_trial_gives_up_the_keys_nodes_and_disks_of_the_original_and_a_recovery_keeps_them() {
     for (purpose, found_at, is_trial) in [
-        (Purpose::Trial(Vec::new()), None, true),
+        (
+            Purpose::Trial {
+                egress: Vec::new(),
+                host_paths: false,
+            },
+            None,
+            true,
+        ),
         // As a crash leaves a first start that has found the original.
         (Purpose::ReplaceIfLost, Some("there".to_owned()), true),
         (Purpose::ReplaceIfLost, None, false),

@@ -2,7 +2,7 @@
 
 use bytes::{Buf as _, Bytes};
 use pontoon_apiserver::registrar::Backup;
-use pontoon_apiserver::{ApiServer, NodeLiveness, Others, RegistrarError, VerbError};
+use pontoon_apiserver::{ApiServer, NodeLiveness, Others, PeerPath, RegistrarError, VerbError};
 use pontoon_backups::{Backups, Right, Server};
 use pontoon_identity::Identity;
 use pontoon_objects::{Request, Writer};
@@ -21,6 +21,7 @@ struct Host {
     api: Weak<ApiServer>,
     liveness: NodeLiveness,
     others: Box<dyn Others>,
+    world: World,
 }
 
 /// A backup as a stream of bytes.
@@ -41,6 +42,7 @@ pub(super) fn join(
         api: Arc::downgrade(api),
         liveness: api.liveness(),
         others: Box::new(others),
+        world: world.clone(),
     };
     let writer = Writer::new(replica.clone(), api.verbs().webhooks());
     let backups = Backups::new(replica, writer, world, cluster, Box::new(host));
@@ -83,6 +85,15 @@ impl Server for Host {
 
     fn heard(&self, node: &str) -> Option<Duration> {
         self.liveness.last(node)
+    }
+
+    fn witness_of(&self, node: &str) -> Option<String> {
+        let all = self
+            .liveness
+            .testimony(node, self.world.clock().monotonic());
+        all.into_iter()
+            .find(|(_, path)| !matches!(path, PeerPath::LostMillis(_)))
+            .map(|(witness, _)| witness)
     }
 
     async fn volume_usage(&self, node: &str) -> BTreeMap<String, u64> {

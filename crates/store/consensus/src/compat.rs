@@ -36,6 +36,20 @@ mod tests {
     }
 
     #[test]
+    fn a_log_report_is_optional_and_does_not_change_the_answer() {
+        use crate::{durable::At, messages::LogReport};
+        let mut sent = encode(Answer::Refused("no".into()));
+        assert_eq!(LogReport::decode(&*sent), Ok(LogReport::default()));
+        let report = LogReport {
+            committed: Some(At { term: 1, index: 2 }),
+            last: Some(At { term: 1, index: 3 }),
+        };
+        sent.extend(report.encode_to_vec());
+        assert_eq!(LogReport::decode(&*sent), Ok(report));
+        assert_eq!(Released::decode(&*sent).unwrap().refused, "no");
+    }
+
+    #[test]
     fn members_of_both_releases_understand_a_full_disk() {
         let full = Answer::DiskFull("reworded".into());
         let sent = encode(full.clone());

@@ -93,6 +93,8 @@ impl Config {
             // it would not know what it had committed in it, and read-index would name too early an
             // index: a stale read.
             enable_leader_restore: Some(seeded::makes(Bug::LeaderRestored)),
+            // `rollback` decides when openraft sees that a follower has lost entries.
+            allow_log_reversion: Some(true),
             snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(tuning.snapshot_entries),
             max_in_snapshot_log_to_keep: tuning.kept_entries,
             replication_lag_threshold: tuning.snapshot_entries + tuning.kept_entries,

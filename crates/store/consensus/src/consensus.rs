@@ -400,6 +400,10 @@ async fn observe(
             let server = server.borrow_watched();
             let members = server.membership_config.nodes();
             peers.follow(members.map(|(id, node)| (*id, node.addr.as_str())));
+            let membership = server.membership_config.membership();
+            let is_member = |id: u64| membership.get_node(&id).is_some();
+            let voters = membership.get_joint_config();
+            peers.followers.lock().set_membership(voters, is_member);
             let term = server.vote.leader_id.term;
             let leads = server.state == ServerState::Leader && server.current_leader == Some(node);
             Leadership {

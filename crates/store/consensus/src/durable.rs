@@ -42,7 +42,7 @@ pub(crate) fn read_whole<M: prost::Message + Default>(bytes: impl Buf) -> Result
 }
 
 /// A position of the log.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, prost::Message)]
 pub(crate) struct At {
     #[prost(uint64, tag = "1")]
     pub term: u64,

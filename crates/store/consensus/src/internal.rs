@@ -9,3 +9,15 @@ pub fn outage(replica: &Consensus) -> Option<Outage> {
     let no_quorum = replica.no_majority().map(|_| Outage::NoQuorum);
     no_quorum.or_else(|| replica.space.is_refusing().then_some(Outage::DiskFull))
 }
+
+/// What to tell an administrator if this replica votes, lags and makes no progress.
+#[must_use]
+pub fn stall_fault(replica: &Consensus) -> Option<String> {
+    replica.stall_fault()
+}
+
+/// What to tell an administrator if this replica leads and cannot yet count a rolled-back member.
+#[must_use]
+pub fn rollback_fault(replica: &Consensus) -> Option<String> {
+    replica.rollback_fault()
+}

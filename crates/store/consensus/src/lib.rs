@@ -16,6 +16,7 @@
 //!   has one leader;
 //! - a read sees everything that was acknowledged before it began, and does not depend on a clock;
 //! - a replica whose state differs from a majority serves nothing, does not vote and does not lead;
+//! - a replica does not vote for a log that lacks an entry which it has heard to be committed;
 //! - a follower without disk space takes no entries, and a leader with a full or slow disk hands
 //!   leadership over to a member with a better one;
 //! - a message is refused if it is for another cluster or member, or if its sender is not who it
@@ -48,6 +49,7 @@ mod outgoing;
 mod peers;
 mod propose;
 mod read;
+mod rollback;
 mod seal;
 mod server;
 mod service;

@@ -54,6 +54,18 @@ pub const PROBE_PERIOD: Duration = Duration::from_secs(1);
 /// How long the answer may take: several of the longest round trips, with a connection to be made.
 pub const PROBE_DEADLINE: Duration = Duration::from_secs(3);
 
+/// How long a starting member waits for the others' reports before it votes or follows: two tries to
+/// connect. It is less than [`APPEND_STALL`].
+pub(crate) const START_PROBES: Duration = Duration::from_secs(1);
+
+/// How long it then votes only for the longest log that was reported: several elections. That log's
+/// owner may be unable to win.
+pub(crate) const LONGEST_LOG_KEPT: Duration = Duration::from_secs(3);
+
+/// How long a voter may lag and apply nothing before it is unhealthy: longer than an election and
+/// several slow syncs.
+pub(crate) const STALL: Duration = Duration::from_secs(10);
+
 /// Answers of a member that its round trip is taken from: with three, one fast answer among slow
 /// ones is enough, and a network that has changed is known after three seconds.
 pub const ROUND_TRIP_SAMPLES: usize = 3;

@@ -291,6 +291,18 @@ pub(crate) enum Answer {
     DiskFull(String),
 }
 
+/// Follows every [`Forwarded`] in the same body, so their tags must differ. Members of 0.2.0 skip
+/// it, and send none.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub(crate) struct LogReport {
+    /// The last committed entry that the sender knows of.
+    #[prost(message, optional, tag = "100")]
+    pub committed: Option<At>,
+    /// The end of its log, if it can be elected.
+    #[prost(message, optional, tag = "101")]
+    pub last: Option<At>,
+}
+
 /// What a leader answers to several proposals.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Answers {

@@ -19,6 +19,7 @@ use crate::log_store::PurgePoint;
 use crate::messages::{self, AppendResult, SnapshotHeader};
 use crate::outgoing::Outgoing;
 use crate::peers::{Lane, Peers};
+use crate::rollback::Ticket;
 use crate::state_machine::blocking;
 use crate::types::{LogId, TypeConfig, Vote};
 use futures::stream::{self, BoxStream};
@@ -193,18 +194,20 @@ fn garbled(error: &crate::durable::DecodeError) -> RpcError {
 #[derive(Debug)]
 struct Sent {
     at: Instant,
+    ticket: Ticket,
     before: Option<LogId>,
     last: Option<LogId>,
 }
 
 impl Sent {
-    fn new(request: &AppendEntriesRequest<TypeConfig>) -> Self {
+    fn new(request: &AppendEntriesRequest<TypeConfig>, ticket: Ticket) -> Self {
         let before = request.prev_log_id;
         let last = request.entries.last().map(|entry| entry.log_id);
         Self {
             at: Instant::now(),
             before,
             last: last.or(before),
+            ticket,
         }
     }
 
@@ -295,7 +298,9 @@ impl RaftNetworkV2<TypeConfig> for Link {
                     sent.overtaken.store(true, Ordering::Relaxed);
                     return None;
                 }
-                sent.waiting.lock().push_back(Sent::new(&request));
+                let (term, previous) = (request.vote.leader_id.term, request.prev_log_id);
+                let ticket = peers.followers.lock().send(term, target, previous);
+                sent.waiting.lock().push_back(Sent::new(&request, ticket));
                 Some(peers.envelope(target, messages::encode_append(&request)))
             });
             let answers = match tokio::time::timeout(APPEND_STALL, client.append(outbound)).await {
@@ -404,12 +409,28 @@ impl Link {
             };
             let decoded = self
                 .open(answer)
-                .and_then(|body| messages::decode_appended(body).map_err(|error| garbled(&error)));
+                .and_then(|body| messages::decode_appended(body).map_err(|error| garbled(&error)))
+                .and_then(|answer| self.unless_suspended(flight, answer));
             if flight.answered(&decoded) {
                 continue;
             }
             return Some(decoded);
         }
+    }
+
+    /// To Raft, a follower that is suspended after a rollback is unreachable.
+    fn unless_suspended(
+        &self,
+        flight: &Flight,
+        answer: AppendResult,
+    ) -> Result<AppendResult, RpcError> {
+        let ticket = flight.waiting.lock().front().map(|sent| sent.ticket);
+        let mut followers = self.peers.followers.lock();
+        if ticket.is_none_or(|ticket| followers.admit(self.peers.me.id, ticket, &answer)) {
+            return Ok(answer);
+        }
+        let status = Status::unavailable("the member came back from an older disk");
+        Err(RPCError::Unreachable(Unreachable::new(&status)))
     }
 
     async fn send_snapshot(
@@ -541,6 +562,7 @@ mod tests {
             at: Instant::now(),
             before,
             last,
+            ticket: Ticket::default(),
         }
     }
 

@@ -3,6 +3,7 @@
 use crate::limits::{
     CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FIRST_CONNECT_TIMEOUT, KEEPALIVE, STREAM_WINDOW_BYTES,
 };
+use crate::rollback::{Floor, Followers};
 use crate::tls::TlsParts;
 use crate::transport::{Dialer, Stream};
 use futures::FutureExt as _;
@@ -25,6 +26,10 @@ use tonic::transport::{Channel, Endpoint, Uri};
 pub(crate) struct Peers {
     /// This member.
     pub me: Member,
+    /// What the others have reported about the log.
+    pub floor: Floor,
+    /// What they have acknowledged to this member.
+    pub followers: Mutex<Followers>,
     tls: Option<TlsParts>,
     dialer: Arc<dyn Dialer>,
     /// Raft's runtime. A connection that a caller opens must not depend on the caller's, which may be busy.
@@ -105,6 +110,8 @@ impl Peers {
     pub(crate) fn new(me: Member, tls: Option<TlsParts>, dialer: Arc<dyn Dialer>) -> Self {
         Self {
             me,
+            floor: Floor::default(),
+            followers: Mutex::default(),
             tls,
             dialer,
             runtime: Handle::try_current().ok(),

@@ -9,7 +9,7 @@ use crate::consensus::Consensus;
 use crate::durable::At;
 use crate::forward::{Destination, Parcel};
 use crate::limits::{PROPOSE_DEADLINE, RETRY_PAUSE};
-use crate::messages::{Answer, Forward, Request};
+use crate::messages::{Answer, Forward, LogReport, Request};
 use crate::metrics;
 use crate::peers::Lane;
 use crate::stopped::unless_stopped;
@@ -355,7 +355,11 @@ impl Consensus {
                 AskError::Lost(status.to_string())
             }
         })?;
-        crate::compat::decode(envelope.into_inner().body)
+        let body = envelope.into_inner().body;
+        let report = LogReport::decode(body.clone());
+        let report = report.map_err(|error| AskError::Lost(error.to_string()))?;
+        self.peers.floor.note_report(report);
+        crate::compat::decode(body)
             .map_err(|error| AskError::Lost(error.to_string()))?
             .ok_or_else(|| AskError::Lost("the leader's answer is empty".into()))
     }

@@ -11,7 +11,7 @@ use crate::intake::{Intake, IntakeError, Unanswered};
 use crate::keys::OwnKeys;
 use crate::membership;
 use crate::messages::{
-    self, Answer, Forward, Forwarded, Request as ForwardRequest, SnapshotHeader,
+    self, Answer, Forward, Forwarded, LogReport, Request as ForwardRequest, SnapshotHeader,
 };
 use crate::metrics;
 use crate::peers::Peers;
@@ -19,9 +19,10 @@ use crate::propose;
 use crate::read;
 use crate::space::Space;
 use crate::state_machine::{Progress, blocking};
-use crate::types::{Proposal, Raft, TypeConfig};
+use crate::types::{LogId, Proposal, Raft, TypeConfig};
 use futures::{Stream, StreamExt as _, stream::BoxStream};
-use openraft::raft::AppendEntriesRequest;
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::raft::{AppendEntriesRequest, VoteResponse};
 use openraft::storage::{Snapshot, SnapshotMeta};
 use parking_lot::Mutex;
 use pontoon_identity::{Caller, Member};
@@ -33,6 +34,7 @@ use pontoon_wire::raft::v1::{Envelope, FileChunk, SnapshotFrame, snapshot_frame:
 use prost::Message as _;
 use std::sync::{Arc, Weak};
 use tokio::sync::watch;
+use tokio::time::Instant;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -271,6 +273,46 @@ impl Service {
         }
     }
 
+    fn last_log_id(&self) -> Option<LogId> {
+        self.log.upgrade()?.last().map(crate::durable::log_id)
+    }
+
+    fn log_report(&self) -> LogReport {
+        let applied = At::from(*self.progress.borrow());
+        // Nobody should wait for the log of a member that cannot be elected.
+        let state = self.raft.server_metrics().borrow_watched().state;
+        let may_lead = !state.is_learner() && self.may_vote().is_ok();
+        LogReport {
+            committed: Some(self.peers.floor.committed().max(applied)),
+            last: self.last_log_id().filter(|_| may_lead).map(At::from),
+        }
+    }
+
+    /// Refuses the leader of a term that is over, unless Raft knows that and tells it so.
+    fn may_follow(&self, term: u64) -> Result<(), Status> {
+        if term >= self.peers.floor.committed().term {
+            return Ok(());
+        }
+        let vote = self.raft.server_metrics().borrow_watched().vote;
+        if vote.leader_id.term > term {
+            return Ok(());
+        }
+        Err(Status::unavailable("a later term has committed entries"))
+    }
+
+    /// Refuses a candidate below the floor: Raft compares its log only with this member's, which may
+    /// be rolled back. An error would cost the candidate its connection, and hide this member's term.
+    async fn veto(&self, last: Option<LogId>) -> Result<Option<VoteResponse<TypeConfig>>, Status> {
+        self.peers.floor.first_probes().await;
+        self.may_vote()?;
+        let last = last.map(At::from).unwrap_or_default();
+        if self.peers.floor.admits(last, Instant::now()) {
+            return Ok(None);
+        }
+        let vote = self.raft.server_metrics().borrow_watched().vote;
+        Ok(Some(VoteResponse::new(vote, self.last_log_id(), false)))
+    }
+
     /// A replica whose state has diverged has no vote.
     fn may_vote(&self) -> Result<(), Status> {
         self.agreement
@@ -298,6 +340,10 @@ fn requests(
             service.peers.hear_leader();
             let bytes = body.len() as u64;
             let request = messages::decode_append(body).map_err(garbled)?;
+            service.may_follow(request.vote.leader_id.term)?;
+            if let Some(committed) = request.leader_commit {
+                service.peers.floor.note_committed(committed.into());
+            }
             if !request.entries.is_empty() {
                 service.has_room(bytes)?;
             }
@@ -327,6 +373,7 @@ impl raft_server::Raft for Service {
         &self,
         request: Request<Streaming<Envelope>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
+        self.peers.floor.first_probes().await;
         let sender = sender(&request);
         let (from, refusal) = (Arc::new(Mutex::new(0)), Arc::new(Mutex::new(None)));
         let unanswered = self.intake.stream();
@@ -363,8 +410,11 @@ impl raft_server::Raft for Service {
         let from = envelope.from;
         let ballot = messages::decode_ballot(open(&self.peers, sender.as_ref(), envelope)?)
             .map_err(garbled)?;
-        self.may_vote()?;
-        let answer = self.raft.vote(ballot).await.map_err(stopped)?;
+        let veto = self.veto(ballot.last_log_id).await?;
+        let answer = match veto {
+            Some(refusal) => refusal,
+            None => self.raft.vote(ballot).await.map_err(stopped)?,
+        };
         Ok(self.answer(from, messages::encode_ballot_answer(&answer)))
     }
 
@@ -373,8 +423,11 @@ impl raft_server::Raft for Service {
         let from = envelope.from;
         let ballot = messages::decode_ballot(open(&self.peers, sender.as_ref(), envelope)?)
             .map_err(garbled)?;
-        self.may_vote()?;
-        let answer = self.raft.pre_vote(ballot).await.map_err(stopped)?;
+        let veto = self.veto(ballot.last_log_id).await?;
+        let answer = match veto {
+            Some(refusal) => refusal,
+            None => self.raft.pre_vote(ballot).await.map_err(stopped)?,
+        };
         Ok(self.answer(from, messages::encode_ballot_answer(&answer)))
     }
 
@@ -447,7 +500,8 @@ impl raft_server::Raft for Service {
         if !matches!(request, ForwardRequest::Standing(_)) {
             welcome(&self.peers, from)?;
         }
-        let answer = crate::compat::encode(self.forwarded(from, request).await);
+        let mut answer = crate::compat::encode(self.forwarded(from, request).await);
+        answer.extend(self.log_report().encode_to_vec());
         Ok(self.answer(from, answer.into()))
     }
 }

@@ -11,7 +11,7 @@
 use crate::config::Tuning;
 use crate::consensus::Consensus;
 use crate::limits::{
-    MAX_ROUND_TRIP, PROBE_DEADLINE, PROBE_PERIOD, RETRY_ELECTION, ROUND_TRIP_SAMPLES,
+    MAX_ROUND_TRIP, PROBE_DEADLINE, PROBE_PERIOD, RETRY_ELECTION, ROUND_TRIP_SAMPLES, START_PROBES,
 };
 use crate::messages::Request;
 use crate::peers::Lane;
@@ -157,11 +157,24 @@ impl Consensus {
         if !rest.is_zero() {
             return (rest, false);
         }
-        if self.agreement.diverged().is_none() {
+        if self.agreement.diverged().is_none() && self.may_stand() {
             // As above.
             let _ = self.raft.trigger().elect(true).await;
         }
         (limits.retry, true)
+    }
+
+    /// Hears what the others have before this member votes: its own disk may be rolled back.
+    async fn probe_at_start(&self) {
+        let probes = async {
+            self.measure().await;
+            // The second try has more time to connect.
+            if !self.silent().is_empty() {
+                self.measure().await;
+            }
+        };
+        let _ = tokio::time::timeout(START_PROBES, probes).await;
+        self.peers.floor.end_first_probes(Instant::now());
     }
 
     async fn measure(&self) {
@@ -205,8 +218,13 @@ impl Consensus {
 
 /// Measures the round trips to the other members. Ends with the replica.
 pub(crate) async fn measure(replica: Weak<Consensus>) {
+    if let Some(replica) = replica.upgrade() {
+        replica.probe_at_start().await;
+    }
     while let Some(replica) = replica.upgrade() {
         replica.measure().await;
+        let applied = replica.last_applied();
+        replica.peers.floor.note_applied(applied, Instant::now());
         drop(replica);
         tokio::time::sleep(PROBE_PERIOD).await;
     }

@@ -207,6 +207,14 @@ impl Services for Inner {
         self.images.remove(name).await
     }
 
+    async fn unused_image_bytes(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<u64, RuntimeError> {
+        self.images.unused_bytes(needed, idle).await
+    }
+
     async fn remove_unused_image(
         &self,
         needed: &[String],

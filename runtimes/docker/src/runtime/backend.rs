@@ -184,6 +184,15 @@ impl Services for Inner {
         self.images.remove(name).await
     }
 
+    async fn unused_image_bytes(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<u64, RuntimeError> {
+        let unused = self.images.unused(needed, idle);
+        Ok(images::own_bytes(&self.daemon, &unused).await?)
+    }
+
     async fn remove_unused_image(
         &self,
         needed: &[String],

@@ -188,6 +188,16 @@ impl Services for Inner {
         self.shelf.remove(name, &self.directories()).await
     }
 
+    async fn unused_image_bytes(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<u64, RuntimeError> {
+        self.shelf
+            .unused_bytes(needed, idle, &self.directories())
+            .await
+    }
+
     async fn remove_unused_image(
         &self,
         needed: &[String],

@@ -8,6 +8,7 @@ use pontoon_runtime::{ContainerSpec, ImageRequest, ImageStatus, ImageUser, Runti
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::{ImageStore, blocking, unavailable};
 use crate::layout::{self, ContainerDirectory, Durability, SandboxDirectory};
@@ -62,6 +63,32 @@ struct Open {
     scratch: Scratch,
     /// The directory of all sandboxes, whose volumes keep layers.
     sandboxes: PathBuf,
+}
+
+impl Open {
+    /// The images of these containers and of all image volumes.
+    fn in_use(&self, containers: &[ContainerDirectory]) -> Result<Vec<Image>, RuntimeError> {
+        let mut in_use = Vec::new();
+        for container in containers {
+            let plan: Option<LaunchPlan> = layout::read_record(&container.plan())
+                .map_err(|error| unavailable(container.path().display(), error))?;
+            let image = plan.and_then(|plan| plan.image);
+            in_use.extend(image.and_then(|image| kept(&image.target, &image.layers)));
+        }
+        for sandbox in std::fs::read_dir(&self.sandboxes)
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
+            for volume in ImageVolume::all(&SandboxDirectory::new(sandbox.path()).volumes()) {
+                let held: Option<(String, Vec<PathBuf>)> =
+                    layout::read_record(&volume.directory.join(HELD))
+                        .map_err(|error| unavailable(&volume.name, error))?;
+                in_use.extend(held.and_then(|(target, layers)| kept(&target, &layers)));
+            }
+        }
+        Ok(in_use)
+    }
 }
 
 impl Shelf {
@@ -123,6 +150,20 @@ impl Shelf {
         Ok(root)
     }
 
+    pub(super) async fn unused_bytes(
+        &self,
+        needed: &[String],
+        idle: Duration,
+        containers: &[ContainerDirectory],
+    ) -> Result<u64, RuntimeError> {
+        let Ok(open) = &self.0 else { return Ok(0) };
+        let unused = open.images.unused(needed, idle).await?;
+        let bytes = open
+            .library
+            .collectable_bytes(open.in_use(containers)?, unused);
+        bytes.await.map_err(|error| unavailable("images", error))
+    }
+
     /// Why only `host` can be run; `None` where images can.
     pub(super) fn refusal(&self) -> Option<&str> {
         self.0.as_ref().err().map(String::as_str)
@@ -177,25 +218,7 @@ impl Shelf {
         containers: &[ContainerDirectory],
     ) -> Result<(), RuntimeError> {
         let Ok(open) = &self.0 else { return Ok(()) };
-        let mut in_use = Vec::new();
-        for container in containers {
-            let plan: Option<LaunchPlan> = layout::read_record(&container.plan())
-                .map_err(|error| unavailable(container.path().display(), error))?;
-            let image = plan.and_then(|plan| plan.image);
-            in_use.extend(image.and_then(|image| kept(&image.target, &image.layers)));
-        }
-        for sandbox in std::fs::read_dir(&open.sandboxes)
-            .into_iter()
-            .flatten()
-            .flatten()
-        {
-            for volume in ImageVolume::all(&SandboxDirectory::new(sandbox.path()).volumes()) {
-                let held: Option<(String, Vec<PathBuf>)> =
-                    layout::read_record(&volume.directory.join(HELD))
-                        .map_err(|error| unavailable(&volume.name, error))?;
-                in_use.extend(held.and_then(|(target, layers)| kept(&target, &layers)));
-            }
-        }
+        let in_use = open.in_use(containers)?;
         let collected = open.library.collect(&in_use).await;
         collected
             .map(drop)

@@ -90,7 +90,14 @@ pub(crate) fn block_on(verb: Subcommand, invocation: &Invocation) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let open = || Session::open(invocation);
+    let warned = std::sync::Once::new();
+    let open = || {
+        Session::open(invocation).inspect(|session| {
+            if let Some(warning) = &session.expiry_warning {
+                warned.call_once(|| eprintln!("Warning: {warning}"));
+            }
+        })
+    };
     let code = runtime.block_on(verb.run(&open, invocation, &mut Console::standard()));
     // Reading standard input blocks a thread that cannot be stopped: the answer is out, do not wait
     // for it.

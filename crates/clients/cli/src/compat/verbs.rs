@@ -137,7 +137,7 @@ pub enum UserCommand {
     Completion(completion::CompletionArgs),
 }
 
-/// `drain` with the flag that [`drain::DrainArgs`] lacks.
+/// `drain` with the flags that [`drain::DrainArgs`] lacks.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Drain {
@@ -145,6 +145,8 @@ pub struct Drain {
     pub args: drain::DrainArgs,
     /// Whether the node's local volumes move too.
     pub move_volumes: bool,
+    /// Whether pods are evicted before their replacements start.
+    pub no_spares: bool,
 }
 
 /// `logs` with the flags that [`logs::LogsArgs`] lacks.
@@ -205,7 +207,7 @@ macro_rules! takes_over {
     };
 }
 
-takes_over! { Drain, "drain", DrainOptions { args, move_volumes } }
+takes_over! { Drain, "drain", DrainOptions { args, move_volumes, no_spares } }
 takes_over! { Logs, "logs", LogsOptions { args, grep, ignore_case } }
 
 impl From<Verb> for Subcommand {
@@ -271,6 +273,7 @@ impl From<UserCommand> for Subcommand {
             UserCommand::Drain(args) => Self::Drain(DrainOptions {
                 args,
                 move_volumes: false,
+                no_spares: false,
             }),
             UserCommand::Taint(args) => Self::Taint(args),
             UserCommand::Top(args) => Self::Top(args),

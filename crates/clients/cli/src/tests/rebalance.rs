@@ -1,4 +1,4 @@
-//! `rebalance`, with the test in the place of the controllers.
+//! `rebalance` and the spares of `drain`, with the test in the place of the controllers.
 
 use crate::harness::Harness;
 use serde_json::{Value, json};
@@ -216,4 +216,60 @@ async fn a_successor_that_is_not_ready_in_time_is_taken_back() {
     );
     assert!(told.contains("0 of 1 moves were made"), "{told}");
     assert!(successors(&at).await.is_empty());
+}
+
+#[tokio::test]
+async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
+    for (strategy, flag, has_room) in [
+        ("RollingUpdate", "", Some(true)),
+        ("RollingUpdate", "", Some(false)),
+        ("RollingUpdate", " --no-spares", None),
+        ("Recreate", "", None),
+    ] {
+        let at = uneven(|object| {
+            if object["kind"] == "Pod" {
+                object["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
+            } else if object["kind"] == "Deployment" {
+                object["spec"]["strategy"] = json!({"type": strategy});
+            }
+        })
+        .await;
+        let scheduler = async {
+            let Some(has_room) = has_room else { return };
+            let mut spares = Vec::new();
+            while spares.len() < 2 {
+                spares = successors(&at).await;
+            }
+            for mut spare in spares {
+                if has_room {
+                    spare["spec"]["nodeName"] = "n1".into();
+                } else {
+                    spare["status"]["conditions"] =
+                        json!([{"type": "PodScheduled", "status": "False", "message": "full"}]);
+                }
+                at.cluster.put(spare);
+            }
+        };
+        // No agent ends an evicted pod, so each drain times out.
+        let line = format!("drain n0 --timeout 1ms{flag}");
+        let draining = async { at.run(&line).await.failed() };
+        let (told, ()) = tokio::join!(draining, scheduler);
+        let (stays, is_full) = (has_room == Some(true), has_room == Some(false));
+        assert_eq!(told.contains("goes without a spare"), is_full, "{told}");
+        assert_eq!(told.contains("was not placed (full)"), is_full, "{told}");
+        assert_eq!(told.contains("serves until its spare"), stays, "{told}");
+        assert_eq!(told.contains("was not ready in time"), stays, "{told}");
+        let deleted = at
+            .run("get pod web-0 -o json")
+            .await
+            .fine()
+            .contains("deletionTimestamp");
+        assert_eq!(deleted, !stays, "{told}");
+        for spare in successors(&at).await {
+            assert!(
+                spare["metadata"]["deletionTimestamp"].is_string(),
+                "{spare}"
+            );
+        }
+    }
 }

@@ -406,7 +406,11 @@ pub(crate) async fn status_objects(
         })
     };
     let claims = status.claims.iter();
-    let claims = claims.map(|it| object(&it.namespace, &it.name, it.problem.as_slice(), &it.notes));
+    let claims = claims.map(|it| {
+        let mut claim = object(&it.namespace, &it.name, it.problem.as_slice(), &it.notes);
+        claim["restorableNode"] = json!(it.restorable_node);
+        claim
+    });
     let location = status.target.as_ref().map_or("", |it| &it.location);
     let name = pontoon_diagnosis::backups::REHEARSAL;
     let rehearsals = status

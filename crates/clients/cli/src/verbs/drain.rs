@@ -1,5 +1,6 @@
 //! `drain`: closes a node to new pods and has those on it go elsewhere.
 
+mod spares;
 mod volumes;
 
 pub use crate::compat::verbs::Drain;
@@ -63,6 +64,9 @@ pub(crate) struct DrainOptions {
     /// Take local volumes to other nodes: copied while their pods run, then a short stop.
     #[arg(id = "move-volumes", long)]
     pub(crate) move_volumes: bool,
+    /// Evict the pods of Deployments at once, and do not start their replacements first.
+    #[arg(id = "no-spares", long)]
+    pub(crate) no_spares: bool,
 }
 
 impl DrainOptions {
@@ -93,6 +97,9 @@ impl DrainOptions {
                 volumes::warn(session, console, name, &pods).await;
             }
             if dry_run == DryRun::None {
+                if !self.no_spares {
+                    Box::pin(spares::replace(session, console, name, &pods, end)).await?;
+                }
                 args.evict(session, console, &pods, end).await?;
             }
             console.line(&format!("node/{name} drained{}", dry_run.suffix()))?;

@@ -3,8 +3,8 @@
 //! The scheduler's crate chooses them from a snapshot. To make one, this verb only creates the new
 //! pod. A controller of the server does the rest, so an interrupted run leaves nothing behind.
 
-mod snapshot;
-mod successor;
+pub(super) mod snapshot;
+pub(super) mod successor;
 
 use crate::{
     console::Console, error::CliError, exit, fields, globals::duration, output::sheet::align,

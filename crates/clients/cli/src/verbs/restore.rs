@@ -15,6 +15,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How the name of a host path begins. It is no kind of the API.
 const HOST_PATH: &str = "hostpath/";
 
+/// How the notes begin that a preview shows below its table.
+const WARNING: &str = "WARNING: ";
+
 /// Arguments of `restore`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreArgs {
@@ -33,7 +36,7 @@ pub struct RestoreArgs {
     /// Also take copies that are not crash-consistent.
     #[arg(long, requires = "object")]
     allow_inconsistent: bool,
-    /// If no node has the disk space for both volumes: read the whole copy, then delete the PVC's current data.
+    /// If no node has the disk space for both volumes: read the whole copy, then delete the current data of the PVC and of its pods' other PVCs, which are restored with it.
     #[arg(long, requires = "object")]
     discard_current_data: bool,
     /// Restore into a namespace that may be another team's, because it has another uid.
@@ -87,7 +90,7 @@ impl RestoreArgs {
         if !has_work {
             console.line("Nothing is to be restored.")?;
         } else if !request.lost_node.is_empty() {
-            console.line("Make sure that the machine is off. While it reaches no server, it keeps running its pods.")?;
+            console.line("WARNING: Make sure that the machine is off. If it is only cut off, its pods will run twice, and the restored volumes lack all that they wrote since the backup.")?;
         }
         if self.dry_run || !has_work {
             return Ok(report_missing_data(console, &plan.items, &destination));
@@ -182,19 +185,26 @@ fn preview(plan: &RestorePlan, namespace: &str) -> String {
         } else {
             "BLOCKED"
         };
+        let mut notes = item.notes.clone();
+        notes.retain(|it| !it.starts_with(WARNING));
         vec![
             action.to_owned(),
             object(item, namespace),
             size.unwrap_or_else(|| "-".into()),
-            item.notes.join(" "),
+            notes.join(" "),
         ]
     });
     let backup = plan.backup.as_ref().map_or("", |it| &it.id);
-    let table = table::plain(
+    let mut table = table::plain(
         &["ACTION", "OBJECT", "DATA", "NOTE"],
         &Vec::from_iter(rows),
         true,
     );
+    for item in &plan.items {
+        let name = object(item, namespace);
+        let warnings = item.notes.iter().filter_map(|it| it.strip_prefix(WARNING));
+        table.extend(warnings.map(|it| format!("{WARNING}{name}: {it}\n")));
+    }
     match namespace {
         "" => format!("From backup {backup}:\n{table}"),
         _ => format!("From backup {backup} into namespace {namespace}:\n{table}"),
@@ -335,5 +345,29 @@ async fn wait(
             &follow::share(total - missing, total),
         );
         restores = follower.next().await?.restores;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn warnings_come_last_in_a_preview() {
+        let item = RestoreItem {
+            kind: "Pod".into(),
+            name: "db".into(),
+            notes: vec!["WARNING: It writes.".into(), "It moves.".into()],
+            ..RestoreItem::default()
+        };
+        let plan = RestorePlan {
+            backup: None,
+            items: vec![item],
+        };
+        let text = preview(&plan, "shop");
+        assert!(
+            text.ends_with("It moves.\nWARNING: pod/db: It writes.\n"),
+            "{text}"
+        );
     }
 }

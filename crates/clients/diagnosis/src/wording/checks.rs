@@ -65,6 +65,11 @@ codes! {
         Open UDP port {port}, and turn WireGuard on with `{command}`.",
         if *more == 0 { String::new() } else { format!(", and so do {more} more") };
     PrivateCleartext = "Nodes talk at private addresses, without encryption.";
+    PodAddressesClosed = "The addresses of pods are closed to machines outside the cluster.";
+    PodAddressesOpen(command: Command) =
+        "A machine with a route through a node reaches the addresses of pods. Close them with `{command}`.";
+    PortsPublished(object, ports: Vec<String>) =
+        "{object} publishes {}. A node's firewall closes that only by an explicit denial.", list(ports);
     ExcusedTraffic(message) = "From before the upgrade: {message}";
 
     // Admission.

@@ -629,6 +629,12 @@ async fn a_replaced_machine_is_told_so_and_one_that_is_only_revoked_is_not() {
             true,
         ),
         (&replaced, later, "let in", false),
+        (
+            &replaced,
+            now - Duration::from_hours(400 * 24),
+            "another machine has joined as node n1",
+            true,
+        ),
     ] {
         let revocations = Revocations::default();
         revocations.replace(revoked.clone());

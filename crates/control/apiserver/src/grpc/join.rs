@@ -8,6 +8,7 @@ use pontoon_administration::{
     AgentPlace, AgentRequest, MemberView, ReplaceRequest, ServerPlace, ServerRequest,
 };
 use pontoon_identity::authority::Handed;
+use pontoon_identity::internal::KeyProof;
 use pontoon_identity::{Caller, CertificateSummary};
 use pontoon_state::Progress;
 use pontoon_wire::internal::pontoon::v1 as wire;
@@ -146,10 +147,27 @@ impl Join for Front {
             Some(shown) => registrar.renew_shown(&caller.identity, shown, csr).await?,
             None => registrar.renew(&caller.identity, csr)?,
         };
-        Ok(Response::new(wire::RenewResponse {
-            certificate: place.certificate,
-            cluster_certificate: place.authority,
-            servers: place.servers,
-        }))
+        Ok(renewed(place))
     }
+
+    async fn renew_with_key(
+        &self,
+        request: Request<wire::RenewWithKeyRequest>,
+    ) -> Answer<wire::RenewResponse> {
+        let sent = request.into_inner();
+        let proof = KeyProof {
+            certificate: sent.certificate,
+            csr: sent.csr,
+            signature: sent.signature.to_vec(),
+        };
+        Ok(renewed(self.server.registrar.renew_with_key(&proof).await?))
+    }
+}
+
+fn renewed(place: AgentPlace) -> Response<wire::RenewResponse> {
+    Response::new(wire::RenewResponse {
+        certificate: place.certificate,
+        cluster_certificate: place.authority,
+        servers: place.servers,
+    })
 }

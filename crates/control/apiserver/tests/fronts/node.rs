@@ -740,3 +740,32 @@ async fn a_node_that_was_taken_for_silent_is_ready_again_with_its_next_heartbeat
     let stored = front.get(&nodes, "n1", "").await.unwrap();
     assert_eq!(stored["status"]["conditions"][0]["status"], "True");
 }
+
+#[tokio::test]
+async fn a_second_boot_is_refused_only_while_the_first_answers() {
+    let server = server_on(Solo::new()).await;
+    let [first, second] = ["first", "second"].map(|boot_id| {
+        let mut node = node("n1");
+        node["status"]["nodeInfo"] = json!({"bootID": boot_id});
+        node
+    });
+    let mut original = Agent::describing(&server, "n1", &first).await.unwrap();
+    original.synced().await;
+    // An agent that restarts has the same boot id.
+    let mut restarted = Agent::describing(&server, "n1", &first).await.unwrap();
+    restarted.synced().await;
+    let answer = async {
+        let open = loop {
+            if let Down::OpenTunnel(open) = restarted.next().await {
+                break open;
+            }
+        };
+        let frame = Some(Frame::Open(open.tunnel_id));
+        let frames = tokio_stream::iter([wire::TunnelFrame { frame }]);
+        restarted.nodes.tunnel(frames).await.unwrap();
+    };
+    let (clone, ()) = tokio::join!(Agent::describing(&server, "n1", &second), answer);
+    assert_eq!(clone.err().map(|it| it.code()), Some(Code::AlreadyExists));
+    drop(restarted);
+    Agent::describing(&server, "n1", &second).await.unwrap();
+}

@@ -1,10 +1,10 @@
 //! Checks the repositories, one at each call. A scheduled check also prunes those that are sound.
 
-use super::thinning::snapshots;
+use super::thinning::{is_read, snapshots};
 use super::{Leader, outcome};
 use crate::error::stored;
 use crate::limits::UPKEEP_PERCENT;
-use crate::records::{self, ONLY, Restore, Run, Series, Stage, State};
+use crate::records::{self, ONLY, Run, Series, State};
 use crate::repositories::Repository;
 use crate::{Error, catalog, schedule};
 use pontoon_state::View;
@@ -130,14 +130,11 @@ impl Leader<'_> {
             };
         }
         let series: Series = records::get(view, path).unwrap_or_default();
-        let is_read = || {
-            Restore::all(view).any(|(_, it)| it.source.series == path && it.stage != Stage::GivenUp)
-        };
         Order {
             name: catalog::repository_of(path),
             needed: snapshots(&series.entries),
             percent: percent(&series.damage),
-            prunes: run.prunes && !is_read(),
+            prunes: run.prunes && !is_read(view, path),
             master_key: Some(series.master_key)
                 .filter(|_| !series.is_removed)
                 .unwrap_or_default(),

@@ -1,6 +1,7 @@
-//! The prune of one repository, which no backup uses meanwhile.
+//! The prune of one repository, which no backup or restore uses meanwhile.
 
 use super::Leader;
+use super::thinning::is_read;
 use crate::Error;
 use crate::error::{stored, unless_locked};
 use crate::records::{self, ONLY, Run, State};
@@ -15,8 +16,15 @@ impl Leader<'_> {
         needed: &BTreeSet<String>,
         run: &Run,
     ) -> Result<(), Error> {
-        unless_locked(self.remove_strays(repository, needed).await)?;
+        // In this order: a restore either is seen here, or sees the mark and waits.
         self.set_pruning(true).await?;
+        let view = self.confirmed_view().await?;
+        let gives_way = run.current.as_ref().is_some_and(|it| is_read(&view, it));
+        drop(view);
+        if gives_way {
+            return self.set_pruning(false).await;
+        }
+        unless_locked(self.remove_strays(repository, needed).await)?;
         match passes(repository, run).await {
             Err(error) if error.is_locked() && run.frees => {
                 let why = stored(format!("locked files stay until a later prune: {error}"));

@@ -1,13 +1,15 @@
 //! Drives the restores of claims: looks at each, and writes its next step.
 
 use super::jobs::Stalls;
+use super::thinning::is_retained;
 use super::{Leader, Presence};
 use crate::Error;
 use crate::error::stored;
 use crate::limits::{PAUSE_PER_RESTORE, TICK};
-use crate::records::{self, Job, Restore, Stage};
-use crate::restore::{Member, Pass, Step, groups};
+use crate::records::{self, Job, Method, Purpose, Restore, Stage};
+use crate::restore::{Member, Pass, Step, groups, sign_of_life};
 use pontoon_leader::internal::Next;
+use pontoon_state::View;
 use pontoon_state::records::Record as _;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -58,6 +60,14 @@ impl Leader<'_> {
         written.await
     }
 
+    /// Why a group that has not switched yet must leave the volumes of a lost node alone.
+    fn living_node(&self, view: &View, group: &[Member]) -> Option<String> {
+        let (_, restore) = group.iter().find(|(_, it)| {
+            it.purpose == Purpose::LostNode && matches!(it.stage, Stage::Open | Stage::Filling(_))
+        })?;
+        sign_of_life(view, self.server, &restore.former_node)
+    }
+
     /// The next steps, and the jobs that no restore waits for.
     fn plan_restores(&self, stalls: &mut Stalls) -> (Vec<(Vec<Member>, Step)>, Vec<String>) {
         let (view, now) = (self.view(), self.monotonic());
@@ -85,7 +95,13 @@ impl Leader<'_> {
         );
         let all = groups(restores.clone()).into_iter();
         let steps: Vec<_> = all
-            .filter_map(|group| pass.next(&group).map(|step| (group, step)))
+            .filter_map(|group| {
+                let step = match self.living_node(&view, &group) {
+                    Some(why) => Step::GiveUp(why),
+                    None => guarded(&view, &group, pass.next(&group)?)?,
+                };
+                Some((group, step))
+            })
             .collect();
         let awaited = restores.iter().filter_map(|(_, it)| match &it.stage {
             Stage::Filling(id) => Some(id),
@@ -95,4 +111,30 @@ impl Leader<'_> {
         let strays = jobs.iter().filter(|(id, _)| !awaited.contains(id));
         (steps, strays.map(|(id, _)| id.clone()).collect())
     }
+}
+
+/// Guards a step against a prune or a thinning that began before the restore. Later ones leave its
+/// repositories alone.
+pub(super) fn guarded(view: &View, group: &[Member], step: Step) -> Option<Step> {
+    if !matches!(step, Step::Hold | Step::Start(_)) {
+        return Some(step);
+    }
+    let run = records::state(view).check.running;
+    let pruned = run.filter(|it| it.is_pruning).and_then(|it| it.current);
+    if group
+        .iter()
+        .any(|(_, it)| pruned.as_ref() == Some(&it.source.series))
+    {
+        let why = "the prune of its repository must end";
+        return (group[0].1.waiting != why).then(|| Step::Wait(why.into()));
+    }
+    if step == Step::Hold
+        && group.iter().any(|(_, it)| it.method == Method::Discard)
+        && let Some((path, _)) = group.iter().find(|(_, it)| !is_retained(view, &it.source))
+    {
+        return Some(Step::GiveUp(format!(
+            "the copy of PVC {path} is no longer kept, so the current data stays: name another --backup"
+        )));
+    }
+    Some(step)
 }

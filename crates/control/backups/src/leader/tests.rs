@@ -1,8 +1,9 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use crate::records::{Backup, ONLY, Series, State};
+use crate::records::{Backup, Method, ONLY, Purpose, Restore, Run, Series, State};
 use crate::repositories::Restic;
+use crate::restore::Step;
 use crate::tests::mishaps::backed_up;
 use crate::tests::stage::Stage;
 use pontoon_leader::internal::{Runner, async_trait};
@@ -180,4 +181,49 @@ async fn a_node_that_took_no_job_gets_the_next_one_of_the_same_backup() {
         leader.end_backup_jobs().await.unwrap();
         memory.mute.insert("n1".into(), "it takes no jobs".into());
     }
+}
+
+#[tokio::test]
+async fn a_restore_meets_no_prune_and_discards_only_for_a_copy_that_is_kept() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.stop();
+    let leader = leader(&stage);
+    let series: Series = records::get(&leader.view(), "shop/a").unwrap();
+    let volume = claims::volume_named(&leader.view(), "pv-a").unwrap();
+    let source = claims::source("shop/a", &series, "a", &volume).unwrap();
+    let mut restore = Restore::new(Purpose::Replace, source, "n1", "new".into());
+    restore.method = Method::Discard;
+    let hold = |it: &Restore| {
+        restores::guarded(&leader.view(), &[("shop/a".into(), it.clone())], Step::Hold)
+    };
+    change_state(&leader, |it| {
+        it.check.running = Some(Run {
+            current: Some("shop/a".into()),
+            is_pruning: true,
+            ..Run::default()
+        });
+    })
+    .await;
+    assert!(matches!(hold(&restore), Some(Step::Wait(_))));
+
+    let written = leader.write(|draft| {
+        records::put(draft, "shop/a", &restore);
+        Ok(())
+    });
+    written.await.unwrap();
+    let run = records::state(&leader.view()).check.running.unwrap();
+    let repository = leader
+        .open("volumes/shop/a", &series.master_key)
+        .await
+        .unwrap();
+    leader
+        .prune(&*repository, &BTreeSet::new(), &run)
+        .await
+        .unwrap();
+    assert_eq!(stage.snapshots("a"), 1);
+    assert_eq!(hold(&restore), Some(Step::Hold));
+
+    restore.source.copy.snapshot = "forgotten".into();
+    assert!(matches!(hold(&restore), Some(Step::GiveUp(_))));
 }

@@ -3,7 +3,7 @@
 
 use super::{Leader, outcome};
 use crate::limits::LOCKED_BACKUPS;
-use crate::records::{self, Backup, Entry, Job, ONLY, Restore, Series, Stage, State};
+use crate::records::{self, Backup, Entry, Job, ONLY, Restore, Series, Source, Stage, State};
 use crate::repositories::{Repository, Snapshot};
 use crate::{Error, catalog, claims, retention};
 use pontoon_repository::Error as RepositoryError;
@@ -164,6 +164,10 @@ impl Leader<'_> {
         if kept.len() == series.entries.len() && (claim_exists || !kept.is_empty()) {
             return Ok(());
         }
+        // A restore may have begun since this thinning did.
+        if is_read(&self.view(), path) {
+            return Ok(());
+        }
         let removed = match series.is_removed {
             true => Ok(true),
             false => self.remove_copies(path, &series, &kept).await,
@@ -240,6 +244,20 @@ impl Leader<'_> {
         });
         written.await
     }
+}
+
+/// Whether a copy is safe also from a thinning that does not know of its restore.
+pub(super) fn is_retained(view: &View, source: &Source) -> bool {
+    let (path, needed) = (&source.series, Needed::of(view));
+    let series: Series = records::get(view, path).unwrap_or_default();
+    let exists = claims::uid(view, path).is_some();
+    let kept = retention::kept_entries(&series, |id| needed.has(path, id), exists);
+    snapshots(&kept).contains(&source.copy.snapshot)
+}
+
+/// Whether a restore reads the repository of a series.
+pub(super) fn is_read(view: &View, path: &str) -> bool {
+    Restore::all(view).any(|(_, it)| it.source.series == path && it.stage != Stage::GivenUp)
 }
 
 /// The series whose repositories a job, a restore or a check uses.

@@ -17,7 +17,7 @@ use pontoon_api::start_order::{Dependency, START_AFTER};
 use pontoon_objects::internal::scratch::{Changes, ORIGINAL, confine, list, retain, take};
 use pontoon_objects::json::items;
 use pontoon_objects::volumes::KEEP_DELETED;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The resources that come along with [`WORKLOADS`].

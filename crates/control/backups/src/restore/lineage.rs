@@ -5,7 +5,7 @@ use super::contents::Contents;
 use super::{belongs_to, own_volume};
 use crate::error::readable;
 use crate::limits::RECORDS_PER_WRITE;
-use crate::records::{self, Backup, Entry};
+use crate::records::{self, Backup, Entry, Series};
 use crate::{Error, schedule};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
 use k8s_openapi::api::rbac::v1::RoleBinding;
@@ -14,6 +14,7 @@ use pontoon_objects::json::namespace_key;
 use pontoon_state::records::Record;
 use pontoon_state::{Key, Object, View};
 use serde::{Deserialize, Serialize};
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// Where the objects of a namespace come from. Its name is that of the namespace.
@@ -79,18 +80,40 @@ impl Lineage {
     }
 }
 
-/// Refuses a namespace that may be another team's.
-pub(super) fn check(view: &View, contents: &Contents, to: &str, wanted: &Key) -> Result<(), Error> {
+/// Removes the entries that are from an earlier namespace with the same name.
+pub(crate) fn hide_foreign(view: &View, cluster: &str, claim: &Object, series: &mut Series) {
+    let lineage = LazyCell::new(|| Lineage::present(view, &claim.key.namespace));
+    series.entries.retain(|entry| {
+        *entry.claim_uid == *claim.meta.uid
+            || (lineage.as_ref()).is_some_and(|it| it.owns(view, cluster, claim, entry))
+    });
+}
+
+/// Refuses a namespace that may be another team's. Gives a warning instead for a PVC in a namespace
+/// that was created again and has no RoleBinding.
+pub(super) fn check(
+    view: &View,
+    contents: &Contents,
+    to: &str,
+    wanted: &Key,
+) -> Result<Option<String>, Error> {
     let (from, backup) = (&contents.namespace, &contents.backup);
     let origins = contents.lineage().origins;
     // The user has named the new namespace or the very PVC, and nobody has a role there.
     let is_named = from != to || wanted.is::<PersistentVolumeClaim>();
     let is_prepared = is_named && view.of::<RoleBinding>().count(Some(to)) == 0;
-    if is_prepared
-        || has_same_volume(view, contents, wanted) == Some(true)
+    if has_same_volume(view, contents, wanted) == Some(true)
         || Lineage::present(view, to).is_none_or(|it| origins.is_subset(&it.origins))
     {
-        return Ok(());
+        return Ok(None);
+    }
+    if is_prepared {
+        return Ok((from == to).then(|| {
+            format!(
+                "WARNING: Namespace {to} has another uid than in backup {backup}, so it may be \
+                 another team's. Its pods, and everyone who gets a role in it, can read this data."
+            )
+        }));
     }
     Err(Error::Refused(format!(
         "namespace {to} has another uid than namespace {from} of backup {backup}, so it may be \

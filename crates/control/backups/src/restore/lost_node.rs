@@ -8,7 +8,7 @@ use super::plan::{Action, Obstacle, Plan};
 use super::{LEVEL, is_ephemeral, own_volume, users, volume_name};
 use crate::error::readable;
 use crate::records::{self, ONLY, Series, Setting};
-use crate::{Error, catalog, claims};
+use crate::{Error, Server, catalog, claims};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::Resource as _;
 use pontoon_objects::Request;
@@ -42,14 +42,31 @@ pub(super) fn is_lost(view: &View, node: &str) -> bool {
     found.is_none_or(|it| readable(it.summary::<Unreachable>()).is_some_and(|it| it.0))
 }
 
+/// Why a lost node may still run its pods. Only the leader knows. Whoever deletes the node vouches
+/// that it does not, because another machine can have its address.
+pub(crate) fn sign_of_life(view: &View, server: &dyn Server, node: &str) -> Option<String> {
+    view.get(&claims::node_key(node))
+        .filter(|_| is_lost(view, node))?;
+    let witness = server.witness_of(node)?;
+    Some(format!(
+        "the machine of node {node} still answers node {witness}, so its pods could run twice: \
+         connect its agent again, or switch it off. If it is certain that they have ended, run \
+         `pontoon delete node {node}` first"
+    ))
+}
+
 /// The node of a PVC's volume, if that is lost.
 pub(super) fn lost_node_of(view: &View, claim: &Object) -> Option<String> {
     let node = claims::place(&own_volume(view, claim)?)?.node;
     is_lost(view, &node).then_some(node)
 }
 
-/// The way back for a PVC whose node is lost, if `series` has a copy for it.
-pub(crate) fn advice(view: &View, claim: &Object, series: &Series) -> Option<wire::BackupProblem> {
+/// The lost node of a PVC and the way back, if `series` has a copy for it.
+pub(crate) fn advice(
+    view: &View,
+    claim: &Object,
+    series: &Series,
+) -> Option<(String, wire::BackupProblem)> {
     let node = lost_node_of(view, claim)?;
     let lineage = Lineage::present(view, &claim.key.namespace)?;
     let cluster = records::get::<Setting>(view, ONLY)?.cluster;
@@ -60,6 +77,7 @@ pub(crate) fn advice(view: &View, claim: &Object, series: &Series) -> Option<wir
             summary: format!("can be restored from a backup, if its node {node} is gone for good."),
             next: format!("pontoon restore node/{node}"),
         })
+        .map(|problem| (node, problem))
 }
 
 pub(super) fn plan(

@@ -31,6 +31,9 @@ impl Restorer<'_> {
         let view = self.replica.read().await?;
         check(&view, asked)?;
         if !asked.lost_node.is_empty() {
+            if let Some(why) = lost_node::sign_of_life(&view, self.server, &asked.lost_node) {
+                return Err(Error::Refused(why));
+            }
             return lost_node::plan(&view, &self.setting.cluster, asked, &(self.request)()?);
         }
         if crate::host_paths::name_of(&contents::wanted(asked).path()).is_some() {
@@ -51,10 +54,14 @@ impl Restorer<'_> {
                 "namespace {to} is being deleted: wait until it is gone"
             )));
         }
-        if !asked.hand_over {
-            lineage::check(&view, &contents, to, &contents::wanted(asked))?;
-        }
+        let warning = match asked.hand_over {
+            true => None,
+            false => lineage::check(&view, &contents, to, &contents::wanted(asked))?,
+        };
         let mut plan = planner.plan()?;
+        if let Some(first) = plan.items.first_mut() {
+            first.notes.extend(warning);
+        }
         as_claim::substitute(&view, &mut plan, asked, &request);
         Ok(plan)
     }

@@ -1,10 +1,11 @@
 //! The plan of a restore into the scratch namespace of a rehearsal.
 
 use super::contents::{self, Contents};
+use super::host_paths::as_claim;
 use super::items::Planner;
-use super::lineage;
 use super::plan::{Item, Plan};
 use super::request::Restorer;
+use super::{lineage, owners};
 use crate::Error;
 use crate::error::readable;
 use crate::records::{Outcome, Series};
@@ -36,6 +37,8 @@ impl Restorer<'_> {
         contents.objects.values_mut().for_each(free_from_operator);
         let request = (self.request)()?;
         let mut plan = Planner::new(&view, &contents, asked, &request).plan()?;
+        as_claim::substitute(&view, &mut plan, asked, &request);
+        plan.items.sort_by_cached_key(owners::rank);
         plan.lineage = None;
         for item in &mut plan.items {
             // Without families, all PVCs are created before their workloads.
@@ -62,23 +65,29 @@ fn outdated_copy(contents: &Contents, item: &Item) -> Option<String> {
     if !item.is::<PersistentVolumeClaim>() || (item.restore.is_none() && !item.lacks_data) {
         return None;
     }
-    let key = Series::key(&format!("{}/{}", contents.namespace, item.name()));
+    let path = match &item.restore {
+        Some(restore) => restore.source.series.clone(),
+        None => format!("{}/{}", contents.namespace, item.name()),
+    };
+    // The copies of host paths have the uid of their namespace.
+    let uid = match crate::host_paths::name_of(&path) {
+        Some(_) => contents.lineage().uid,
+        None => item.former_uid.clone(),
+    };
     let series = contents
-        .get(&key)
+        .get(&Series::key(&path))
         .and_then(Series::read)
         .unwrap_or_default();
     let chosen = item.restore.as_ref().map(|it| &it.source.copy.snapshot);
-    Some(
-        match series.last_result(&item.former_uid).map(|it| &it.outcome) {
-            None => "its first copy had not finished".into(),
-            Some(Outcome::Failed(why) | Outcome::NotCovered(why)) => why.clone(),
-            Some(Outcome::Copied(it)) if !it.not_at_one_moment.is_empty() => {
-                it.not_at_one_moment.clone()
-            }
-            Some(Outcome::Copied(it)) if chosen == Some(&it.snapshot) => return None,
-            Some(Outcome::Copied(_)) => "another PVC of its pods has none".into(),
-        },
-    )
+    Some(match series.last_result(&uid).map(|it| &it.outcome) {
+        None => "its first copy had not finished".into(),
+        Some(Outcome::Failed(why) | Outcome::NotCovered(why)) => why.clone(),
+        Some(Outcome::Copied(it)) if !it.not_at_one_moment.is_empty() => {
+            it.not_at_one_moment.clone()
+        }
+        Some(Outcome::Copied(it)) if chosen == Some(&it.snapshot) => return None,
+        Some(Outcome::Copied(_)) => "another PVC of its pods has none".into(),
+    })
 }
 
 /// Ties the volumes of an examined plan to their nodes, unless one of those would have to delete the

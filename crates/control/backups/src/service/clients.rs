@@ -66,18 +66,18 @@ impl Backups for ForClients {
         let (context, right) = (&self.0, Right::ListClaims(&asked.namespace));
         context.server.permit(&identity, right).await?;
         let view = context.replica.read().await.map_err(Error::from)?;
-        let mut status = status::of(&view, &asked, &context.cluster, context.now());
+        let within = |scope| status::of(&view, &asked, &context.cluster, context.now(), scope);
+        let mut status = within(&asked.namespace);
         // Whoever may ask for all namespaces gets the reasons in each.
         if !status.problems.is_empty()
+            && !asked.namespace.is_empty()
             && context
                 .server
                 .permit(&identity, Right::ListClaims(""))
                 .await
                 .is_ok()
-            && let Some(setting) = records::get::<Setting>(&view, ONLY)
         {
-            status.problems =
-                status::problems(&view, &setting, &context.cluster, context.now(), "");
+            status = within("");
         }
         Ok(Response::new(status))
     }

@@ -3,6 +3,7 @@
 use super::stage::{Stage, as_admin};
 use crate::host_paths::{series_name, uncovered};
 use crate::records::{self, Restore, Series};
+use crate::rehearsal::Rehearsals;
 use crate::restore::host_paths::advice::for_node;
 use pontoon_state::records::Record as _;
 use pontoon_wire::internal::node::v1 as node;
@@ -159,4 +160,38 @@ async fn another_node_holds_the_pods_of_a_lost_one_and_gets_all_their_paths() {
     assert!(for_node(&stage.view(), "shop", "n2").is_empty());
     let refusal = stage.api().restore(as_admin(asked)).await.unwrap_err();
     assert!(refusal.message().contains("--hand-over"), "{refusal}");
+}
+
+#[tokio::test]
+async fn a_copy_warns_of_a_shared_path_and_a_rehearsal_gets_the_included_one() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = shop(directory.path(), "db").await;
+    stage.finish_backup().await;
+    let plan = stage.restore("", "trial", true).await.unwrap();
+    let notes = plan.items.iter().flat_map(|it| &it.notes);
+    let warnings = Vec::from_iter(notes.filter(|it| it.starts_with("WARNING: ")));
+    assert!(
+        warnings.len() == 1 && warnings[0].contains("/srv/cache"),
+        "{plan:?}"
+    );
+
+    let asked = wire::RehearseRequest {
+        namespace: "shop".into(),
+        ..Default::default()
+    };
+    stage.api().rehearse(as_admin(asked)).await.unwrap();
+    let run = stage
+        .until(|view| {
+            let all: Rehearsals = records::get(view, "shop")?;
+            all.last.or(all.running.filter(|it| it.scope.is_some()))
+        })
+        .await;
+    assert_eq!(run.error, "");
+    let copy = stage.get("pods", &run.scratch, "first");
+    let volumes = &copy["spec"]["volumes"];
+    assert_eq!(
+        volumes[1]["persistentVolumeClaim"]["claimName"],
+        "hostpath-db-b01ea3509919"
+    );
+    assert!(volumes[2]["emptyDir"].is_object());
 }

@@ -118,7 +118,14 @@ async fn a_restored_namespace_gets_its_earlier_data_and_a_namesake_does_not() {
     edit(&stage, ["namespaces", "", "shop"], |it| {
         it["metadata"]["uid"] = "another".into()
     });
-    stage.restore("a", "", true).await.unwrap();
+    let plan = stage.restore("a", "", true).await.unwrap();
+    assert!(
+        plan.items[0]
+            .notes
+            .concat()
+            .contains("WARNING: Namespace shop"),
+        "{plan:?}"
+    );
     stage.restore("", "", true).await.unwrap_err();
     let bindings = (
         "rolebindings.rbac.authorization.k8s.io",

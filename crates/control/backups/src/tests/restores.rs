@@ -361,8 +361,9 @@ async fn one_request_restores_a_lost_node_unless_it_returns() {
     assert!(refusal.message().contains("is connected"), "{refusal}");
 
     set_ready(&stage, "Unknown");
-    let problem = stage.status().await.claims.remove(0).problem.unwrap();
-    assert_eq!(problem.next, "pontoon restore node/n1");
+    let claim = stage.status().await.claims.remove(0);
+    assert_eq!(claim.restorable_node, "n1");
+    assert_eq!(claim.problem.unwrap().next, "pontoon restore node/n1");
     let plan = stage.restore("", "", true).await.unwrap();
     assert!(
         plan.items[1].notes[0].contains("restore node/n1"),
@@ -412,4 +413,25 @@ async fn a_preview_finds_a_missing_class_and_a_quota() {
     });
     stage.put("resourcequotas", quota);
     is_blocked(&stage, "", "exceeded quota").await;
+}
+
+#[tokio::test]
+async fn a_node_whose_machine_answers_is_restored_only_after_its_deletion() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.add_node("n2");
+    set_ready(&stage, "Unknown");
+    stage.silence("n1");
+    let asked = wire::RestoreRequest {
+        lost_node: "n1".into(),
+        ..Default::default()
+    };
+    ask(&stage, &asked).await.unwrap();
+    stage.add_witness("n2");
+    tells(&stage, "still answers node n2").await;
+    assert_eq!(volume_of(&stage, "a"), "pv-a");
+    let refusal = ask(&stage, &asked).await.unwrap_err();
+    assert!(refusal.message().contains("still answers"), "{refusal}");
+    stage.remove("nodes", "", "n1");
+    ask(&stage, &asked).await.unwrap();
 }

@@ -39,6 +39,7 @@ struct Outside {
     start: Timestamp,
     skipped: Mutex<Duration>,
     silent: Mutex<Vec<String>>,
+    witness: Mutex<Option<String>>,
 }
 
 struct Host(Arc<Solo>, Arc<Outside>, World);
@@ -114,6 +115,10 @@ impl Server for Host {
         (!is_silent).then(|| self.1.monotonic())
     }
 
+    fn witness_of(&self, _: &str) -> Option<String> {
+        self.1.witness.lock().clone()
+    }
+
     async fn peers(&self) -> Vec<(u64, Result<Channel, Status>)> {
         Vec::new()
     }
@@ -157,6 +162,7 @@ impl Stage {
                 start: SystemClock::start().now(),
                 skipped: Mutex::default(),
                 silent: Mutex::default(),
+                witness: Mutex::default(),
             }),
         );
         let world = World::new(outside.clone(), Arc::new(SystemEntropy));
@@ -212,6 +218,11 @@ impl Stage {
     pub(super) fn silence(&self, node: &str) {
         self.outside.silent.lock().push(node.to_owned());
         self.skip(60);
+    }
+
+    /// From now on, this node reaches every machine.
+    pub(super) fn add_witness(&self, node: &str) {
+        *self.outside.witness.lock() = Some(node.to_owned());
     }
 
     fn commit(&self, transaction: Transaction) {

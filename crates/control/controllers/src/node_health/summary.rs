@@ -10,6 +10,10 @@ use std::sync::Arc;
 /// The taint by which a person says that nothing runs on a node any more (KEP-2268).
 const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
+/// The message of the condition Ready while a machine shuts down, from agents as from kubelet. That
+/// state has no reason of its own.
+const SHUTTING_DOWN: &str = "node is shutting down";
+
 /// The taints of a node, and what its conditions say.
 #[derive(Debug, Default)]
 pub(crate) struct NodeHealth {
@@ -17,6 +21,8 @@ pub(crate) struct NodeHealth {
     /// The status of the condition Ready. `None` for a node that has never reported.
     pub(crate) ready: Option<String>,
     pub(super) suspicion: Option<Suspicion>,
+    /// The condition `DiskUnwritable`, while it is true.
+    pub(super) unwritable: Option<Suspicion>,
     /// Whether it has the condition `AgentSilent`.
     pub(super) is_marked_silent: bool,
     /// Whether its agent probes other nodes, if there are any.
@@ -24,6 +30,8 @@ pub(crate) struct NodeHealth {
     /// Whether there are. Only then does the agent send signs of life so often that seconds of
     /// silence mean something.
     pub(super) is_watched: bool,
+    /// From an orderly shutdown until the node is back, or Unknown.
+    pub(super) shutdown: Option<Suspicion>,
 }
 
 #[derive(Deserialize)]
@@ -52,9 +60,15 @@ impl Summary for NodeHealth {
             taints: spec.and_then(|it| it.taints).unwrap_or_default(),
             ready: condition("Ready").map(|it| it.status.clone()),
             suspicion: condition(SUSPECTED).map(Suspicion::read),
+            unwritable: condition("DiskUnwritable")
+                .map(Suspicion::read)
+                .filter(|it| it.holds),
             is_marked_silent: condition(AGENT_SILENT).is_some(),
             probes: probes.is_some(),
             is_watched: probes.is_some_and(|it| it.reason.as_deref() != Some("NoOtherNodes")),
+            shutdown: condition("Ready")
+                .filter(|it| it.status == "False" && it.message.as_deref() == Some(SHUTTING_DOWN))
+                .map(Suspicion::certain),
         })
     }
 }
@@ -66,7 +80,7 @@ impl NodeHealth {
         view.summary(node).unwrap_or_default()
     }
 
-    pub(super) fn is_ready(&self) -> bool {
+    pub(crate) fn is_ready(&self) -> bool {
         self.ready.as_deref() == Some("True")
     }
 

@@ -41,9 +41,30 @@ impl Suspicion {
         }
     }
 
+    /// One whose spares are due at once.
+    pub(super) fn certain(condition: &NodeCondition) -> Self {
+        Self {
+            holds: true,
+            since: Timestamp::UNIX_EPOCH,
+            ..Self::read(condition)
+        }
+    }
+
     /// `None` for a node that was never suspected.
     pub(crate) fn of(view: &View, node: &Arc<Object>) -> Option<Self> {
         NodeHealth::or_unreported(view, node).suspicion.clone()
+    }
+
+    /// What gives the pods of a node spares. A shutdown and a disk that cannot be written do so too,
+    /// but the pods stay in their Services while they are Ready.
+    pub(crate) fn for_spares(view: &View, node: &Arc<Object>) -> Option<Self> {
+        let health = NodeHealth::or_unreported(view, node);
+        health
+            .shutdown
+            .as_ref()
+            .or(health.unwritable.as_ref())
+            .or(health.suspicion.as_ref())
+            .cloned()
     }
 
     /// That of a pod's node.
@@ -60,8 +81,10 @@ impl Suspicion {
 
 /// Whether a change of a node begins or ends a suspicion, or removes a node that had one.
 pub(crate) fn turns(change: &Change, view: &View) -> bool {
-    let [before, after] = [&change.before, &change.after]
-        .map(|node| Suspicion::of(view, node.as_ref()?).map(|it| (it.holds, it.since)));
+    let [before, after] = [&change.before, &change.after].map(|node| {
+        [Suspicion::of, Suspicion::for_spares]
+            .map(|read| read(view, node.as_ref()?).map(|it| (it.holds, it.since)))
+    });
     before != after
 }
 

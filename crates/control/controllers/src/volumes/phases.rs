@@ -79,6 +79,8 @@ impl Controller for VolumeController {
             return volume.write(Part::Main);
         }
         if let Some(since) = kept_since(view, &volume.object).filter(|_| stays) {
+            // Only time that this leader saw pass counts, so a wrong clock deletes nothing.
+            let since = since.max(context.liveness.clock_steady_since());
             return Ok(kept::expire(volume, since, context.now));
         }
         if phase == "Released" && stays && local::takes_data_along(&volume.object) {

@@ -164,6 +164,14 @@ fn a_clock_that_jumps_ahead_starts_one_run_and_says_so() {
 }
 
 #[test]
+fn a_schedule_goes_on_after_a_clock_that_was_far_ahead() {
+    let world = scheduled(json!({"schedule": "@hourly"}), -70 * 86_400);
+    let plan = world.plan(&CronJobController, CRON_JOB);
+    assert_eq!(written(&plan, 0)["status"]["lastScheduleTime"], ago(0));
+    assert_eq!(plan.events[0].reason, "ClockWentBack");
+}
+
+#[test]
 fn a_run_that_may_not_start_says_why() {
     let running = scheduled(
         json!({"schedule": "30 * * * *", "concurrencyPolicy": "Forbid"}),
@@ -190,6 +198,56 @@ fn a_run_that_may_not_start_says_why() {
         let plan = world.plan(&CronJobController, CRON_JOB);
         assert!(plan.writes.is_empty(), "{reason}");
         assert_eq!(plan.events[0].reason, reason);
+    }
+}
+
+#[test]
+fn a_new_run_replaces_the_oldest_of_three_that_never_started() {
+    let deleted = |node: Option<&str>, age: i64, status: Value| {
+        let mut objects = vec![workload("CronJob", json!({"schedule": "@hourly"}))];
+        objects[0]["status"]["lastScheduleTime"] = ago(3_600).into();
+        let owners = |kind: &str, name: &str| json!([{"apiVersion": "batch/v1", "kind": kind, "name": name, "uid": name, "controller": true}]);
+        for (name, ready) in [("up", "True"), ("lost", "Unknown")] {
+            objects.push(json!({
+                "apiVersion": "v1", "kind": "Node", "metadata": {"name": name},
+                "status": {"conditions": [{"type": "Ready", "status": ready}]},
+            }));
+        }
+        for hours in 1..=3 {
+            let (name, time) = (format!("w-{hours}"), ago(hours * 3_600));
+            let metadata = json!({
+                "uid": name, "creationTimestamp": time, "ownerReferences": owners("CronJob", "w"),
+                "annotations": {"batch.kubernetes.io/cronjob-scheduled-timestamp": time},
+            });
+            objects.push(object("batch/v1", "Job", &name, metadata));
+            let metadata =
+                json!({"creationTimestamp": ago(age), "ownerReferences": owners("Job", &name)});
+            let mut pod = object("v1", "Pod", &format!("{name}-p"), metadata);
+            pod["spec"] = json!({"containers": []});
+            if let Some(node) = node {
+                pod["spec"]["nodeName"] = node.into();
+            }
+            pod["status"] = status.clone();
+            objects.push(pod);
+        }
+        let world = World::of(objects).settled(&CronJobController, CRON_JOB);
+        let left = world.names("jobs.batch");
+        assert!(left.contains(&format!("w-{}", now().as_second() / 60)));
+        ["w-1", "w-2", "w-3"].map(|name| !left.contains(&name.to_owned()))
+    };
+    let init = |state: Value| json!({"phase": "Pending", "initContainerStatuses": [{"name": "i", "state": state}]});
+    let waits = |reason: &str| init(json!({"waiting": {"reason": reason}}));
+    for (node, age, status, goes) in [
+        (Some("up"), 60, waits("ImagePullBackOff"), true),
+        (Some("up"), 3_600, waits("PodInitializing"), true),
+        (Some("up"), 60, waits("PodInitializing"), false),
+        (Some("lost"), 3_600, waits("ImagePullBackOff"), false),
+        (None, 3_600, json!({"phase": "Pending"}), false),
+        (Some("up"), 3_600, init(json!({"running": {}})), false),
+        (Some("up"), 3_600, json!({"phase": "Running"}), false),
+    ] {
+        let case = format!("{node:?} {age} {status}");
+        assert_eq!(deleted(node, age, status), [false, false, goes], "{case}");
     }
 }
 

@@ -273,6 +273,43 @@ fn changes(world: &World) -> (usize, usize) {
 }
 
 #[test]
+fn pods_have_spares_while_their_node_cannot_write() {
+    let disk = |status| {
+        let mut node = a(status, "WriteFailed", 6);
+        node["status"]["conditions"][0]["type"] = json!("DiskUnwritable");
+        node
+    };
+    assert_eq!(changes(&cluster(disk("True"), set(json!({})))), (1, 0));
+    assert_eq!(changes(&cluster(disk("True"), with_spare())), (0, 0));
+    assert_eq!(changes(&cluster(disk("False"), with_spare())), (0, 1));
+}
+
+#[test]
+fn a_set_waits_twice_as_long_after_each_rejected_pod() {
+    let after = |message: &str, ages: &[i64]| {
+        let mut objects = set(json!({}));
+        objects.retain(|it| it["metadata"]["name"] != "p");
+        objects[1]["metadata"]["creationTimestamp"] = ago(100).into();
+        for age in ages {
+            let mut failed = pod(&format!("p{age}"), "a", &json!({}));
+            failed["metadata"]["creationTimestamp"] = ago(*age).into();
+            failed["status"] = json!({"phase": "Failed", "message": message});
+            objects.push(failed);
+        }
+        let world = cluster(node("a"), objects);
+        let wait = looks_again(&world.plan(&ReplicaSetController, SET));
+        (changes(&world).0, wait)
+    };
+    let rejected = "Pod was rejected: Node didn't have enough resource";
+    assert_eq!(after(rejected, &[1, 5, 7, 8]), (0, Some(7)));
+    // The Ready pod is younger than three of these.
+    assert_eq!(after(rejected, &[1, 105, 107, 108]).0, 1);
+    assert_eq!(after(rejected, &[8, 12, 14, 15]).0, 1);
+    assert_eq!(after(rejected, &[1, 4_000, -4_000]).0, 1);
+    assert_eq!(after("The node was low on memory", &[1, 5, 7, 8]).0, 1);
+}
+
+#[test]
 fn the_pods_of_a_suspected_node_leave_their_services() {
     let mut service = object("v1", "Service", "web", json!({}));
     service["spec"] =
@@ -368,6 +405,19 @@ fn spares_that_land_on_the_suspected_node_do_not_multiply() {
     objects.extend(["r", "s", "t", "u"].map(|name| pod(name, "a", &json!({}))));
     let world = cluster(a("True", "NotReached", 30), objects);
     assert_eq!(changes(&world), (0, 0));
+}
+
+#[test]
+fn a_node_that_shuts_down_gets_spares_at_once_where_two_may_run() {
+    let mut leaving = node("a");
+    leaving["status"]["conditions"][1] =
+        json!({"type": "Ready", "status": "False", "message": "node is shutting down"});
+    let with = |objects: Vec<Value>| changes(&cluster(leaving.clone(), objects));
+    assert_eq!(with(set(json!({}))), (1, 0));
+    assert_eq!(with(with_spare()), (0, 0));
+    let data = json!({"volumes": [{"name": "v", "hostPath": {"path": "/srv"}}]});
+    assert_eq!(with(set(data)), (0, 0));
+    assert_eq!(changes(&cluster(node("a"), with_spare())), (0, 1));
 }
 
 #[test]

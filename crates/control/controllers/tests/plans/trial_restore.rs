@@ -67,3 +67,21 @@ fn no_disk_is_attached() {
     assert!(real.contains("create VolumeAttachment"), "{real}");
     assert_eq!(trial, "");
 }
+
+#[test]
+fn a_pod_is_held_if_it_can_write_to_a_host_path() {
+    let held = "pods/db: pontoon/HeldBack=True";
+    for (list, read_only, write) in [
+        ("containers", false, held),
+        ("initContainers", false, held),
+        ("containers", true, ""),
+    ] {
+        let mut pod = object("v1", "Pod", "db", json!({}));
+        let volume = json!({"name": "v", "hostPath": {"path": "/data"}});
+        let mount = json!({"name": "v", "mountPath": "/data", "readOnly": read_only});
+        pod["spec"] = json!({"nodeName": "a", "containers": [], "volumes": [volume]});
+        pod["spec"][list] = json!([{"name": "c", "volumeMounts": [mount]}]);
+        let both = writes("trial-restore-controller", "pods/default/db", &[pod]);
+        assert_eq!(both, ["", write]);
+    }
+}

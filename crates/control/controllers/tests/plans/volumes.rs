@@ -148,6 +148,13 @@ fn the_data_of_a_deleted_claim_is_kept_unless_it_is_ephemeral_or_its_class_says_
 }
 
 #[test]
+fn kept_data_survives_a_boot_with_a_clock_that_is_ahead() {
+    let world = World::of([kept(70 * 86_400)]).led_for(86_000);
+    let plan = world.plan(&VolumeController, V);
+    assert_eq!((plan.writes.len(), looks_again(&plan)), (0, Some(400)));
+}
+
+#[test]
 fn kept_data_goes_after_a_day_unless_somebody_retains_it() {
     let early = World::of([kept(86_000)]).plan(&VolumeController, V);
     assert_eq!((early.writes.len(), looks_again(&early)), (0, Some(400)));

@@ -1,20 +1,17 @@
 //! Which claims move together, and to which node. It is pure.
 
 use super::{Move, Part, Stage, claim_names, claimants, find};
+use crate::placement::{among, cluster, is_node, is_pinned, need, need_of_claim, nodes_that};
 use crate::unreadable::readable;
 use k8s_openapi::api::batch::v1::CronJob;
-use k8s_openapi::api::core::v1::{
-    Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod,
-};
+use k8s_openapi::api::core::v1::{NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
-use pontoon_api::Resource;
 use pontoon_api::volume::{self, local};
-use pontoon_objects::Catalogue;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::volumes::{has_parameter, left_on};
-use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach};
+use pontoon_scheduler::volumes::{Need, Needs};
 use pontoon_scheduler::{Cluster, Decision, Queue, schedule};
-use pontoon_state::{Key, Object, Stored, View};
+use pontoon_state::{Object, Stored, View};
 use pontoon_wire::pontoon::v1::StartMovesRequest;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -165,52 +162,6 @@ fn is_wanted(view: &View, order: &StartMovesRequest, moving: &Move) -> Result<bo
     }
 }
 
-fn is_pinned(view: &View, pod: Stored<'_, Pod>) -> bool {
-    let owner = pod.controller().and_then(|owner| {
-        let kind = Catalogue::of(view).by_kind(&owner.api_version, &owner.kind)?;
-        let key = Key::new(&kind.storage(), &pod.key().namespace, &owner.name);
-        readable(view.stored(&key)?.object().value())
-    });
-    owner.is_some_and(|owner| owner["spec"]["template"]["spec"]["nodeName"].is_string())
-}
-
-fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
-    NodeSelectorRequirement {
-        key: key.to_owned(),
-        operator: "In".to_owned(),
-        values: Some(values),
-    }
-}
-
-/// The term that only this node matches.
-pub(super) fn only(node: &str) -> NodeSelectorTerm {
-    NodeSelectorTerm {
-        match_expressions: None,
-        match_fields: Some(vec![among("metadata.name", vec![node.to_owned()])]),
-    }
-}
-
-fn need(terms: &[NodeSelectorTerm], refusal: &str) -> Need {
-    let offer = Offer {
-        free_volume: None,
-        reach: Reach::of(terms),
-    };
-    Need {
-        offers: vec![offer],
-        refusal: refusal.to_owned(),
-    }
-}
-
-fn is_node(node: &str) -> Need {
-    need(&[only(node)], "node(s) are not the destination")
-}
-
-fn nodes_that(view: &View, fits: impl Fn(&Object) -> bool, refusal: &str) -> Need {
-    let nodes = view.list(Node::RESOURCE, None).filter(|node| fits(node));
-    let terms: Vec<_> = nodes.map(|node| only(&node.key.name)).collect();
-    need(&terms, refusal)
-}
-
 /// What the volumes ask of a node. `earlier` are the moves that the same order has chosen.
 fn needs(view: &View, order: &StartMovesRequest, moving: &Move, earlier: &[Move]) -> Vec<Need> {
     let stays = |node: &Object| {
@@ -267,27 +218,9 @@ fn reserved(view: &View, moving: &Move) -> i64 {
 fn other_needs(view: &View, moving: &Move, pod: &Pod) -> Vec<Need> {
     let others = claim_names(pod).into_iter();
     let others = others.filter(|name| moving.parts.iter().all(|part| part.claim != *name));
-    let needs = others.filter_map(|name| {
-        let claim: PersistentVolumeClaim = find(view, &moving.namespace, &name)?;
-        let volume: PersistentVolume = find(view, "", &claim.spec?.volume_name?)?;
-        let terms = volume.spec?.node_affinity?.required?.node_selector_terms;
-        Some(need(&terms, &format!("node(s) do not reach claim {name}")))
-    });
-    needs.collect()
-}
-
-fn cluster(view: &View) -> Cluster {
-    fn all<K: Resource>(view: &View) -> impl Iterator<Item = K> {
-        let all = view.of::<K>().list(None);
-        all.filter_map(|it| readable(it.content()))
-    }
-    let mut cluster = Cluster::new(0);
-    all(view).for_each(|it| _ = cluster.set_namespace(&it));
-    all(view).for_each(|it| _ = cluster.set_runtime_class(&it));
-    all(view).for_each(|it| _ = cluster.set_node(&it));
-    all(view).for_each(|it| _ = cluster.set_service(&it));
-    all(view).for_each(|it| _ = cluster.set_pod(&it));
-    cluster
+    others
+        .filter_map(|name| need_of_claim(view, &moving.namespace, &name))
+        .collect()
 }
 
 /// The pods that will want the destination, as the scheduler will see them. Without any, a pod that

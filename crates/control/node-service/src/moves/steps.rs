@@ -203,7 +203,8 @@ fn copy_of(source: &Value, name: &str, node: &str) -> Value {
     }
     spec["csi"]["volumeHandle"] = json!(name);
     spec["csi"]["volumeAttributes"][local::SOURCE] = json!("move");
-    spec["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [choice::only(node)]}});
+    spec["nodeAffinity"] =
+        json!({"required": {"nodeSelectorTerms": [crate::placement::only(node)]}});
     json!({
         "apiVersion": "v1",
         "kind": "PersistentVolume",

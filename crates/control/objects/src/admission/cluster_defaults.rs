@@ -10,6 +10,7 @@ use crate::{Review, Stop, notes};
 use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::validation::Path;
 use pontoon_api::{Body, FieldError};
+use pontoon_policy::internal::pod_addresses;
 use pontoon_state::View;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -40,7 +41,11 @@ pub fn first_labels(view: &View) -> Value {
     {
         json!({})
     } else {
-        json!({HOST_IMAGE: host_image::RESTRICTED, (notes::LABEL): notes::OFF})
+        json!({
+            HOST_IMAGE: host_image::RESTRICTED,
+            (notes::LABEL): notes::OFF,
+            (pod_addresses::LABEL): pod_addresses::CLOSED,
+        })
     }
 }
 
@@ -53,7 +58,7 @@ pub(crate) fn get<'a>(view: &'a View, label: &str) -> Option<&'a str> {
 /// Keeps the labels that the cluster sets. A manifest of the namespace does not have them, and
 /// `kubectl replace` would open all nodes.
 pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
-    for key in [HOST_IMAGE, notes::LABEL] {
+    for key in [HOST_IMAGE, notes::LABEL, pod_addresses::LABEL] {
         if let Some(kept) = keep_label(review, object, key, |_| true)? {
             review.warn(format!(
                 "the label {key}={kept} stays: it can be changed, but not removed"
@@ -94,7 +99,10 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     };
     let [old, new] = [review.old, Some(new)].map(|it| Metadata::of(it).labels);
     let changed: BTreeSet<&str> = (old.keys().chain(new.keys()).copied())
-        .filter(|key| key.starts_with(PREFIX) || [host_image::LABEL, notes::LABEL].contains(key))
+        .filter(|key| {
+            key.starts_with(PREFIX)
+                || [host_image::LABEL, notes::LABEL, pod_addresses::LABEL].contains(key)
+        })
         .filter(|key| old.text(key) != new.text(key))
         .collect();
     if let Some(key) = changed.first()
@@ -120,6 +128,8 @@ fn mistake(namespace: &str, key: &str, value: &str) -> Option<FieldError> {
         one_of(&[host_image::ALLOWED, host_image::RESTRICTED])?
     } else if key == notes::LABEL {
         one_of(&["on", notes::OFF])?
+    } else if key == pod_addresses::LABEL {
+        one_of(&[pod_addresses::OPEN, pod_addresses::CLOSED])?
     } else if levels.contains(&key) {
         one_of(&["privileged", "baseline", "restricted"])?
     } else {

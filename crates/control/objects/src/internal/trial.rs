@@ -13,6 +13,7 @@ use pontoon_api::volume::local;
 use pontoon_state::records::{self, MEMBERS, Record, Wish};
 use pontoon_state::{DecodeError, Object, View};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::net::SocketAddrV4;
 use std::sync::Arc;
 
@@ -39,6 +40,8 @@ pub struct Trial {
     pub original: String,
     /// The networks outside the trial that its pods may reach.
     pub egress: Vec<Ipv4Net>,
+    /// Whether its pods may write to the directories of its machines.
+    pub host_paths: bool,
 }
 
 /// Why a trial does not start a pod.
@@ -48,6 +51,8 @@ pub enum Hold {
     HostNetwork,
     /// It has a volume that the original may be using.
     SharedStorage,
+    /// It can write to a path of its machine, where the original's data may be or be mounted.
+    HostPath,
 }
 
 impl Record for Trial {
@@ -78,9 +83,9 @@ pub fn is_trial(view: &View) -> bool {
 /// # Errors
 /// The pod cannot be read.
 pub fn hold(view: &View, pod: &Object) -> Result<Option<Hold>, DecodeError> {
-    if !is_trial(view) {
+    let Some(trial) = Trial::of(view) else {
         return Ok(None);
-    }
+    };
     let value = pod.value()?;
     if value["spec"]["hostNetwork"] == true {
         return Ok(Some(Hold::HostNetwork));
@@ -89,11 +94,32 @@ pub fn hold(view: &View, pod: &Object) -> Result<Option<Hold>, DecodeError> {
         .filter_map(|it| it.as_object())
         .flatten()
         .any(|(name, source)| !source.is_null() && !ON_NODE.contains(&name.as_str()));
-    let is_claimed = references::of(pod)?
-        .iter()
-        .filter_map(|key| view.get(&references::volume_of(view, key)?))
-        .any(|volume| is_shared(volume));
-    Ok((is_inline || is_claimed).then_some(Hold::SharedStorage))
+    let keys = references::of(pod)?;
+    let claimed = Vec::from_iter(
+        keys.iter()
+            .filter_map(|key| view.get(&references::volume_of(view, key)?)),
+    );
+    if is_inline || claimed.iter().any(|volume| is_shared(volume)) {
+        return Ok(Some(Hold::SharedStorage));
+    }
+    let are_built_in = claimed.iter().all(|volume| {
+        volume
+            .decode::<PersistentVolume>()
+            .is_ok_and(|it| local::is_local(&it))
+    });
+    let writes = !are_built_in || writes_host_path(&value["spec"]);
+    Ok((writes && !trial.host_paths).then_some(Hold::HostPath))
+}
+
+fn writes_host_path(spec: &Value) -> bool {
+    let is_host_path = |name: &Value| {
+        items(&spec["volumes"]).any(|it| it["name"] == *name && !it["hostPath"].is_null())
+    };
+    ["initContainers", "containers", "ephemeralContainers"]
+        .into_iter()
+        .flat_map(|list| items(&spec[list]))
+        .flat_map(|container| items(&container["volumeMounts"]))
+        .any(|mount| mount["readOnly"] != true && is_host_path(&mount["name"]))
 }
 
 /// Whether the data of a PersistentVolume may be outside the cluster's nodes.

@@ -4,20 +4,19 @@ use super::conditions::{Fault, condition};
 use super::listeners::Listener;
 use super::parents::Parent;
 use super::rules::Rules;
-use super::spec::{ListenerSpec, Namespaces, Reference, RouteSpec};
+use super::spec::{ClassSpec, ListenerSpec, Namespaces, Reference, RouteSpec};
 use super::{Gateways, OpenParent};
 use crate::compile::Compiler;
 use crate::entry::Rule;
 use crate::guards::CLOSED;
 use crate::object::{Kind, Name};
-use crate::sites::{Rank, RefusedPaths, SiteAddress};
+use crate::sites::{MeantAddress, Rank, RefusedPaths, SiteAddress};
 use crate::store::{Object, Reader};
 use crate::tenancy::Author;
 use crate::{CONTROLLER, Tls};
 use serde::de::IgnoredAny;
 use serde_json::json;
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 impl Gateways {
     /// Attaches all routes of a kind.
@@ -30,7 +29,8 @@ impl Gateways {
     fn attach_one(&mut self, compiler: &mut Compiler<'_>, name: &Name, route: &Object<RouteSpec>) {
         let Object { metadata, spec } = route;
         let (mut rules, mut parents) = (None, Vec::new());
-        let mut missing: Option<Name> = None;
+        let mut missing: Option<String> = None;
+        let mut accepted = Vec::new();
         for parent in &spec.parent_refs {
             let Some(open) = parent.parent_of(name).and_then(|it| self.all.get_mut(&it)) else {
                 missing = missing.or_else(|| missing_parent(&mut compiler.reader, name, parent));
@@ -44,9 +44,12 @@ impl Gateways {
                 users.insert(open.parent.gateway_name());
             }
             let (refused, partly) = match open.take(compiler, parent, spec, rules) {
-                Ok(lost) => (None, rules.dropped.clone().or(lost)),
+                Ok(lost) => {
+                    accepted.push(parent);
+                    (None, rules.dropped.clone().or(lost))
+                }
                 Err(mut fault) => {
-                    let address = open.address.clone().unwrap_or_default();
+                    let address = open.meant_address();
                     if close_refused(compiler, address, open.hosts_meant(parent, spec), rules) {
                         fault.message += CLOSED;
                     }
@@ -73,17 +76,78 @@ impl Gateways {
         if !parents.is_empty() {
             compiler.report(name).status = json!({"parents": parents});
         }
+        if let Some(rules) = rules
+            .as_ref()
+            .filter(|it| it.guarded_paths(false).is_some())
+        {
+            self.close_left_out(compiler, &accepted, spec, rules);
+        }
         if let Some(parent) = missing {
             let rules = rules
                 .unwrap_or_else(|| Rules::of(compiler, &self.grants, &self.policies, name, spec));
-            if close_refused(compiler, None, common_hosts("", &spec.hostnames), &rules) {
+            if close_refused(
+                compiler,
+                MeantAddress::Unknown,
+                common_hosts("", &spec.hostnames),
+                &rules,
+            ) {
                 compiler.complain(name, format!("{parent} is missing{CLOSED}"));
             }
+        }
+    }
+
+    /// Closes the hosts of an accepted route that none of its listeners takes.
+    fn close_left_out(
+        &self,
+        compiler: &mut Compiler<'_>,
+        accepted: &[&Reference],
+        route: &RouteSpec,
+        rules: &Rules<'_>,
+    ) {
+        let (mut meant, mut taken) = (BTreeSet::new(), BTreeSet::new());
+        for parent in accepted {
+            let Some(open) = parent
+                .parent_of(rules.route)
+                .and_then(|it| self.all.get(&it))
+            else {
+                continue;
+            };
+            let address = open.meant_address();
+            meant.extend(
+                open.hosts_meant(parent, route)
+                    .into_iter()
+                    .map(|host| (address, host)),
+            );
+            let listeners = open.parent.listeners().iter().zip(&open.listeners);
+            for (spec, listener) in listeners.filter(|it| it.1.routes.contains(rules.route)) {
+                let (by, place) = (
+                    open.parent.author(rules.route, spec),
+                    listener.place.as_ref(),
+                );
+                let mut hosts = common_hosts(&spec.hostname, &route.hostnames);
+                // A listener that is not served has closed its hosts.
+                hosts.retain(|host| {
+                    place.is_none_or(|it| compiler.tenancy.allows(&by, &it.with_host(host)))
+                });
+                taken.extend(hosts.into_iter().map(|host| (address, host)));
+            }
+        }
+        for &(address, host) in meant.difference(&taken) {
+            close_refused(compiler, address, [host].into(), rules);
+            let host = if host.is_empty() { "*" } else { host };
+            compiler.complain(
+                rules.route,
+                format!("a parent has no listener that takes it for {host}{CLOSED}"),
+            );
         }
     }
 }
 
 impl OpenParent {
+    fn meant_address(&self) -> MeantAddress {
+        MeantAddress::Known(self.address.clone().unwrap_or_default())
+    }
+
     /// Attaches a route to the listeners that fit. `Ok` may tell of a part that is not served.
     fn take(
         &mut self,
@@ -182,18 +246,22 @@ impl OpenParent {
     }
 }
 
-/// The parent of a route with paths, if no other controller has it either.
-fn missing_parent(reader: &mut Reader<'_>, route: &Name, parent: &Reference) -> Option<Name> {
+/// The missing parent of a route with paths, or its missing class. No other controller has it either.
+fn missing_parent(reader: &mut Reader<'_>, route: &Name, parent: &Reference) -> Option<String> {
     let has_paths = matches!(route.kind, Kind::HTTPRoute | Kind::GRPCRoute);
-    parent
-        .parent_of(route)
-        .filter(|it| has_paths && Parent::read(reader, it).is_none())
+    let name = parent.parent_of(route).filter(|_| has_paths)?;
+    let Some(parent) = Parent::read(reader, &name) else {
+        return Some(name.to_string());
+    };
+    let class = &parent.gateway.spec.gateway_class_name;
+    let found = reader.one::<Object<ClassSpec>>(Kind::GatewayClass, "", class);
+    found.is_none().then(|| format!("GatewayClass {class}"))
 }
 
 /// Tells whether the route has guarded rules.
 fn close_refused(
     compiler: &mut Compiler<'_>,
-    address: Option<IpAddr>,
+    address: MeantAddress,
     hosts: BTreeSet<&str>,
     rules: &Rules<'_>,
 ) -> bool {

@@ -3,7 +3,7 @@
 use super::{Claim, Hosts, Served};
 use crate::compile::Compiler;
 use crate::guards::{CLOSED, widened};
-use crate::sites::{ClosedPaths, Rank, RefusedPaths, SiteAddress};
+use crate::sites::{ClosedPaths, MeantAddress, Rank, RefusedPaths, SiteAddress};
 use crate::tenancy::Author;
 use crate::{Match, Text};
 use serde_json::json;
@@ -31,7 +31,7 @@ impl Claim<'_> {
             .refused
             .extend(self.guarded_path().map(|paths| RefusedPaths {
                 by: self.by.name.clone(),
-                address: None,
+                address: MeantAddress::Known(None),
                 host: self.host.to_owned(),
                 paths,
             }));
@@ -114,13 +114,24 @@ impl Served {
     }
 
     fn close_host(&self, compiler: &mut Compiler<'_>, host: &str, paths: &Rc<ClosedPaths>) {
+        let mut is_refused = false;
         for port in [80, 443] {
             if compiler
                 .tenancy
                 .allows(&Author::of(&self.name), &SiteAddress::shared(port, host))
             {
                 self.close_at(compiler, host, &[port], paths);
+            } else {
+                is_refused = true;
             }
+        }
+        if is_refused {
+            compiler.sites.refused.push(RefusedPaths {
+                by: self.name.clone(),
+                address: MeantAddress::Known(None),
+                host: host.to_owned(),
+                paths: paths.clone(),
+            });
         }
     }
 

@@ -11,9 +11,18 @@ use std::rc::Rc;
 /// Guarded paths of an object that has no listener, or no right to its host.
 pub(crate) struct RefusedPaths {
     pub(crate) by: Name,
-    pub(crate) address: Option<IpAddr>,
+    pub(crate) address: MeantAddress,
     pub(crate) host: String,
     pub(crate) paths: Rc<ClosedPaths>,
+}
+
+/// Where an object was meant to be served.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum MeantAddress {
+    /// `None` stands for the addresses of the nodes.
+    Known(Option<IpAddr>),
+    /// Its Gateway is missing, so it may be any.
+    Unknown,
 }
 
 impl Sites {
@@ -43,7 +52,7 @@ impl Sites {
                     name: one.by.clone(),
                     listener: listener.clone(),
                 };
-                if site.address == one.address
+                if [MeantAddress::Unknown, MeantAddress::Known(site.address)].contains(&one.address)
                     && self.nearest(&place).as_ref() == Some(site)
                     && tenancy.allows(&by, &place)
                 {

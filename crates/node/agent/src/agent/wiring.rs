@@ -37,9 +37,9 @@ pub(super) async fn start(
     } = &*node;
     let mut tasks = JoinSet::new();
     let pods = start_pods(&node, kept, &mut tasks).await;
-    let (settings, ledger) = (options.housekeeping.clone(), &cluster.ledger);
+    let settings = options.housekeeping.clone();
     let meter = Meter::start(host, cluster, past, &pods, settings.period, &mut tasks);
-    let housekeeper = Housekeeper::start(host, &pods, storage, past, ledger, settings, &mut tasks);
+    let housekeeper = Housekeeper::start(host, &pods, storage, past, cluster, settings, &mut tasks);
     (node.plugins).start(options.kubelet_dir.as_deref(), &mut tasks);
     authorities::start(&pods, cluster, &mut tasks);
     if options.serves_kubelet_port {

@@ -16,6 +16,18 @@ macro_rules! calls {
     };
 }
 
+impl Cluster {
+    pub(crate) async fn get_spares(&self) -> Result<wire::SpareProgress, Status> {
+        let answer = Box::pin(self.nodes()?.get_spares(wire::ShutdownRequest {})).await;
+        Ok(answer?.into_inner())
+    }
+
+    pub(crate) async fn get_replaceable_pods(&self) -> Result<Vec<String>, Status> {
+        let answer = Box::pin(self.nodes()?.get_replaceable_pods(wire::ShutdownRequest {})).await;
+        Ok(answer?.into_inner().uids)
+    }
+}
+
 calls! {
     compare_clocks(ClockReport) -> ServerTime;
     confirm_trust(TrustReport) -> Accepted;

@@ -33,6 +33,12 @@ pub trait Dial: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
+    /// Asks a server whether another machine runs as this node, and tells the dial's owner if so.
+    #[doc(hidden)]
+    fn check_clone(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
     /// TLS for the node's own port: it shows the node's certificate, and verifies those of callers
     /// by the cluster's authorities. `None` for a dial whose owner keeps its certificates.
     fn accepting(&self) -> Option<pontoon_identity::tls::Server> {

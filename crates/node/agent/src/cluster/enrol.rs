@@ -4,11 +4,11 @@
 //! The key is made here and never leaves. What is known is kept ([`Enrolment`]) before it is used,
 //! so that a restart at any point goes on where it was and needs no token.
 
+mod displacement;
+mod renewal;
+
 use crate::cluster::dial::{Connection, Dial};
-use crate::limits::{
-    ENROL_RETRY_FIRST, ENROL_RETRY_MAX, RENEW_PERIOD, RENEW_TIMEOUT, WELCOME_TIMEOUT,
-};
-use crate::metrics;
+use crate::limits::{ENROL_RETRY_FIRST, ENROL_RETRY_MAX, RENEW_TIMEOUT, WELCOME_TIMEOUT};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::Node;
@@ -22,12 +22,12 @@ use pontoon_identity::enrolment::{Attempt, Enrolment, EnrolmentError};
 use pontoon_identity::pem::{self, PemError};
 use pontoon_identity::tls::{self, ClientCertificate, TlsError};
 use pontoon_identity::token::TokenError;
-use pontoon_identity::{Credentials, EpochFile, JoinToken, Presented, Refusal, Role, Roots};
+use pontoon_identity::{Credentials, EpochFile, JoinToken, Presented, Role, Roots};
 use pontoon_types::name::NodeName;
 use pontoon_wire::internal::node::v1::nodes_client::NodesClient;
-use pontoon_wire::internal::node::v1::{Hello, Note, Up, down, up};
+use pontoon_wire::internal::node::v1::{Hello, Up, down, up};
 use pontoon_wire::pontoon::v1::join_client::JoinClient;
-use pontoon_wire::pontoon::v1::{JoinAgentRequest, JoinAgentResponse, RenewRequest};
+use pontoon_wire::pontoon::v1::{JoinAgentRequest, JoinAgentResponse};
 use pontoon_world::World;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -36,6 +36,9 @@ use tonic::Code;
 
 /// The file with the newest epoch that the node has seen.
 const EPOCH: &str = "epoch";
+
+/// The file that keeps a refused clone out, also while the other machine restarts.
+const CLONED: &str = "cloned";
 
 /// Why a node has no place in a cluster.
 #[derive(Debug, thiserror::Error)]
@@ -46,7 +49,7 @@ pub enum EnrolError {
     Kept(#[from] EnrolmentError),
     /// It has joined under another name.
     #[error(
-        "this data directory is that of node {kept:?}, not of {asked:?}: give it another with --data-dir, or keep the name"
+        "this data directory is that of node {kept:?}, not of {asked:?}: start with --node-name {kept}, or without that setting. Another --data-dir makes a new node, without the volumes of this one"
     )]
     OtherNode {
         /// The name it has.
@@ -114,6 +117,9 @@ pub struct Member {
     transport: Transport,
     world: World,
     other_range: tokio::sync::Notify,
+    user_agent: String,
+    /// Whether a server has refused this machine as a clone.
+    is_clone: tokio::sync::watch::Sender<bool>,
 }
 
 impl std::fmt::Debug for Member {
@@ -191,6 +197,8 @@ impl Applicant<'_> {
         };
         let given = until(self.world, patience, ask).await?;
         let enrolment = self.enrolled(&attempt, given)?;
+        // The machine has a key of its own. If the file stays, the next error names it.
+        let _ = std::fs::remove_file(self.directory.join(CLONED));
         enrolment.write(self.directory)?;
         Attempt::forget(self.directory)?;
         Ok(enrolment)
@@ -250,6 +258,8 @@ impl Applicant<'_> {
             transport,
             world: self.world.clone(),
             other_range: tokio::sync::Notify::new(),
+            user_agent: self.user_agent.to_owned(),
+            is_clone: tokio::sync::watch::Sender::new(self.directory.join(CLONED).exists()),
         }))
     }
 }
@@ -307,48 +317,10 @@ impl Member {
         Ok(range)
     }
 
-    /// Waits until a server says that another machine has joined under this node's name.
-    pub async fn replaced(&self) -> Refusal {
-        self.transport.replaced().await
-    }
-
-    /// Asks a server whether that is so, for at most `patience`. Without an answer it is not.
-    pub async fn ask_if_replaced(&self, patience: Duration) -> Option<Refusal> {
-        // The handshake gives the answer. The empty note is refused, and changes nothing.
-        let mut client = NodesClient::new(self.transport.separate());
-        let asked = tokio::time::timeout(patience, client.tell(Note::default()));
-        tokio::select! {
-            biased;
-            refusal = self.replaced() => Some(refusal),
-            _ = asked => self.replaced().now_or_never(),
-        }
-    }
-
     /// Returns when the cluster has given the node another range, as it may after the Node was
     /// deleted. [`Member::node_cidr`] then has it, and the node must start again to use it.
     pub async fn node_cidr_changed(&self) {
         self.other_range.notified().await;
-    }
-
-    /// Keeps the certificate fresh for as long as the agent lives. Open connections go on; new ones
-    /// show the new one.
-    pub async fn stay_fresh(self: Arc<Self>) {
-        loop {
-            let turn = self.renewing.lock().await;
-            if self.presented.validity().needs_rotation(self.world.now()) {
-                match self.renew().await {
-                    Ok(()) => tracing::info!("the node's certificate is renewed"),
-                    Err(error) => {
-                        metrics::renewal_failed();
-                        tracing::error!(%error, until = %self.presented.validity().not_after, "the node's certificate cannot be renewed; it is tried again");
-                    }
-                }
-            }
-            drop(turn);
-            let end = self.presented.validity().not_after;
-            metrics::certificate_lasts(end.duration_since(self.world.now()));
-            tokio::time::sleep(self.world.entropy().jitter(RENEW_PERIOD)).await;
-        }
     }
 
     async fn trust(&self, certificates: &str) -> Result<(), EnrolError> {
@@ -361,26 +333,9 @@ impl Member {
             .zip(newest)
             .is_some_and(|(own, newest)| is_issued_by(&own, newest))
         {
-            self.renew().await?;
+            self.renew(0).await?;
             tracing::info!("the node has a certificate of the new authority");
         }
-        Ok(())
-    }
-
-    async fn renew(&self) -> Result<(), EnrolError> {
-        let (key, csr) = node_request(&self.enrolment().node())?;
-        let mut client = JoinClient::new(self.transport.separate());
-        let asked = tokio::time::timeout(RENEW_TIMEOUT, client.renew(RenewRequest { csr }));
-        let given = asked.await.map_err(|_| EnrolError::Slow)??.into_inner();
-        let credentials =
-            Credentials::from_pem("the node's new certificate", given.certificate, key)?;
-        // Shown only when it is kept: else a restart would come back with the old one.
-        self.keep(|enrolment| {
-            enrolment.renew(&credentials, &given.cluster_certificate);
-            enrolment.servers.clone_from(&given.servers);
-        })?;
-        self.presented.replace(&credentials)?;
-        self.transport.learn(&given.servers);
         Ok(())
     }
 
@@ -416,6 +371,10 @@ impl Dial for Member {
     fn follow<'a>(&'a self, announced: &'a Announcement) -> BoxFuture<'a, Result<(), String>> {
         let trusted = self.trust(&announced.certificates);
         Box::pin(trusted.map(|trusted| trusted.map_err(|error| error.to_string())))
+    }
+
+    fn check_clone(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.ask_if_clone())
     }
 
     fn accepting(&self) -> Option<tls::Server> {

@@ -1,56 +1,44 @@
 //! Makes room on a disk that fills: first what ended pods left goes, then images, then kept
 //! logs, then the kept data of deleted claims, then pods.
 
+use super::images::UnusedImages;
 use super::{Housekeeper, await_rest, evict};
-use crate::ledger::Ledger;
 use crate::limits::{BALLAST_BYTES, BALLAST_WAIT, EVICTION_WAIT, IMAGE_IDLE_PERIODS};
-use crate::metrics;
 use crate::past::Past;
 use crate::pods::view::Stage;
-use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::eviction::{Level, Resource, Signal};
-use pontoon_lifecycle::internal::{containers, volumes};
 use pontoon_runtime::internal::machine;
-use pontoon_runtime::{ContainerState, Runtime, log};
+use pontoon_runtime::log;
 use pontoon_volumes::internal::Storage;
 use rustix::fs::{FallocateFlags, fallocate};
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The name of `Disks::stores` in the ledger.
-const STORES: &str = "image-stores";
-
 pub(super) struct Disks {
     keeper: Arc<Housekeeper>,
-    ledger: Arc<Ledger>,
-    /// Where the file system of each runtime's images is mounted, once a container has shown it.
-    stores: BTreeMap<String, PathBuf>,
+    images: Arc<UnusedImages>,
     /// A file that is given up on a full disk, because ending a pod writes records.
     ballast: PathBuf,
 }
 
 impl Disks {
     /// Measures once, so that the node's first conditions are true.
-    pub(super) fn new(keeper: Arc<Housekeeper>, ledger: Arc<Ledger>) -> Self {
-        let stores = ledger.topic(STORES).ok().flatten().unwrap_or_default();
+    pub(super) fn new(keeper: Arc<Housekeeper>, images: Arc<UnusedImages>) -> Self {
         let ballast = keeper.host.directory.join("ballast");
         let disks = Self {
             keeper,
-            ledger,
-            stores,
+            images,
             ballast,
         };
         disks.shortages();
         disks
     }
 
-    pub(super) async fn guard(mut self, storage: Arc<Storage>, past: Arc<Past>) {
+    pub(super) async fn guard(self, storage: Arc<Storage>, past: Arc<Past>) {
         loop {
-            self.find_stores().await;
+            self.images.find_stores().await;
             if self.levels().iter().any(|(_, level)| level.is_low()) {
                 // No pod is evicted for room that is about to become free.
                 drop(tokio::time::timeout(EVICTION_WAIT, storage.empty_trash()).await);
@@ -68,36 +56,13 @@ impl Disks {
         }
     }
 
-    async fn find_stores(&mut self) {
-        let mut one_of_each = BTreeMap::new();
-        for view in self.keeper.pods.views() {
-            if let Some(attempt) = view.attempts().into_values().find(|it| it.running) {
-                one_of_each.insert(
-                    view.runtime.handler().to_owned(),
-                    (Arc::clone(&view.runtime), attempt.id),
-                );
-            }
-        }
-        for (handler, (runtime, id)) in one_of_each {
-            if let Some(root) = runtime
-                .writable_layer(&id)
-                .await
-                .as_deref()
-                .and_then(mount_point)
-                && self.stores.insert(handler, root.clone()) != Some(root)
-            {
-                self.ledger.put_topic(STORES, &self.stores);
-            }
-        }
-    }
-
     /// The levels of the file system with a runtime's images, or of the node's, with its device.
     fn levels_of(&self, handler: Option<&str>) -> [(u64, Level); 2] {
         let keeper = &self.keeper;
         let node = machine::file_system(&keeper.host.directory);
-        let store = handler.and_then(|handler| self.stores.get(handler));
+        let store = handler.and_then(|handler| self.images.store(handler));
         let own = store
-            .map(|path| machine::file_system(path))
+            .map(|path| machine::file_system(&path))
             .filter(|it| it.device != node.device);
         let (disk, [bytes, inodes]) =
             own.map_or((node, Signal::NODE_FS), |own| (own, Signal::IMAGE_FS));
@@ -126,9 +91,7 @@ impl Disks {
     }
 
     async fn reclaim(&self) {
-        let mut ended = BTreeSet::new();
         for driver in self.keeper.pods.drivers(Stage::AtRest) {
-            ended.insert(driver.view.pod.uid.clone());
             for (name, attempt) in driver.view.attempts() {
                 let newest = driver.view.log_of(&name, attempt.number);
                 for file in log::files_of(&newest)
@@ -140,10 +103,13 @@ impl Disks {
                 }
             }
         }
-        for (handler, runtime) in &self.keeper.host.runtimes {
-            if let Err(error) = self.reclaim_from(&**runtime, &ended).await {
-                tracing::warn!(handler, %error, "unused containers or images cannot be removed");
-            }
+        let idle = self.keeper.settings.period * IMAGE_IDLE_PERIODS;
+        for runtime in self.keeper.host.runtimes.values() {
+            let is_low = || {
+                let levels = self.levels_of(Some(runtime.handler()));
+                levels.iter().any(|(_, it)| it.is_low())
+            };
+            self.images.remove(&**runtime, idle, &is_low).await;
         }
     }
 
@@ -155,42 +121,6 @@ impl Disks {
             keeper.level(bytes, disk.bytes).is_low() || keeper.level(inodes, disk.inodes).is_low()
         };
         past.run(move |past| past.logs.make_room(is_low)).await;
-    }
-
-    async fn reclaim_from(
-        &self,
-        runtime: &dyn Runtime,
-        ended: &BTreeSet<String>,
-    ) -> Result<(), pontoon_runtime::RuntimeError> {
-        let is_low = || {
-            self.levels_of(Some(runtime.handler()))
-                .iter()
-                .any(|(_, it)| it.is_low())
-        };
-        if !is_low() {
-            return Ok(());
-        }
-        let mut needed = Vec::new();
-        for container in runtime.list().await?.containers {
-            if ended.contains(&container.pod_uid)
-                && matches!(container.state, ContainerState::Exited(_))
-            {
-                runtime.remove_container(&container.id).await?;
-            } else {
-                needed.push(container.image);
-            }
-        }
-        for driver in self.keeper.pods.drivers(Stage::Live) {
-            needed.extend(images_of(&driver.snapshot().pod));
-        }
-        let idle = self.keeper.settings.period * IMAGE_IDLE_PERIODS;
-        while is_low()
-            && let Some(image) = runtime.remove_unused_image(&needed, idle).await?
-        {
-            tracing::info!(image, "an unused image was removed to make room");
-            metrics::image_removed();
-        }
-        Ok(())
     }
 
     /// Evicts one pod. If there is none to evict, it returns how long it has measured.
@@ -244,19 +174,4 @@ impl Disks {
             let _ = fs::remove_file(&self.ballast);
         }
     }
-}
-
-fn mount_point(path: &Path) -> Option<PathBuf> {
-    let path = path.canonicalize().ok()?;
-    let device = path.metadata().ok()?.dev();
-    let same = path
-        .ancestors()
-        .take_while(|it| it.metadata().is_ok_and(|it| it.dev() == device));
-    same.last().map(Path::to_owned)
-}
-
-fn images_of(pod: &Pod) -> Vec<String> {
-    let own = containers(pod).filter_map(|it| it.image.clone());
-    let mounted = volumes(pod).filter_map(|it| it.image.as_ref()?.reference.clone());
-    own.chain(mounted).collect()
 }

@@ -108,6 +108,10 @@ async fn exchange_reports(
 
 impl Feeder {
     async fn run(mut self, mut synced: watch::Receiver<bool>) {
+        pontoon_telemetry::internal::register_collector(
+            "gateway",
+            pontoon_gateway::internal::route_metrics,
+        );
         loop {
             let began = Instant::now();
             if let Err(error) = self.feed(&mut synced).await {

@@ -23,6 +23,7 @@ use pontoon_volumes::internal::{Inputs, PodVolumes, Usage, VolumeError, mounts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -47,6 +48,8 @@ pub(crate) struct Driver {
     pub(crate) sandbox: Mutex<Option<SandboxId>>,
     pub(crate) volumes: Arc<PodVolumes>,
     pub(crate) predecessors: Mutex<Vec<predecessors::Predecessor>>,
+    /// Whether the pod stops only until the next agent starts it again.
+    pub(super) is_suspended: AtomicBool,
     /// Held while volumes are prepared.
     volumes_turn: tokio::sync::Mutex<()>,
     /// Held while a server is asked for the pod's ResourceClaims.
@@ -92,6 +95,7 @@ impl Driver {
             sandbox: Mutex::new(None),
             volumes: Arc::new(volumes),
             predecessors: Mutex::default(),
+            is_suspended: AtomicBool::new(false),
             volumes_turn: tokio::sync::Mutex::default(),
             reserving: tokio::sync::Mutex::default(),
             hooked: Mutex::default(),

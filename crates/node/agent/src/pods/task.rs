@@ -18,6 +18,7 @@ use resize::{Amounts, sizes};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
@@ -49,6 +50,8 @@ pub(crate) enum Message {
     ShutDown {
         /// The most time that containers have.
         grace: Duration,
+        /// Whether the pod is to start again here, if its restart policy allows that.
+        stays: bool,
         /// Dropped when the pod is at rest.
         done: oneshot::Sender<()>,
     },
@@ -153,13 +156,23 @@ impl PodTask {
     }
 
     /// Runs until the pod is removed, or the agent lets go of it.
-    pub(crate) async fn run(mut self: Box<Self>, first: Input) {
+    pub(crate) async fn run(mut self: Box<Self>, first: Input, is_held: bool) {
+        let mut verdict = None;
+        if is_held {
+            verdict = Box::pin(self.await_server()).await;
+            if verdict.is_none() {
+                return;
+            }
+        }
         self.driver.introduce();
         if self.driver.view.runtime.uses_files() {
             self.actions.spawn(Arc::clone(&self.driver.volumes).keep());
         }
         self.look_after_tokens();
         self.feed(first);
+        if let Some(message) = verdict {
+            self.take(message);
+        }
         let mut freed = self.node.admission.freed.subscribe();
         while !self.over {
             let timer = self.machine.poll_timeout().map(|(at, _)| at);
@@ -195,6 +208,26 @@ impl PodTask {
         }
     }
 
+    /// A pod that stopped for a shutdown may have been replaced since. So it waits, however long, for
+    /// the message that says whether it is still this node's. `None` if the task is over.
+    async fn await_server(&mut self) -> Option<Message> {
+        let pod = &self.driver.view.pod.name;
+        tracing::info!(%pod, "the pod starts again when a server confirms it");
+        loop {
+            match self.messages.recv().await? {
+                message @ (Message::Assign(_) | Message::Unassign) => return Some(message),
+                Message::Discard { grace, hurry, done } => {
+                    self.discard(grace, &hurry).await;
+                    // Whoever asked may have stopped waiting.
+                    let _ = done.send(());
+                    return None;
+                }
+                // Nothing of it runs.
+                _ => {}
+            }
+        }
+    }
+
     /// Renews the tokens in the pod's volumes.
     fn look_after_tokens(&mut self) {
         if token_files::wanted(self.machine.pod()).is_empty()
@@ -221,8 +254,14 @@ impl PodTask {
                 self.feed(input);
             }
             Message::SandboxLost(id) => self.sandbox_lost(id),
-            Message::ShutDown { grace, done } => {
+            Message::ShutDown { grace, stays, done } => {
                 self.shutdown = Some(done);
+                let now = self.read_clocks();
+                if stays && let Some(actions) = self.machine.suspend(now, grace) {
+                    self.driver.is_suspended.store(true, Ordering::SeqCst);
+                    self.act_on(actions, now);
+                    return;
+                }
                 let message = "Pod was terminated in response to imminent node shutdown.";
                 self.feed(Input::Fail {
                     reason: "Terminated",

@@ -278,3 +278,18 @@ async fn another_pod_range_is_kept_before_the_node_is_told_to_start_again() {
     let kept = applicant.kept().unwrap().unwrap();
     assert_eq!(kept.node_cidr, "10.244.3.0/24");
 }
+
+#[tokio::test]
+async fn a_refused_clone_stays_out_without_an_answer_until_it_joins_anew() {
+    let stage = Stage::new().await;
+    let (place, node) = (stage.place(), NodeName::new("n1"));
+    let applicant = stage.applicant(&place, &node);
+    let joined = applicant.join(&stage.token, Duration::ZERO).await.unwrap();
+    std::fs::write(place.join("cloned"), "").unwrap();
+    let member = applicant.take(joined).unwrap();
+    let refusal = member.ask_if_replaced(Duration::ZERO).await.unwrap();
+    assert!(refusal.detail.contains("is a clone"), "{refusal}");
+    let joined = applicant.join(&stage.token, Duration::ZERO).await.unwrap();
+    let member = applicant.take(joined).unwrap();
+    assert!(member.ask_if_replaced(Duration::ZERO).await.is_none());
+}

@@ -8,6 +8,7 @@ mod host_image;
 mod older_server;
 mod pulls;
 mod runtime_aliases;
+mod shutdown;
 mod stage;
 mod subjects;
 mod tokens;
@@ -44,7 +45,8 @@ async fn an_assigned_pod_runs_and_is_reported_ready() {
     let node: serde_json::Value = serde_json::from_slice(&session.hello.node).unwrap();
     assert_eq!(node["metadata"]["labels"]["disk"], "ssd");
     assert_eq!(node["metadata"]["labels"]["kubernetes.io/hostname"], "n1");
-    assert_eq!(node["status"]["conditions"][3]["type"], "Ready");
+    let conditions = node["status"]["conditions"].as_array().unwrap();
+    assert_eq!(conditions.last().unwrap()["type"], "Ready");
     session.synced().await;
     session.assign(&pod("web", json!({})), &[]).await;
     let status = session.until("web", is_ready).await;

@@ -1,9 +1,10 @@
 //! Removes what nobody needs.
 
-use std::collections::HashSet;
+use parking_lot::Mutex;
+use std::collections::{HashMap, HashSet};
 use std::fs::{self, DirEntry};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::{Shelf, implied, names, node};
 use crate::image::{Digest, Image};
@@ -26,24 +27,18 @@ pub struct Collected {
 struct Needed {
     blobs: HashSet<String>,
     layers: HashSet<String>,
+    /// The documents whose children are added. A held one is among the blobs without them.
+    followed: HashSet<String>,
 }
+
+/// The bytes of unneeded layers. A layer never changes, so it is measured once.
+pub type LayerSizes = Mutex<HashMap<PathBuf, u64>>;
 
 pub fn collect(shelf: &Shelf, in_use: &[Image]) -> Result<Collected, LibraryError> {
     // A pull that ends while this looks has named its image too late for the list of names. So what
     // it touched stays, before (the copy) and from here on (the hold).
     let _hold = shelf.holds.hold();
-    let touched: Vec<String> = shelf.holds.touched();
-    let mut needed = Needed {
-        blobs: touched.iter().cloned().collect(),
-        layers: touched.into_iter().collect(),
-    };
-    for (_, target) in names::all(&shelf.root)? {
-        needed.add(shelf, &target)?;
-    }
-    for image in in_use {
-        needed.add(shelf, &image.target)?;
-        needed.add_layers(image.layers.iter().map(|layer| layer.diff_id.clone()));
-    }
+    let needed = Needed::find(shelf, in_use, &[])?;
     let mut collected = Collected::default();
     let sweep = |collected: &mut Collected| -> io::Result<()> {
         for part in ["blobs", "partial"] {
@@ -69,7 +64,64 @@ pub fn collect(shelf: &Shelf, in_use: &[Image]) -> Result<Collected, LibraryErro
     Ok(collected)
 }
 
+pub fn measure(
+    shelf: &Shelf,
+    in_use: &[Image],
+    leaving: &[String],
+    sizes: &LayerSizes,
+) -> Result<u64, LibraryError> {
+    let needed = Needed::find(shelf, in_use, leaving)?;
+    let list = |part: &str, needed: &HashSet<String>| {
+        unneeded(&shelf.root.join(part), needed).map_err(|error| node("measure images", &error))
+    };
+    let mut sizes = sizes.lock();
+    let known = std::mem::take(&mut *sizes);
+    for layer in list("layers", &needed.layers)? {
+        let path = layer.path();
+        let bytes = known
+            .get(&path)
+            .copied()
+            .unwrap_or_else(|| tree_bytes(&path));
+        sizes.insert(path, bytes);
+    }
+    let blobs = list("blobs", &needed.blobs)?.into_iter();
+    let blobs = blobs.map(|blob| blob.metadata().map_or(0, |it| it.len()));
+    Ok(blobs.chain(sizes.values().copied()).sum())
+}
+
+fn tree_bytes(root: &Path) -> u64 {
+    let (mut bytes, mut inodes) = (0, HashSet::new());
+    // What cannot be read does not count.
+    let _ = pontoon_runtime::tree::walk(root, |entry| {
+        if inodes.insert(entry.status.st_ino) {
+            // The unit of stat(2).
+            bytes += entry.status.st_blocks as u64 * 512;
+        }
+        Ok(true)
+    });
+    bytes
+}
+
 impl Needed {
+    fn find(shelf: &Shelf, in_use: &[Image], leaving: &[String]) -> Result<Self, LibraryError> {
+        let touched: Vec<String> = shelf.holds.touched();
+        let mut needed = Self {
+            followed: HashSet::new(),
+            blobs: touched.iter().cloned().collect(),
+            layers: touched.into_iter().collect(),
+        };
+        for (name, target) in names::all(&shelf.root)? {
+            if !leaving.contains(&name) {
+                needed.add(shelf, &target)?;
+            }
+        }
+        for image in in_use {
+            needed.add(shelf, &image.target)?;
+            needed.add_layers(image.layers.iter().map(|layer| layer.diff_id.clone()));
+        }
+        Ok(needed)
+    }
+
     /// Adds the layers of an image, with the one for its implied directories.
     fn add_layers(&mut self, diff_ids: impl Iterator<Item = Digest>) {
         let mut layers: Vec<Digest> = diff_ids.collect();
@@ -82,7 +134,8 @@ impl Needed {
     fn add(&mut self, shelf: &Shelf, digest: &Digest) -> Result<(), LibraryError> {
         let mut documents: Vec<Digest> = vec![digest.clone()];
         while let Some(digest) = documents.pop() {
-            if !self.blobs.insert(digest.hex().to_owned()) {
+            self.blobs.insert(digest.hex().to_owned());
+            if !self.followed.insert(digest.hex().to_owned()) {
                 continue;
             }
             let Some(document) = read(shelf, &digest)? else {

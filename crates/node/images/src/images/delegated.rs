@@ -185,6 +185,13 @@ impl<E: Engine> Delegated<E> {
         Ok(names.iter().map(ToString::to_string).collect())
     }
 
+    /// The names that this node has pulled and does not need.
+    #[doc(hidden)]
+    pub fn unused(&self, needed: &[String], idle: Duration) -> Vec<String> {
+        let names = self.cache.unused(needed, idle);
+        names.iter().map(ToString::to_string).collect()
+    }
+
     /// See [`Runtime::remove_unused_image`](pontoon_runtime::Runtime::remove_unused_image).
     pub async fn remove_unused(
         &self,

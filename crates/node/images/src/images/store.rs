@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -212,6 +213,28 @@ impl<L: Library> Store<L> {
             tracing::warn!(image = full, %error, "who may use a removed image is still remembered");
         }
         Ok(())
+    }
+
+    /// The packed size of the layers that only these names lead to.
+    pub async fn own_layer_bytes(&self, names: &[String]) -> Result<u64, RuntimeError> {
+        let mut layers: BTreeMap<Digest, u64> = BTreeMap::new();
+        for (name, target) in self.names().await? {
+            let image = match stored::image(&*self.library, &target, &self.node).await {
+                Ok(image) => image,
+                Err(ImageError::Library(error @ LibraryError::Node { .. })) => {
+                    return Err(unavailable(error));
+                }
+                Err(_) => continue,
+            };
+            let stays = !names.contains(&name);
+            for layer in image.layers {
+                let bytes = layers.entry(layer.diff_id).or_insert(layer.size);
+                if stays {
+                    *bytes = 0;
+                }
+            }
+        }
+        Ok(layers.into_values().fold(0, u64::saturating_add))
     }
 
     /// The size of an image; 0 when it is not whole.

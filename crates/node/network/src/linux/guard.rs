@@ -2,12 +2,15 @@
 //!
 //! It is small, so each change replaces all of it in one transaction.
 
+mod outsiders;
 mod rules;
 mod sealed;
 
+pub(super) use self::outsiders::{CLOSED_CHAIN, Denials, mark_as_denied};
 pub(super) use self::rules::Rules;
 pub(super) use self::sealed::{ENCRYPT_MARK, Sealed};
 use super::journal::Changed;
+use super::openings::Firewall;
 use super::programs::Nft;
 use crate::dataplane::DataplaneError;
 
@@ -41,6 +44,26 @@ impl Guard {
             self.written = None;
             self.nft.run(&self.rules.script()).await?;
             self.written = Some(self.rules.clone());
+        }
+        Ok(())
+    }
+
+    /// Takes a firewall's denials for the next change.
+    ///
+    /// # Errors
+    /// `nft` refuses them. They are left out then, so that the other rules can still be written.
+    pub(super) async fn stage(
+        &mut self,
+        firewall: Firewall,
+        denials: Denials,
+    ) -> Result<(), DataplaneError> {
+        if denials == Denials::default() {
+            self.rules.denials.remove(&firewall);
+        } else if self.rules.denials.get(&firewall) != Some(&denials) {
+            let mut rules = self.rules.clone();
+            rules.denials.insert(firewall, denials);
+            self.nft.check(&rules.script()).await?;
+            self.rules = rules;
         }
         Ok(())
     }

@@ -8,18 +8,18 @@
 mod detours;
 mod links;
 
-use super::LinuxDataplane;
 use super::journal::{Changed, Changes};
 use super::netlink::Notices;
 use super::openings::{Firewall, Opened};
 use super::sysctls::Sysctl;
+use super::{LinuxDataplane, conntrack_limit};
 use crate::dataplane::DataplaneError;
 use crate::limits::{
     FAILED_ROUNDS_COUNT, LEGACY_ROUNDS_COUNT, UNTOLD_REPAIRS_COUNT, WIREGUARD_ROUNDS_COUNT,
 };
 use crate::metrics;
 use crate::upkeep::{Faults, Upkeep};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error as _;
 
 /// How much a round lists.
@@ -41,6 +41,8 @@ pub(super) struct Keeper {
     /// For how many rounds in a row each area has failed, and why.
     failures: BTreeMap<Area, (u32, String)>,
     untold: Upkeep,
+    /// The firewalls whose copied denials are right until a change of rules is announced.
+    copied: BTreeSet<Firewall>,
 }
 
 /// What is repaired, and fails, on its own.
@@ -58,6 +60,8 @@ enum Area {
     Tracking,
     Keys,
     Detours,
+    ConntrackLimit,
+    Denials(Firewall),
     Firewall(Firewall),
 }
 
@@ -83,7 +87,8 @@ impl Area {
             Self::Pods => "The link of a pod",
             Self::Routes => "The way to other nodes' pods",
             Self::Detours => "The way to pods",
-            Self::Tracking => "Connection tracking",
+            Self::Tracking | Self::ConntrackLimit => "Connection tracking",
+            Self::Denials(_) => "The copy of the firewall's denials for published ports",
             Self::Firewall(_) => "A firewall",
         }
     }
@@ -98,6 +103,7 @@ impl Keeper {
             owed: Changes::default(),
             failures: BTreeMap::new(),
             untold: Upkeep::default(),
+            copied: BTreeSet::new(),
         }
     }
 
@@ -118,6 +124,13 @@ impl Keeper {
                 let line = words.lines().next().unwrap_or_default();
                 self.fail(area, format!("{subject} cannot be repaired: {line}."));
             }
+        }
+    }
+
+    fn note_failure(&mut self, area: Area, failure: Option<String>) {
+        match failure {
+            Some(message) => self.fail(area, message),
+            None => self.note(area, Ok(Vec::new())),
         }
     }
 
@@ -177,12 +190,15 @@ impl LinuxDataplane {
         self.keep_links(keeper, is_announced).await;
         let firewalls = self.keep_tables(keeper, depth).await;
         keeper.note(Area::Tracking, keep_tracking());
+        keeper.note_failure(Area::ConntrackLimit, conntrack_limit::keep());
         // Legacy iptables announces nothing.
         let is_legacy_due = keeper.rounds.is_multiple_of(LEGACY_ROUNDS_COUNT);
         for (firewall, is_due) in [
             (Firewall::Nftables, firewalls),
             (Firewall::Legacy, is_legacy_due),
         ] {
+            // Denials come first, so that an opening lets nothing past them.
+            self.follow_denials(keeper, firewall, is_due, depth).await;
             let area = Area::Firewall(firewall);
             let is_unsure = (1..FAILED_ROUNDS_COUNT).contains(&keeper.failed_rounds(area));
             if is_due || is_unsure || depth == Depth::Full {
@@ -190,10 +206,7 @@ impl LinuxDataplane {
                 keeper.tell(opened.changed.iter().map(|place| {
                     format!("A firewall was started or reloaded. {place} accepts pods again.")
                 }));
-                match opened.failure {
-                    Some(message) => keeper.fail(area, message),
-                    None => keeper.note(area, Ok(Vec::new())),
-                }
+                keeper.note_failure(area, opened.failure);
             }
         }
         // A failure that is too young to be told is no evidence of health either.
@@ -208,6 +221,31 @@ impl LinuxDataplane {
         let opened = self.openings.ensure(firewall, &self.nft).await;
         self.opened.lock().insert(firewall, opened.clone());
         opened
+    }
+
+    async fn follow_denials(
+        &self,
+        keeper: &mut Keeper,
+        firewall: Firewall,
+        is_due: bool,
+        depth: Depth,
+    ) {
+        let area = Area::Denials(firewall);
+        let is_unsure = (1..FAILED_ROUNDS_COUNT).contains(&keeper.failed_rounds(area));
+        let may_be_stale = depth == Depth::Full && !keeper.copied.contains(&firewall);
+        if !(is_due || is_unsure || may_be_stale) {
+            return;
+        }
+        keeper.copied.remove(&firewall);
+        match self.keep_denials(firewall).await {
+            Ok(copied) => {
+                if firewall == Firewall::Nftables && !copied.has_sets {
+                    keeper.copied.insert(firewall);
+                }
+                keeper.note_failure(area, copied.failure);
+            }
+            Err(error) => keeper.note(area, Err(error)),
+        }
     }
 
     async fn keep_wireguard(&self, keeper: &mut Keeper, is_announced: bool) {

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::Value;
 
-use self::legacy::Legacy;
+pub(super) use self::legacy::Legacy;
 use super::names::TABLE_PREFIX;
 use super::programs::Nft;
 use crate::dataplane::DataplaneError;
@@ -355,6 +355,16 @@ async fn gates(nft: &Nft) -> Result<Vec<Gate>, DataplaneError> {
         gates.push(gate(chain, hook, drops, &items));
     }
     Ok(gates)
+}
+
+/// The family and name of each table of others that filters input or forwarded packets.
+pub(super) async fn tables(nft: &Nft) -> Result<BTreeSet<String>, DataplaneError> {
+    let listed = nft.list(&["list", "chains"]).await?;
+    let chains = listed.iter().filter_map(candidate);
+    Ok(chains
+        .filter(|(_, hook, _)| *hook != Hook::Output)
+        .filter_map(|(chain, ..)| Some(chain.rsplit_once(' ')?.0.to_owned()))
+        .collect())
 }
 
 /// A listed chain's full name, its hook and whether it drops, if rules of ours may be in it.

@@ -1,7 +1,8 @@
 //! What the data plane does when it learns of other nodes, and while it knows them.
 
-use super::guard::Rules;
+use super::guard::{CLOSED_CHAIN, Rules};
 use super::netlink::Survey;
+use super::openings::Firewall;
 use super::plumbing::failed;
 use super::{LinuxDataplane, mtu, remote, trial};
 use crate::dataplane::{DataplaneError, RemoteNode};
@@ -10,15 +11,22 @@ use std::net::Ipv4Addr;
 
 impl LinuxDataplane {
     /// Writes the guard's table. Until the nodes are named, those count that the VXLAN interface of
-    /// an earlier process has.
+    /// an earlier process has. What that process has closed stays closed.
     pub(super) async fn post_guard(&self) -> Result<(), DataplaneError> {
         let survey = Survey::take().map_err(|error| failed("list links and routes", error))?;
         let tunnel = survey.links.get(&self.names.tunnel()).map(|it| it.index);
         let entered = survey.tunnels.iter().filter(|it| Some(it.0) == tunnel);
         let nodes = entered.map(|(_, node)| *node).collect();
+        for firewall in [Firewall::Nftables, Firewall::Legacy] {
+            // The keeper's first round tries again, and tells.
+            let _ = self.stage_denials(firewall).await;
+        }
+        let earlier = self.nft.present(&self.names.guard()).await?;
+        let is_closed = earlier.is_some_and(|it| it.chains.contains(CLOSED_CHAIN));
         let encryption = self.encryption.lock().await;
         let first = |rules: &mut Rules| {
             rules.nodes = nodes;
+            rules.closed = is_closed.then_some(self.config.services);
             encryption.seal(rules);
         };
         self.guard.lock().await.change(first).await

@@ -69,6 +69,24 @@ impl Nft {
         Ok(())
     }
 
+    /// Asks whether the kernel would take a script, and changes nothing.
+    ///
+    /// # Errors
+    /// What `nft` said.
+    pub(super) async fn check(&self, script: &str) -> Result<(), DataplaneError> {
+        let words = ["--check", "-f", "-"];
+        run(&self.path, &words, script.as_bytes()).await.map(drop)
+    }
+
+    /// The listing of a table, such as `ip filter`. It is slow: see [`Nft::tables_of`].
+    ///
+    /// # Errors
+    /// What `nft` said.
+    pub(super) async fn table_text(&self, table: &str) -> Result<String, DataplaneError> {
+        let text = run(&self.path, &["--stateless", "list", "table", table], b"").await?;
+        Ok(String::from_utf8_lossy(&text).into_owned())
+    }
+
     /// The names of what the table holds; `None` when there is no such table.
     ///
     /// # Errors

@@ -23,7 +23,7 @@ use packed::PackedFragment;
 
 /// The bit of a packet's mark that asks for masquerading. kube-proxy's is 0x4000; ours is another
 /// so that both may run.
-const MASQUERADE_MARK: &str = "0x00100000";
+pub(super) const MASQUERADE_MARK: &str = "0x00100000";
 
 /// The bit of the mark on the gateway's connections to pods. They come from the last address of the
 /// node's pod network, by which network policies know them.

@@ -223,6 +223,9 @@ pub async fn a_stopped_sandbox_runs_nothing<S: Subject>(case: Case<S>) {
         "{inventory:?}"
     );
     assert_eq!(inventory.sandboxes[0].state, SandboxState::NotReady);
+    if let Some(group) = case.runtime().sandbox_group(&case.sandbox) {
+        assert_eq!(group.usage(), (None, None, None), "its cgroup is gone");
+    }
     second.attempt = 1;
     let error = case
         .start(&second)

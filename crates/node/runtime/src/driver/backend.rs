@@ -166,6 +166,16 @@ pub trait Services: Backend {
     /// Forgets a name of an image.
     async fn remove_image(&self, name: &str) -> Result<(), RuntimeError>;
 
+    /// About how much disk space the removal of all unused images would free. It errs on the low side.
+    #[doc(hidden)]
+    async fn unused_image_bytes(
+        &self,
+        _needed: &[String],
+        _idle: Duration,
+    ) -> Result<u64, RuntimeError> {
+        Ok(0)
+    }
+
     /// Removes the image that was unused for the longest time.
     async fn remove_unused_image(
         &self,

@@ -85,6 +85,14 @@ impl<D: Driven> Runtime for D {
         backend(self).remove_image(name).await
     }
 
+    async fn unused_image_bytes(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<u64, RuntimeError> {
+        backend(self).unused_image_bytes(needed, idle).await
+    }
+
     async fn remove_unused_image(
         &self,
         needed: &[String],
@@ -158,7 +166,7 @@ impl<D: Driven> Runtime for D {
     }
 
     async fn stop_sandbox(&self, id: &SandboxId) -> Result<(), RuntimeError> {
-        stop::stop_sandbox(backend(self), id).await
+        stop::stop_sandbox(backend(self), id, self.sandbox_group(id)).await
     }
 
     async fn remove_sandbox(&self, id: &SandboxId) -> Result<(), RuntimeError> {

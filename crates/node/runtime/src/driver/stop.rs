@@ -7,8 +7,12 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::start::{abandon, never_started};
 use super::table::not_found;
-use super::{Backend, ContainerOf, SandboxOf, blocking, connections, detach, synced, unavailable};
-use crate::limits::{DRAIN_PAUSE, KILL_WAIT};
+use super::{
+    Backend, ContainerOf, SandboxOf, blocking, connections, detach, remove_group, synced,
+    unavailable,
+};
+use crate::cgroup::Group;
+use crate::limits::{CGROUP_EMPTY_WAIT, DRAIN_PAUSE, KILL_WAIT};
 use crate::{ContainerId, ContainerStatus, ExitReason, RuntimeError, SandboxId, signals};
 
 pub(super) async fn stop_container<B: Backend>(
@@ -35,12 +39,26 @@ pub(super) async fn remove_container<B: Backend>(
 pub(super) async fn stop_sandbox<B: Backend>(
     backend: &Arc<B>,
     id: &SandboxId,
+    sandbox_group: Option<Group>,
 ) -> Result<(), RuntimeError> {
     let Some(sandbox) = synced(&**backend).await?.created_sandbox(id).await else {
         return Ok(());
     };
     let _gate = sandbox.gate.lock().await;
-    shut_down(backend, &sandbox).await.map(drop)
+    if !shut_down(backend, &sandbox).await? {
+        return Ok(());
+    }
+    // A finished pod can stay for months, and each cgroup takes kernel memory. One that is still
+    // busy goes with the sandbox.
+    if let Some(whole) = sandbox_group {
+        for container in backend.table().containers_of(id) {
+            if let Some(group) = backend.group(&container) {
+                remove_group(group, CGROUP_EMPTY_WAIT).await;
+            }
+        }
+        remove_group(whole, CGROUP_EMPTY_WAIT).await;
+    }
+    Ok(())
 }
 
 pub(super) async fn remove_sandbox<B: Backend>(

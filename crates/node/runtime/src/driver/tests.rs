@@ -429,7 +429,7 @@ async fn the_removal_of_a_sandbox_kills_what_is_being_started() {
 #[tokio::test(start_paused = true)]
 async fn no_attempt_enters_a_sandbox_that_is_being_stopped() {
     let (node, pod) = (with_sandbox().await, pod());
-    let (stopped, started) = join!(stop_sandbox(&node, &pod), meanwhile(start(&node)));
+    let (stopped, started) = join!(stop_sandbox(&node, &pod, None), meanwhile(start(&node)));
     assert_eq!(stopped, Ok(()));
     assert!(matches!(started, Err(RuntimeError::NotFound { .. })));
     assert!(node.table.containers().is_empty());

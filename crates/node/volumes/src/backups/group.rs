@@ -29,7 +29,7 @@ pub(super) struct Group {
     node: Arc<Jobs>,
     /// The id of the capture. A group that begins again after a restart has another.
     id: String,
-    space: Space,
+    space: Arc<Space>,
     cancelled: CancellationToken,
     results: OnceCell<Vec<BackupJobResult>>,
 }
@@ -51,10 +51,10 @@ impl Group {
             members: remotes.map(member).collect(),
             is_in_hook: AtomicBool::new(false),
             node: Arc::clone(node),
-            space: Space::new(
+            space: node.volumes.room.track(Space::new(
                 Scratch::path(&config.directory, &id),
                 config.thresholds.clone(),
-            ),
+            )),
             id,
             cancelled: CancellationToken::new(),
             results: OnceCell::new(),
@@ -221,7 +221,7 @@ impl Group {
                 pods: &**pods,
                 pauses,
                 scratch: &scratch,
-                space: &self.space,
+                space: self.space.as_ref(),
                 progress,
                 freeze_timeout: hooks.freeze_timeout()?,
             },

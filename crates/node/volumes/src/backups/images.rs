@@ -1,5 +1,5 @@
 //! Loaded images: tells the servers which ones the node has, stores one in a job's repository, and
-//! gets one back for a pod (ADR 49).
+//! gets one back for a pod (ADR 47).
 
 use super::Jobs;
 use super::error::JobError;

@@ -7,6 +7,7 @@ use crate::limits::{
     STAGING_DISK_MARGIN_BYTES, STAGING_DISK_PERCENT, STAGING_FILES_COUNT,
     STAGING_MEMORY_MARGIN_BYTES, STAGING_MEMORY_PERCENT,
 };
+use crate::local::room::Staging;
 use parking_lot::Mutex;
 use pontoon_lifecycle::eviction::{Level, Signal, Thresholds};
 use pontoon_repository::internal::{Medium, StagingSpace};
@@ -16,6 +17,7 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 
 /// The staging space of one group.
@@ -24,6 +26,7 @@ pub(super) struct Space {
     thresholds: Thresholds,
     /// By [`Medium`].
     files: [Mutex<Vec<Weak<File>>>; 2],
+    is_recalled: AtomicBool,
 }
 
 impl Space {
@@ -32,17 +35,19 @@ impl Space {
             directory,
             thresholds,
             files: Default::default(),
+            is_recalled: AtomicBool::new(false),
         }
     }
 
-    /// Whether the node nears an eviction that the end of this backup would put off.
+    /// Whether volumes need the space, or the end of this backup would put off an eviction.
     pub(super) fn is_needed_back(&self) -> bool {
         let holds = |medium| self.held_bytes(medium) > STAGING_DISK_MARGIN_BYTES;
         let is_near = |disk: Level| {
             disk.available.saturating_sub(STAGING_DISK_MARGIN_BYTES / 2)
                 <= disk.threshold + disk.threshold / 4
         };
-        holds(Medium::Disk) && is_near(self.disk())
+        self.is_recalled.load(Relaxed)
+            || holds(Medium::Disk) && is_near(self.disk())
             || holds(Medium::Memory) && self.free_memory_bytes() == 0
     }
 
@@ -67,6 +72,16 @@ impl Space {
             .iter()
             .filter_map(|it| Some(it.upgrade()?.metadata().ok()?.blocks()));
         blocks.sum::<u64>() * 512
+    }
+}
+
+impl Staging for Space {
+    fn disk_bytes(&self) -> u64 {
+        self.held_bytes(Medium::Disk)
+    }
+
+    fn recall(&self) {
+        self.is_recalled.store(true, Relaxed);
     }
 }
 

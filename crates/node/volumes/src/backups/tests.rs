@@ -10,6 +10,7 @@ use super::scratch::{self, Scratch};
 use super::source::{Source, direct_io_inodes};
 use super::space::Space;
 use crate::limits::{BACKUP_NICENESS, BACKUP_SMALL_CHANGE_FILES_COUNT, PAUSE_OVERRUN};
+use crate::local::LocalVolumes;
 use futures::FutureExt as _;
 use node::{IMAGE, LONG, Node, eventually, pod, run};
 use pontoon_repository::internal::{Medium, StagingSpace};
@@ -156,6 +157,24 @@ fn a_freeze_ends_whoever_dies_or_hangs() {
             matches!(targets, [Target::FileSystem(_)])
         );
     }
+}
+
+#[test]
+fn staging_costs_no_kept_volume_and_gives_way() {
+    let node = Node::new(&[], on_tmpfs);
+    let thresholds = "nodefs.available<8Mi";
+    let room = LocalVolumes::leaving(&node.agent, thresholds.parse().unwrap()).room;
+    let space = || room.track(Space::new(node.agent.clone(), thresholds.parse().unwrap()));
+    let (busy, idle, real_lack) = (space(), space(), room.lack(200 << 20));
+    let file = busy.create(Medium::Disk).unwrap();
+    rustix::fs::fallocate(&*file, FallocateFlags::empty(), 0, 64 << 20).unwrap();
+    assert!(room.lack(100 << 20) > 0 && !busy.is_needed_back());
+    assert_eq!(room.lack_without_staging(100 << 20), 0);
+    assert_eq!(room.lack_without_staging(200 << 20), real_lack);
+    assert!(room.recall_staging());
+    assert!(busy.is_needed_back() && !idle.is_needed_back());
+    drop(file);
+    assert!(!room.recall_staging());
 }
 
 #[test]

@@ -162,6 +162,11 @@ impl CsiVolumes {
         mount.grow().await
     }
 
+    pub(crate) fn has_volumes(&self) -> bool {
+        let current = self.snapshot();
+        !Source::all(&current).is_empty()
+    }
+
     /// Unmounts the pod's volumes. Its containers and its directory are gone.
     pub(crate) async fn unmount(&self, uid: &str) -> io::Result<()> {
         let current = self.snapshot();

@@ -130,6 +130,11 @@ impl LocalVolumes {
         self.open(name)?.attach().map(drop)
     }
 
+    /// The file system with the volumes.
+    pub(crate) fn device(&self) -> u64 {
+        pontoon_runtime::internal::machine::file_system(self.room.place()).device
+    }
+
     /// What the deletion of a volume would free.
     pub(crate) fn taken_by(&self, name: &str) -> u64 {
         crate::files::measure(&self.volumes.join(name)).bytes

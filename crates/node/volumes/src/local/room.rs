@@ -11,7 +11,7 @@ use std::fs::{File, Metadata};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock, Weak};
 use tokio::sync::mpsc;
 
 /// The magic numbers of ZFS and bcachefs. They write every change to new blocks.
@@ -26,6 +26,15 @@ pub(crate) struct Room {
     turn: Mutex<()>,
     /// Who gives up kept volumes for a reservation that does not fit.
     pub(crate) helper: OnceLock<mpsc::Sender<Want>>,
+    staging: Mutex<Vec<Weak<dyn Staging>>>,
+}
+
+/// Disk space that a backup holds for a while. It goes before any kept volume.
+pub(crate) trait Staging: Send + Sync {
+    fn disk_bytes(&self) -> u64;
+
+    /// Ends the backup soon.
+    fn recall(&self);
 }
 
 /// A reservation that waits for room.
@@ -43,7 +52,38 @@ impl Room {
             thresholds,
             turn: Mutex::new(()),
             helper: OnceLock::new(),
+            staging: Mutex::default(),
         }
+    }
+
+    /// Counts this staging space for as long as it lives.
+    pub(crate) fn track<T: Staging + 'static>(&self, space: T) -> Arc<T> {
+        let (space, mut all) = (Arc::new(space), self.staging.lock());
+        all.retain(|it| it.strong_count() > 0);
+        all.push(Arc::<T>::downgrade(&space));
+        space
+    }
+
+    fn staging(&self) -> impl Iterator<Item = Arc<dyn Staging>> {
+        let all = self.staging.lock().clone();
+        all.into_iter().filter_map(|it| it.upgrade())
+    }
+
+    /// What [`Self::lack`] would be if no backup ran.
+    pub(crate) fn lack_without_staging(&self, bytes: u64) -> u64 {
+        let staged = || self.staging().map(|it| it.disk_bytes()).sum::<u64>();
+        // A backup may grow or end during the measurement.
+        let (before, lack, after) = (staged(), self.lack(bytes), staged());
+        lack.saturating_sub(before.max(after))
+    }
+
+    /// Ends the backups that hold disk space, and tells whether there are any.
+    pub(crate) fn recall_staging(&self) -> bool {
+        let holders = Vec::from_iter(self.staging().filter(|it| it.disk_bytes() > 0));
+        for holder in &holders {
+            holder.recall();
+        }
+        !holders.is_empty()
     }
 
     /// The directory of the volumes, or its parent before the first volume.

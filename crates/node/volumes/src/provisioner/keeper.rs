@@ -44,7 +44,7 @@ impl Provisioner {
             let provisioner = Arc::clone(self);
             tasks.spawn(async move {
                 while let Some(want) = wants.recv().await {
-                    provisioner.give_up_kept(want.bytes).await;
+                    provisioner.free_space(want.bytes).await;
                 }
             });
         }
@@ -141,7 +141,8 @@ impl Session {
     }
 
     async fn report(&mut self, provisioner: &Provisioner, seen: &Seen, faults: &Faults) {
-        let space = seen.held.saturating_add_signed(seen.free) >> 20 << 20;
+        let taken = seen.held.saturating_add(provisioner.unused_image_bytes());
+        let space = taken.saturating_add_signed(seen.free) >> 20 << 20;
         let space = self.makes_images.then_some(space);
         let margin = (seen.free.unsigned_abs() / VOLUME_SPACE_PRECISION).max(1 << 20);
         if let Some((told_space, told_faults)) = &self.told

@@ -1,11 +1,11 @@
 //! Gives up the kept data of deleted claims when the disk needs its room.
 //!
 //! The node only asks. A server deletes the PersistentVolume if no claim has taken it back, and
-//! the order for that deletes the data.
+//! the order for that deletes the data. No volume goes for space that a backup has staged in.
 
 use super::Provisioner;
 use super::keeper::listed;
-use crate::limits::{VOLUME_GONE_POLL, VOLUME_NOTE_WAIT};
+use crate::limits::{STAGING_RECALL_WAIT, VOLUME_GONE_POLL, VOLUME_NOTE_WAIT};
 use crate::local::room::shown;
 use pontoon_csi::local::{Note, TOPIC};
 
@@ -13,10 +13,10 @@ impl Provisioner {
     /// Makes room for a reservation of `wanted` bytes, or with none for the node itself.
     pub(crate) async fn give_up_kept(&self, wanted: u64) {
         let volumes = &self.volumes;
-        let lack = volumes.room.lack(wanted);
-        if lack == 0 {
+        if volumes.room.lack(wanted) == 0 {
             return;
         }
+        let lack = volumes.room.lack_without_staging(wanted);
         let listed = listed(&self.servers.follow(TOPIC).borrow());
         let kept = listed.into_iter();
         let kept: Vec<_> = kept
@@ -29,6 +29,15 @@ impl Provisioner {
             _ if is_enough => format!("a volume must reserve {}", shown(wanted)),
             _ => return,
         };
+        // Only now: a reservation that cannot fit must end no backup.
+        if volumes.room.recall_staging() {
+            let freed = async {
+                while volumes.room.lack(wanted) > lack {
+                    tokio::time::sleep(VOLUME_GONE_POLL).await;
+                }
+            };
+            drop(tokio::time::timeout(STAGING_RECALL_WAIT, freed).await);
+        }
         let mut going = Vec::new();
         for name in names {
             let note = Note::GiveUp {
@@ -79,6 +88,7 @@ mod tests {
             choose(kept(), 11, |_| 10),
             (vec!["c".into(), "b".into()], true)
         );
+        assert_eq!(choose(kept(), 0, |_| 10), (Vec::new(), true));
         assert!(!choose(kept(), 31, |_| 10).1);
     }
 }

@@ -3,6 +3,7 @@
 
 mod backups;
 mod drivers;
+mod image_cache;
 mod moves;
 mod node;
 mod volumes;

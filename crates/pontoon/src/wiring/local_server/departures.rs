@@ -1,10 +1,8 @@
 //! Stops this server when its nodes have left for a newer cluster (ADR 28).
 
 use super::ThisServer;
-use crate::fence::strays::{Departure, Sighting};
-use crate::limits::{MEET_LONG_PATIENCE, RETURN_GRACE};
-use pontoon_api::Revision;
-use pontoon_identity::epoch::first_revision;
+use crate::fence::strays::Sighting;
+use crate::limits::MEET_LONG_PATIENCE;
 use pontoon_state::Replica as _;
 use std::net::IpAddr;
 use tokio::time::timeout;
@@ -42,42 +40,8 @@ impl ThisServer {
             return;
         };
         let departure = self.strays.lock().departure(&view);
-        match departure {
-            Some(Departure::SeveralNodes(epoch)) => self.fence.hear(&epoch, "most of its nodes"),
-            Some(Departure::OnlyNode(epoch))
-                if self.has_returned_since(&epoch) && self.lacks_a_voter().await =>
-            {
-                self.fence.hear(&epoch, "its only node");
-            }
-            _ => {}
+        if let Some(epoch) = departure {
+            self.fence.hear(&epoch, "most of its nodes");
         }
-    }
-
-    /// Whether this process began after the cluster of an epoch was made, as a lost server's does.
-    fn has_returned_since(&self, epoch: &str) -> bool {
-        let uptime = self.world.clock().monotonic().saturating_sub(self.started);
-        let began = self
-            .world
-            .now()
-            .as_second()
-            .saturating_sub_unsigned(uptime.as_secs());
-        // The first revision of a restored cluster follows the clock.
-        let own = pontoon_state::epoch::next(Revision(0), began, began);
-        uptime >= RETURN_GRACE && own.map(|it| it.0) >= first_revision(epoch)
-    }
-
-    /// A follower's Raft does not hear other followers, so this asks them.
-    async fn lacks_a_voter(&self) -> bool {
-        let members = self.consensus.members();
-        let mut others = self.others();
-        others.retain(|other| members.iter().any(|it| it.id == other.member && it.voter));
-        for other in others {
-            let url = format!("https://{}", other.api);
-            let answer = timeout(MEET_LONG_PATIENCE, self.ask(&url)).await;
-            if !matches!(answer, Ok(Ok(_))) {
-                return true;
-            }
-        }
-        false
     }
 }

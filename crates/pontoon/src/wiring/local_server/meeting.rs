@@ -80,7 +80,7 @@ impl ThisServer {
         futures::future::join_all(meetings).await;
     }
 
-    pub(super) async fn ask(&self, url: &str) -> anyhow::Result<wire::MeetResponse> {
+    async fn ask(&self, url: &str) -> anyhow::Result<wire::MeetResponse> {
         let transport = dial_as_administrator(url, &self.authorities, &self.world)?;
         let request = wire::MeetRequest {
             cluster_id: self.place.cluster.clone(),

@@ -11,5 +11,6 @@ mod members;
 mod membership;
 mod partition;
 mod records;
+mod rollback;
 mod single;
 mod survivor;

@@ -4,6 +4,7 @@ mod admission;
 mod authorities;
 mod backups;
 mod encryption;
+mod exposure;
 #[cfg(feature = "machine")]
 mod firewall;
 #[cfg(feature = "machine")]

@@ -48,9 +48,12 @@ impl<'a> Shown<'a> {
 
     /// In a word, as the leader sees it.
     pub fn state(&self, member: &Member) -> &'static str {
+        let mut faults = self.faults.iter();
+        let is_stalled = faults.any(|it| it.member == member.id && it.subject == "stalled");
         match member.heard_ms {
             _ if self.leader == 0 => "unknown",
             Some(_) if !member.voter && member.replaces != 0 => "repairing",
+            Some(heard) if heard <= SILENCE_MS && is_stalled => "stalled",
             Some(heard) if heard <= SILENCE_MS => "up",
             None if !member.voter && member.matched_index == 0 => "joining",
             _ => "silent",
@@ -193,6 +196,23 @@ mod tests {
             heard_ms,
             ..Member::default()
         }
+    }
+
+    #[test]
+    fn a_voter_that_answers_and_makes_no_progress_is_not_up() {
+        let status = StatusResponse {
+            leader_id: 1,
+            members: vec![member(1, true, 90, Some(0)), member(2, true, 89, Some(1))],
+            ..StatusResponse::default()
+        };
+        let mut shown = Shown::of(&status);
+        shown.faults.push(Fault {
+            member: 2,
+            subject: "stalled".into(),
+            message: String::new(),
+        });
+        assert_eq!(shown.state(&status.members[0]), "up");
+        assert_eq!(shown.state(&status.members[1]), "stalled");
     }
 
     #[test]

@@ -212,10 +212,15 @@ fn is_settled(workload: &Value, count: &str) -> bool {
             .all(|at| fields::integer(workload, at) == wanted)
 }
 
-fn judge_deployment(deployment: &Value) -> Result<(), &'static str> {
+/// Whether a Deployment allows more pods than replicas.
+pub(crate) fn surges(deployment: &Value) -> bool {
     let strategy = &deployment["spec"]["strategy"];
     let surge = &strategy["rollingUpdate"]["maxSurge"];
-    if strategy["type"] == "Recreate" || *surge == 0 || *surge == "0%" {
+    strategy["type"] != "Recreate" && *surge != 0 && *surge != "0%"
+}
+
+fn judge_deployment(deployment: &Value) -> Result<(), &'static str> {
+    if !surges(deployment) {
         Err("of a Deployment that allows no extra pod")
     } else if is_settled(deployment, "/status/updatedReplicas") {
         Ok(())
@@ -224,7 +229,8 @@ fn judge_deployment(deployment: &Value) -> Result<(), &'static str> {
     }
 }
 
-fn judge_spec(spec: &PodSpec, drops_data: bool) -> Result<(), &'static str> {
+/// Why no second pod of this spec may take the place of the first.
+pub(crate) fn judge_spec(spec: &PodSpec, drops_data: bool) -> Result<(), &'static str> {
     let volumes = spec.volumes.as_deref().unwrap_or_default();
     let has_claim = volumes
         .iter()

@@ -10,6 +10,7 @@ use crate::{
     subjects::Subject,
     watching,
 };
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_client::{ClientError, DeleteOptions};
 use serde_json::{Value, json};
@@ -25,8 +26,19 @@ pub(super) async fn replace(
     node: &str,
     timeout: Option<Duration>,
 ) -> Result<Outcome, CliError> {
-    let (pods, namespace) = (session.builtin("pods"), fields::namespace(old.set));
-    let body = manifest(old, node).to_string().into();
+    let name = match create(session, &pinned(manifest(old.set, old.pod), node)).await? {
+        Ok(name) => name,
+        refused => return Ok(refused),
+    };
+    let namespace = fields::namespace(old.set);
+    let waiting = format!("waiting until pod {namespace}/{name} is ready on {node}");
+    let _progress = Progress::new(console.terminal(), waiting);
+    finish(session, namespace, &name, timeout, |_| {}).await
+}
+
+pub(crate) async fn create(session: &Session, manifest: &Value) -> Result<Outcome, CliError> {
+    let (pods, namespace) = (session.builtin("pods"), fields::namespace(manifest));
+    let body = manifest.to_string().into();
     let creating = session.client.create(
         pods.target(namespace, ""),
         body,
@@ -38,24 +50,39 @@ pub(super) async fn replace(
         Err(error @ ClientError::Status(_)) => return Ok(Err(error.to_string())),
         Err(error) => return Err(error.into()),
     };
-    let name = fields::name(&found(&pods, &created)?.value).to_owned();
-    let waiting = format!("waiting until pod {namespace}/{name} is ready on {node}");
-    let _progress = Progress::new(console.terminal(), waiting);
-    let watched = Subject::new(&pods, namespace, &name);
-    let decide = |pod: Option<&Value>| Ok(outcome(pod));
+    Ok(Ok(fields::name(&found(&pods, &created)?.value).to_owned()))
+}
+
+/// Waits until a successor has its place, or deletes it after `timeout`. `observe` gets its states.
+pub(crate) async fn finish(
+    session: &Session,
+    namespace: &str,
+    name: &str,
+    timeout: Option<Duration>,
+    mut observe: impl FnMut(&Value),
+) -> Result<Outcome, CliError> {
+    let pods = session.builtin("pods");
+    let watched = Subject::new(&pods, namespace, name);
+    let decide = |pod: Option<&Value>| {
+        if let Some(pod) = pod {
+            observe(pod);
+        }
+        Ok(outcome(pod))
+    };
     if let Some(outcome) = watching::until(session, &watched, timeout, decide).await? {
         return Ok(outcome);
     }
     // It is deleted only as it was seen: the server may give it the place at this moment.
     loop {
         let pod = session
-            .find_in(&pods, namespace, &name)
+            .find_in(&pods, namespace, name)
             .await?
             .map(|pod| pod.value);
         if let Some(outcome) = outcome(pod.as_ref()) {
             return Ok(outcome);
         }
         let pod = pod.unwrap_or_default();
+        observe(&pod);
         let options = DeleteOptions {
             revision: fields::text(&pod, "/metadata/resourceVersion")
                 .parse()
@@ -64,7 +91,7 @@ pub(super) async fn replace(
         };
         match session
             .client
-            .delete(pods.target(namespace, &name), options)
+            .delete(pods.target(namespace, name), options)
             .await
         {
             Ok(_) => return Ok(Err(format!("{name} {}, and was deleted", obstacle(&pod)))),
@@ -97,15 +124,14 @@ fn obstacle(pod: &Value) -> String {
     }
 }
 
-/// A pod of the set's template that the old pod controls. Like the pod of a DaemonSet it names its
-/// node by affinity, so that the scheduler still checks that it fits.
-fn manifest(old: &Movable<'_>, node: &str) -> Value {
-    let (template, owner) = (&old.set["spec"]["template"], &old.pod.metadata);
+/// A pod of the set's template that the old pod controls.
+pub(crate) fn manifest(set: &Value, old: &Pod) -> Value {
+    let (template, owner) = (&set["spec"]["template"], &old.metadata);
     let mut pod = json!({
         "apiVersion": "v1", "kind": "Pod",
         "metadata": {
-            "generateName": format!("{}-", fields::name(old.set)),
-            "namespace": fields::namespace(old.set),
+            "generateName": format!("{}-", fields::name(set)),
+            "namespace": fields::namespace(set),
             "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": owner.name, "uid": owner.uid, "controller": true}],
         },
         "spec": template["spec"],
@@ -116,6 +142,12 @@ fn manifest(old: &Movable<'_>, node: &str) -> Value {
         }
     }
     pod["metadata"]["labels"][SUCCESSOR] = "true".into();
+    pod
+}
+
+/// Like the pod of a DaemonSet it names its node by affinity, so that the scheduler still checks
+/// that it fits.
+fn pinned(mut pod: Value, node: &str) -> Value {
     let required = &mut pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
     let mut terms = fields::list(required, "/nodeSelectorTerms").to_vec();
     if terms.is_empty() {

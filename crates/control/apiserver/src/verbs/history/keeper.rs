@@ -10,18 +10,21 @@ use pontoon_leader::internal::{Fenced, Next, StepError, Task, async_trait};
 use pontoon_state::journal::Note;
 use pontoon_state::{Replica as _, Transaction};
 use pontoon_world::World;
+use pontoon_world::internal::StepDetector;
 use std::sync::Arc;
-use tokio::time::{Instant, sleep_until};
+use std::time::Duration;
+
+/// Nothing expires until the clock has run for this long without a step: time to notice a wrong one.
+const CLOCK_TRUSTED_AFTER: Duration = Duration::from_hours(24);
 
 /// Runs until the server stops.
 pub(crate) async fn keep(server: Arc<ApiServer>) {
     let verbs = &server.verbs;
-    // The first pause comes first: a clock that is wrong at a start is soon put right.
-    let earliest = Instant::now() + HISTORY_EXPIRY_PERIOD;
+    let clock = Arc::new(StepDetector::new(verbs.world.clone()));
     let expiry = verbs.runner().run("history", |store| Expiry {
         store,
         world: verbs.world.clone(),
-        earliest,
+        clock: clock.clone(),
     });
     tokio::select! {
         biased;
@@ -51,14 +54,15 @@ async fn mark(verbs: &Verbs) {
 struct Expiry {
     store: Fenced,
     world: World,
-    earliest: Instant,
+    clock: Arc<StepDetector>,
 }
 
 #[async_trait]
 impl Task for Expiry {
     async fn step(&mut self) -> Result<Next, StepError> {
-        sleep_until(self.earliest).await;
-        expire(&self.store, &self.world).await?;
+        if self.clock.steady_for() >= CLOCK_TRUSTED_AFTER {
+            expire(&self.store, &self.world).await?;
+        }
         Ok(Next::within(HISTORY_EXPIRY_PERIOD))
     }
 }

@@ -3,6 +3,7 @@
 use super::*;
 use pontoon_api::kinds;
 use pontoon_objects::Target;
+use serde_json::json;
 
 fn item(version: &str, kind: &str, spec: Value) -> Item {
     let metadata = json!({

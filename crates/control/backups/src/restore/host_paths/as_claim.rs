@@ -2,15 +2,16 @@
 
 use super::{judge_copy, keep_of, source};
 use crate::claims;
-use crate::error::stored;
+use crate::error::{readable, stored};
 use crate::host_paths::index::template;
 use crate::host_paths::{name_of, recorded};
 use crate::records::{HostPath, Purpose, Restore, Source};
 use crate::restore::plan::{Action, Item, Plan};
 use crate::restore::step::new_volume_name;
-use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::core::v1::{Namespace, Pod};
 use pontoon_api::volume::host_paths::{self, Coverage, overlap};
 use pontoon_objects::Request;
+use pontoon_objects::internal::scratch::is_scratch;
 use pontoon_state::{Key, View};
 use pontoon_wire::internal::pontoon::v1 as wire;
 use serde_json::{Value, json};
@@ -67,15 +68,15 @@ pub(crate) fn substitute(
     let mut all = substitutes(view, plan, asked, request);
     for item in &mut plan.items {
         if item.action == Action::Create && item.is_workload() {
-            redirect(item, &mut all);
+            redirect(item, &mut all, is_scratch(&asked.new_name));
         }
     }
     let has_custom = plan.items.iter().any(Item::is_custom);
     if let Some(namespace) = plan.items.iter_mut().find(|it| it.is::<Namespace>())
         && has_custom
-        && !all.is_empty()
+        && (!all.is_empty() || has_writer(view, &asked.namespace))
     {
-        let note = "Pods that an operator makes from custom resources still get the original's host paths.";
+        let note = "WARNING: Pods that an operator makes from custom resources still get the original's host paths.";
         namespace.notes.push(note.into());
     }
     for mut item in all.into_values().flatten() {
@@ -132,7 +133,17 @@ fn substitutes(
     all
 }
 
-fn redirect(workload: &mut Item, all: &mut Substitutes) {
+fn has_writer(view: &View, namespace: &str) -> bool {
+    let pods = view.of::<Pod>().list(Some(namespace));
+    let mut mounts = Vec::new();
+    for pod in pods.filter_map(|it| readable(it.object().content::<Pod>())) {
+        mounts.extend(host_paths::of(&pod));
+    }
+    mounts.iter().any(|it| it.is_writable)
+}
+
+/// A rehearsal gets empty directories for the host paths that are left, and may write to those.
+fn redirect(workload: &mut Item, all: &mut Substitutes, is_rehearsal: bool) {
     let Some((pointer, pod)) = template(&workload.body) else {
         return;
     };
@@ -142,6 +153,7 @@ fn redirect(workload: &mut Item, all: &mut Substitutes) {
     let mut replaced = Vec::new();
     for mount in host_paths::of(&pod) {
         let (name, path) = (mount.volume.as_str(), stored(&mount.path));
+        let is_shared = mount.is_writable && !is_rehearsal;
         if let Some(Some(claim)) = all.get(&mount.path) {
             for volume in members(spec, "volumes").filter(|it| it["name"] == name) {
                 *volume =
@@ -152,7 +164,7 @@ fn redirect(workload: &mut Item, all: &mut Substitutes) {
                 claim.name()
             ));
             replaced.push(mount.path.clone());
-        } else if mount.is_writable && all.keys().any(|it| overlap(it, &mount.path)) {
+        } else if is_shared && all.keys().any(|it| overlap(it, &mount.path)) {
             for list in ["initContainers", "containers"] {
                 let mounts = members(spec, list).flat_map(|it| members(it, "volumeMounts"));
                 mounts
@@ -162,9 +174,9 @@ fn redirect(workload: &mut Item, all: &mut Substitutes) {
             workload.notes.push(format!(
                 "It gets the original's host path {path} read-only."
             ));
-        } else if mount.is_writable {
+        } else if is_shared {
             workload.notes.push(format!(
-                "IT WRITES TO THE ORIGINAL'S HOST PATH {path}, which is in no backup."
+                "WARNING: It writes to the original's host path {path}, which is in no backup. Two writers can corrupt its data: stop the original first, or include the path with the annotation backup.pontoon/host-paths and make a new backup."
             ));
         }
     }

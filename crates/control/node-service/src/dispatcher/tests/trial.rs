@@ -11,9 +11,10 @@ use pontoon_state::{Key, Replica as _, Write};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-fn trial() -> Cluster {
+fn trial(host_paths: bool) -> Cluster {
     let (cluster, mut record) = (Cluster::new(), Trial::default());
     record.egress.push("198.51.100.0/24".parse().unwrap());
+    record.host_paths = host_paths;
     cluster.write(Write::Put(
         Trial::key(Trial::NAME),
         record.encoded(Trial::NAME),
@@ -37,7 +38,8 @@ async fn a_node_gets_no_pool_and_no_pod_with_shared_storage_or_the_hosts_network
     let nfs = json!({"server": "filer", "path": "/"});
     for (cluster, pools, pods) in [
         (Cluster::new(), 1, "+csi&& +host +inline +nfs&& +path&&"),
-        (trial(), 0, "+path&&"),
+        (trial(true), 0, "+path&&"),
+        (trial(false), 0, ""),
     ] {
         let declared = json!({"data": {"default": "192.0.2.10-192.0.2.11"}});
         put(&cluster, pontoon_objects::pools::source(), declared);
@@ -71,7 +73,7 @@ async fn a_node_gets_no_pool_and_no_pod_with_shared_storage_or_the_hosts_network
         let topics = [pool::NAME.to_owned()];
         let (_, told) = cluster.connect("a", &topics, Arc::default()).await;
         assert!(
-            told.starts_with(&format!("{}={pools} ", pool::NAME)),
+            told.split(' ').next() == Some(&*format!("{}={pools}", pool::NAME)),
             "{told}"
         );
         let mut assigned = Vec::from_iter(told.split(' ').filter(|it| it.starts_with('+')));
@@ -98,7 +100,7 @@ fn peers(facts: &Snapshot) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn no_policy_lets_a_pod_out_and_a_stricter_one_stays_as_strict() {
-    let (cluster, mut policies) = (trial(), Policies::default());
+    let (cluster, mut policies) = (trial(false), Policies::default());
     pod(&cluster, "web", json!({}));
     let first = policies.present(&cluster.store.view());
     assert_eq!(peers(&first), "198.51.100.0/24 dns");

@@ -491,6 +491,7 @@ fn a_label_that_would_have_no_effect_is_refused() {
             "labels of the namespace kube-system",
         ),
         ("kube-system", "default-host-image", "off", "one of allowed"),
+        ("kube-system", "pod-addresses", "no", "one of open, closed"),
         ("kube-system", "state-annotations", "no", "one of on, off"),
         (
             "kube-system",

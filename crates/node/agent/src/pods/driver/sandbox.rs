@@ -14,6 +14,7 @@ use pontoon_lifecycle::Input;
 use pontoon_runtime::{Protection, SandboxSpec};
 use pontoon_types::name::PodUid;
 use std::net::IpAddr;
+use std::sync::atomic::Ordering;
 
 /// The domain of services' names until a server has said another.
 const CLUSTER_DOMAIN_DEFAULT: &str = "cluster.local";
@@ -248,6 +249,11 @@ impl Driver {
             return Input::SandboxTeardownFailed {
                 message: error.to_string(),
             };
+        }
+        // It keeps its emptyDirs, tokens and devices. But a CSI driver may have writes to flush, and
+        // unmounts only when the pod's directory is gone.
+        if self.is_suspended.load(Ordering::SeqCst) && !self.volumes.needs_csi_driver() {
+            return Input::SandboxStopped;
         }
         match self.free().await {
             Ok(()) => Input::SandboxStopped,

@@ -83,3 +83,39 @@ async fn a_mirror_that_must_not_resolve_serves_only_what_has_a_digest() {
     assert_eq!((mirror.count("HEAD", ""), own.count("HEAD", "")), (0, 1));
     assert_eq!((mirror.count("GET", ""), own.count("GET", "")), (4, 0));
 }
+
+#[tokio::test]
+async fn layers_count_as_free_space_only_when_no_needed_name_has_them() {
+    let mock = Mock::start(registry(&sample_image())).await;
+    let node = Node::new();
+    for registry in ["ex.org", "other.org"] {
+        node.set(registry, &format!("server = \"http://{}\"", mock.address));
+    }
+    let image = node.pull("ex.org/a/b:1").await.expect("pulled");
+    node.pull("other.org/a/b:1").await.expect("pulled");
+    let free = async |needed: &[String]| {
+        let unused = node.images.unused(needed, Duration::ZERO).await;
+        let measured = node
+            .library
+            .collectable_bytes(Vec::new(), unused.expect("names"));
+        let least = node.images.unused_bytes(needed, Duration::ZERO);
+        (least.await.expect("bytes"), measured.await.expect("bytes"))
+    };
+    assert_eq!(free(&["other.org/a/b:1".to_owned()]).await, (0, 0));
+    let (least, measured) = free(&[]).await;
+    assert_eq!(least, 2 * image.layers[0].size);
+    assert!(measured > image.layers[0].size + 32_000, "{measured}");
+}
+
+#[tokio::test]
+async fn an_image_keeps_its_layers_when_it_is_listed_during_a_collection() {
+    let mock = Mock::start(registry(&sample_image())).await;
+    let node = Node::new();
+    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    let image = node.pull("ex.org/a/b:1").await.expect("pulled");
+    let _hold = node.library.hold().await.expect("held");
+    node.images.list().await.expect("listed");
+    let collected = node.library.collect(&[]).await.expect("collected");
+    assert_eq!((collected.blobs, collected.layers), (0, 0));
+    assert_eq!(node.file(&image), "contents");
+}

@@ -7,11 +7,12 @@
 //!   would not do: with segmentation offload a rule sees only the first of many datagrams.
 //! - A node passes on nothing to another node's VXLAN port that it could masquerade as its own.
 
-use super::Sealed;
+use super::{Denials, Sealed, outsiders};
 use crate::linux::names::Names;
+use crate::linux::openings::Firewall;
 use crate::linux::remote::{self, Here, VXLAN_PORT};
 use ipnet::Ipv4Net;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 /// The bit of a packet's mark which says that a node has sent it to the VXLAN port.
@@ -26,6 +27,9 @@ pub(in crate::linux) struct Rules {
     pub(in crate::linux) nodes: BTreeSet<Ipv4Addr>,
     /// What counts in their place while the cluster encrypts.
     pub(in crate::linux) sealed: Option<Sealed>,
+    /// The range of services, while it and that of pods are closed to other machines.
+    pub(in crate::linux) closed: Option<Ipv4Net>,
+    pub(super) denials: BTreeMap<Firewall, Denials>,
 }
 
 impl Rules {
@@ -36,6 +40,8 @@ impl Rules {
             has_ipv6,
             nodes: BTreeSet::new(),
             sealed: None,
+            closed: None,
+            denials: BTreeMap::new(),
         }
     }
 
@@ -58,6 +64,8 @@ impl Rules {
             None => (&self.nodes, self.clear()),
         };
         let mut script = self.removal() + &self.common(nodes) + &rest;
+        script.extend(self.closed.map(|it| outsiders::closed(&self.here, it)));
+        script.extend(self.denials.values().map(|it| it.script(&self.here)));
         if self.has_ipv6 {
             script += &no_ipv6(&self.here.names);
         }

@@ -13,7 +13,7 @@ const TABLES: &str = "/proc/thread-self/net/ip_tables_names";
 
 /// The two programs that read and write its rules.
 #[derive(Debug)]
-pub(super) struct Legacy {
+pub(in crate::linux) struct Legacy {
     save: PathBuf,
     restore: PathBuf,
 }
@@ -32,7 +32,7 @@ impl Legacy {
     ///
     /// # Errors
     /// [`DataplaneError::ProgramMissing`] where somebody has, and the programs are missing.
-    pub(super) fn in_use() -> Result<Option<Self>, DataplaneError> {
+    pub(in crate::linux) fn in_use() -> Result<Option<Self>, DataplaneError> {
         // A kernel without it has no such file, and who may not read it has no rules of this namespace to change.
         let tables = std::fs::read_to_string(TABLES).unwrap_or_default();
         if !tables.lines().any(|table| table == "filter") {
@@ -54,6 +54,22 @@ impl Legacy {
     pub(super) async fn gates(&self) -> Result<Vec<Gate>, DataplaneError> {
         let listing = run(&self.save, &["-t", "filter"], b"").await?;
         Ok(gates(&String::from_utf8_lossy(&listing)))
+    }
+
+    /// The rules in the words of `nft`, or nothing if none of them denies.
+    ///
+    /// # Errors
+    /// What a program said, or that it is missing.
+    pub(in crate::linux) async fn translation(&self) -> Result<String, DataplaneError> {
+        let listing = run(&self.save, &["-t", "filter"], b"").await?;
+        let text = String::from_utf8_lossy(&listing);
+        if !text.contains("-j DROP") && !text.contains("-j REJECT") {
+            return Ok(String::new());
+        }
+        let (program, package) = ("iptables-restore-translate", "iptables");
+        let path = find(program).ok_or(DataplaneError::ProgramMissing { program, package })?;
+        let translated = run(&path, &["-f", "/dev/stdin"], &listing).await?;
+        Ok(String::from_utf8_lossy(&translated).into_owned())
     }
 
     /// Takes the chains to where `targets`, and no others, have the rules of `openings`.

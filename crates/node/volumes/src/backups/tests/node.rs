@@ -83,10 +83,14 @@ impl Node {
             loans.push(loan);
         }
         let name = home.path().file_name().unwrap().to_str().unwrap();
-        let (cgroup, _) =
-            Cgroups::detect(Path::new(""))
-                .unwrap()
-                .create(name, None, &ResourceLimits::UNLIMITED);
+        // Without a request it has the least weight, and a busy machine stops the writer.
+        let limits = ResourceLimits {
+            cpu_request_millis: Some(16_000),
+            ..ResourceLimits::UNLIMITED
+        };
+        let (cgroup, _) = Cgroups::detect(Path::new(""))
+            .unwrap()
+            .create(name, None, &limits);
         Self {
             pod: Pod {
                 running: pod(&sources, false),

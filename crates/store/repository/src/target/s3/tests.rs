@@ -88,8 +88,9 @@ fn a_listing_follows_its_pages_and_a_page_that_is_no_listing_is_not_an_empty_one
         error("503 Slow Down", "SlowDown"),
         page("cut", Some("")),
         page("b", None).replace(
-            "s3.amazonaws.com/doc/2006-03-01/",
-            "doc.s3.amazonaws.com/2006-03-01",
+            // Google's namespace. The space keeps the length.
+            "s3.amazonaws.com/doc/2006-03-01/\"",
+            "doc.s3.amazonaws.com/2006-03-01\" ",
         ),
         page("a", Some("again")),
         page("a", Some("again")),
@@ -125,6 +126,15 @@ fn wrong_and_short_answers_are_asked_for_again() {
     ]);
     assert_eq!(s3.get("file", Some(2..4)).unwrap(), "cd");
     assert_eq!(s3.get("file", None).unwrap(), "whole");
+}
+
+#[test]
+fn the_right_range_is_accepted_with_status_200() {
+    let (s3, _) = serve(vec![
+        answer("200 OK\r\ncontent-range: bytes 0-1/9", "ab"),
+        answer("200 OK\r\ncontent-range: bytes 2-3/9", "cd"),
+    ]);
+    assert_eq!(s3.get("file", Some(2..4)).unwrap(), "cd");
 }
 
 #[test]

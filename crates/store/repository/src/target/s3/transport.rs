@@ -115,6 +115,10 @@ impl Transport {
         if head.status == StatusCode::PARTIAL_CONTENT && !is_ranged {
             return Err(wrong("only a part of the file"));
         }
+        // rclone answers a range with 200. `object_store` still compares the range.
+        if is_ranged && head.headers.contains_key(header::CONTENT_RANGE) {
+            head.status = StatusCode::PARTIAL_CONTENT;
+        }
         if is_listing {
             check_listing(&String::from_utf8_lossy(&body)).map_err(wrong)?;
         }

@@ -68,6 +68,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     findings.otherwise("time", Check::ClocksAgree);
     admission::check(session, &mut findings).await;
     super::traffic::check(session, &mut findings).await;
+    super::exposure::check(session, &mut findings).await;
     super::authorities::check(session, &mut findings).await;
     check_target(session, &mut findings).await;
     for (_, _, check) in &mut findings.0 {

@@ -1,0 +1,46 @@
+//! A machine that shuts down while no server says that its pods can run elsewhere.
+
+use crate::stage::{Stage, is_ready, ledger_of, pod, restarts};
+use pontoon_runtime::Runtime as _;
+use pontoon_runtime::fake::FakeRuntime;
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+
+#[tokio::test(start_paused = true)]
+async fn a_pod_that_always_restarts_comes_back_in_place_and_a_job_fails() {
+    let mut stage = Stage::new();
+    let agent = stage.agent().await;
+    let mut session = stage.session().await;
+    session.synced().await;
+    for (name, policy) in [("job", "OnFailure"), ("web", "Always")] {
+        session
+            .assign(&pod(name, json!({"restartPolicy": policy})), &[])
+            .await;
+        session.until(name, is_ready).await;
+    }
+    agent.end_pods(Duration::from_secs(30)).await;
+    agent.leave().await;
+    let pods = ledger_of(stage.directory.path());
+    assert_eq!(pods.len(), 2);
+    for pod in pods {
+        let (is_job, status) = (pod.metadata.name.unwrap() == "job", pod.status.unwrap());
+        assert!(!is_ready(&status));
+        assert_eq!(
+            status.phase.unwrap(),
+            if is_job { "Failed" } else { "Running" }
+        );
+    }
+
+    let world = stage.world.clone();
+    stage.runtime = FakeRuntime::new(Arc::new(move || world.now()));
+    let _agent = stage.agent().await;
+    let mut session = stage.session().await;
+    // It may have been replaced while the machine was off.
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert!(stage.runtime.list().await.unwrap().sandboxes.is_empty());
+    let web = pod("web", json!({"restartPolicy": "Always"}));
+    session.assign(&web, &[]).await;
+    session.synced().await;
+    assert_eq!(restarts(&session.until("web", is_ready).await), 1);
+}
