@@ -71,7 +71,7 @@ pub(crate) fn cron_job(look: &Lookup<'_>, cron: &CronJob) -> Verdict {
 }
 
 /// False for a user who may not read `kube-system`.
-fn is_trial_restore(look: &Lookup<'_>) -> bool {
+pub(crate) fn is_trial_restore(look: &Lookup<'_>) -> bool {
     let (namespace, name) = TRIAL_NOTICE;
     let named = format!("metadata.namespace={namespace},metadata.name={name}");
     let found = look.separate().list(ConfigMap::NAME, namespace, &named);

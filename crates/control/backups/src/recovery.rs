@@ -8,12 +8,14 @@ use crate::images::release;
 use crate::records::{self, ONLY, Purpose, Restore, Series, Setting, Stage};
 use crate::{Error, claims, target};
 use bytes::Bytes;
+use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use pontoon_api::Resource as _;
 use pontoon_objects::internal::{restored, trial};
 use pontoon_repository::{Repository, Target};
+use pontoon_state::encoding::without_revision;
 use pontoon_state::records::Record as _;
-use pontoon_state::{Object, Transaction, View, Write};
+use pontoon_state::{Object, Replica as _, Solo, Transaction, View, Write};
 use pontoon_wire::internal::compat::transcode;
 use pontoon_wire::internal::pontoon::v1::S3Credentials;
 use pontoon_wire::pontoon::v1 as wire;
@@ -164,6 +166,33 @@ impl Recovery {
             images.filter_map(|it| it.warning(|path| self.catalog.series.get(path).cloned()));
         let paths = crate::restore::host_paths::advice::of_cluster(view, &self.summary.id);
         warnings.chain(images).chain(paths).collect()
+    }
+
+    /// The [`Recovery::warnings`] that a restore would give. It loads the objects into memory.
+    ///
+    /// # Errors
+    /// When the archive is damaged.
+    #[doc(hidden)]
+    pub fn preview_warnings(&self) -> Result<Vec<String>, Error> {
+        let (id, store, mut writes) = (&self.summary.id, Solo::new(), Vec::new());
+        for object in catalog::objects_in(&self.archive[..], id, |_| true)? {
+            let encoded = without_revision(&object.json, object.revision).ok_or_else(|| {
+                catalog::unreadable(id, format!("{} has a wrong revision", object.key))
+            })?;
+            writes.push(Write::Put(object.key, encoded));
+        }
+        for transaction in restored::batches(writes)
+            .into_iter()
+            .chain(self.corrections())
+        {
+            let outcome = store.propose(transaction).now_or_never();
+            outcome
+                .expect("a store in memory does not wait")
+                .map_err(|it| catalog::unreadable(id, it))?
+                .committed()
+                .map_err(|it| catalog::unreadable(id, it))?;
+        }
+        Ok(self.warnings(&store.view()))
     }
 }
 

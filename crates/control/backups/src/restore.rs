@@ -29,7 +29,7 @@ mod volumes;
 mod write;
 
 pub(crate) use lineage::hide_foreign;
-pub(crate) use lost_node::{advice, sign_of_life};
+pub(crate) use lost_node::{advice, is_lost, sign_of_life};
 pub(crate) use pass::Pass;
 pub(crate) use request::{begin, cancel};
 pub(crate) use step::Step;
@@ -155,7 +155,7 @@ pub(crate) fn belongs_to(volume: &PersistentVolume, claim: &Object) -> bool {
     })
 }
 
-fn own_volume(view: &View, claim: &Object) -> Option<PersistentVolume> {
+pub(crate) fn own_volume(view: &View, claim: &Object) -> Option<PersistentVolume> {
     claims::volume_named(view, &volume_name(claim)?).filter(|it| belongs_to(it, claim))
 }
 

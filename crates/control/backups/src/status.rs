@@ -3,6 +3,7 @@
 //! The answer for one namespace has nothing of other namespaces, or of earlier PVCs of a name.
 
 mod host_paths;
+mod missing_data;
 
 use crate::limits::LATE_SLACK_SECONDS;
 use crate::records::{self, Backup, Job, ONLY, Outcome, Purpose, Restore, Series, Setting, Stage};
@@ -26,8 +27,17 @@ struct Circumstances<'a> {
     /// A claim that has waited since before this id is late.
     late: String,
     is_running: bool,
+    /// The cluster was restored, and only reads the target.
+    is_read_only: bool,
     /// By the uid of the claim whose job waits for the target.
     target_errors: HashMap<String, String>,
+}
+
+impl Circumstances<'_> {
+    /// Advice that writes to the target, or none if the cluster would refuse it.
+    const fn if_writable(&self, command: &'static str) -> &'static str {
+        if self.is_read_only { "" } else { command }
+    }
 }
 
 fn problem(summary: String, next: &str) -> wire::BackupProblem {
@@ -54,6 +64,7 @@ pub(crate) fn of(
         newest: last.as_ref().map_or("", |(id, _)| id),
         late: schedule::id_after("", now - setting.as_ref().map_or(0, late_seconds)),
         is_running: records::state(view).backup.running.is_some(),
+        is_read_only: setting.as_ref().is_some_and(|it| it.cluster != cluster),
         target_errors: waiting
             .map(|(_, it)| (it.claim_uid, it.target_error))
             .collect(),
@@ -206,6 +217,9 @@ fn claim(
     } else {
         add_attempts(&mut status, &series, uid, all);
     }
+    if restore.as_ref().is_none_or(|it| it.stage == Stage::GivenUp) {
+        status.missing_data = missing_data::of(view, object, &series, restore.as_ref(), all);
+    }
     let has_copy = series.entries.iter().any(|it| it.copy().is_some());
     // A restore finds a copy through its own backup or a later one.
     series.entries.retain(|it| *it.backup <= *all.newest);
@@ -242,7 +256,7 @@ fn claim(
             "has damaged backups: {}.",
             reason(&series.damage, all.namespace)
         );
-        status.problem = Some(problem(summary, "pontoon backup check"));
+        status.problem = Some(problem(summary, all.if_writable("pontoon backup check")));
     }
     if let Some((node, advice)) = crate::restore::advice(view, object, &series) {
         if restore.as_ref().is_none_or(|it| it.stage == Stage::GivenUp) {
@@ -276,10 +290,11 @@ fn add_attempts(
     if status.is_pending {
         status.notes.push("Its next copy is under way.".into());
     }
+    let back_up = all.if_writable(BACK_UP);
     status.problem = match (series.last_result(uid).map(|it| &it.outcome), pending) {
         (Some(Outcome::Failed(why)), _) => Some(problem(
             format!("was not copied by the last backup: {why}."),
-            BACK_UP,
+            back_up,
         )),
         (Some(Outcome::Copied(copy)), _) if !copy.not_at_one_moment.is_empty() => {
             let advice = "A database may not restore from such a copy. If files change too fast, \
@@ -288,11 +303,11 @@ fn add_attempts(
             status.notes.push(advice.into());
             let why = &copy.not_at_one_moment;
             let summary = format!("has no crash-consistent copy in the last backup: {why}.");
-            Some(problem(summary, BACK_UP))
+            Some(problem(summary, back_up))
         }
         (_, Some(_)) if !all.is_running => Some(problem(
             "was not copied before the last backup ended.".into(),
-            BACK_UP,
+            back_up,
         )),
         (_, Some(first)) if first.backup < all.late => {
             let summary = format!("has waited for its copy since backup {}.", first.backup);

@@ -10,6 +10,7 @@ mod older;
 mod outage;
 mod ownership;
 mod rehearsals;
+mod restored;
 mod restores;
 mod rounds;
 pub(crate) mod stage;

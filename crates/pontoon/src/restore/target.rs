@@ -94,11 +94,17 @@ impl TargetArgs {
             (!self.dry_run).then_some(on_wait),
         )?;
         print!("{}", described(recovery.summary(), recovery.volumes()));
+        // Nothing is overwritten, so a script need not say yes.
+        let asks = !self.yes && std::io::stdin().is_terminal();
+        if self.dry_run || asks {
+            for warning in recovery.preview_warnings()? {
+                println!("Warning: {warning}");
+            }
+        }
         if self.dry_run {
             return Ok(Source::Shown);
         }
-        // Nothing is overwritten, so a script need not say yes.
-        if !self.yes && std::io::stdin().is_terminal() {
+        if asks {
             eprint!("Restore this? [y/N] ");
             let answer = std::io::stdin()
                 .lines()

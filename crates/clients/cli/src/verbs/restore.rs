@@ -8,7 +8,7 @@ use crate::{console::Console, error::CliError, exit};
 use indicatif::HumanBytes;
 use pontoon_client::internal::Backups;
 use pontoon_client::internal::messages::{
-    CancelRestoreRequest, RestoreItem, RestorePlan, RestoreProgress, RestoreRequest,
+    CancelRestoreRequest, ClaimBackup, RestoreItem, RestorePlan, RestoreProgress, RestoreRequest,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ const WARNING: &str = "WARNING: ";
 /// Arguments of `restore`.
 #[derive(Debug, clap::Args)]
 pub struct RestoreArgs {
-    /// pvc/NAME, hostpath/NAME as in `backup list ID`, namespace/NAME, or node/NAME for all volumes of a lost node. Without it: wait for the restores that are under way.
+    /// pvc/NAME, hostpath/NAME as in `backup list ID`, namespace/NAME, or node/NAME for all volumes of a lost node. Without it: wait for the restores that are under way, and name the PVCs that are left without data.
     #[arg(value_name = "pvc/NAME | hostpath/NAME | namespace/NAME | node/NAME")]
     object: Vec<String>,
     /// The backup: its id, or a time such as 2026-05-01T14:00Z [default: the newest that has the object].
@@ -68,7 +68,13 @@ impl RestoreArgs {
             } else {
                 ""
             };
-            return wait(session, console, namespace, None).await;
+            let code = wait(session, console, namespace, None).await?;
+            let status = Box::pin(super::backup::status(session, namespace)).await?;
+            let (lines, missing) = left_without_data(&status.unwrap_or_default().claims);
+            for line in lines {
+                console.note(&line);
+            }
+            return Ok(code.max(missing));
         }
         let mut request = self.request(session).await?;
         if self.cancel {
@@ -180,10 +186,11 @@ async fn cancel(
 fn preview(plan: &RestorePlan, namespace: &str) -> String {
     let rows = plan.items.iter().map(|item| {
         let size = item.bytes.map(|bytes| HumanBytes(bytes).to_string());
-        let action = if item.obstacle.is_empty() {
-            item.action.as_str()
-        } else {
-            "BLOCKED"
+        let action = match (item.kind.as_str(), item.action.as_str()) {
+            _ if !item.obstacle.is_empty() => "BLOCKED",
+            // Only the node sees the path, and a preview does not ask it.
+            ("HostPath", "create") => "fill if empty",
+            (_, action) => action,
         };
         let mut notes = item.notes.clone();
         notes.retain(|it| !it.starts_with(WARNING));
@@ -273,6 +280,26 @@ fn report_missing_data(console: &mut Console, items: &[RestoreItem], destination
     code
 }
 
+/// A line for each PVC that lacks its data or may lack it, and the exit code.
+fn left_without_data(claims: &[ClaimBackup]) -> (Vec<String>, u8) {
+    let (mut lines, mut code) = (Vec::new(), exit::OK);
+    for claim in claims {
+        let Some(missing) = &claim.missing_data else {
+            continue;
+        };
+        let (namespace, name, why) = (&claim.namespace, &claim.name, &missing.reason);
+        if missing.is_certain {
+            lines.push(format!("error: PVC {namespace}/{name} has no data: {why}"));
+            code = exit::ERROR;
+        } else {
+            lines.push(format!(
+                "warning: PVC {namespace}/{name} may have no data: {why}"
+            ));
+        }
+    }
+    (lines, code)
+}
+
 fn path(restore: &RestoreProgress) -> String {
     format!("{}/{}", restore.namespace, restore.claim)
 }
@@ -351,6 +378,36 @@ async fn wait(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_pvc_without_data_is_named_and_fails_the_command_if_that_is_certain() {
+        for (is_certain, expected) in [(true, exit::ERROR), (false, exit::OK)] {
+            let mut claim = ClaimBackup {
+                namespace: "shop".into(),
+                name: "db".into(),
+                ..ClaimBackup::default()
+            };
+            claim.missing_data.get_or_insert_default().is_certain = is_certain;
+            let (lines, code) = left_without_data(&[claim, ClaimBackup::default()]);
+            assert_eq!((lines.len(), code), (1, expected));
+            assert!(lines[0].contains("PVC shop/db"), "{lines:?}");
+        }
+    }
+
+    #[test]
+    fn a_preview_does_not_promise_a_host_path() {
+        let item = RestoreItem {
+            kind: "HostPath".into(),
+            action: "create".into(),
+            ..RestoreItem::default()
+        };
+        let plan = RestorePlan {
+            backup: None,
+            items: vec![item],
+        };
+        let text = preview(&plan, "shop");
+        assert!(text.contains("fill if empty"), "{text}");
+    }
 
     #[test]
     fn warnings_come_last_in_a_preview() {

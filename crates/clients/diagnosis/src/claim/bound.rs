@@ -2,6 +2,7 @@
 
 use crate::{
     backups,
+    batch::is_trial_restore,
     collection::Key,
     command::Command,
     limits::REPAIR_TOLD_SECONDS,
@@ -111,7 +112,10 @@ pub(super) fn with_node(look: &Lookup<'_>, verdict: Verdict, claim: &Claim) -> V
         None => verdict,
         Some((name, Some(None))) => verdict
             .but(State::data_node_gone(name))
-            .because(Evidence::rejoin_node(name))
+            .because(match is_trial_restore(look) {
+                true => Evidence::JoinOnlySpares,
+                false => Evidence::rejoin_node(name),
+            })
             .because(backups::lacks_target(look, &claim.namespace).then_some(Evidence::StartEmpty)),
         Some((name, Some(Some(node))))
             if let Some(fault) = node.health().faults().first()

@@ -119,6 +119,7 @@ codes! {
         "To use it, stop the claim's pods, delete the claim, and create it again with spec.volumeName: {volume}.";
     KeepPresentVolume(command: Command) = "To stay with the present data, run `{command}`.";
     RejoinNode(node) = "If the machine still has its disk, let it join again as {node}.";
+    JoinOnlySpares = "This is a trial restore: join only spare machines, never a node of the original.";
     StartEmpty = "The cluster has no backup target. If the data is lost for good, delete the PVC and its pods to get an empty volume.";
     NodeRestorable = "If the machine is gone for good, its volumes can be restored from a backup.";
     DataNode(node) = "Its data is on node {node}.";

@@ -162,7 +162,7 @@ fn item(view: &View, source: &Source, order: PathOrder, node: &str) -> Item {
     let metadata =
         json!({"namespace": claims::split(&source.series).0, "name": name_of(&source.series)});
     let mut notes = vec![format!(
-        "It goes to {} on node {node}, which must be missing or empty.",
+        "It goes to {} on node {node}. That path is not checked yet: the restore fails unless it is missing or empty.",
         stored(&order.path)
     )];
     for claim in source

@@ -37,7 +37,7 @@ impl Summary for Unreachable {
 }
 
 /// Whether a node is deleted or unreachable. Every server knows that, not only the leader.
-pub(super) fn is_lost(view: &View, node: &str) -> bool {
+pub(crate) fn is_lost(view: &View, node: &str) -> bool {
     let found = view.of::<Node>().find("", node);
     found.is_none_or(|it| readable(it.summary::<Unreachable>()).is_some_and(|it| it.0))
 }

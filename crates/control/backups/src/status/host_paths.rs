@@ -68,7 +68,7 @@ fn of(
             "has damaged backups: {}.",
             reason(&series.damage, all.namespace)
         );
-        status.problem = Some(problem(summary, "pontoon backup check"));
+        status.problem = Some(problem(summary, all.if_writable("pontoon backup check")));
     }
     status.problem = advice::of_lost_node(view, &subject.path).or(status.problem);
     status

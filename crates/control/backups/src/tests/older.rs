@@ -46,4 +46,5 @@ async fn the_restore_of_a_cluster_takes_the_copy_that_is_left_and_warns() {
     }
     let warnings = recovery.warnings(&stage.view());
     assert!(warnings[0].contains("check its data"), "{warnings:?}");
+    assert_eq!(recovery.preview_warnings().unwrap(), warnings);
 }

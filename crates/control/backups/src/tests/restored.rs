@@ -1,0 +1,52 @@
+//! The status of a cluster that was restored from a target.
+
+use super::stage::Stage;
+use crate::{Recovery, status};
+use pontoon_state::Replica as _;
+use pontoon_wire::internal::node::v1 as node;
+
+#[tokio::test]
+async fn a_restored_cluster_names_a_pvc_without_a_copy_and_advises_no_backup() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = Stage::new("old", directory.path());
+    stage.add_claim("a", "n1");
+    stage.add_claim("b", "n2");
+    stage.keep_only_last().await;
+    let (id, job) = stage.job_of("a").await;
+    let failure = node::BackupJobResult {
+        error: "the disk fails".into(),
+        ..Default::default()
+    };
+    stage.report(&id, &job, failure).await;
+    stage.finish_backup().await;
+    stage.stop();
+    let claims =
+        |cluster: &str| status::of(&stage.view(), &Default::default(), cluster, 0, "").claims;
+    let next = |cluster: &str| claims(cluster).remove(0).problem.unwrap().next;
+    let certainty = |cluster: &str| {
+        let missing = claims(cluster).into_iter().map(|it| it.missing_data);
+        Vec::from_iter(missing.map(|it| it.map(|it| it.is_certain)))
+    };
+    assert_eq!(next("old"), "pontoon backup now --wait");
+    assert_eq!(next("new"), "");
+    assert_eq!(certainty("old"), [None, None]);
+
+    let recovery = Recovery::read(&stage.location(), None, "words", "").unwrap();
+    assert_eq!(
+        recovery.preview_warnings().unwrap(),
+        ["PVC shop/a has no copy: the disk fails."]
+    );
+    for transaction in recovery.transactions(&stage.view(), true) {
+        stage
+            .store
+            .propose(transaction)
+            .await
+            .unwrap()
+            .committed()
+            .unwrap();
+    }
+    assert_eq!(certainty("new"), [Some(true), None]);
+    // A machine joins under the old name, and gets a new PVC.
+    stage.add_claim("c", "n1");
+    assert_eq!(certainty("new"), [Some(false), None, None]);
+}
