@@ -366,6 +366,7 @@ impl<'a> Leading<'a> {
                 .into_iter()
                 .for_each(|key| self.queue.sweep((index, key)));
         }
+        self.queue.prune();
         self.scheduling.retry_all();
     }
 

@@ -69,13 +69,16 @@ impl Entry {
     }
 
     const fn is_idle(&self) -> bool {
+        self.awaits_nothing() && self.successes == 0
+    }
+
+    const fn awaits_nothing(&self) -> bool {
         !self.queued
             && !self.in_flight
             && !self.again
             && self.due.is_none()
             && self.deferred.is_none()
             && self.failures == 0
-            && self.successes == 0
     }
 }
 
@@ -144,6 +147,16 @@ impl Queue {
     /// The full pass comes by.
     pub(crate) fn sweep(&mut self, work: Work) {
         self.enqueue(work, Cause::FullPass);
+    }
+
+    /// Ends a full pass, which has queued every key that exists. Forgets the successes of all others,
+    /// and the timers that later turns have replaced.
+    pub(crate) fn prune(&mut self) {
+        self.entries.retain(|_, entry| !entry.awaits_nothing());
+        self.timers.retain(|Reverse((at, work))| {
+            let entry = self.entries.get(work);
+            entry.is_some_and(|it| [it.due, it.deferred].contains(&Some(*at)))
+        });
     }
 
     fn enqueue(&mut self, work: Work, cause: Cause) {
@@ -299,6 +312,23 @@ mod tests {
 
     fn work(name: &str) -> Work {
         (0, Key::new("things", "", name))
+    }
+
+    #[test]
+    fn a_full_pass_forgets_deleted_keys_and_replaced_timers() {
+        let (mut queue, hour) = (Queue::default(), Duration::from_secs(3_600));
+        for name in ["deleted", "present"] {
+            queue.done(work(name), Turn::Done, None, START);
+        }
+        for wait in [hour, 2 * hour] {
+            queue.done(work("timed"), Turn::Unchanged, Some(wait), START);
+        }
+        queue.sweep(work("present"));
+        queue.prune();
+        assert_eq!((queue.entries.len(), queue.timers.len()), (2, 1));
+        assert_eq!(queue.pop().unwrap().successes, 1);
+        queue.release(2 * hour);
+        assert_eq!(queue.pop().unwrap().work, work("timed"));
     }
 
     #[test]

@@ -8,7 +8,7 @@ mod compat;
 
 use crate::apply::{History, PastError};
 use crate::change::ChangeSet;
-use crate::limits::{FEED_BYTES, FEED_REVISIONS, WATCH_BATCH};
+use crate::limits::{FEED_BYTES, FEED_REVISIONS, FEED_REVISIONS_AT_LEAST, WATCH_BATCH};
 use crate::seeded::{self, Bug};
 use crate::view::View;
 use event_listener::Event;
@@ -38,6 +38,14 @@ struct Ring {
 }
 
 impl Ring {
+    /// Whether the oldest change set must go. No watch can start at one that is `compacted`.
+    fn is_overfull(&self, compacted: Revision) -> bool {
+        let count = self.sets.len();
+        count > FEED_REVISIONS
+            || (count > 1 && self.bytes > FEED_BYTES)
+            || (count > FEED_REVISIONS_AT_LEAST && self.sets[0].revision <= compacted)
+    }
+
     /// The index of the first change set after `cursor`. O(1) for a watcher that keeps up. A binary
     /// search would read change sets all over the memory.
     fn behind(&self, cursor: Revision) -> usize {
@@ -103,7 +111,7 @@ impl Feed {
     pub fn publish(&self, view: Arc<View>, changes: Vec<Arc<ChangeSet>>) {
         let mut ring = self.ring();
         // Freed after the lock, which every request takes.
-        let (_replaced, mut forgotten) = (std::mem::replace(&mut ring.view, view), Vec::new());
+        let (replaced, mut forgotten) = (std::mem::replace(&mut ring.view, view), Vec::new());
         for set in changes {
             if seeded::makes(Bug::DroppedEvent) && set.revision.0 % 37 == 0 {
                 continue;
@@ -114,7 +122,8 @@ impl Feed {
             ring.bytes += set.weight();
             ring.sets.push_back(set);
         }
-        while ring.sets.len() > FEED_REVISIONS || (ring.bytes > FEED_BYTES && ring.sets.len() > 1) {
+        // A replica that catches up may get changes and their compaction in one batch.
+        while ring.is_overfull(replaced.compacted()) {
             let Some(oldest) = ring.sets.pop_front() else {
                 break;
             };
@@ -281,5 +290,38 @@ impl Watch {
         Ok(Pulled::Sets(
             ring.sets.range(from..).take(WATCH_BATCH).cloned().collect(),
         ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use crate::{Replica as _, Solo};
+
+    #[test]
+    fn compacted_changes_leave_memory_except_for_the_newest() {
+        let feed = Arc::new(Feed::new(Arc::default(), Solo::new().history()));
+        let view = |compacted| {
+            Arc::new(View {
+                revision: Revision(5_000),
+                compacted: Revision(compacted),
+                ..View::default()
+            })
+        };
+        let set = |revision| {
+            Arc::new(ChangeSet {
+                revision: Revision(revision),
+                changes: Vec::new(),
+                trace: Arc::default(),
+            })
+        };
+        feed.publish(view(2_000), (1..=5_000).map(set).collect());
+        let mut watch = feed.watch(Revision(4_900)).unwrap();
+        for kept in [3_000, FEED_REVISIONS_AT_LEAST] {
+            feed.publish(view(5_000), Vec::new());
+            assert_eq!(feed.ring().sets.len(), kept);
+        }
+        assert_eq!(watch.poll().unwrap().unwrap().len(), 100);
     }
 }

@@ -23,6 +23,10 @@ pub const KEY_BYTES: usize = 1_024;
 /// dropped with 410. A watcher that starts further back reads the store.
 pub const FEED_REVISIONS: usize = 16_384;
 
+/// Revisions that stay in memory although they are compacted, so that a compaction does not end a
+/// watcher that is two batches behind.
+pub(crate) const FEED_REVISIONS_AT_LEAST: usize = 2 * WATCH_BATCH;
+
 /// Bytes of objects that these revisions may hold in memory. Then the oldest are dropped.
 pub const FEED_BYTES: usize = 32 << 20;
 

@@ -58,6 +58,20 @@ struct Log {
     start: Revision,
 }
 
+impl Log {
+    fn push(&mut self, set: ChangeSet, compacted: Revision) {
+        self.bytes += set.weight();
+        self.sets.push_back(Arc::new(set));
+        while let Some(oldest) = self.sets.front()
+            && (self.bytes > TOPIC_LOG_BYTES || oldest.revision <= compacted)
+        {
+            self.bytes -= oldest.weight();
+            self.start = oldest.revision;
+            self.sets.pop_front();
+        }
+    }
+}
+
 pub(super) struct Hub {
     /// Every change up to this view is in the inboxes and logs.
     pub(super) view: Arc<View>,
@@ -127,14 +141,7 @@ impl Hub {
             changes,
             trace: Arc::default(),
         };
-        log.bytes += set.weight();
-        log.sets.push_back(Arc::new(set));
-        while log.bytes > TOPIC_LOG_BYTES
-            && let Some(oldest) = log.sets.pop_front()
-        {
-            log.bytes -= oldest.weight();
-            log.start = oldest.revision;
-        }
+        log.push(set, self.view.compacted());
         true
     }
 
@@ -298,5 +305,24 @@ impl Drop for Subscription {
                 _ => _ = hub.logs.remove(topic),
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_log_drops_what_is_compacted() {
+        let mut log = Log::default();
+        for revision in 3..=9 {
+            let set = ChangeSet {
+                revision: Revision(revision),
+                changes: Vec::new(),
+                trace: Arc::default(),
+            };
+            log.push(set, Revision(revision - 2));
+        }
+        assert_eq!((log.start, log.sets.len()), (Revision(7), 2));
     }
 }
