@@ -76,3 +76,11 @@ pub const HOOK_WORDS_BYTES: usize = 1024;
 
 /// Pause between two looks at a hook that runs, in milliseconds. Most take a few.
 pub const HOOK_PAUSE_MILLIS: u64 = 2;
+
+/// Zombies of a container's program from which on its probes get a reaper. A program that waits
+/// for its children seldom has so many at once.
+pub(crate) const ZOMBIES_TOLERATED_COUNT: usize = 16;
+
+/// Rounds of killing a reaper's children, a millisecond apart. The container may have stopped the
+/// reaper, so they end well before [`SHIM_KILL_SECONDS`].
+pub(crate) const REAPER_ROUNDS: usize = 1_000;

@@ -52,6 +52,16 @@ pub(crate) fn all() -> impl Iterator<Item = ProcessStat> {
     entries.filter_map(|entry| stat(entry.file_name().to_str()?.parse().ok()?).ok())
 }
 
+/// The children of a process's first thread, which adopts its orphans. A kernel without
+/// `CONFIG_PROC_CHILDREN` lists none.
+pub(crate) fn children(pid: i32) -> Vec<ProcessStat> {
+    let list = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children")).unwrap_or_default();
+    let listed = list
+        .split_whitespace()
+        .filter_map(|it| stat(it.parse().ok()?).ok());
+    listed.filter(|child| child.parent == pid).collect()
+}
+
 /// Whether this very process, not a later one of the same number, is alive.
 pub(crate) fn is_alive(pid: i32, start: u64) -> bool {
     stat(pid).is_ok_and(|stat| stat.start == start && stat.state != 'Z' && stat.state != 'X')

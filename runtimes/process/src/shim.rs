@@ -29,6 +29,7 @@ mod namespaces;
 pub(crate) mod orders;
 mod pod;
 mod probe;
+mod reaper;
 mod run;
 mod streams;
 mod supervise;

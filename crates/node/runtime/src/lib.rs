@@ -68,4 +68,6 @@ pub mod internal {
     pub mod machine {
         pub use crate::machine::*;
     }
+    /// Set in the environment of an exec probe. A runtime may kill what such a command leaves behind.
+    pub const PROBE_VARIABLE: &str = "PONTOON_PROBE";
 }

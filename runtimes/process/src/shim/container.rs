@@ -83,6 +83,7 @@ pub(super) fn exec(
     plan: &LaunchPlan,
     (program, joined): (&ProcessIdentity, Vec<File>),
     (command, marker): (Command, &str),
+    has_reaper: bool,
     link: &Link,
 ) -> Result<(), StartFailure> {
     let mut description = match layout::read_record(&directory.description()).step("config.json")? {
@@ -102,7 +103,7 @@ pub(super) fn exec(
     if let Some(users) = &users {
         namespaces::become_root_of(users).step("user namespace")?;
     }
-    link.sibling(|| init.enter(&description, link))
+    link.sibling(|| init.enter(&description, has_reaper, link))
 }
 
 fn begin(plan: &LaunchPlan) -> Result<(), StartFailure> {

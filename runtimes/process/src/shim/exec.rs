@@ -20,13 +20,14 @@ use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use super::child::{self, Child};
 use super::host::{self, Command};
 use super::orders::{self, Heard, Orders};
-use super::{container, execute, family, namespaces};
+use super::{container, execute, family, namespaces, reaper};
 use crate::layout::{self, ContainerDirectory};
-use crate::limits::KILL_ROUNDS;
+use crate::limits::{KILL_ROUNDS, REAPER_ROUNDS};
 use crate::plan::{ExecRequest, LaunchPlan, ProcessIdentity, StartFailure, StartedRecord, Step};
 use crate::{descriptors, procfs, syscall};
 
@@ -63,7 +64,15 @@ fn run(directory: &ContainerDirectory, request: &Path) -> Result<u8, StartFailur
     nix::sys::prctl::set_child_subreaper(true).step("subreaper")?;
     let own = ProcessIdentity::of(procfs::own_pid().step("/proc")?).step("/proc")?;
     let marker = marked::marker(&format!("{}-{}", own.pid, own.start));
-    let command = start(directory, &plan, &started.program, wanted, &marker)?;
+    let has_reaper = plan.image.is_some() && reaper::is_needed(&wanted, &started.program);
+    let command = start(
+        directory,
+        &plan,
+        &started.program,
+        wanted,
+        &marker,
+        has_reaper,
+    )?;
     if let Some(master) = command.terminal {
         descriptors::send(io::stdin(), b"1", master).step("terminal")?;
     }
@@ -77,6 +86,7 @@ fn run(directory: &ContainerDirectory, request: &Path) -> Result<u8, StartFailur
     let running = Running {
         plan: &plan,
         command: command.pid,
+        has_reaper,
         marker: &marker,
         start: own.start,
         code: None,
@@ -106,6 +116,7 @@ fn start(
     program: &ProcessIdentity,
     wanted: ExecRequest,
     marker: &str,
+    has_reaper: bool,
 ) -> Result<Child, StartFailure> {
     // A program without a mount namespace has no other, and may be another user's.
     let kinds = if plan.isolation.mount {
@@ -122,7 +133,14 @@ fn start(
     };
     child::spawn(|link| {
         if plan.image.is_some() {
-            return container::exec(directory, plan, (program, joined), (command, marker), link);
+            return container::exec(
+                directory,
+                plan,
+                (program, joined),
+                (command, marker),
+                has_reaper,
+                link,
+            );
         }
         command.env.splice(0..0, plan.spec.env.iter().cloned());
         let marker = marker.split_once('=').into_iter();
@@ -138,6 +156,8 @@ fn start(
 struct Running<'a> {
     plan: &'a LaunchPlan,
     command: Pid,
+    /// Whether `command` is a reaper, and the command itself its child.
+    has_reaper: bool,
     marker: &'a str,
     /// When this process started. Nothing older descends from the command.
     start: u64,
@@ -151,6 +171,9 @@ impl Running<'_> {
     fn accompany(mut self, mut orders: Orders) -> u8 {
         let mut told = Heard::default();
         loop {
+            if self.has_reaper && (told.end || told.leave) {
+                self.empty_reaper();
+            }
             let is_alone = self.reap(Some(WaitPidFlag::WNOHANG));
             let is_over = self.code.is_some() && told.leave;
             // Without a pid namespace, the container's supervisor would not adopt what is left.
@@ -179,6 +202,18 @@ impl Running<'_> {
             };
             self.code = self.code.or((pid == self.command).then_some(code));
             flags = Some(WaitPidFlag::WNOHANG);
+        }
+    }
+
+    /// Kills what runs below the reaper, until that ends. Killing the reaper would leave zombies.
+    fn empty_reaper(&mut self) {
+        for _ in 0..REAPER_ROUNDS {
+            self.reap(Some(WaitPidFlag::WNOHANG));
+            if self.code.is_some() {
+                return;
+            }
+            reaper::kill_children(self.command);
+            std::thread::sleep(Duration::from_millis(1));
         }
     }
 

@@ -4,7 +4,8 @@ use crate::subject_under_test::{ProcessSubject, subject};
 use nix::sys::statvfs::{FsFlags, statvfs};
 use pontoon_runtime::conformance::program::Program;
 use pontoon_runtime::conformance::{Case, Subject};
-use pontoon_runtime::{ContainerState, ProcessScope, RuntimeError};
+use pontoon_runtime::internal::PROBE_VARIABLE;
+use pontoon_runtime::{ContainerState, ExecSpec, ProcessScope, RuntimeError};
 use std::fs;
 use std::path::Path;
 
@@ -94,5 +95,48 @@ async fn a_program_of_the_node_can_have_fewer_rights() {
     let (told, _) = case.output_of(&spec).await;
     assert!(told.contains("0000000000000000\n1\n"), "{told}");
     assert!(told.contains("refused") && !place.exists(), "{told}");
+    case.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn probes_add_no_orphans_to_a_program_that_collects_zombies() {
+    let case = Case::new(ProcessSubject::with_images().await).await;
+    let status = case.run(&Program::Forever).await;
+    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
+        panic!("{status:?}")
+    };
+    let adopted = || {
+        let list = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"));
+        list.unwrap().split_whitespace().count()
+    };
+    let exec = async |script: &str, variable: &str| {
+        let spec = ExecSpec {
+            command: ["sh", "-c", script].map(String::from).into(),
+            terminal: None,
+            stdin: false,
+            env: vec![(variable.to_owned(), "1".to_owned())],
+        };
+        case.runtime().exec(&status.id, &spec).await.unwrap()
+    };
+    let run = async |script: &str, variable: &str| {
+        let mut session = exec(script, variable).await;
+        while session.output.recv().await.is_some() {}
+        session.exit.await.unwrap().unwrap().exit_code
+    };
+    let many = "i=0; while [ $i -lt 32 ]; do (sleep 1 &); i=$((i+1)); done";
+    assert_eq!(run(many, PROBE_VARIABLE).await, 0);
+    let before = adopted();
+    assert!(before >= 16, "{before}");
+
+    let daemon = "exec >/dev/null 2>&1; (sleep 1000 &); sleep 1; exit 7";
+    assert_eq!(run(daemon, PROBE_VARIABLE).await, 7);
+    let mut timed_out = exec("sleep 1000 & echo ready; wait", PROBE_VARIABLE).await;
+    timed_out.output.recv().await.unwrap();
+    drop(timed_out.output);
+    timed_out.exit.await.unwrap().unwrap();
+    assert_eq!(adopted(), before);
+
+    assert_eq!(run(daemon, "BY_HAND").await, 7);
+    assert_eq!(adopted(), before + 1);
     case.finish().await;
 }

@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::{Container, ExecAction, HTTPGetAction, Probe};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_lifecycle::internal::expand;
 use pontoon_lifecycle::{ProbeKind, ProbeOutcome};
+use pontoon_runtime::internal::PROBE_VARIABLE;
 use pontoon_runtime::{ContainerId, ExecOutput, ExecSpec, Runtime};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -44,7 +45,8 @@ pub(crate) async fn probe(target: &Target<'_>, kind: ProbeKind, timeout: Duratio
 async fn once(target: &Target<'_>, spec: &Probe) -> ProbeOutcome {
     if let Some(action) = &spec.exec {
         let command = expanded(action, target.container);
-        return match exec(target.runtime, target.id, command).await {
+        let env = vec![(PROBE_VARIABLE.to_owned(), "1".to_owned())];
+        return match exec_with(target.runtime, target.id, command, env).await {
             Ok((0, _)) => ProbeOutcome::Success,
             Ok((_, output)) => ProbeOutcome::Failure(output),
             Err(message) => ProbeOutcome::Unknown(message),
@@ -112,11 +114,20 @@ pub(crate) async fn exec(
     id: &ContainerId,
     command: Vec<String>,
 ) -> Result<(i32, String), String> {
+    exec_with(runtime, id, command, Vec::new()).await
+}
+
+async fn exec_with(
+    runtime: &Arc<dyn Runtime>,
+    id: &ContainerId,
+    command: Vec<String>,
+    env: Vec<(String, String)>,
+) -> Result<(i32, String), String> {
     let spec = ExecSpec {
         command,
         terminal: None,
         stdin: false,
-        env: Vec::new(),
+        env,
     };
     let session = runtime.exec(id, &spec).await;
     let mut session = session.map_err(|error| error.to_string())?;

@@ -26,6 +26,7 @@ use super::process_of;
 use crate::plan::{StartFailure, Step};
 use crate::shim::child::Link;
 use crate::shim::execute::Program;
+use crate::shim::reaper;
 
 /// The channels of an init. They are made before the fork, and each side closes the other's ends.
 pub(super) struct Init {
@@ -70,7 +71,7 @@ impl Init {
                 namespace.set_path(Some(PathBuf::from("/proc/self/ns/mnt")));
             }
         }
-        self.run(ContainerType::InitContainer, description, root, link)
+        self.run(ContainerType::InitContainer, description, root, false, link)
     }
 
     /// Does `work` when the kernel's file systems are mounted and the root has not changed yet.
@@ -89,6 +90,7 @@ impl Init {
     pub(super) fn enter(
         &mut self,
         description: &Spec,
+        has_reaper: bool,
         link: &Link,
     ) -> Result<Infallible, StartFailure> {
         let mut description = description.clone();
@@ -97,7 +99,7 @@ impl Init {
         }
         // Only libcontainer's intermediate process writes to this descriptor.
         let kind = ContainerType::TenantContainer { exec_notify_fd: -1 };
-        self.run(kind, description, Path::new("/"), link)
+        self.run(kind, description, Path::new("/"), has_reaper, link)
     }
 
     fn run(
@@ -105,6 +107,7 @@ impl Init {
         container_type: ContainerType,
         mut description: Spec,
         root: &Path,
+        has_reaper: bool,
         link: &Link,
     ) -> Result<Infallible, StartFailure> {
         let linux = description.linux_mut().as_mut();
@@ -119,7 +122,11 @@ impl Init {
             spec: Rc::new(description),
             rootfs: root.to_owned(),
             notify_listener: NotifyListener::clone(&self.listener),
-            executor: Box::new(LastSteps(program, link.clone())),
+            executor: Box::new(LastSteps {
+                program,
+                link: link.clone(),
+                has_reaper,
+            }),
             // Hooks need a state, also when there are none.
             container: Some(Container::default()),
             // The init reads none of the following, or takes their absence as nothing to do.
@@ -185,11 +192,20 @@ fn leave_last_steps(process: &mut Process, program: &Program) {
 
 /// What the init calls at its end.
 #[derive(Clone)]
-struct LastSteps(Program, Link);
+struct LastSteps {
+    program: Program,
+    link: Link,
+    has_reaper: bool,
+}
 
 impl Executor for LastSteps {
     fn exec(&self, _: &Spec) -> Result<(), ExecutorError> {
-        let Self(program, link) = self;
+        let Self { program, link, .. } = self;
+        if self.has_reaper
+            && let Err(failure) = reaper::interpose(link)
+        {
+            link.fail(failure)
+        }
         let Err(failure) = program.execute(link);
         link.fail(failure)
     }
