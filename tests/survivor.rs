@@ -54,6 +54,32 @@ fn one_server_and_then_all_come_back_at_other_addresses() {
 }
 
 #[test]
+fn a_cloned_server_is_refused_and_reported_and_stays_out_while_the_original_restarts() {
+    let mut servers = Servers::of(3);
+    three_agree(&servers, 1);
+    servers.kill(2);
+    let mut copy = std::process::Command::new("cp");
+    copy.arg("-aT").args([2, 4].map(|it| servers.data_dir(it)));
+    assert!(copy.status().unwrap().success());
+    let is_refused = |servers: &mut Servers| {
+        servers.launch(4, &[]);
+        assert_eq!(servers.ended(4), 1);
+        let log = servers.log(4);
+        assert!(log.contains("one is a clone"), "{log}");
+    };
+    servers.start(2, &[]);
+    is_refused(&mut servers);
+    eventually("why names the clone", || {
+        let said = servers.pontoon(1, ["why"]).stdout;
+        said.contains("127.0.1.4:6443").then_some(()).ok_or(said)
+    });
+    servers.kill(2);
+    is_refused(&mut servers);
+    servers.start(2, &[]);
+    are_at(&servers, 1, ["127.0.1.1", "127.0.1.2", "127.0.1.3"]);
+}
+
+#[test]
 fn the_last_server_becomes_the_cluster_under_postgres_and_the_old_ones_stay_out() {
     let mut lan = Lan::of_servers("192.168.78.200");
     lan.join_agent(3, "https://192.168.78.1:6443");

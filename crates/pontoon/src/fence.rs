@@ -1,5 +1,6 @@
 //! A server whose cluster was superseded by a restore or a recovery stops for good (ADR 28).
 
+pub(crate) mod clones;
 pub(crate) mod strays;
 
 use crate::server_record::{self, ServerRecord};

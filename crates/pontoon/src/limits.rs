@@ -173,6 +173,10 @@ pub(crate) const MEET_LONG_PATIENCE: Duration = Duration::from_secs(3);
 /// How often a server asks after a silent member. It is a handshake, for as long as that is down.
 pub(crate) const MEET_PERIOD: Duration = Duration::from_secs(2);
 
+/// How long a server that has moved keeps asking at its former address. Machines that are switched
+/// on together have started by then.
+pub(crate) const CLONE_WATCH: Duration = Duration::from_mins(1);
+
 /// How long a server remembers a stray node: several of its reports, and short enough that `why` is
 /// soon quiet after the fix.
 pub(crate) const STRAY_MEMORY: Duration = Duration::from_mins(1);

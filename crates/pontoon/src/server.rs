@@ -1,6 +1,7 @@
 //! `pontoon server`: the control plane alone, one server of a cluster.
 
 use crate::config::Config;
+use crate::fence::clones::CloneCheck;
 use crate::joining::{self, Addresses};
 use crate::limits::{CERTIFIED_LOOK_PERIOD, LOCAL_BACKUP_SPARE_BYTES, TELL_PERIOD, WAIT_PAUSE};
 use crate::server_record::{self, Found, Repair, ServerRecord};
@@ -81,6 +82,8 @@ async fn serve(
         () = requests.first() => return Ok(End::Asked),
     };
     place.adopt_settings(&mut config)?;
+    let clones = CloneCheck::new(&place, &addresses, &process.world);
+    Box::pin(clones.at_start()).await?;
     ranges::warn_of_overlap(&config.service_cidr, &config.pod_cidr);
     warn_of_open_choice(&config, &addresses);
     // Loopback is nobody's way in from elsewhere.
@@ -101,6 +104,7 @@ async fn serve(
         () = local.fence.superseded() => Ok(End::Asked),
         () = requests.first() => Ok(End::Asked),
         why = fatal => Err(anyhow!("the replica stopped: {why}")),
+        refusal = Box::pin(clones.after_start()) => Err(refusal),
         () = local.ordered.cancelled() => Ok(End::StartsAgain),
         () = moved(&config, bound, &addresses) => Ok(End::StartsAgain),
         ended = work(&config, &mut control, listeners, shared) => ended,

@@ -46,6 +46,8 @@ pub(crate) struct ThisServer {
     pub(crate) backups: Arc<LocalBackups>,
     pub(crate) fence: Fence,
     strays: Mutex<Strays>,
+    /// The API address of this server's refused clone, and when that last reported itself.
+    refused_clone: Mutex<Option<(String, std::time::Duration)>>,
     /// Cancelled when a recovery is ordered: the process must start again.
     pub(crate) ordered: CancellationToken,
     /// Why the recovery before this start was given up.
@@ -92,6 +94,7 @@ impl ThisServer {
             backups: Arc::new(backups),
             fence: Fence::new(place.clone(), authorities.client_roots().clone()),
             strays: Mutex::default(),
+            refused_clone: Mutex::default(),
             ordered: CancellationToken::new(),
             given_up: Mutex::default(),
         })
@@ -219,6 +222,7 @@ impl LocalServer for ThisServer {
             ("rollback", rollback_fault(&self.consensus)),
             ("backups", self.backups.fault()),
             ("strays", self.stray_fault()),
+            ("clone", self.clone_fault()),
         ];
         let faults = faults.into_iter().filter_map(|(subject, message)| {
             let (subject, message) = (subject.to_owned(), message?);

@@ -6,7 +6,8 @@
 
 use super::ThisServer;
 use crate::certificates::dial_as_administrator;
-use crate::limits::{MEET_LONG_PATIENCE, MEET_PATIENCE, MEET_PERIOD};
+use crate::fence::clones;
+use crate::limits::{MEET_LONG_PATIENCE, MEET_PATIENCE, MEET_PERIOD, STRAY_MEMORY};
 use pontoon_state::Replica as _;
 use pontoon_state::records::{Member, Record as _, Wish};
 use pontoon_wire::pontoon::v1 as wire;
@@ -47,6 +48,8 @@ impl ThisServer {
     /// Asks after silent members, and tells all of an address that this server's record lacks.
     pub(in crate::wiring) async fn keep_meeting(self: Arc<Self>) {
         loop {
+            let servers = self.others().into_iter().chain([self.address.clone()]);
+            clones::remember(&self.place, servers);
             tokio::time::sleep(MEET_PERIOD).await;
             let silent = self.consensus.silent();
             let record = self.record(self.place.member);
@@ -111,7 +114,24 @@ impl ThisServer {
         }
     }
 
+    pub(super) fn clone_fault(&self) -> Option<String> {
+        let (api, at) = self.refused_clone.lock().clone()?;
+        (self.world.clock().monotonic() < at + STRAY_MEMORY).then(|| {
+            format!(
+                "a second server at {api} has a copy of its disk, as a cloned VM does, and is refused. Switch that machine \
+                 off, or see its log"
+            )
+        })
+    }
+
     pub(super) fn answer(&self, request: wire::MeetRequest) -> wire::MeetResponse {
+        if let Some(clone) = &request.caller
+            && request.cluster_id.is_empty()
+            && clone.member == self.place.member
+        {
+            let now = self.world.clock().monotonic();
+            *self.refused_clone.lock() = Some((clone.api.clone(), now));
+        }
         if let Some(caller) = request
             .caller
             .filter(|_| request.cluster_id == self.place.cluster)
