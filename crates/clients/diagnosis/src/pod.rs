@@ -16,7 +16,7 @@ use crate::{
     lookup::Lookup,
     node::rules as node,
     object::{Body, Head, Items as _, Pod, Text as _},
-    reports::HELD_BACK,
+    reports::{HELD_BACK, NODE_SHUTDOWN},
     rootless, upstream,
     verdict::Verdict,
     wording::{Evidence, Probe, State},
@@ -61,6 +61,9 @@ fn own_state(look: &Lookup<'_>, pod: &Pod) -> Verdict {
             Verdict::unhealthy(State::HeldBack).quoting(held.explanation())
         }
         _ if pod.node().is_empty() => placement::unplaced(look, pod),
+        _ if pod.reason("Ready") == NODE_SHUTDOWN => {
+            Verdict::unhealthy(State::pod_awaits_node(pod.node()))
+        }
         _ if let Some(own) = mount::failed(look, pod) => claim::blocking(look, pod).unwrap_or(own),
         _ if let Some(verdict) = troubled(look, pod).or_else(|| pulling(pod)) => verdict,
         "Running" if pod.statuses().all(|it| it.waiting().is_none()) => running(look, pod),

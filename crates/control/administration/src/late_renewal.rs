@@ -13,6 +13,13 @@ use pontoon_state::records::{Record as _, Revocation};
 use std::time::Duration;
 
 impl Registrar {
+    /// The node whose key has signed `proof`, also if it was revoked.
+    #[doc(hidden)]
+    pub fn signer_of(&self, proof: &KeyProof) -> Option<String> {
+        let shown = proof.verify(&self.authorities().ok()?.cluster)?;
+        shown.node().map(str::to_owned)
+    }
+
     /// A new certificate for a node that has its key, and was not revoked, replaced or deleted.
     #[doc(hidden)]
     pub async fn renew_with_key(&self, proof: &KeyProof) -> Result<AgentPlace, RegistrarError> {

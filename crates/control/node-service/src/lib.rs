@@ -45,6 +45,7 @@ mod pod_status;
 mod policies;
 mod pools;
 mod relay;
+mod renewals;
 mod reports;
 mod reservations;
 mod resources;

@@ -6,6 +6,7 @@ use crate::slot::{Role, Slot};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pontoon_types::internal::reports::NODE_SHUTDOWN;
 
 /// The conditions that are the node's to write, in kubelet's order. Others' are kept as they are.
 const OWNED: [&str; 5] = [
@@ -18,9 +19,6 @@ const OWNED: [&str; 5] = [
 
 /// The reason of a pod that would be ready if its node did not end it.
 pub(crate) const TERMINATING: &str = "Terminating";
-
-/// The reason of Ready for a pod that has stopped until its node is back.
-const NODE_SHUTDOWN: &str = "NodeShutdown";
 
 const RESTARTING: &str = "AllContainersRestarting";
 

@@ -6,6 +6,7 @@ use crate::{
     limits::{NAMED_COUNT, NODE_WARNING_SECONDS},
     lookup::Lookup,
     object::{Items as _, Node, Pod},
+    reports::RENEWAL_REFUSED,
     verdict::Verdict,
     wording::{Evidence, Scope, State, Unavailable},
 };
@@ -28,6 +29,9 @@ pub(crate) fn is_down_under(look: &Lookup<'_>, pod: &Pod) -> bool {
 pub(crate) fn verdict(look: &Lookup<'_>, node: &Node) -> Verdict {
     let mut verdict = match node.condition("Ready") {
         None => Verdict::unhealthy(State::NodeNotReported),
+        Some(ready) if !ready.is_true() && node.reason("Ready") == RENEWAL_REFUSED => {
+            Verdict::unhealthy(State::NodeRenewalRefused)
+        }
         Some(ready) if ready.status == "Unknown" => Verdict::unhealthy(State::NodeUnreachable),
         _ if node.holds("Suspected").is_some() => Verdict::unhealthy(State::NodeSuspected),
         _ if node.holds("AgentSilent").is_some() => Verdict::unhealthy(State::NodeAgentSilent),

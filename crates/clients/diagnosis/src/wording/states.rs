@@ -33,6 +33,7 @@ codes! {
     NodeReady(age: Age) = "has been ready for {age}.";
     NodeNotReported = "has not reported its state yet.";
     NodeUnreachable = "does not answer.";
+    NodeRenewalRefused = "cannot connect: its certificate is not valid, and its renewal was refused.";
     NodeSuspected = "seems to be down.";
     NodeAgentSilent = "has a silent agent.";
     NodeNotReady = "is not ready.";
@@ -85,6 +86,8 @@ codes! {
     PortClosed(port: i32, protocol) = "runs and is ready, but nothing listens on its port {port}/{protocol}.";
     OnlyLoopback = "runs and is ready, and only its own containers can reach it.";
     PodClaimDamaged(claim) = "cannot write to its claim {claim}.";
+    PodAwaitsNode(node) =
+        "stopped for a shutdown of node {node}. It starts again when that node is up and reaches a server.";
     PodNodeGone = "was last reported as ready, but its node is gone.";
     PodNodeSilent(node) = "was last reported as ready, but the agent of its node {node} is silent.";
     PodNodeDown(node) = "was last reported as ready, but its node {node} may be down.";

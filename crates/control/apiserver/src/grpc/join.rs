@@ -5,7 +5,8 @@ use super::cluster::member;
 use super::convert::caller;
 use super::{Answer, Front};
 use pontoon_administration::{
-    AgentPlace, AgentRequest, MemberView, ReplaceRequest, ServerPlace, ServerRequest,
+    AgentPlace, AgentRequest, MemberView, RegistrarError, ReplaceRequest, ServerPlace,
+    ServerRequest,
 };
 use pontoon_identity::authority::Handed;
 use pontoon_identity::internal::KeyProof;
@@ -160,7 +161,13 @@ impl Join for Front {
             csr: sent.csr,
             signature: sent.signature.to_vec(),
         };
-        Ok(renewed(self.server.registrar.renew_with_key(&proof).await?))
+        let place = self.server.registrar.renew_with_key(&proof).await;
+        if let Err(RegistrarError::Denied(why) | RegistrarError::Refused(why)) = &place
+            && let Some(node) = self.server.registrar.signer_of(&proof)
+        {
+            self.server.nodes().report_refused_renewal(&node, why).await;
+        }
+        Ok(renewed(place?))
     }
 }
 

@@ -742,6 +742,28 @@ async fn a_node_that_was_taken_for_silent_is_ready_again_with_its_next_heartbeat
 }
 
 #[tokio::test]
+async fn a_refused_renewal_shows_only_while_the_node_is_silent() {
+    let (server, front) = cluster().await;
+    Agent::start(&server, "n1").await.synced().await;
+    let nodes = Collection::core("nodes", "");
+    let refuse = async || {
+        server.nodes().report_refused_renewal("n1", "revoked").await;
+        front.get(&nodes, "n1", "").await.unwrap()
+    };
+    let mut stored = refuse().await;
+    assert!(!stored.to_string().contains("RenewalRefused"));
+    stored["status"]["conditions"][0]["status"] = json!("Unknown");
+    front.update(&nodes, "n1", "status", &stored).await.unwrap();
+    let stored = refuse().await;
+    assert_eq!(
+        stored["status"]["conditions"][0]["reason"],
+        "RenewalRefused"
+    );
+    Agent::start(&server, "n1").await.synced().await;
+    assert!(!refuse().await.to_string().contains("RenewalRefused"));
+}
+
+#[tokio::test]
 async fn a_second_boot_is_refused_only_while_the_first_answers() {
     let server = server_on(Solo::new()).await;
     let [first, second] = ["first", "second"].map(|boot_id| {

@@ -16,6 +16,12 @@ pub const START_BLOCKED: &str = "pontoon/StartBlocked";
 /// The condition of a pod that a trial restore does not start.
 pub const HELD_BACK: &str = "pontoon/HeldBack";
 
+/// The reason of Ready for a pod that has stopped until its node is back.
+pub const NODE_SHUTDOWN: &str = "NodeShutdown";
+
+/// The reason of Ready for a silent node whose invalid certificate the servers do not renew.
+pub const RENEWAL_REFUSED: &str = "RenewalRefused";
+
 /// The namespace and the name of the ConfigMap that tells clients of a trial restore. No server
 /// decides from it.
 pub const TRIAL_NOTICE: (&str, &str) = ("kube-system", "pontoon-trial");
