@@ -8,6 +8,6 @@ pub mod pod_addresses {
     pub const CLOSED: &str = "closed";
     /// Its other value.
     pub const OPEN: &str = "open";
-    /// Has the key [`CLOSED`] while they are closed.
+    /// Has the key [`CLOSED`] while they are closed, and then each range of a ServiceCIDR as a key.
     pub const TOPIC: &str = "pod-addresses";
 }

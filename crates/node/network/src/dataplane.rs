@@ -432,11 +432,16 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     }
 
     /// Closes the addresses of pods and services to machines that are not nodes, or opens them.
+    /// `ranges` are those of ServiceCIDR objects. The cluster's own range always counts.
     ///
     /// # Errors
     /// What the kernel said. [`Dataplane::keep`] tries again.
     #[doc(hidden)]
-    async fn close_pod_addresses(&self, _is_closed: bool) -> Result<(), DataplaneError> {
+    async fn close_pod_addresses(
+        &self,
+        _is_closed: bool,
+        _ranges: &[Ipv4Net],
+    ) -> Result<(), DataplaneError> {
         Ok(())
     }
 

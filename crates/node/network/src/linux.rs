@@ -768,8 +768,18 @@ impl Dataplane for LinuxDataplane {
         self.want_encryption(mesh).await
     }
 
-    async fn close_pod_addresses(&self, is_closed: bool) -> Result<(), DataplaneError> {
-        let closed = is_closed.then_some(self.config.services);
+    async fn close_pod_addresses(
+        &self,
+        is_closed: bool,
+        ranges: &[Ipv4Net],
+    ) -> Result<(), DataplaneError> {
+        let closed = is_closed.then(|| {
+            ranges
+                .iter()
+                .copied()
+                .chain([self.config.services])
+                .collect()
+        });
         let mut guard = self.guard.lock().await;
         guard.change(|rules| rules.closed = closed).await
     }

@@ -1,6 +1,7 @@
 //! Tells the data plane whether the addresses of pods are closed to machines outside the cluster.
 
 use crate::network::Network;
+use ipnet::Ipv4Net;
 use pontoon_policy::internal::pod_addresses::{CLOSED, TOPIC};
 use std::sync::Arc;
 use tokio::task::JoinSet;
@@ -13,9 +14,14 @@ pub(super) fn start(network: &Network, tasks: &mut JoinSet<()>) {
         loop {
             let known = topic.borrow_and_update().clone();
             let is_closed = known.entries.contains_key(CLOSED);
+            let ranges: Vec<Ipv4Net> = known
+                .entries
+                .keys()
+                .filter_map(|it| it.parse().ok())
+                .collect();
             // The ledger may be behind, so only a server opens them.
             if (is_closed || known.revision.is_some())
-                && let Err(error) = dataplane.close_pod_addresses(is_closed).await
+                && let Err(error) = dataplane.close_pod_addresses(is_closed, &ranges).await
             {
                 tracing::warn!(%error, is_closed, "the rules for pod addresses cannot be written");
             }

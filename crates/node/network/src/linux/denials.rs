@@ -18,7 +18,7 @@ use crate::dataplane::DataplaneError;
 pub(super) struct Copied {
     /// Its rules use named sets. The journal does not follow their elements.
     pub(super) has_sets: bool,
-    /// Which denial does not hold, and what to do about it.
+    /// Which denial or exception does not hold, and what to do about it.
     pub(super) failure: Option<String>,
 }
 
@@ -57,7 +57,7 @@ impl LinuxDataplane {
             has_sets: mirror.has_sets,
             failure: mirror.unsupported.first().map(|rule| {
                 format!(
-                    "The firewall's rule {rule} is not applied as written to published ports. \
+                    "The firewall's rule {rule} is not applied to published ports. \
                      Next: write it with plain addresses and ports, or move it to a prerouting chain."
                 )
             }),

@@ -26,7 +26,7 @@ impl LinuxDataplane {
         let encryption = self.encryption.lock().await;
         let first = |rules: &mut Rules| {
             rules.nodes = nodes;
-            rules.closed = is_closed.then_some(self.config.services);
+            rules.closed = is_closed.then(|| [self.config.services].into());
             encryption.seal(rules);
         };
         self.guard.lock().await.change(first).await

@@ -34,7 +34,8 @@ fn assert_reach(client: u8, to: SocketAddr, is_open: bool) {
 
 fn publish(node: &Node, pod: SocketAddr) {
     let services = [445, 5_432, 30_005].map(|port: u16| {
-        let (name, address) = (format!("s{port}"), format!("10.96.0.20:{port}"));
+        let range = if port == 30_005 { 200 } else { 96 };
+        let (name, address) = (format!("s{port}"), format!("10.{range}.0.20:{port}"));
         let mut rule = service(&name, &address, Protocol::Tcp, &[pod]);
         rule.ports[0].node_port = Some(port);
         rule
@@ -128,8 +129,11 @@ fn closed_addresses_are_reached_only_by_nodes_and_pods_and_through_published_por
         two.connect(&[1]);
         let (pod, far) = (serve_tcp(&one.pod("a")), two.pod("b"));
         let close = |node: &Node, is_closed: bool| {
-            node.on(move |runtime, plane| runtime.block_on(plane.close_pod_addresses(is_closed)))
-                .unwrap();
+            let added = ["10.200.0.0/24", "192.168.77.0/24"].map(|it| it.parse().unwrap());
+            node.on(move |runtime, plane| {
+                runtime.block_on(plane.close_pod_addresses(is_closed, &added))
+            })
+            .unwrap();
         };
         for node in [&one, &two] {
             publish(node, pod);
@@ -146,6 +150,8 @@ fn closed_addresses_are_reached_only_by_nodes_and_pods_and_through_published_por
         for is_open in [false, true] {
             assert_reach(VISITOR, pod, is_open);
             assert_reach(VISITOR, "10.96.0.20:445".parse().unwrap(), is_open);
+            close(&one, !is_open);
+            assert_reach(VISITOR, "10.200.0.20:30005".parse().unwrap(), is_open);
             close(&one, false);
         }
     });

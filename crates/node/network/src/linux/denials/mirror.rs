@@ -150,17 +150,27 @@ mod tests {
     }
 
     #[test]
-    fn an_unclear_exception_keeps_its_ports_open_and_is_told_if_a_denial_follows() {
+    fn a_denial_holds_without_an_unclear_exception_which_is_reported() {
         for exception in [
             "add rule ip filter INPUT tcp dport 443 xt match set counter accept",
-            "add rule ip filter INPUT tcp dport 443 xt match connlimit counter accept",
             "# -t filter -A INPUT -p tcp --dport 443 -m set --match-set cdn src -j ACCEPT",
         ] {
             assert!(mirror(&[exception]).unsupported.is_empty());
             let both = mirror(&[exception, "add rule ip filter INPUT tcp dport 443 drop"]);
-            assert!(both.denials.chains.contains("th dport { 443 } accept"));
+            let first = both.denials.chains.lines().nth(1).unwrap_or_default();
+            assert!(first.ends_with(&mark_as_denied()), "{first}");
             assert_eq!(both.unsupported.len(), 1);
         }
+    }
+
+    #[test]
+    fn an_exception_below_a_rate_limit_is_for_everyone() {
+        let both = mirror(&[
+            "add rule ip filter INPUT tcp dport 443 xt match connlimit counter accept",
+            "add rule ip filter INPUT tcp dport 443 drop",
+        ]);
+        assert!(both.denials.chains.contains("tcp dport 443 accept"));
+        assert!(both.unsupported.is_empty());
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 pub(super) struct Rule {
     /// Its conditions for `nft`. `None` if one is not understood.
     pub(super) matches: Option<String>,
-    /// Whether it is an exception that is not understood. `matches` then has at most its ports.
+    /// Whether it is an exception that is not understood. Later denials hold without it.
     pub(super) is_unclear: bool,
     /// Whether it names an address or a port.
     pub(super) is_specific: bool,
@@ -91,28 +91,12 @@ fn rule(words: &[&str], sets: &Sets) -> Option<Rule> {
     let is_unclear = is_exception && matches.is_none();
     let is_for_all = (conditions.windows(3)).any(|it| matches!(it, [_, "!=", "\"lo\""]));
     Some(Rule {
-        // Without its exception, a later denial would close the port to those who are allowed.
-        matches: if is_unclear {
-            ports(conditions)
-        } else {
-            matches
-        },
+        matches,
         is_unclear,
         is_specific: has_address || has_port || is_ipset,
         names_interface: has(&["iif", "iifname"]) && !is_for_all,
         verdict,
     })
-}
-
-/// A condition for the destination ports alone, from the words of `nft` or of `iptables`.
-fn ports(conditions: &[&str]) -> Option<String> {
-    let list = conditions.windows(3).find_map(|it| match it {
-        [before, "dport" | "dports", list] if *before != "!" => Some(*list),
-        _ => None,
-    })?;
-    let list = list.trim_matches(['{', '}', ' ']).replace(':', "-");
-    let is_plain = (list.chars()).all(|it| matches!(it, '0'..='9' | ',' | '-' | ' '));
-    is_plain.then(|| format!("th dport {{ {list} }} "))
 }
 
 fn verdict(words: &[&str]) -> Option<Verdict> {
@@ -140,6 +124,8 @@ fn matches(mut words: &[&str], sets: &Sets) -> Result<String, Skip> {
             | ["meter" | "add" | "update", _, _, rest @ ..]
             | ["burst", _, _, rest @ ..]
             | ["xt", "match", "comment" | "\"comment\"", rest @ ..]
+            | ["xt", "match", "hashlimit" | "\"hashlimit\"", rest @ ..]
+            | ["xt", "match", "connlimit" | "\"connlimit\"", rest @ ..]
             | ["meta", "nfproto", "ipv4", rest @ ..]
             | ["fib", "daddr", "type", "local", rest @ ..] => rest,
             ["meta", "nfproto", "ipv6", ..] | ["fib", "daddr", "type", ..] => {

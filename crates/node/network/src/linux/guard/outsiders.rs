@@ -7,6 +7,7 @@
 use crate::linux::remote::Here;
 use crate::linux::rules::{GATEWAY_MARK, MASQUERADE_MARK};
 use ipnet::Ipv4Net;
+use std::collections::BTreeSet;
 
 /// The bit of a packet's mark which says that a firewall denies it as input.
 const DENIED_MARK: u32 = 0x0100_0000;
@@ -74,8 +75,14 @@ impl Denials {
 ///
 /// Other nodes then take only this node's own address as a source. On a plain route, masquerading
 /// would choose the first address of the interface, which may be another.
-pub(super) fn closed(here: &Here, services: Ipv4Net) -> String {
-    let (names, cluster, services) = (&here.names, here.cluster.trunc(), services.trunc());
+pub(super) fn closed(here: &Here, ranges: &BTreeSet<Ipv4Net>) -> String {
+    let (names, cluster) = (&here.names, here.cluster.trunc());
+    // A ServiceCIDR that overlaps the nodes' network must not lock their administrator out.
+    let own = here.address.map(|it| format!("    ip daddr {it} accept\n"));
+    let mut services = own.unwrap_or_default();
+    for range in ranges {
+        services += &format!("    ip daddr {} counter drop\n", range.trunc());
+    }
     let (table, tunnel, wireguard) = (names.guard(), names.tunnel(), names.wireguard());
     let (insiders, pods) = (accept_insiders(here), here.pods.trunc());
     let source = here.address.map(|address| {
@@ -97,8 +104,7 @@ pub(super) fn closed(here: &Here, services: Ipv4Net) -> String {
     type filter hook prerouting priority -115;
     {insiders}
     ip daddr {cluster} counter drop
-    ip daddr {services} counter drop
-  }}
+{services}  }}
 {source}}}
 "
     )

@@ -27,8 +27,8 @@ pub(in crate::linux) struct Rules {
     pub(in crate::linux) nodes: BTreeSet<Ipv4Addr>,
     /// What counts in their place while the cluster encrypts.
     pub(in crate::linux) sealed: Option<Sealed>,
-    /// The range of services, while it and that of pods are closed to other machines.
-    pub(in crate::linux) closed: Option<Ipv4Net>,
+    /// The ranges of services, while they and that of pods are closed to other machines.
+    pub(in crate::linux) closed: Option<BTreeSet<Ipv4Net>>,
     pub(super) denials: BTreeMap<Firewall, Denials>,
 }
 
@@ -64,7 +64,11 @@ impl Rules {
             None => (&self.nodes, self.clear()),
         };
         let mut script = self.removal() + &self.common(nodes) + &rest;
-        script.extend(self.closed.map(|it| outsiders::closed(&self.here, it)));
+        script.extend(
+            self.closed
+                .as_ref()
+                .map(|it| outsiders::closed(&self.here, it)),
+        );
         script.extend(self.denials.values().map(|it| it.script(&self.here)));
         if self.has_ipv6 {
             script += &no_ipv6(&self.here.names);
