@@ -76,7 +76,8 @@ impl Progress {
             ),
             None => return None,
         };
-        (now < wait.0).then_some(wait)
+        // No wait exceeds a week. One far beyond that was set by a clock that was ahead.
+        (now < wait.0 && wait.0.duration_since(now) < WEEK * 2).then_some(wait)
     }
 
     pub(crate) fn is_stale(&self, now: Timestamp) -> bool {
@@ -135,6 +136,13 @@ mod tests {
             minutes(|it, now| it.fail("no".into(), Some(now + hour), now))[..3],
             [0, 60, 120]
         );
+    }
+
+    #[test]
+    fn a_failure_under_a_clock_that_was_far_ahead_delays_no_renewal() {
+        let (mut progress, now) = (Progress::default(), Timestamp::UNIX_EPOCH);
+        progress.fail("expired".into(), None, now + WEEK * 52);
+        assert_eq!(progress.wait(now), None);
     }
 
     #[test]
