@@ -1,0 +1,41 @@
+//! Limits, with their reasons.
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+/// The largest release file. It has room for an uncompressed debug build.
+pub const RELEASE_BYTES: u64 = 1 << 30;
+
+/// Manifest and signature take about 500 bytes.
+pub(super) const HEADER_BYTES: u64 = 8 << 10;
+
+/// What a release may unpack to.
+pub(super) const UNPACKED_BYTES: u64 = 2 * RELEASE_BYTES;
+
+/// An order has an id and a digest.
+pub(super) const ORDER_BYTES: u64 = 1 << 10;
+
+/// Ids of answered orders. An upgrade takes four, so a late copy of one is still recognized.
+pub(super) const REMEMBERED_ORDERS: usize = 64;
+
+/// The end of a failed command's output, which travels in every status.
+pub(super) const OUTPUT_BYTES: u64 = 1 << 10;
+
+/// No order can turn the watchdog off.
+pub(super) const CONFIRM_SECONDS: RangeInclusive<u64> = 1..=3600;
+
+/// Each start of the updater gives a trial its whole time again. A release that keeps crashing the
+/// machine must still be rolled back.
+pub(super) const TRIAL_RESUMPTIONS: u32 = 2;
+
+/// For restarting, rebooting and finishing. Three units may each need a minute to stop.
+pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// Between two reads of the mailbox. Each order waits for half of it on average.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Between two looks at a running command.
+pub(super) const COMMAND_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Before a failed step is repeated. A step may restart services, so they get time to work.
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(10);
