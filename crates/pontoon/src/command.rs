@@ -43,6 +43,7 @@ pub(crate) fn command() -> Command {
                 .about("Run a node of a cluster whose servers are elsewhere")
                 .args(settings::arguments(Some(Role::Agent))),
         )
+        .subcommand(crate::updater::command())
         .subcommand(pontoon_console::command())
         .subcommand(crate::unshare::command());
     // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
@@ -68,6 +69,7 @@ pub(crate) fn run() -> ExitCode {
         }
         Some(("agent", given)) => with_config(given, Some(Role::Agent), |it| agent::run(&it)),
         Some(("console", given)) => pontoon_console::internal::run(given, &|| invocation.cluster()),
+        Some(("updater", given)) => told(crate::updater::run(given)),
         Some(("unshare", given)) => told(crate::unshare::run(given)),
         Some(("config", given)) => match given.subcommand_matches("show") {
             Some(given) => with_config(given, given.get_one("role").copied(), |config| {

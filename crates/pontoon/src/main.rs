@@ -37,6 +37,7 @@ mod server;
 mod server_record;
 mod shutdown;
 mod unshare;
+mod updater;
 mod wiring;
 
 use std::ffi::OsString;

@@ -7,7 +7,7 @@ use pontoon_cli::internal as cli;
 use std::process::ExitCode;
 
 /// Commands that only the whole program has.
-const LEFT_OUT: [&str; 4] = ["dev", "server", "agent", "unshare"];
+const LEFT_OUT: [&str; 5] = ["dev", "server", "agent", "updater", "unshare"];
 
 fn main() -> ExitCode {
     let (matches, invocation) = match cli::parse(command, env!("BUILD_VERSION")) {

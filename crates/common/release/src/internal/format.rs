@@ -1,5 +1,5 @@
 //! A release file: one line of JSON (the manifest), the four lines of that line's minisign signature,
-//! and the release's `.tar.gz`. `deploy/release/sign.sh` writes it.
+//! and a `.tar.gz` with `bin/pontoon`. `deploy/release/sign.sh` writes it.
 //!
 //! The signature comes first, so a machine copies and unpacks nothing that a trusted key has not signed.
 

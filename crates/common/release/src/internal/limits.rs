@@ -19,7 +19,10 @@ pub(super) const ORDER_BYTES: u64 = 1 << 10;
 pub(super) const REMEMBERED_ORDERS: usize = 64;
 
 /// The end of a failed command's output, which travels in every status.
-pub(super) const OUTPUT_BYTES: u64 = 1 << 10;
+pub(super) const OUTPUT_BYTES: usize = 1 << 10;
+
+/// What a pipe holds, so that one read empties it.
+pub(super) const PIPE_BYTES: usize = 64 << 10;
 
 /// No order can turn the watchdog off.
 pub(super) const CONFIRM_SECONDS: RangeInclusive<u64> = 1..=3600;
@@ -39,3 +42,6 @@ pub(super) const COMMAND_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Before a failed step is repeated. A step may restart services, so they get time to work.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A file in the inbox that nobody has written to for so long was left by a crash.
+pub(super) const ABANDONED_AFTER: Duration = Duration::from_secs(3600);
