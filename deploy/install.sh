@@ -4,10 +4,11 @@ set -eu
 
 usage() {
   cat <<'END'
-Usage: install.sh [--client] [--prefix DIR] [--tarball] [URL or DIRECTORY]
+Usage: install.sh [--client] [--prefix DIR] [--tarball] [--key FILE] [URL or DIRECTORY]
 
   URL or DIRECTORY  where SHA256SUMS and the release are [default: beside this script]
   --client          only the command for clusters on other machines
+  --key FILE        a minisign public key: `pontoon cluster upgrade` may install what it has signed
   --prefix DIR      where the client goes [default: /usr/local for root, else ~/.local]
   --tarball         install below /usr/local, also on a machine with dpkg
 END
@@ -61,7 +62,23 @@ unpack() {
   mv -f "$prefix/bin/pontoon.new" "$prefix/bin/pontoon"
 }
 
+# Adds to $keys. A secret key is longer, and so is refused.
+read_key() {
+  keys="$keys $(tr -d '\r' <"$1" | grep -E '^RW[A-Za-z0-9+/]{54}$')" || fail "$1 is not a minisign public key"
+}
+
+trust_keys() {
+  directory=/etc/pontoon/release-keys
+  for one in $keys; do
+    mkdir -p $directory
+    printf 'untrusted comment: from install.sh\n%s\n' "$one" >"$directory/$(echo "$one" | sha256sum | cut -c 1-16).pub"
+  done
+  ls $directory/*.pub >/dev/null 2>&1 ||
+    echo "This machine trusts no release key. For \`pontoon cluster upgrade\`, add one with --key FILE."
+}
+
 install_client() {
+  [ -z "$keys" ] || fail "--key is for servers and nodes, not for --client"
   [ "$(id -u)" -ne 0 ] || prefix=${prefix:-/usr/local}
   prefix=${prefix:-$HOME/.local}
   if [ -e "$prefix/bin/pontoon-uninstall" ] || { [ "$prefix" = /usr/local ] && [ -e /usr/bin/pontoon ]; }; then
@@ -102,6 +119,7 @@ install_program() {
   [ "$(id -u)" -eq 0 ] || fail "run this as root, or add --client"
   PATH=$PATH:/usr/sbin:/sbin
   if [ -z "$tarball" ] && has dpkg && has apt-get; then install_package; else install_tarball; fi
+  trust_keys
   for need in nft:nftables ip:iproute2 mkfs.ext4:e2fsprogs systemctl:systemd; do
     has "${need%:*}" || echo "warning: a node needs the program ${need%:*}: install ${need#*:}" >&2
   done
@@ -114,12 +132,13 @@ install_program() {
 
 # A download of this script that breaks off does nothing, because only the last line calls this.
 main() {
-  client='' tarball='' prefix='' from=''
+  client='' tarball='' prefix='' from='' keys=''
   while [ $# -gt 0 ]; do
     case $1 in
       --client) client=yes ;;
       --tarball) tarball=yes ;;
       --prefix) prefix=${2:?--prefix needs a directory}; shift ;;
+      --key) read_key "${2:?--key needs a file}"; shift ;;
       -h | --help) usage; return ;;
       -*) usage >&2; exit 2 ;;
       *) [ -z "$from" ] || fail "name one URL or directory"; from=${1%/} ;;

@@ -51,6 +51,7 @@ groups() {
         has dockerd || need docker.io:dockerd ;;
       unit)
         groups build cluster registry
+        need minisign
         need pebble bind9:named ;; # an ACME authority and a name server
       test)
         groups unit python engines databases
@@ -58,7 +59,7 @@ groups() {
       bench)
         groups build cluster registry engines databases
         need etcd-server:etcd nginx-light:nginx haproxy ;; # measured beside Pontoon
-      release) need binutils:readelf python3 ;;
+      release) need binutils:readelf python3 minisign ;;
       package)
         groups release
         need dpkg-dev:dpkg-shlibdeps nftables:nft busybox-static:busybox ca-certificates:/etc/ssl/certs ;;
@@ -67,7 +68,7 @@ groups() {
         has qemu-aarch64 || need qemu-user:qemu-aarch64 ;;
       fresh-machine)
         groups guest
-        need mmdebstrap openssl ;;
+        need mmdebstrap openssl minisign ;;
       xterm) need node-xterm:/usr/share/nodejs/xterm esbuild ;;
       *) echo "packages.sh: there is no group $group" >&2; exit 2 ;;
     esac

@@ -43,7 +43,7 @@ read_pods() { mapfile -t pods < <(for path in "$agent"/agent/{pods,logs}/*; do e
 
 # What there is. Each function prints one line for each thing.
 
-units() { systemctl list-unit-files --no-legend pontoon-{agent,proxy,server}.service 2>/dev/null | cut -d ' ' -f 1; }
+units() { systemctl list-unit-files --no-legend pontoon-{agent,proxy,server,updater}.service 2>/dev/null | cut -d ' ' -f 1; }
 cgroups() { existing /sys/fs/cgroup{,/*}/{pontoon/"$instance"{,-containerd},system.slice/pontoon-agent.service}; }
 processes_in() { find "$1" -name cgroup.procs -exec cat {} + 2>/dev/null || true; }
 processes() { each cgroups processes_in | sort -u; }
@@ -105,6 +105,8 @@ list() {
 
 stop_units() {
   [ -d /run/systemd/system ] || return 0
+  # First, because it may restart the others.
+  ! systemctl is-active --quiet pontoon-updater || systemctl stop pontoon-updater
   # As at a shutdown, pods get their time to end.
   if systemctl is-active --quiet pontoon-agent; then
     systemctl kill --kill-who=main --signal=PWR pontoon-agent
@@ -207,14 +209,14 @@ clear_files() {
   each data delete
   # Files that are left keep their owner.
   [ -n "$(data)" ] || ! getent passwd pontoon >/dev/null || userdel pontoon
-  rm -rf /etc/systemd/system/pontoon-{agent,proxy,server}.service.d
+  rm -rf /etc/systemd/system/pontoon-{agent,proxy,server,updater}.service.d
 }
 
 remove_program() {
   local share=/usr/local/share action=purge
   [ ! -e /etc/pontoon ] || action=remove
   if [ -d $share/pontoon/setup ]; then
-    rm -f /usr/local/lib/systemd/system/pontoon-{agent,proxy,server}.service
+    rm -f /usr/local/lib/systemd/system/pontoon-{agent,proxy,server,updater}.service
     sh $share/pontoon/setup/postrm $action
     rm -rf $share/{,doc/,bash-completion/completions/,zsh/site-functions/_}pontoon \
       $share/fish/vendor_completions.d/pontoon.fish /usr/local/bin/pontoon{,-uninstall}

@@ -8,6 +8,7 @@ out=$(realpath "${1:?usage: build.sh DIRECTORY}")
 cd "$(dirname "$0")"
 
 pontoon=$(realpath "${PONTOON:-../../target/release/pontoon}")
+build=$(${RUNNER:-} "$pontoon" --version | cut -d ' ' -f 2)
 # Without the commit: dpkg would sort by it, and take a later build for a downgrade.
 version=$(${RUNNER:-} "$pontoon" version --client | grep -oE '[0-9]+\.[0-9]+\.[0-9]+[^ +]*' | head -1)
 architecture=${ARCH:-$(dpkg --print-architecture)}
@@ -21,7 +22,8 @@ install -m 755 ../uninstall.sh "$root/usr/bin/pontoon-uninstall"
 for unit in ../systemd/*.service; do
   install -D -m 644 "$unit" "$root/lib/systemd/system/$(basename "$unit")"
 done
-sed -i 's|/usr/local/bin/pontoon|/usr/bin/pontoon|' "$root"/lib/systemd/system/*.service
+sed -i 's|/usr/local/|/usr/|g' "$root"/lib/systemd/system/*.service
+install -D -m 644 ../systemd/updater.sh "$root/usr/share/pontoon/updater.sh"
 install -D -m 640 server.yaml "$root/etc/pontoon/server.yaml"
 install -D -m 600 agent.env "$root/etc/pontoon/agent.env"
 install -D -m 644 ../apparmor/pontoon "$root/usr/share/pontoon/apparmor/pontoon"
@@ -44,7 +46,7 @@ printf 'Source: pontoon\n\nPackage: pontoon\nArchitecture: any\n' > "$work/debia
 libraries=${LIBRARIES:-$(cd "$work" && dpkg-shlibdeps -O "$root/usr/bin/pontoon" 2>/dev/null | sed -n 's/^shlibs:Depends=//p')}
 
 install -d "$root/DEBIAN"
-sed -e "s|@VERSION@|$version|; s|@ARCHITECTURE@|$architecture|; s|@LIBRARIES@|$libraries|" \
+sed -e "s|@VERSION@|$version|; s|@BUILD@|$build|; s|@ARCHITECTURE@|$architecture|; s|@LIBRARIES@|$libraries|" \
   -e "s|@SIZE@|$(du -sk --exclude=DEBIAN "$root" | cut -f1)|" control > "$root/DEBIAN/control"
 printf '/etc/pontoon/server.yaml\n/etc/pontoon/agent.env\n' > "$root/DEBIAN/conffiles"
 install -m 755 postinst prerm postrm "$root/DEBIAN"

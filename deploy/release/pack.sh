@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # pack.sh DIRECTORY: packs programs that are built. PONTOON names the whole program, and CLIENT the client
 # alone. RUNNER starts those of another processor. PORTABLE=no takes any build, for trials on Debian 12.
+# SIGN_KEY names a minisign secret key, and adds the file for `pontoon cluster upgrade`.
 set -euo pipefail
 umask 022
 [ -n "${PONTOON:-}${CLIENT:-}" ] || { echo "Set PONTOON, CLIENT or both" >&2; exit 2; }
@@ -36,8 +37,10 @@ if [ -n "${PONTOON:-}" ]; then
   install -D -m 644 -t "$root/share/pontoon/setup" "$deploy"/debian/{server.yaml,agent.env,postinst,postrm}
   sed -i 's|/usr/share/pontoon|/usr/local/share/pontoon|' "$root/share/pontoon/setup/postinst"
   sed -i 's|/usr/bin/pontoon|/usr/local/bin/pontoon|' "$root/share/pontoon/apparmor/pontoon"
+  sed -i 's|/usr/bin/|/usr/local/bin/|g' "$root/share/pontoon/setup/postrm"
   mv "$root"/share/zsh/{vendor-completions,site-functions}
   archive pontoon "$root"
+  [ -z "${SIGN_KEY:-}" ] || "$deploy/release/sign.sh" "$SIGN_KEY" "$out/pontoon_${version}_$ARCH.deb"
 fi
 if [ -n "${CLIENT:-}" ]; then
   inspect "$CLIENT"
