@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs at each boot of the fresh machine: three commands lead to HTTPS, the site survives a reboot,
-# and a removal leaves nothing.
+# an upgrade and `cluster reboot`, and a removal leaves nothing.
 set -Eeuo pipefail
 [ "$0" = /mnt/inside.sh ] || { echo "This is for the machine of run.sh" >&2; exit 2; }
 cd /root
@@ -61,6 +61,31 @@ state() {
   find /var/lib /var/log -maxdepth 1 -type d | sort
 }
 
+runs() { cmp "/proc/$(systemctl show --value --property MainPID "pontoon-$1")/exe" "$2"; }
+
+# upgrade PREFIX: there is only one build, so the installed one is first made to differ from it.
+upgrade() {
+  local program=$1/bin/pontoon
+  cp "$program" new-build
+  { cat new-build; echo old; } >old-build
+  install old-build "$program.new"
+  mv "$program.new" "$program"
+  rm -r "$1/share/pontoon/examples"
+  systemctl restart pontoon-{updater,server,agent}
+  await site_answers
+  await pontoon cluster upgrade /mnt/release/*.release --dry-run
+
+  timed "cluster upgrade in $1" pontoon cluster upgrade /mnt/release/*.release
+  runs server new-build
+  runs agent new-build
+  systemctl restart pontoon-updater
+  await runs updater old-build
+  pontoon cluster upgrade --finish
+  await runs updater new-build
+  test -d "$1/share/pontoon/examples"
+  site_answers
+}
+
 first_boot() {
   outside
   # A firewall that drops by default, in which the agent puts rules of its own.
@@ -81,6 +106,25 @@ second_boot() {
   await site_answers
   printf 'took %6.1f s: from the second boot until the answer\n' "$(cut -d ' ' -f 1 /proc/uptime)"
   grep -f first-page page
+
+  await refused 'trusts no release key' pontoon cluster upgrade /mnt/release/*.release --dry-run
+  install -D -m 644 /mnt/release.pub /etc/pontoon/release-keys/release.pub
+  upgrade /usr
+  test -z "$(dpkg --verify pontoon | grep /usr/bin)"
+
+  # The reboot ends this script.
+  touch rebooted
+  echo "passed: second boot"
+  pontoon cluster reboot --detach || { rm rebooted; false; }
+  sleep 600 || exit
+  rm rebooted
+  echo "The machine did not reboot."
+  false
+}
+
+third_boot() {
+  await site_answers
+  await timeout 300 pontoon cluster reboot --attach
   refused 'add --yes' pontoon-uninstall
   site_answers
 
@@ -88,10 +132,11 @@ second_boot() {
   pontoon-uninstall --yes --keep-data
   test ! -e /usr/bin/pontoon
   hash -r
-  sh /mnt/release/install.sh --tarball
+  sh /mnt/release/install.sh --tarball --key /mnt/release.pub
   pontoon cluster init
   await site_answers
   grep -f first-page page
+  upgrade /usr/local
 
   echo "The removal ends pods without their agent, and deletes nothing through a mount."
   systemctl stop pontoon-agent
@@ -111,7 +156,7 @@ second_boot() {
   await pontoon wait --for=condition=Ready node/fresh
   timed "pontoon-uninstall" pontoon-uninstall --yes
   state | diff before -
-  echo "passed: second boot"
+  echo "passed: third boot"
 }
 
-if [ -e first-page ]; then second_boot; else first_boot; fi
+if [ -e rebooted ]; then third_boot; elif [ -e first-page ]; then second_boot; else first_boot; fi

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run.sh QEMU MACHINE RELEASE: boots the machine of image.sh twice, with the files of a release and no
+# run.sh QEMU MACHINE RELEASE: boots the machine of image.sh three times, with the files of a release and no
 # network. inside.sh is the test. MACHINE/run keeps the report and the console.
 set -euo pipefail
 [ $# -eq 3 ] || { echo "usage: run.sh QEMU MACHINE RELEASE" >&2; exit 2; }
@@ -8,9 +8,11 @@ qemu=$(realpath "$1") machine=$(realpath "$2") release=$(realpath "$3")
 rm -rf "$machine/run"
 mkdir -p "$machine"/run/{files/release,image/bin}
 cd "$machine/run"
-trap 'rm -rf disk files files.disk image' EXIT
+trap 'rm -rf disk files files.disk image release.key' EXIT
 
 cp "$release"/{install.sh,SHA256SUMS,pontoon_*amd64*} files/release
+minisign -G -W -p files/release.pub -s release.key >/dev/null
+"$here/../../deploy/release/sign.sh" release.key files/release/*.deb
 cp "$here"/{inside.sh,compose.yaml} files
 cp /bin/busybox image/bin
 for command in cat httpd sh; do ln -s busybox "image/bin/$command"; done
@@ -22,7 +24,7 @@ key=(openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 
 /sbin/mke2fs -q -t ext4 -d files files.disk 2G >/dev/null
 cp --sparse=always ../disk disk
 
-for boot in first second; do
+for boot in first second third; do
   timeout --foreground 1800 "$qemu" -nodefaults -no-user-config -display none -nic none -no-reboot \
     -machine q35 -accel tcg -cpu qemu64,+rdrand -smp 2 -m 2048 -kernel ../kernel -initrd ../initramfs \
     -append 'root=/dev/vda rw console=ttyS0 quiet panic=-1 norandmaps nokaslr mitigations=off cryptomgr.notests no_timer_check' \
