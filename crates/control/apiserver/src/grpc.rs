@@ -8,6 +8,7 @@ mod cluster;
 mod convert;
 mod demand;
 pub(crate) mod door;
+mod drains;
 mod exchange;
 mod front;
 mod history;
@@ -144,6 +145,7 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     )
     .add_service(PastServer::new(Front::of(server)))
     .add_service(VolumeMovesServer::new(Front::of(server)))
+    .add_service(drains::service(Front::of(server)))
     .add_service(HistoryServer::new(Front::of(server)))
     .add_service(AuthoritiesServer::new(Front::of(server)))
     .add_service(RecoveryServer::new(Front::of(server)))

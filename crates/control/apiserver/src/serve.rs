@@ -213,6 +213,9 @@ async fn accept(
     server.started.call_once(|| {
         tokio::spawn(crate::bootstrap::maintain(server.clone()));
         tokio::spawn(server.nodes.clone().drive_moves());
+        tokio::spawn(pontoon_node_service::internal::drive_prefetches(
+            server.nodes.clone(),
+        ));
         tokio::spawn(crate::verbs::history::keep(server.clone()));
         tokio::spawn(sessions::keep(server.clone()));
         tokio::spawn(rest::extensions::keep(server.clone()));

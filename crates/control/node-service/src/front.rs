@@ -133,7 +133,12 @@ impl Nodes for NodesFront {
         request: Request<wire::ShutdownRequest>,
     ) -> Answer<wire::SpareProgress> {
         let (node, view) = (node_of(&request)?, self.service.inner.replica.view());
-        Ok(Response::new(shutdown::spares(&view, &node)))
+        let mut progress = shutdown::spares(&view, &node);
+        match self.service.inner.prefetch_for_shutdown(&node).await {
+            Ok(is_pulling) => progress.starting |= is_pulling,
+            Err(error) => tracing::warn!(node, %error, "no images are prefetched for a shutdown"),
+        }
+        Ok(Response::new(progress))
     }
 
     async fn get_replaceable_pods(

@@ -2,4 +2,6 @@
 
 pub use crate::front::{AccessReviewer, NodesFront};
 pub use crate::moves::{Counters, MoveError, Nodes, Transfer, begin_moves, run_moves};
+pub use crate::prefetch::{Holdup, drive_prefetches, prefetch_for_drain};
 pub use crate::session::open_session;
+pub use crate::spares::prepare_drain;

@@ -116,6 +116,23 @@ pub(crate) const DELETED_NODE_KEPT: Duration = Duration::from_secs(60);
 /// which a node can be suspected, and cheap, since it is one message for all nodes.
 pub const SIGNS_PERIOD: Duration = Duration::from_millis(500);
 
+/// Nodes that are asked for the images of one successor. If three fail, the node is hardly the cause.
+pub(crate) const PREFETCH_CANDIDATES: usize = 3;
+/// Successors of one rollout that get a node. It bounds the record and the pulls at once.
+pub(crate) const PREFETCH_SUCCESSORS: usize = 1000;
+/// The pause after a first failed pull. It doubles with each further one.
+pub(crate) const PREFETCH_RETRY: Duration = Duration::from_secs(2);
+/// Attempts on the same nodes: four minutes in all, about kubelet's longest back-off.
+pub(crate) const PREFETCH_ATTEMPTS: u32 = 7;
+/// Nodes keep a prefetched image for ten minutes, so one renewal may fail.
+pub(crate) const PREFETCH_RENEWAL: Duration = Duration::from_secs(240);
+/// How long a record outlasts its use. Controllers create the successors in this time.
+pub(crate) const PREFETCH_LINGER: Duration = Duration::from_secs(60);
+/// How soon a prefetch notices an uncordon or a lost node.
+pub(crate) const PREFETCH_POLL: Duration = Duration::from_secs(1);
+/// A node's error is stored, and becomes part of a condition.
+pub(crate) const PREFETCH_ERROR_CHARS: usize = 1024;
+
 /// Nodes in one note of paths. Agents probe four.
 pub const PATHS_PER_NODE: usize = 16;
 

@@ -3,7 +3,9 @@
 use crate::unreadable::readable;
 use k8s_openapi::api::core::v1::{
     Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod,
+    PodTemplateSpec,
 };
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use pontoon_api::Resource;
 use pontoon_objects::Catalogue;
 use pontoon_scheduler::Cluster;
@@ -17,6 +19,40 @@ pub(crate) fn controller(view: &View, pod: Stored<'_, Pod>) -> Option<Value> {
     let kind = Catalogue::of(view).by_kind(&owner.api_version, &owner.kind)?;
     let key = Key::new(&kind.storage(), &pod.key().namespace, &owner.name);
     readable(view.stored(&key)?.object().value())
+}
+
+/// The pod that a controller would create from a template.
+pub(crate) fn pod_of<K: k8s_openapi::Resource>(
+    owner: Stored<'_, K>,
+    template: PodTemplateSpec,
+) -> Pod {
+    let metadata = template.metadata.unwrap_or_default();
+    Pod {
+        metadata: ObjectMeta {
+            generate_name: Some(format!("{}-", owner.key().name)),
+            namespace: Some(owner.key().namespace.to_string()),
+            labels: metadata.labels,
+            annotations: metadata.annotations,
+            finalizers: metadata.finalizers,
+            owner_references: Some(vec![controller_reference(owner)]),
+            ..ObjectMeta::default()
+        },
+        spec: template.spec,
+        status: None,
+    }
+}
+
+pub(crate) fn controller_reference<K: k8s_openapi::Resource>(
+    owner: Stored<'_, K>,
+) -> OwnerReference {
+    OwnerReference {
+        api_version: K::API_VERSION.to_owned(),
+        kind: K::KIND.to_owned(),
+        name: owner.key().name.to_string(),
+        uid: owner.meta().uid.to_string(),
+        controller: Some(true),
+        block_owner_deletion: None,
+    }
 }
 
 pub(crate) fn is_pinned(view: &View, pod: Stored<'_, Pod>) -> bool {

@@ -7,6 +7,7 @@
 mod tests;
 
 use crate::placement::{self, controller, is_pinned, need_of_claim, nodes_that};
+use crate::prefetch::lacks_images;
 use crate::unreadable::readable;
 use k8s_openapi::api::admissionregistration::v1::{
     MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
@@ -79,6 +80,7 @@ pub(crate) fn replaceable(view: &View, node: &str) -> Vec<String> {
     let (mut cluster, mut uids) = (None, Vec::new());
     for stored in view.of::<Pod>().on_node(node).filter(is_active) {
         let stays = Set::of(view, stored).is_some_and(|set| set.has_all(|it| it.meta().node.is_some()))
+            || lacks_images(view, stored)
             // The replacement of a webhook's pod may need the answer of that pod.
             || webhooks.iter().any(|service| selects(service, stored));
         if !stays && let Some(pod) = replacement(view, stored) {
@@ -92,7 +94,7 @@ pub(crate) fn replaceable(view: &View, node: &str) -> Vec<String> {
 }
 
 /// The pod that its controller would give to the scheduler.
-fn replacement(view: &View, stored: Stored<'_, Pod>) -> Option<Pod> {
+pub(crate) fn replacement(view: &View, stored: Stored<'_, Pod>) -> Option<Pod> {
     let owner = stored
         .controller()
         .filter(|it| &*it.kind != "DaemonSet" && !is_pinned(view, stored))?;
@@ -159,18 +161,18 @@ fn selects(service: &Service, pod: Stored<'_, Pod>) -> bool {
         })
 }
 
-fn is_active(pod: &Stored<'_, Pod>) -> bool {
+pub(crate) fn is_active(pod: &Stored<'_, Pod>) -> bool {
     !pod.meta().deleting
         && pod
             .summary::<PodSummary>()
             .is_ok_and(|it| !it.is_terminal())
 }
 
-fn is_ready(pod: &Stored<'_, Pod>) -> bool {
+pub(crate) fn is_ready(pod: &Stored<'_, Pod>) -> bool {
     pod.summary::<PodSummary>().is_ok_and(|it| it.is_ready)
 }
 
-fn is_starting(pod: &Stored<'_, Pod>) -> bool {
+pub(crate) fn is_starting(pod: &Stored<'_, Pod>) -> bool {
     if pod.meta().node.is_some() {
         return !is_ready(pod);
     }

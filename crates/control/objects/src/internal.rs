@@ -3,6 +3,7 @@
 pub mod folder;
 pub mod memory;
 pub mod namespaces;
+pub mod prefetch;
 pub mod restored;
 pub mod scratch;
 pub mod trial;

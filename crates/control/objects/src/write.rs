@@ -90,6 +90,8 @@ pub struct Draft<'a> {
     /// The writes so far. Callers may add preconditions and records of the cluster.
     pub transaction: Transaction,
     charges: Charges,
+    /// Only for a dry run of a creation.
+    pub(crate) ignores_quotas: bool,
     devices: Option<Box<Usage>>,
     recording: Recording,
     questions: Vec<Question>,
@@ -137,6 +139,7 @@ impl<'a> Draft<'a> {
             request,
             transaction,
             charges: Charges::default(),
+            ignores_quotas: false,
             devices: None,
             recording: Recording::default(),
             questions: Vec::new(),

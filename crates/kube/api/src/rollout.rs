@@ -1,7 +1,7 @@
 //! Annotations by which a workload asks for a careful rollout. Kubernetes ignores them, so a
 //! manifest that has them stays portable.
 
-use crate::internal::rollout::{HEALTHY_FOR, READY_WITHIN};
+use crate::internal::rollout::{HEALTHY_FOR, PREFETCH, READY_WITHIN};
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -100,12 +100,12 @@ impl Policy {
                     .map_err(|_| "must be a number from 0 to 65535")?
                     .into()
             }
-            ON_CONFIG_CHANGE => _ = flag()?,
+            ON_CONFIG_CHANGE | PREFETCH => _ = flag()?,
             ROLLED_BACK | STANDING | CONFIG => {}
             _ if name.starts_with(PREFIX) => {
                 return Err(
                     "unknown annotation; there are canary, promotion, promote, healthy-for, \
-                     auto-rollback, max-restarts, ready-within and on-config-change",
+                     auto-rollback, max-restarts, ready-within, prefetch and on-config-change",
                 );
             }
             _ => {}

@@ -9,6 +9,9 @@ use crate::validation::format::dns_subdomain;
 
 pub use crate::resource::STORED_NAMES;
 
+/// In a Node's `declaredFeatures`: it pulls images for pods that are yet to come.
+pub const NODE_PREFETCHES: &str = "ImagePrefetch";
+
 /// The name of a controller, such as `example.com/ingress`. Its path has the characters of RFC 3986.
 #[must_use]
 pub fn domain_and_path(text: &str) -> Vec<String> {

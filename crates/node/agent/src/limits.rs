@@ -219,6 +219,12 @@ pub const POLICY_WAIT: Duration = Duration::from_secs(15);
 /// session takes the address out of its network policies in well under a second.
 pub const ADDRESS_REST: Duration = Duration::from_secs(10);
 
+/// How long a prefetched image waits for its pod. The leader renews that every four minutes.
+pub(crate) const PREFETCH_HOLD: Duration = Duration::from_secs(600);
+
+/// Prefetched images that wait at once: far more than the pods of a node have.
+pub(crate) const PREFETCH_HOLDS_COUNT: usize = 4096;
+
 /// First wait after a change of rules that failed; it doubles up to [`RULES_RETRY_MAX`].
 pub const RULES_RETRY_FIRST: Duration = Duration::from_millis(100);
 

@@ -37,6 +37,7 @@ pub(crate) mod container;
 pub(crate) mod driver;
 mod drivers;
 mod hooks;
+mod prefetch;
 mod privileges;
 mod probes;
 mod protections;
@@ -91,6 +92,7 @@ struct State {
     /// Until the session has named all pods: new ones whose room or data another pod has. That
     /// one may have been deleted meanwhile.
     newcomers: Option<BTreeMap<String, Assignment>>,
+    holds: prefetch::Holds,
 }
 
 /// The node's pods.
@@ -353,6 +355,7 @@ impl Pods {
         let uid = pod_ref.uid.clone();
         let mut state = self.state.lock();
         let found = state.unclaimed.remove(&uid);
+        state.holds.release(&assignment.pod);
         self.node.past.pod_came.notify_one();
         let runtime = self.runtime_for(&assignment, found.as_ref());
         let logs = self

@@ -243,6 +243,8 @@ impl Driver {
                 Ok(Written { revision, .. }) => return (!is_trial).then_some(revision),
                 Err(why) => self.tell(|moving| moving.problem = why.to_string()).await,
             }
+            // A failure shows as the next refusal.
+            let _ = self.write(&steps::prefetch).await;
             is_trial = true;
             sleep(MOVE_RETRY).await;
         }

@@ -1,6 +1,7 @@
 //! The transactions of a move. Each is a pure function of a view, and can be repeated.
 
 use super::{Move, Part, Stage, choice, find, volume_key};
+use crate::prefetch::Departure;
 use crate::unreadable::readable;
 use crate::{core_target, key_target};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
@@ -188,6 +189,7 @@ pub(super) fn attempt(draft: &mut Draft<'_>, name: &str) -> Result<Move, Stop> {
         let copy = copy_of(&source.value, &part.copy, &moving.to);
         draft.create(&core_target(PersistentVolume::RESOURCE, "", ""), copy)?;
     }
+    departure(draft.view, &moving).request(draft);
     (moving.problem, moving.done_bytes) = (String::new(), 0);
     save(draft, &moving)?;
     Ok(moving)
@@ -251,9 +253,31 @@ pub(super) fn stop(draft: &mut Draft<'_>, name: &str) -> Result<(), Stop> {
     }
     heed_budgets(draft, &moving)?;
     choice::check(draft.view, &moving).map_err(refusal)?;
+    if let Some(holdup) = departure(draft.view, &moving).holdups(draft.view).first() {
+        return Err(refusal(format!(
+            "{holdup} (`drain --no-prefetch` does not wait)"
+        )));
+    }
     evict(draft, &moving)?;
     (moving.stage, moving.problem) = (Stage::Stopped, String::new());
     save(draft, &moving)
+}
+
+/// The pods whose images the destination needs.
+fn departure<'a>(view: &View, moving: &'a Move) -> Departure<'a> {
+    let pods = holders(view, moving).into_iter();
+    Departure {
+        node: &moving.from,
+        pods: pods.map(|it| it.meta.uid.to_string()).collect(),
+        to: Some(&moving.to),
+    }
+}
+
+/// Requests the images of pods that came during the copy, or whose request has expired.
+pub(super) fn prefetch(draft: &mut Draft<'_>, name: &str) -> Result<(), Stop> {
+    let moving = sound(draft, name)?;
+    departure(draft.view, &moving).request(draft);
+    Ok(())
 }
 
 /// The pods of a move that are on a node and not on their way out.

@@ -115,7 +115,9 @@ impl Draft<'_> {
         if let Some(found) = view.get(&key) {
             return Err(taken(&target, found).into());
         }
-        self.charges.add(view, &target, None, &object)?;
+        if !self.ignores_quotas {
+            self.charges.add(view, &target, None, &object)?;
+        }
         let write = self.transaction.writes.len();
         self.recording.created(request, &target, &key, write);
         self.put(&key, form);

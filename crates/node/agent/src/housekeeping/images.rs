@@ -144,6 +144,7 @@ impl UnusedImages {
                 needed.push(container.image);
             }
         }
+        needed.extend(self.keeper.pods.prefetched_images());
         for driver in self.keeper.pods.drivers(Stage::Live) {
             needed.extend(images_of(&driver.snapshot().pod));
         }

@@ -131,11 +131,20 @@ async fn status(from: &Sources, conditions: Vec<NodeCondition>) -> NodeStatus {
             }),
         }),
         conditions: Some(conditions),
-        declared_features: Some(crate::network::gateway::declared_features(&from.network)),
+        declared_features: Some(declared_features(from)),
         node_info: Some(info(from).await),
         runtime_handlers: Some(handlers.collect()),
         ..NodeStatus::default()
     }
+}
+
+fn declared_features(from: &Sources) -> Vec<String> {
+    let mut all = crate::network::gateway::declared_features(&from.network);
+    if !from.host.is_hollow() {
+        all.push(pontoon_types::internal::NODE_PREFETCHES.to_owned());
+        all.sort();
+    }
+    all
 }
 
 async fn info(from: &Sources) -> NodeSystemInfo {

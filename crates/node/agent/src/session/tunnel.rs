@@ -164,6 +164,14 @@ impl Tunnels {
                 let Tunnel { up, down } = tunnel;
                 return Ok(self.storage.serve_move(up, down).await);
             }
+            Some(open_tunnel::Request::Prefetch(order)) => {
+                return tokio::select! {
+                    pulled = Box::pin(self.pods.prefetch(order.clone())) => {
+                        Ok(pulled.map_or_else(Frame::Error, |()| Frame::ExitCode(0)))
+                    }
+                    _ = tunnel.down.message() => Err(Gone),
+                };
+            }
             Some(open_tunnel::Request::Past(_)) => {
                 return Box::pin(past::serve(self, tunnel)).await;
             }

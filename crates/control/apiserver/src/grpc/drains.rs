@@ -1,0 +1,20 @@
+//! `pontoon.v1.Drains`.
+
+use super::{Answer, Front};
+use pontoon_node_service::internal::prefetch_for_drain;
+use pontoon_wire::internal::pontoon::v1::drains_server::{Drains, DrainsServer};
+use pontoon_wire::internal::pontoon::v1::{PrefetchRequest, PrefetchResponse};
+use tonic::{Request, Response};
+
+pub(super) fn service(front: Front) -> DrainsServer<Front> {
+    DrainsServer::new(front)
+}
+
+#[tonic::async_trait]
+impl Drains for Front {
+    async fn prefetch(&self, request: Request<PrefetchRequest>) -> Answer<PrefetchResponse> {
+        let asked = self.permitted(request, "moves").await?;
+        let waiting = prefetch_for_drain(&self.server.nodes, asked).await?;
+        Ok(Response::new(PrefetchResponse { waiting }))
+    }
+}
