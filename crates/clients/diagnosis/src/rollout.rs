@@ -9,6 +9,7 @@ use crate::{
     wording::Rollout,
 };
 use pontoon_api::{
+    internal::rollout::{AWAITING_IMAGES, PULL_FAILED},
     rollout::{ROLLED_BACK, TRIAL},
     sleep,
 };
@@ -82,6 +83,12 @@ pub(crate) fn holds_canary(deployment: &Head) -> bool {
     ["CanaryWatched", "CanaryAwaitsPromotion"].contains(&deployment.reason(TRIAL))
 }
 
+/// Why a Deployment with `Recreate` does not get its new images.
+pub(crate) fn pull_failure(deployment: &Head) -> Option<&str> {
+    let awaiting = deployment.holds(AWAITING_IMAGES)?;
+    (awaiting.reason.text() == PULL_FAILED).then(|| awaiting.explanation())
+}
+
 pub(crate) fn deployment(it: &Deployment) -> Rollout {
     let desired = it.spec.replicas.unwrap_or(1);
     let total = it.status.replicas.unwrap_or(0);
@@ -95,6 +102,10 @@ pub(crate) fn deployment(it: &Deployment) -> Rollout {
         Rollout::complete_asleep(&it.name)
     } else if it.reason("Progressing") == "ProgressDeadlineExceeded" && !returns {
         Rollout::deadline_exceeded(&it.name)
+    } else if let Some(message) = pull_failure(it) {
+        Rollout::images_missing(message)
+    } else if it.holds(AWAITING_IMAGES).is_some() {
+        Rollout::PullingImages
     } else if let Some(trial) = trial {
         Rollout::on_trial(updated, total, trial.message.text())
     } else if updated < desired {

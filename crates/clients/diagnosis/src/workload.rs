@@ -13,6 +13,7 @@ use crate::{
     verdict::Verdict,
     wording::{Evidence, Rollout, State},
 };
+use pontoon_api::internal::rollout::PREFETCH;
 use pontoon_api::rollout::{ON_CONFIG_CHANGE, ROLLED_BACK};
 
 pub(crate) fn deployment(look: &Lookup<'_>, it: &Deployment) -> Verdict {
@@ -22,7 +23,13 @@ pub(crate) fn deployment(look: &Lookup<'_>, it: &Deployment) -> Verdict {
     }
     let sets = look.selected::<ReplicaSet>(it).unwrap_or_default();
     let command = |verb| it.command(&["rollout", verb, &it.argument()]);
-    let verdict = if !rollout.is_waiting() {
+    let verdict = if let Some(message) = rollout::pull_failure(it) {
+        let rollout = Rollout::images_missing(message);
+        let waive = it.verb("annotate").args([format!("{PREFETCH}=false")]);
+        Verdict::unhealthy(State::RollingOut { rollout })
+            .next(command("undo"))
+            .next(waive)
+    } else if !rollout.is_waiting() {
         // The first revision has none to go back to.
         Verdict::unhealthy(State::RolloutStuck).next((sets.len() > 1).then(|| command("undo")))
     } else if it.spec.paused == Some(true) {

@@ -7,6 +7,7 @@
 //! A plan does one step and is woken by what it changed.
 
 mod history;
+mod prefetch;
 mod progress;
 mod rollout;
 mod scale;
@@ -52,6 +53,9 @@ impl Controller for DeploymentController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         KIND.wakes(&[replica_set::RESOURCE], change, view, wake);
+        if let Some(deployment) = prefetch::requester(change.object()) {
+            wake(deployment);
+        }
         // Recreate waits for old pods to be gone, and a trial watches the new ones.
         if let Some(set) = replica_set::KIND
             .controller_of(change.object())

@@ -3,6 +3,7 @@
 
 mod prebinding;
 mod preemption;
+mod prefetched;
 mod replicas;
 
 use crate::controller::Intent;
@@ -13,8 +14,10 @@ use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_api::Resource as _;
 use pontoon_api::{NodeName, PodUid};
+use pontoon_objects::internal::prefetch::Prefetch;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_scheduler::{Cluster, Decision, Explanation, Queue, Wake};
+use pontoon_state::records::Record as _;
 use pontoon_state::{Change, DecodeError, Key, Meta, Object, View};
 use replicas::Replica;
 use std::sync::Arc;
@@ -38,6 +41,7 @@ pub struct Scheduling {
     claimants: Claimants,
     allocator: Allocator,
     preemption: preemption::Preemption,
+    prefetched: prefetched::Prefetched,
     last: Option<Box<Replica>>,
 }
 
@@ -51,6 +55,7 @@ impl Scheduling {
             claimants: Claimants::default(),
             allocator: Allocator::default(),
             preemption: preemption::Preemption::default(),
+            prefetched: prefetched::Prefetched::default(),
             last: None,
         };
         for resource in [
@@ -58,6 +63,7 @@ impl Scheduling {
             RuntimeClass::RESOURCE,
             Node::RESOURCE,
             Service::RESOURCE,
+            Prefetch::RESOURCE,
         ] {
             for object in view.list(resource, None) {
                 scheduling.set(object);
@@ -129,6 +135,7 @@ impl Scheduling {
             self.queue.set_pod(pod);
         }
         self.allocator.set_pod(key, pod, &mut self.queue);
+        self.prefetched.set_pod(key, pod);
         self.note_priority(key.path(), pod);
         let wake = self.cluster.set_pod(pod);
         self.queue.wake(wake);
@@ -187,6 +194,7 @@ impl Scheduling {
             RuntimeClass::RESOURCE => {
                 read::<RuntimeClass>(object).map(|class| self.cluster.set_runtime_class(&class))
             }
+            Prefetch::RESOURCE => return self.prefetched.set(object),
             Pod::RESOURCE => {
                 if let Some(pod) = read(object) {
                     self.set_pod(&object.key, &pod);
@@ -207,6 +215,7 @@ impl Scheduling {
                 .remove_service(&object.key.namespace, &object.key.name),
             Namespace::RESOURCE => self.cluster.remove_namespace(&object.key.name),
             RuntimeClass::RESOURCE => self.cluster.remove_runtime_class(&object.key.name),
+            Prefetch::RESOURCE => return self.prefetched.remove(object),
             Pod::RESOURCE => {
                 self.queue.remove(&path);
                 self.forget_priority(&path);

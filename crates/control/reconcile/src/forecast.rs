@@ -317,6 +317,9 @@ impl<'a> Trial<'a> {
             {
                 self.play_provisioner(volume);
             }
+            if let Some(object) = &change.after {
+                self.play_prefetch(object);
+            }
             if key.is::<Pod>() {
                 self.touched.insert(key.clone());
                 if let Some(pod) = &change.after {

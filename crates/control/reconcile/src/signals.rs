@@ -8,6 +8,7 @@
 mod devices;
 mod name_server;
 mod notes;
+mod prefetch;
 mod sleep;
 mod start_order;
 mod traffic;

@@ -3,7 +3,7 @@
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use pontoon_api::Term;
 use pontoon_controllers::Intent;
-use pontoon_objects::internal::memory;
+use pontoon_objects::internal::{memory, prefetch};
 use pontoon_objects::json::{meta_text, timestamp};
 use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::write::Current;
@@ -78,6 +78,9 @@ pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> 
         }
         Intent::Create(object) | Intent::Update { object, .. } if memory::is_record(object) => {
             return Ok(memory::put(draft, object)?);
+        }
+        Intent::Create(object) | Intent::Update { object, .. } if prefetch::is_record(object) => {
+            return Ok(prefetch::put(draft, object)?);
         }
         Intent::Create(object) => return draft.create_replica(&target(view, object)?, object),
         Intent::Update { base, object, part } => {

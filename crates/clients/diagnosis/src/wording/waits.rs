@@ -9,6 +9,8 @@ codes! {
     ConfigUnobserved(source) = "waiting for the change of {source} to be observed";
     OnTrial(updated: i32, total: i32, message) = "{updated} of {total} pods at {message}";
     Updating(kind, updated: i32, desired: i32) = "{updated} out of {desired} new {} have been updated", unit(kind);
+    PullingImages = "the old pods run until the new images are pulled";
+    ImagesMissing(message) = "the old pods keep running, because an image is missing on {message}";
     OldTerminating(pods: i32) = "{pods} old replicas are pending termination";
     Unavailable(kind, available: i32, desired: i32) = "{available} of {desired} updated {} are available", unit(kind);
     NotReady(pods: i32) = "waiting for {pods} pods to be ready";

@@ -7,6 +7,7 @@ use crate::replica_set::REPLICA_FAILURE;
 use crate::workload::time;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::{DeploymentCondition, DeploymentStatus};
+use pontoon_api::internal::rollout::AWAITING_IMAGES;
 use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
 
 const PROGRESSING: &str = "Progressing";
@@ -56,6 +57,7 @@ impl Rollout<'_> {
             }
         }
         self.set_failure(&mut conditions, revisions);
+        self.set_awaiting_images(&mut conditions, revisions);
         let is_settled = stage.is_none() && self.is_complete(revisions);
         self.set_sleeping(plan, &mut conditions.all, revisions, is_settled)?;
         status.conditions = Some(conditions.all);
@@ -140,6 +142,16 @@ impl Rollout<'_> {
             )
         };
         conditions.set((AVAILABLE, truth, reason), message.to_owned(), false);
+    }
+
+    fn set_awaiting_images(&self, conditions: &mut Conditions, revisions: &Revisions<'_>) {
+        let Some((reason, message)) = self.missing_images(revisions) else {
+            return conditions.remove(AWAITING_IMAGES);
+        };
+        let told = conditions.get(AWAITING_IMAGES);
+        if told.and_then(|it| it.message.as_ref()) != Some(&message) {
+            conditions.set((AWAITING_IMAGES, "True", reason), message, true);
+        }
     }
 
     /// Hands on why a ReplicaSet can make no pods: the new one's reason first.

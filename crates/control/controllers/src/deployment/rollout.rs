@@ -267,6 +267,9 @@ impl Rollout<'_> {
         plan: &mut Plan,
         revisions: &Revisions<'_>,
     ) -> Result<(), PlanError> {
+        if self.await_images(plan, revisions)? {
+            return Ok(());
+        }
         for set in revisions.old.iter().filter(|set| set.desired() > 0) {
             self.resize(plan, set, 0)?;
         }

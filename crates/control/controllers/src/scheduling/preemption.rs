@@ -144,7 +144,7 @@ impl Scheduling {
                 self.unreserve(pod.key());
             }
         }
-        decisions.extend(self.allocator.schedule(&mut self.cluster, &batch));
+        decisions.extend(self.place_batch(&batch));
         let unplaced = preemptors.into_iter().chain(batch).filter(|pod| {
             pod.priority() > self.preemption.lowest
                 && !self.allocator.is_deferred(pod)

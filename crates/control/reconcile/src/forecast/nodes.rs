@@ -9,7 +9,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::Part;
 use pontoon_api::volume::{self, local};
 use pontoon_controllers::Intent;
+use pontoon_objects::internal::prefetch::{Prefetch, State};
 use pontoon_objects::summaries::{Phase, PodSummary};
+use pontoon_state::records::Record as _;
 use pontoon_state::{DecodeError, Object, Stored, View};
 use pontoon_world::World;
 use serde::Deserialize;
@@ -52,6 +54,18 @@ impl Trial<'_> {
                 object,
                 part: Part::Main,
             }]);
+        }
+    }
+
+    /// Takes it that all images can be pulled.
+    pub(super) fn play_prefetch(&mut self, object: &Object) {
+        if &*object.key.resource == Prefetch::RESOURCE
+            && let Some(mut record) = Prefetch::read(object)
+            && record.state == State::Pulling
+        {
+            record.state = State::Waived;
+            let form = record.encoded(&object.key.name);
+            self.submit(pontoon_state::Transaction::default().put(object.key.clone(), form));
         }
     }
 
