@@ -52,6 +52,7 @@ mod past;
 mod plan;
 mod pod_access;
 mod pod_life;
+mod prefetch;
 mod pruning;
 mod python;
 mod refused_events;

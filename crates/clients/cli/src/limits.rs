@@ -72,6 +72,12 @@ pub(crate) const SPARE_PLACEMENT_WAIT: Duration = Duration::from_secs(5);
 /// Between two attempts to evict a pod that a disruption budget holds.
 pub const EVICTION_PAUSE: Duration = Duration::from_secs(1);
 
+/// How often a drain asks for images. Most are there already, and must not cost it a second.
+pub(crate) const PREFETCH_POLL: Duration = Duration::from_millis(250);
+
+/// How long a drain waits when only failed pulls are left. The servers try again within this time.
+pub(crate) const PREFETCH_PATIENCE: Duration = Duration::from_secs(40);
+
 /// Lines at the end of a failed container's log that `why` searches for a refusal of the API.
 pub const WHY_LOG_LINES: i64 = 50;
 

@@ -1,6 +1,9 @@
 //! Moves of local volumes between nodes.
 
 use crate::{Client, ClientError, failover::Call};
+use pontoon_wire::internal::pontoon::v1::{
+    PrefetchRequest, WaitingPod, drains_client::DrainsClient,
+};
 use pontoon_wire::pontoon::v1::volume_moves_client::VolumeMovesClient;
 use pontoon_wire::pontoon::v1::{GetMoveRequest, StartMovesRequest, VolumeMove};
 
@@ -33,4 +36,18 @@ impl Client {
         };
         self.call(Call::Read, request, send).await
     }
+}
+
+/// Has images pulled for a drain, and gives the pods that must wait.
+///
+/// # Errors
+/// See [`ClientError`].
+pub async fn prefetch(
+    client: &Client,
+    request: PrefetchRequest,
+) -> Result<Vec<WaitingPod>, ClientError> {
+    let send =
+        |connection, request| async move { DrainsClient::new(connection).prefetch(request).await };
+    // A repetition does no harm, so it fails over as a read does.
+    Ok(client.call(Call::Read, request, send).await?.waiting)
 }

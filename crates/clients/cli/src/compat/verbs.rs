@@ -147,6 +147,8 @@ pub struct Drain {
     pub move_volumes: bool,
     /// Whether pods are evicted before their replacements start.
     pub no_spares: bool,
+    /// Whether pods are evicted before other nodes have their images.
+    pub no_prefetch: bool,
 }
 
 /// `logs` with the flags that [`logs::LogsArgs`] lacks.
@@ -207,7 +209,7 @@ macro_rules! takes_over {
     };
 }
 
-takes_over! { Drain, "drain", DrainOptions { args, move_volumes, no_spares } }
+takes_over! { Drain, "drain", DrainOptions { args, move_volumes, no_spares, no_prefetch } }
 takes_over! { Logs, "logs", LogsOptions { args, grep, ignore_case } }
 
 impl From<Verb> for Subcommand {
@@ -274,6 +276,7 @@ impl From<UserCommand> for Subcommand {
                 args,
                 move_volumes: false,
                 no_spares: false,
+                no_prefetch: false,
             }),
             UserCommand::Taint(args) => Self::Taint(args),
             UserCommand::Top(args) => Self::Top(args),

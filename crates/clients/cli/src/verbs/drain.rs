@@ -1,5 +1,6 @@
 //! `drain`: closes a node to new pods and has those on it go elsewhere.
 
+mod images;
 mod spares;
 mod volumes;
 
@@ -64,9 +65,12 @@ pub(crate) struct DrainOptions {
     /// Take local volumes to other nodes: copied while their pods run, then a short stop.
     #[arg(id = "move-volumes", long)]
     pub(crate) move_volumes: bool,
-    /// Evict the pods of Deployments at once, and do not start their replacements first.
+    /// Do not start the replacements of the pods of Deployments first.
     #[arg(id = "no-spares", long)]
     pub(crate) no_spares: bool,
+    /// Evict pods without waiting until other nodes have their images.
+    #[arg(id = "no-prefetch", long)]
+    pub(crate) no_prefetch: bool,
 }
 
 impl DrainOptions {
@@ -87,6 +91,9 @@ impl DrainOptions {
         for name in &names {
             let mut pods = args.pods(session, name).await?;
             if self.move_volumes {
+                if self.no_prefetch && dry_run == DryRun::None {
+                    Box::pin(images::waive(session, name, &pods)).await?;
+                }
                 let moves = args.start_moves(session, console, (name, &names), &pods);
                 let moves = moves.await?;
                 if dry_run == DryRun::None && !moves.is_empty() {
@@ -99,6 +106,9 @@ impl DrainOptions {
             if dry_run == DryRun::None {
                 if !self.no_spares {
                     Box::pin(spares::replace(session, console, name, &pods, end)).await?;
+                }
+                if !self.no_prefetch && !pods.is_empty() {
+                    Box::pin(images::pull(session, console, name, &pods, end)).await?;
                 }
                 args.evict(session, console, &pods, end).await?;
             }

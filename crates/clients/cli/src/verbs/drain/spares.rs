@@ -86,7 +86,7 @@ pub(super) async fn replace(
             staying.concat()
         ),
         format!(
-            "--no-spares evicts them all the same; `{} uncordon {node}` undoes the cordon",
+            "--no-spares --no-prefetch evicts them all the same; `{} uncordon {node}` undoes the cordon",
             session.program()
         ),
     ))
