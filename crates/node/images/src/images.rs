@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pontoon_runtime::internal::sharing::needs_registry;
 use pontoon_runtime::{
     ImageRequest, ImageStatus, ImageUser, PullPolicy, RuntimeError, StoredImage,
 };
@@ -88,12 +89,18 @@ impl<L: Library> Images<L> {
         let reference: Reference = read(name)?;
         self.store.cache.touch(&reference);
         let logins: Vec<Logins> = self.store.logins(&request.logins).await?;
+        self.store
+            .sharing
+            .fetch_loaded(self, &reference, request.policy)
+            .await;
         let _hold = self.store.hold().await?;
         let mut message = NEVER_ABSENT;
         if request.policy != PullPolicy::Always
             && let Some(image) = self.store.ready(name, &reference).await?
         {
             if self.store.permits(&reference, &image, &logins)? {
+                // A node speaks for a tag only once it has a pod with it.
+                self.store.sharing.offer(&reference, &image.target);
                 let status = status(&reference, &image);
                 return Ok((image, status));
             }
@@ -102,11 +109,12 @@ impl<L: Library> Images<L> {
         if request.policy == PullPolicy::Never {
             return Err(absent(name, message));
         }
-        let key: String = flight(&reference, &logins);
+        let may_fall_back = !needs_registry();
+        let key = format!("{} {may_fall_back}", flight(&reference, &logins));
         let pull = self.pulls.join(key, || {
             let (store, reference) = (Arc::clone(&self.store), reference.clone());
             let name: String = name.to_owned();
-            async move { store.pull(&name, &reference, logins).await }.boxed()
+            async move { store.pull(&name, &reference, logins, may_fall_back).await }.boxed()
         });
         let image: Image = match pull.await {
             Ok(image) => image,

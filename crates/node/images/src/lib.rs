@@ -33,6 +33,7 @@ mod registry;
 pub mod route;
 #[cfg(test)]
 mod sample;
+mod sharing;
 pub mod stored;
 mod turns;
 

@@ -140,3 +140,12 @@ pub const CREDENTIAL_BYTES: u64 = 1024 * 1024;
 
 /// Bytes of a download between two reports of progress, so that not each packet wakes all pods.
 pub const PROGRESS_BYTES: u64 = 64 * 1024;
+
+/// Logins for which other nodes get one image. Servers accept no more.
+pub(crate) const SHARED_GRANTS: usize = 16;
+
+/// A registry that has not resolved a name by then counts as down, if an earlier image is at hand.
+pub(crate) const FALLBACK_TIME: Duration = Duration::from_secs(10);
+
+/// A pod that has waited so long for another pod's copy of a loaded image does not try again.
+pub(crate) const IMPORT_QUEUE_TIME: Duration = Duration::from_secs(1);

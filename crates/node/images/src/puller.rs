@@ -1,16 +1,18 @@
-//! Fetches an image from its registry or a mirror into a library.
+//! Fetches an image from other nodes, a mirror or its registry into a library.
 //!
-//! Mirrors are asked in order, and the registry itself last. A blob that breaks off goes on where
-//! it stopped, at the same place or the next. What arrives is checked by the library against its
-//! digest and size, so it does not matter who sent it.
+//! They are asked in that order. A blob that breaks off goes on where it stopped, at the same place
+//! or the next. What arrives is checked by the library against its digest and size, so it does not
+//! matter who sent it.
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
 use parking_lot::Mutex;
+use pontoon_runtime::internal::sharing::BlobSource;
 use pontoon_runtime::progress::{self, Progress};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -25,6 +27,8 @@ use crate::reference::{Reference, Version};
 use crate::registries::{self, BadSettings};
 use crate::registry::{Blob, Registry, RegistryError};
 use crate::stored::{self, ImageError};
+
+mod peers;
 
 /// Why an image was not fetched.
 #[derive(Debug, thiserror::Error)]
@@ -45,6 +49,16 @@ pub enum PullError {
     /// It arrived and cannot be used.
     #[error(transparent)]
     Image(#[from] ImageError),
+}
+
+impl PullError {
+    /// Whether the registry gave no answer, as opposed to a refusal.
+    pub fn is_outage(&self) -> bool {
+        let Self::Registries { last, .. } = self else {
+            return false;
+        };
+        last.may_pass() || matches!(last, RegistryError::Busy { .. })
+    }
 }
 
 impl From<LibraryError> for PullError {
@@ -69,11 +83,27 @@ pub struct Pulled {
     pub login: Option<Login>,
 }
 
+/// What a name means.
+pub struct Resolved {
+    pub target: Digest,
+    pub media_type: Option<String>,
+    /// As in [`Pulled`].
+    pub login: Option<Login>,
+    /// False if the node showed a certificate or headers, for which no grant stands.
+    pub is_shared: bool,
+    /// The place of the registry that has answered. `None` in an outage.
+    pub registry: Option<usize>,
+}
+
 /// Where one image can be asked for.
 pub struct Sources<'a, L: ?Sized> {
     library: &'a L,
     reference: &'a Reference,
     registries: Vec<Registry>,
+    /// Those of all registries.
+    pub logins: Vec<Login>,
+    peers: Mutex<Vec<Arc<dyn BlobSource>>>,
+    peer_failures: Mutex<BTreeSet<String>>,
     silence: Duration,
     downloads: Mutex<Downloads>,
 }
@@ -127,12 +157,14 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
         silence: Duration,
     ) -> Result<Self, PullError> {
         let mut registries: Vec<Registry> = Vec::new();
+        let mut all_logins: Vec<Login> = Vec::new();
         for endpoint in registries::endpoints(settings, reference.registry())? {
             let place = match &endpoint.mirror {
                 Some(mirror) => format!("{mirror}/{}", reference.repository()),
                 None => reference.place(),
             };
             let logins: Vec<Login> = keyring.logins(&place).await;
+            all_logins.extend_from_slice(&logins);
             let base: String = endpoint.base.clone();
             let names = (reference.registry(), reference.repository());
             let registry = Registry::new(endpoint, names, logins, silence);
@@ -146,19 +178,35 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
             library,
             reference,
             registries,
+            logins: all_logins,
+            peers: Mutex::default(),
+            peer_failures: Mutex::default(),
             silence,
             downloads: Mutex::default(),
         })
+    }
+
+    /// Adds what went wrong with other nodes.
+    pub fn with_peer_failures(&self, mut error: PullError) -> PullError {
+        if let PullError::Registries { causes, .. } = &mut error {
+            causes.extend(self.peer_failures.lock().iter().cloned());
+        }
+        error
     }
 
     /// Fetches all that this node needs of the image.
     ///
     /// # Errors
     /// [`PullError`].
-    pub async fn pull(&self, node: &Platform) -> Result<Pulled, PullError> {
-        let (target, from, stated) = self.resolve().await?;
+    pub async fn pull(&self, resolved: Resolved, node: &Platform) -> Result<Pulled, PullError> {
+        let Resolved {
+            target,
+            mut media_type,
+            mut login,
+            registry,
+            ..
+        } = resolved;
         let mut digest: Digest = target.clone();
-        let mut media_type: Option<String> = stated;
         for _ in 0..=INDEX_DEPTH {
             let bytes: Bytes = self.document(&digest).await?;
             let document: Document = Document::parse(&bytes)?;
@@ -176,10 +224,14 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
                     let image = self
                         .contents(&target, &digest, (&config, &layers), node)
                         .await?;
+                    // A registry may ask for the login only at the blobs.
+                    if let Some(from) = registry.and_then(|it| self.registries.get(it)) {
+                        login = from.login().await;
+                    }
                     return Ok(Pulled {
                         image,
                         media_type: media_type.clone(),
-                        login: from.login().await,
+                        login,
                     });
                 }
             }
@@ -228,15 +280,27 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
 
     /// Finds out what the reference means, from who may say so. A digest needs no answer but the
     /// right to have it.
-    async fn resolve(&self) -> Result<(Digest, &Registry, Option<String>), PullError> {
+    pub async fn resolve(&self) -> Result<Resolved, PullError> {
         let mut failures = Failures::default();
-        let usable = |registry: &&Registry| match self.reference.version() {
+        let usable = |registry: &Registry| match self.reference.version() {
             Version::Tag(_) => registry.endpoint.resolves,
             Version::Digest(_) => registry.endpoint.pulls,
         };
-        for registry in self.registries.iter().filter(usable) {
+        for (place, registry) in self.registries.iter().enumerate() {
+            if !usable(registry) {
+                continue;
+            }
             match self.ask(registry).await {
-                Ok((digest, media_type)) => return Ok((digest, registry, media_type)),
+                Ok((target, media_type)) => {
+                    let endpoint = &registry.endpoint;
+                    return Ok(Resolved {
+                        target,
+                        media_type,
+                        registry: Some(place),
+                        login: registry.login().await,
+                        is_shared: endpoint.certificates.is_empty() && endpoint.headers.is_empty(),
+                    });
+                }
                 Err(Failure::Registry(error)) => failures.add(registry, error),
                 Err(Failure::Library(error)) => return Err(error.into()),
             }
@@ -267,6 +331,10 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
     async fn document(&self, digest: &Digest) -> Result<Bytes, PullError> {
         if self.library.size(digest).await?.is_some() {
             return Ok(self.library.read(digest).await?);
+        }
+        if let Some(bytes) = self.document_of_peers(digest).await {
+            self.store(digest, bytes.clone()).await?;
+            return Ok(bytes);
         }
         let mut failures = Failures::default();
         for registry in self
@@ -300,7 +368,7 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
 
     /// A configuration or a layer, from all that have blobs, in order.
     async fn blob(&self, blob: &Descriptor) -> Result<(), PullError> {
-        if self.library.size(&blob.digest).await?.is_some() {
+        if self.library.size(&blob.digest).await?.is_some() || self.blob_of_peers(blob).await? {
             return Ok(());
         }
         let mut failures = Failures::default();

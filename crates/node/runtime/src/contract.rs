@@ -19,6 +19,7 @@ pub mod image;
 pub(crate) mod loaded;
 pub mod options;
 pub mod protections;
+pub(crate) mod sharing;
 pub mod spec;
 pub mod status;
 

@@ -25,20 +25,13 @@ pub async fn export<L: Library>(
 ) -> Result<ImageArchive, ImageError> {
     let hold = library.hold().await?;
     let root = library.read(target).await?;
-    let mut document = Document::parse(&root)?;
+    let document = Document::parse(&root)?;
     let entry = json!({
         "mediaType": stated_type(&root).unwrap_or_else(|| document.media_type().to_owned()),
         "digest": target.as_str(),
         "size": root.len(),
         "annotations": {FULL_NAME: name, REF_NAME: name},
     });
-    let mut blobs = BTreeSet::from([target.clone()]);
-    while let Document::Index(entries) = &document {
-        let next = stored::chosen(node, entries)?.digest.clone();
-        document = Document::parse(&library.read(&next).await?)?;
-        blobs.insert(next);
-    }
-    blobs.extend(document.children().map(|it| it.digest.clone()));
     let mut members = vec![
         file("oci-layout", &json!({"imageLayoutVersion": "1.0.0"})),
         file(
@@ -46,7 +39,7 @@ pub async fn export<L: Library>(
             &json!({"schemaVersion": 2, "manifests": [entry]}),
         ),
     ];
-    for digest in blobs {
+    for digest in blobs(&**library, target, node).await? {
         let size = library.size(&digest).await?;
         let size = size.ok_or_else(|| LibraryError::Absent(format!("blob {digest}")))?;
         members.push(member(
@@ -60,6 +53,23 @@ pub async fn export<L: Library>(
         zeros(2 * BLOCK)
     });
     Ok(stream::iter(members).chain(end).flatten().boxed())
+}
+
+/// All that a node of this platform has of an image.
+pub async fn blobs<L: Library>(
+    library: &L,
+    target: &Digest,
+    node: &Platform,
+) -> Result<BTreeSet<Digest>, ImageError> {
+    let mut document = Document::parse(&library.read(target).await?)?;
+    let mut blobs = BTreeSet::from([target.clone()]);
+    while let Document::Index(entries) = &document {
+        let next = stored::chosen(node, entries)?.digest.clone();
+        document = Document::parse(&library.read(&next).await?)?;
+        blobs.insert(next);
+    }
+    blobs.extend(document.children().map(|it| it.digest.clone()));
+    Ok(blobs)
 }
 
 fn file(name: &str, contents: &Value) -> ImageArchive {

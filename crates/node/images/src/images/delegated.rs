@@ -24,6 +24,7 @@ use crate::keyring::Keyring;
 use crate::logins::{Login, Logins, Owner};
 use crate::platform::Platform;
 use crate::reference::Reference;
+use crate::sharing::Sharing;
 
 mod loaded;
 
@@ -84,6 +85,7 @@ pub struct Delegated<E> {
     engine: Arc<E>,
     grants: Arc<Grants>,
     cache: Arc<Cache>,
+    sharing: Sharing,
     state: PathBuf,
     logins: Option<PathBuf>,
     pulls: Flights<Result<Kept, RuntimeError>>,
@@ -97,6 +99,7 @@ impl<E: Engine> Delegated<E> {
             engine,
             grants: Arc::new(Grants::new(&state)),
             cache: Arc::new(Cache::new(&state)),
+            sharing: Sharing::new(&state),
             state,
             logins,
             pulls: Flights::default(),
@@ -108,6 +111,7 @@ impl<E: Engine> Delegated<E> {
         let name = read(&request.image)?;
         self.cache.touch(&name);
         let logins = store::logins(&request.logins, self.logins.as_deref()).await?;
+        self.sharing.fetch_loaded(self, &name, request.policy).await;
         let status = |kept: Kept| ImageStatus {
             id: name.at(kept.target.as_ref().unwrap_or(&kept.id)),
             user: user(&kept.config.user),

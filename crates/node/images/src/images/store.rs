@@ -22,11 +22,14 @@ use crate::keyring::Keyring;
 use crate::library::{Library, LibraryError};
 use crate::logins::{Login, Logins, Owner};
 use crate::platform::Platform;
-use crate::puller::{PullError, Pulled, Sources};
 use crate::reference::{Reference, Version};
+use crate::sharing::Sharing;
 use crate::stored::{self, ImageError};
 
 mod loaded;
+mod shared;
+
+use shared::Fetched;
 
 #[derive(Debug)]
 pub struct Store<L> {
@@ -35,6 +38,7 @@ pub struct Store<L> {
     silence: Duration,
     grants: Grants,
     pub cache: Cache,
+    pub sharing: Sharing,
     node: Platform,
 }
 
@@ -44,6 +48,7 @@ impl<L: Library> Store<L> {
             library,
             grants: Grants::new(&settings.state),
             cache: Cache::new(&settings.state),
+            sharing: Sharing::new(&settings.state),
             settings,
             silence,
             node: Platform::of_this_node(),
@@ -121,13 +126,17 @@ impl<L: Library> Store<L> {
         name: &str,
         reference: &Reference,
         logins: Vec<Logins>,
+        may_fall_back: bool,
     ) -> Result<Image, RuntimeError> {
         progress::report(Progress::Resolving);
         let _hold = self.hold().await?;
         let mut keyring = Keyring::new(logins);
-        let pulled = self.fetch(reference, &mut keyring).await;
-        let pulled: Pulled =
-            pulled.map_err(|error| refuse_pull(name, reference, &keyring, error))?;
+        let fetched = Box::pin(self.fetch(reference, &mut keyring, may_fall_back)).await;
+        let fetched = fetched.map_err(|error| refuse_pull(name, reference, &keyring, error))?;
+        let (pulled, provenance) = match fetched {
+            Fetched::New(pulled, provenance) => (*pulled, provenance),
+            Fetched::Kept(image) => return Ok(*image),
+        };
         let image: Image = pulled.image;
         progress::report(Progress::Unpacking);
         let unpacked = self.library.unpack(&image).await;
@@ -138,21 +147,16 @@ impl<L: Library> Store<L> {
         let named = self.library.name(&full, &image.target, &pulled.media_type);
         named.await.map_err(unavailable)?;
         self.cache.pulled(reference, before.as_ref(), &image.target);
+        if let Some(grant) = provenance.grant {
+            self.sharing
+                .add(&full, &image.target, grant, provenance.is_resolved);
+            self.sharing.offer(reference, &image.target);
+        }
         tracing::info!(image = %reference, digest = %image.target, "pulled an image");
         if let Ok(size_bytes) = stored::size(&*self.library, &image).await {
             progress::report(Progress::Pulled { size_bytes });
         }
         Ok(image)
-    }
-
-    async fn fetch(
-        &self,
-        reference: &Reference,
-        keyring: &mut Keyring,
-    ) -> Result<Pulled, PullError> {
-        let registries = &self.settings.registries;
-        let sources = Sources::open(&*self.library, reference, registries, keyring, self.silence);
-        sources.await?.pull(&self.node).await
     }
 
     /// Whether the name leads to an image that no pull of this node has brought.
@@ -202,6 +206,7 @@ impl<L: Library> Store<L> {
             Err(error) => return Err(unavailable(error)),
         }
         self.cache.forget(reference).map_err(unavailable)?;
+        self.sharing.forget(&full);
         let own = before.iter().find(|(other, _)| *other == full);
         let Some((_, target)) = own else {
             return Ok(());

@@ -10,6 +10,7 @@ mod habits;
 mod hostile;
 mod logins;
 mod mock;
+mod peers;
 mod progress;
 mod pulls;
 mod real;

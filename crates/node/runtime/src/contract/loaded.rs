@@ -1,10 +1,12 @@
-//! Images that no registry is known to have, as backups need them.
+//! A runtime's images as backups and other nodes need them.
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use std::io;
+use std::sync::Weak;
 
+use super::sharing::{ImagePeers, PulledImage};
 use crate::error::RuntimeError;
 
 /// What [`Runtime::load_images`](crate::Runtime::load_images) takes.
@@ -19,7 +21,16 @@ pub struct LoadedImage {
     pub digest: String,
 }
 
-/// Copies the loaded images of a runtime out and in.
+/// What becomes of an image whose name an arriving one has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NameConflict {
+    /// It keeps the name.
+    Keep,
+    /// It loses the name.
+    Replace,
+}
+
+/// Copies the images of a runtime out and in.
 #[async_trait]
 pub trait LoadedImages: Send + Sync {
     /// The images that no pull of this node has brought, and that all pods may use.
@@ -33,5 +44,36 @@ pub trait LoadedImages: Send + Sync {
 
     /// Loads only the image with this digest, and only under this name. An image that has the name
     /// already keeps it.
-    async fn import(&self, image: &LoadedImage, archive: ImageArchive) -> Result<(), RuntimeError>;
+    async fn import(&self, image: &LoadedImage, archive: ImageArchive) -> Result<(), RuntimeError> {
+        self.receive(image, archive, NameConflict::Keep).await
+    }
+
+    /// As [`Self::import`], with a choice about an image that has the name.
+    async fn receive(
+        &self,
+        image: &LoadedImage,
+        archive: ImageArchive,
+        conflict: NameConflict,
+    ) -> Result<(), RuntimeError>;
+
+    /// Lets all later pulls ask other nodes.
+    fn attach(&self, peers: Weak<dyn ImagePeers>);
+
+    /// The images whose blobs other nodes can get.
+    async fn pulled(&self) -> Result<Vec<PulledImage>, RuntimeError> {
+        Ok(Vec::new())
+    }
+
+    /// A blob of one of [`Self::pulled`], from an offset to its end.
+    async fn read_blob(
+        &self,
+        _name: &str,
+        _digest: &str,
+        _blob: &str,
+        _offset: u64,
+    ) -> Result<ImageArchive, RuntimeError> {
+        Err(RuntimeError::Unsupported {
+            what: "this runtime keeps no blobs".to_owned(),
+        })
+    }
 }

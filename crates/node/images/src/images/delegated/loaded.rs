@@ -3,9 +3,10 @@
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
 use pontoon_runtime::RuntimeError;
-use pontoon_runtime::internal::{ImageArchive, LoadedImage, LoadedImages};
+use pontoon_runtime::internal::sharing::ImagePeers;
+use pontoon_runtime::internal::{ImageArchive, LoadedImage, LoadedImages, NameConflict};
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use super::{Delegated, Engine, grant};
 use crate::archive::single::SingleImage;
@@ -60,12 +61,21 @@ impl<E: Engine> LoadedImages for Delegated<E> {
         Ok(ending_in_zeros(archive).chain(unchanged).boxed())
     }
 
-    async fn import(&self, image: &LoadedImage, archive: ImageArchive) -> Result<(), RuntimeError> {
+    fn attach(&self, peers: Weak<dyn ImagePeers>) {
+        self.sharing.attach(peers);
+    }
+
+    async fn receive(
+        &self,
+        image: &LoadedImage,
+        archive: ImageArchive,
+        conflict: NameConflict,
+    ) -> Result<(), RuntimeError> {
         let name = read(&image.name)?;
         let single = SingleImage::receive(archive, &self.state, &name, &image.digest).await;
         let archive = single.map_err(refuse_archive)?.repack().await;
         let _alone = self.cache.loading.write().await;
-        if self.has(&image.name).await? {
+        if conflict == NameConflict::Keep && self.has(&image.name).await? {
             return Ok(());
         }
         self.cache.forget(&name).map_err(unavailable)?;

@@ -1,8 +1,10 @@
-//! The loaded images of a library.
+//! The images of a library, for backups and other nodes.
 
 use async_trait::async_trait;
 use pontoon_runtime::RuntimeError;
-use pontoon_runtime::internal::{ImageArchive, LoadedImage, LoadedImages};
+use pontoon_runtime::internal::sharing::{ImagePeers, PulledImage};
+use pontoon_runtime::internal::{ImageArchive, LoadedImage, LoadedImages, NameConflict};
+use std::sync::Weak;
 
 use crate::archive::export::export;
 use crate::archive::single::SingleImage;
@@ -45,12 +47,40 @@ impl<L: Library> LoadedImages for Images<L> {
         archive.map_err(|error| refuse(&image.name, error))
     }
 
-    async fn import(&self, image: &LoadedImage, archive: ImageArchive) -> Result<(), RuntimeError> {
+    async fn pulled(&self) -> Result<Vec<PulledImage>, RuntimeError> {
+        let names = self.store.names().await?.into_iter();
+        Ok(names
+            .filter_map(|(name, target)| self.store.sharing.find(&name, &target))
+            .collect())
+    }
+
+    async fn read_blob(
+        &self,
+        name: &str,
+        digest: &str,
+        blob: &str,
+        offset: u64,
+    ) -> Result<ImageArchive, RuntimeError> {
+        let target = digest.parse::<Digest>().map_err(unavailable)?;
+        let blob = blob.parse::<Digest>().map_err(unavailable)?;
+        self.store.read_blob(name, &target, blob, offset).await
+    }
+
+    fn attach(&self, peers: Weak<dyn ImagePeers>) {
+        self.store.sharing.attach(peers);
+    }
+
+    async fn receive(
+        &self,
+        image: &LoadedImage,
+        archive: ImageArchive,
+        conflict: NameConflict,
+    ) -> Result<(), RuntimeError> {
         let (store, name) = (&self.store, read(&image.name)?);
         let single = SingleImage::receive(archive, &store.settings.state, &name, &image.digest);
         let single = single.await.map_err(refuse_archive)?;
         let _alone = store.cache.loading.write().await;
-        if self.has(&image.name).await? {
+        if conflict == NameConflict::Keep && self.has(&image.name).await? {
             return Ok(());
         }
         let _hold = store.hold().await?;
