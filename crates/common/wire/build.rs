@@ -33,6 +33,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "node/v1/past.proto",
         "node/v1/relay.proto",
         "node/v1/services.proto",
+        "node/v1/sharing.proto",
         "node/v1/backups.proto",
         "raft/v1/raft.proto",
     ];

@@ -7,6 +7,8 @@ use crate::error::VerbError;
 use crate::limits::TUNNEL_OPEN;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
+use pontoon_node_service::NodeService;
+use pontoon_node_service::internal::{share_loaded, withdraw_loaded};
 use pontoon_wire::node::v1 as node;
 use pontoon_wire::node::v1::images_tunnel::Order as NodeOrder;
 use pontoon_wire::node::v1::tunnel_frame::Frame;
@@ -71,6 +73,10 @@ impl ImageTransfers for Front {
         };
         let node = order.node.clone();
         let nodes = self.server.nodes.used_by(&identity);
+        let is_load = matches!(order.order, Some(Order::Load(_)));
+        if let Some(Order::Remove(name)) = &order.order {
+            withdraw_loaded(&nodes, &node, name).await?;
+        }
         let tunnel = nodes.images(&node, for_node(order)?).await?;
         let updates = async_stream::try_stream! {
             let _permit = permit;
@@ -81,7 +87,10 @@ impl ImageTransfers for Front {
                     next = next_update(&node, &mut receive) => next,
                     status = &mut up => Err(status),
                 };
-                let update = next?;
+                let mut update = next?;
+                if let (true, Update::Result(loaded)) = (is_load, &mut update) {
+                    share(&nodes, &node, loaded).await;
+                }
                 let is_last = matches!(update, Update::Result(_));
                 yield wire::ImagesUpdate { update: Some(update) };
                 if is_last {
@@ -90,6 +99,21 @@ impl ImageTransfers for Front {
             }
         };
         Ok(Response::new(updates.boxed()))
+    }
+}
+
+/// Gives loaded images to the cluster. One that is not shared has no digest in the answer, so the
+/// client uploads it to each node.
+async fn share(nodes: &NodeService, node: &str, loaded: &mut wire::ImagesResponse) {
+    for image in &mut loaded.images {
+        for name in &image.names {
+            if !image.digest.is_empty()
+                && let Err(error) = share_loaded(nodes, node, name, image.digest.clone()).await
+            {
+                tracing::warn!(node, %error, "a loaded image is not shared");
+                image.digest.clear();
+            }
+        }
     }
 }
 

@@ -11,9 +11,10 @@ use k8s_openapi::api::core::v1::Node;
 use pontoon_administration::accounts::Unrecognized;
 use pontoon_api::Resource as _;
 use pontoon_identity::CertificateSummary;
-use pontoon_node_service::internal::{AccessReviewer, NodesFront};
+use pontoon_node_service::internal::{AccessReviewer, ImagesFront, NodesFront};
 use pontoon_objects::rbac;
 use pontoon_wire::internal::node::v1::AccessReview;
+use pontoon_wire::internal::node::v1::image_sharing_server::ImageSharingServer;
 use rustls::pki_types::CertificateDer;
 use std::sync::Arc;
 
@@ -24,6 +25,14 @@ pub(super) fn front(server: &Arc<ApiServer>) -> NodesFront {
         service: server.nodes.clone(),
         reviewer: Some(Arc::new(Reviewer(server.clone()))),
     }
+}
+
+pub(super) fn images(server: &Arc<ApiServer>) -> ImageSharingServer<ImagesFront> {
+    let reviewer = Reviewer(server.clone());
+    ImageSharingServer::new(ImagesFront {
+        service: server.nodes.clone(),
+        identify: Box::new(move |der: &[u8]| reviewer.holder(&der.into())),
+    })
 }
 
 /// The subresources of a Node that open a path, as `pkg/kubelet/server/auth.go` has them. One is

@@ -1,0 +1,255 @@
+//! What nodes have pulled under one name, and who is downloading it. Pure.
+//!
+//! An offer is only a node's word. So its grants open only that node's own copy, and it speaks for a
+//! tag only if the node had a pod with that tag.
+
+use super::Fleet;
+use crate::limits::{IMAGE_CLAIM_SECONDS, IMAGE_COPIES, IMAGE_COPIES_ALIKE};
+use pontoon_state::records::Record;
+use pontoon_wire::internal::node::v1 as wire;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct PulledName {
+    /// Signs tickets. It never leaves the servers.
+    secret: String,
+    /// One for each node. Those of the newest digest come first.
+    copies: Vec<NodeCopy>,
+    claims: Vec<Claim>,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct NodeCopy {
+    node: String,
+    /// A revocation or a new join voids the copy.
+    joined: Option<String>,
+    architecture: String,
+    digest: String,
+    grants: Vec<String>,
+    /// The node says that the registry told it the digest, and it had a pod with the name.
+    is_witness: bool,
+}
+
+/// A node downloads an image for all that ask alike.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+struct Claim {
+    node: String,
+    /// Digest, architecture and grant.
+    subject: [String; 3],
+    /// In Unix seconds.
+    renewed: i64,
+}
+
+impl Record for PulledName {
+    const RESOURCE: &'static str = "pulledimages.pontoon";
+    const KIND: &'static str = "PulledImage";
+}
+
+impl NodeCopy {
+    fn address(&self, fleet: &impl Fleet) -> Option<String> {
+        fleet.machine(&self.node)?.address
+    }
+
+    /// Whether this one makes the other needless.
+    fn covers(&self, other: &Self) -> bool {
+        (&self.digest, &self.architecture) == (&other.digest, &other.architecture)
+            && (self.is_witness || !other.is_witness)
+            && other.grants.iter().all(|it| self.grants.contains(it))
+    }
+}
+
+impl PulledName {
+    /// `is_used` tells whether a pod of the node has the name. It is costly, and so asked last.
+    pub(super) fn offer(
+        &mut self,
+        fleet: &impl Fleet,
+        node: &str,
+        offer: &wire::ImageOffer,
+        is_used: impl FnOnce() -> bool,
+    ) {
+        let Some(machine) = fleet.machine(node) else {
+            return;
+        };
+        self.drop_void(fleet);
+        self.claims
+            .retain(|it| it.node != node || it.subject[0] != offer.digest);
+        self.copies
+            .retain(|it| it.node != node || it.digest == offer.digest);
+        if let Some(known) = self.copies.iter_mut().find(|it| it.node == node) {
+            known.grants.clone_from(&offer.grants);
+            known.is_witness = known.is_witness || (offer.is_resolved && is_used());
+            return;
+        }
+        let mut copy = NodeCopy {
+            node: node.to_owned(),
+            joined: machine.joined,
+            architecture: machine.architecture,
+            digest: offer.digest.clone(),
+            grants: offer.grants.clone(),
+            is_witness: offer.is_resolved,
+        };
+        let alike = self
+            .copies
+            .iter()
+            .filter(|it| it.covers(&copy) && it.address(fleet).is_some());
+        if alike.count() >= IMAGE_COPIES_ALIKE {
+            return;
+        }
+        // A late offer of an old digest does not make that the newest.
+        let place = self.copies.iter().position(|it| it.digest == copy.digest);
+        if self.copies.len() >= IMAGE_COPIES {
+            let lost = self
+                .copies
+                .iter()
+                .rposition(|it| it.address(fleet).is_none());
+            let older = self.copies.iter().rposition(|it| it.digest != copy.digest);
+            let Some(needless) = lost.or(older.filter(|it| Some(*it) > place)) else {
+                return;
+            };
+            self.copies.remove(needless);
+        }
+        copy.is_witness = copy.is_witness && is_used();
+        self.copies
+            .insert(place.unwrap_or(0).min(self.copies.len()), copy);
+    }
+
+    pub(super) fn withdraw(&mut self, node: &str) {
+        self.copies.retain(|it| it.node != node);
+        self.claims.retain(|it| it.node != node);
+    }
+
+    /// A record has a secret while it has copies.
+    pub(super) fn keep_secret(&mut self, new: impl FnOnce() -> String) {
+        if self.copies.is_empty() {
+            self.secret.clear();
+        } else if self.secret.is_empty() {
+            self.secret = new();
+        }
+    }
+
+    pub(super) fn locate(
+        &mut self,
+        fleet: &impl Fleet,
+        node: &str,
+        query: &wire::PulledImageQuery,
+        now: i64,
+    ) -> wire::ImageLocation {
+        self.drop_void(fleet);
+        let mut found = wire::ImageLocation::default();
+        let exact = query.name.split_once('@').map(|it| it.1.to_owned());
+        let digest =
+            (query.digest.clone().or(exact)).or_else(|| self.last_digest(fleet, &query.name));
+        let (Some(digest), Some(machine)) = (digest, fleet.machine(node)) else {
+            return found;
+        };
+        for grant in &query.grants {
+            let usable = self.copies.iter().filter(|it| {
+                it.node != node
+                    && it.digest == digest
+                    && it.architecture == machine.architecture
+                    && it.grants.contains(grant)
+            });
+            found
+                .holders
+                .extend(usable.filter_map(|it| self.holder(fleet, it, node, &query.name)));
+            if !found.holders.is_empty() {
+                found.witnesses = self.witnesses(&digest);
+                (found.digest, found.grant) = (digest, grant.clone());
+                return found;
+            }
+        }
+        if let (Some(_), Some(grant)) = (&query.digest, query.grants.first()) {
+            let claim = Claim {
+                node: node.to_owned(),
+                subject: [digest, machine.architecture, grant.clone()],
+                renewed: now,
+            };
+            found.downloader = self.downloader(claim, query.claims).unwrap_or_default();
+        }
+        found
+    }
+
+    /// Whether [`Self::locate`] gave `peer` this ticket for `holder`.
+    pub(super) fn honours(&self, ticket: &wire::ImageTicket, peer: &str, holder: &str) -> bool {
+        let expected = self.sign(&ticket.digest, peer, holder);
+        // Hashes are compared, so that the time tells nothing.
+        !self.secret.is_empty() && Sha256::digest(expected) == Sha256::digest(&ticket.signature)
+    }
+
+    fn holder(
+        &self,
+        fleet: &impl Fleet,
+        copy: &NodeCopy,
+        peer: &str,
+        name: &str,
+    ) -> Option<wire::ImageHolder> {
+        Some(wire::ImageHolder {
+            node: copy.node.clone(),
+            address: copy.address(fleet)?,
+            ticket: Some(wire::ImageTicket {
+                name: name.to_owned(),
+                digest: copy.digest.clone(),
+                signature: self.sign(&copy.digest, peer, &copy.node),
+            }),
+        })
+    }
+
+    /// The secret comes last, so a signature cannot be extended.
+    fn sign(&self, digest: &str, peer: &str, holder: &str) -> String {
+        let text = format!("{peer} {holder} {digest} {}", self.secret);
+        format!("{:x}", Sha256::digest(text))
+    }
+
+    /// The newest digest of a tag. A single witness does not overrule another whose pod has the tag.
+    fn last_digest(&self, fleet: &impl Fleet, name: &str) -> Option<String> {
+        let mut witnesses = self.copies.iter().filter(|it| it.is_witness);
+        let newest = &witnesses.next()?.digest;
+        if self.witnesses(newest).len() > 1 {
+            return Some(newest.clone());
+        }
+        let Some(other) = witnesses.find(|it| fleet.images(&it.node).contains(name)) else {
+            return Some(newest.clone());
+        };
+        (self.witnesses(&other.digest).len() > 1).then(|| other.digest.clone())
+    }
+
+    fn witnesses(&self, digest: &str) -> Vec<String> {
+        let all = self
+            .copies
+            .iter()
+            .filter(|it| it.is_witness && it.digest == digest);
+        all.map(|it| it.node.clone()).collect()
+    }
+
+    fn downloader(&mut self, claim: Claim, wants: bool) -> Option<String> {
+        // A claim from the future is of a clock that was wrong.
+        self.claims
+            .retain(|it| it.renewed.abs_diff(claim.renewed) < IMAGE_CLAIM_SECONDS);
+        if let Some(held) = self
+            .claims
+            .iter_mut()
+            .find(|it| it.subject == claim.subject)
+        {
+            if held.node == claim.node {
+                held.renewed = claim.renewed;
+            }
+            return Some(held.node.clone());
+        }
+        if !wants || self.claims.len() >= IMAGE_COPIES_ALIKE {
+            return None;
+        }
+        self.claims.push(claim.clone());
+        Some(claim.node)
+    }
+
+    fn drop_void(&mut self, fleet: &impl Fleet) {
+        self.copies.retain(|copy| {
+            fleet
+                .machine(&copy.node)
+                .is_some_and(|it| it.joined == copy.joined)
+        });
+    }
+}

@@ -1,0 +1,185 @@
+#![allow(clippy::unwrap_used)]
+use super::*;
+use crate::limits::{IMAGE_CLAIM_SECONDS, IMAGE_COPIES_ALIKE, IMAGE_REPAIR_TURN_SECONDS};
+
+const NAME: &str = "ex.org/a:latest";
+
+/// Every name is a ready node with a pod of the image, but for these.
+#[derive(Default)]
+struct Nodes {
+    lost: &'static str,
+    revoked: &'static str,
+    idle: &'static str,
+}
+
+impl Fleet for Nodes {
+    fn machine(&self, node: &str) -> Option<Machine> {
+        Some(Machine {
+            architecture: "amd64".to_owned(),
+            address: (node != self.lost).then(|| "192.0.2.1".to_owned()),
+            joined: (node == self.revoked).then(|| "later".to_owned()),
+        })
+    }
+
+    fn images(&self, node: &str) -> BTreeSet<String> {
+        BTreeSet::from_iter((node != self.idle).then(|| NAME.to_owned()))
+    }
+}
+
+impl Nodes {
+    /// Each offer is a node, a digest and a grant.
+    fn offer(&self, record: &mut PulledName, offers: &[[&str; 3]]) {
+        for &[node, digest, grant] in offers {
+            let offer = wire::ImageOffer {
+                name: NAME.to_owned(),
+                digest: digest.to_owned(),
+                grants: vec![grant.to_owned()],
+                is_resolved: true,
+            };
+            record.offer(self, node, &offer, || node != self.idle);
+            record.keep_secret(|| "secret".to_owned());
+        }
+    }
+}
+
+fn query(digest: Option<&str>, grant: &str) -> wire::PulledImageQuery {
+    wire::PulledImageQuery {
+        name: NAME.to_owned(),
+        digest: digest.map(str::to_owned),
+        grants: vec![grant.to_owned()],
+        claims: true,
+    }
+}
+
+#[test]
+fn one_node_downloads_until_it_offers_the_image_or_falls_silent() {
+    let (nodes, mut record, query) = (
+        Nodes::default(),
+        PulledName::default(),
+        query(Some("1"), "ann"),
+    );
+    let lease = IMAGE_CLAIM_SECONDS as i64;
+    for (node, now, downloader) in [
+        ("a", 0, "a"),
+        ("b", 1, "a"),
+        ("a", 5, "a"),
+        ("b", lease, "a"),
+        ("b", 5 + lease, "b"),
+    ] {
+        assert_eq!(
+            record.locate(&nodes, node, &query, now).downloader,
+            downloader
+        );
+    }
+    nodes.offer(&mut record, &[["b", "1", "ann"]]);
+    assert_eq!(
+        record.locate(&nodes, "c", &query, 5 + lease).holders[0].node,
+        "b"
+    );
+}
+
+#[test]
+fn a_grant_opens_only_its_own_copy_and_a_ticket_only_one_pair_of_nodes() {
+    let (nodes, mut record) = (Nodes::default(), PulledName::default());
+    nodes.offer(&mut record, &[["a", "1", "ann"], ["b", "1", "bob"]]);
+    assert!(
+        record
+            .locate(&nodes, "b", &query(Some("1"), "bob"), 0)
+            .holders
+            .is_empty()
+    );
+    assert!(
+        record
+            .locate(&nodes, "c", &query(None, "anonymous"), 0)
+            .holders
+            .is_empty()
+    );
+    let mut found = record.locate(&nodes, "c", &query(None, "bob"), 0);
+    let ticket = found.holders.remove(0).ticket.unwrap();
+    assert!(record.honours(&ticket, "c", "b"));
+    assert!(!record.honours(&ticket, "c", "a") && !record.honours(&ticket, "d", "b"));
+}
+
+#[test]
+fn one_node_does_not_change_a_tag_for_the_others() {
+    let (mut nodes, mut record) = (
+        Nodes {
+            idle: "idle",
+            ..Nodes::default()
+        },
+        PulledName::default(),
+    );
+    for (node, digest, chosen) in [
+        ("idle", "9", ""),
+        ("a", "1", "1"),
+        ("x", "2", ""),
+        ("b", "1", "1"),
+        ("y", "2", "2"),
+    ] {
+        nodes.offer(&mut record, &[[node, digest, "ann"]]);
+        assert_eq!(
+            record.locate(&nodes, "new", &query(None, "ann"), 0).digest,
+            chosen,
+            "{node}"
+        );
+    }
+    nodes.revoked = "y";
+    assert_eq!(
+        record
+            .locate(&nodes, "new", &query(None, "ann"), 0)
+            .witnesses,
+        ["b", "a"]
+    );
+}
+
+#[test]
+fn a_thousand_nodes_cause_few_writes() {
+    let (nodes, mut record, mut writes) = (Nodes::default(), PulledName::default(), 0);
+    for number in (0..1000).chain(0..1000) {
+        let before = record.clone();
+        nodes.offer(&mut record, &[[format!("n{number}").as_str(), "1", "ann"]]);
+        writes += usize::from(record != before);
+    }
+    assert_eq!(writes, IMAGE_COPIES_ALIKE);
+}
+
+#[test]
+fn a_lost_copy_is_repaired_and_a_removed_image_is_not() {
+    let inventory: loaded::Inventory =
+        serde_json::from_value(json!({"versions": [{"digest": "1", "nodes": ["a", "b"]}]}))
+            .unwrap();
+    let repairs = |record: &LoadedName, lost: &'static str| {
+        let (mut repairs, names) = (
+            Repairs::default(),
+            ["a", "b", "c", "d"].map(Arc::<str>::from),
+        );
+        repairs.add(
+            &Nodes {
+                lost,
+                ..Nodes::default()
+            },
+            &names,
+            NAME,
+            record,
+            &inventory,
+        );
+        repairs
+    };
+    let mut record = LoadedName::default();
+    assert!(
+        repairs(&record, "b").only_on("a").is_empty(),
+        "nobody has loaded it"
+    );
+    record.load("amd64".to_owned(), "1");
+    assert!(repairs(&record, "").only_on("a").is_empty());
+    let needed = repairs(&record, "b");
+    assert_eq!(needed.only_on("a"), [NAME]);
+    let mut turns = [0, IMAGE_REPAIR_TURN_SECONDS as i64]
+        .map(|now| ["c", "d"].map(|it| needed.due_on(it, now).len()));
+    turns.sort_unstable();
+    assert_eq!(turns, [[0, 1], [1, 0]]);
+    record.remove(&inventory, "a");
+    assert!(record.has("1"));
+    record.remove(&inventory, "b");
+    assert!(!record.has("1"));
+}
