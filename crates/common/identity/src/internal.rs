@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 pub use crate::expiry::expiry_warning;
 pub use crate::key_proof::KeyProof;
+pub use crate::tls::nodes::{NODE_PROTOCOL, node_client};
 
 /// Work that stays on one thread.
 pub type LocalWork<'a> = Pin<Box<dyn Future<Output = ()> + 'a>>;

@@ -31,6 +31,8 @@ use std::{
 
 pub use crate::roots::Roots;
 
+pub(crate) mod nodes;
+
 /// What an API server speaks: gRPC and REST over HTTP/2, REST over HTTP/1.1.
 pub const API_PROTOCOLS: &[&[u8]] = &[b"h2", b"http/1.1"];
 

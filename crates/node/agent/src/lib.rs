@@ -7,11 +7,11 @@
 //!
 //! The agent decides nothing about a pod (`lifecycle` does) and places no pods (the scheduler
 //! does). It reads only objects that a server sent. It opens connections to servers, and never
-//! listens for them. Its one port serves metrics to those whom a server allows.
+//! listens for them. Its one port serves metrics and images to those whom a server allows.
 //!
 //! Each module is a subject, and subjects import each other in no circle (ADR 44). From the bottom:
-//! `ledger`, `host`, `cluster`, `past`, `network`, `devices`, `pods`, `usage`, `housekeeping`,
-//! `session`. `agent` joins them. The node's storage is the crate `volumes`.
+//! `ledger`, `host`, `cluster`, `peers`, `sharing`, `past`, `network`, `devices`, `pods`, `usage`,
+//! `housekeeping`, `session`. `agent` joins them. The node's storage is the crate `volumes`.
 //!
 //! Invariants:
 //! - a container has at most one attempt that runs, also after a restart of the agent: nothing
@@ -34,8 +34,10 @@ pub mod limits;
 pub mod metrics;
 mod network;
 mod past;
+mod peers;
 mod pods;
 mod session;
+mod sharing;
 mod usage;
 
 pub use agent::{Agent, Config, Memory, StartError};

@@ -84,7 +84,7 @@ pub(crate) const GROUPS: &[(&str, &[Setting])] = &[
         Setting::new(AGENT, "metrics-listen", "ADDR:PORT")
             .help("Serve /metrics, /livez and /readyz at this address, over HTTP without authentication [default: off]"),
         Setting::new(AGENT, "kubelet-port", "on|off").or("on")
-            .help("Whether port 10250 of the node's address serves metrics and statistics, over TLS to those whose roles allow it"),
+            .help("Whether port 10250 of the node's address serves metrics and statistics, over TLS to those whose roles allow it, and images to other nodes"),
     ]),
     ("Pods and runtimes", &[
         Setting::new(NODE, "host-image", "on|off").or("on")

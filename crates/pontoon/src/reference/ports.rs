@@ -42,7 +42,7 @@ fn the_page_is_current() {
         ["80, 443", "TCP", "nodes", "visitors", "[Ingresses](../guides/ingress.md)", "`gateway-ports`"],
         [&vxlan, "UDP", "nodes", "nodes", "VXLAN, for [pods on other links](../concepts/network.md)", ""],
         [&wireguard, "UDP", "nodes", "nodes", "WireGuard, when nodes [encrypt](../guides/encryption.md)", ""],
-        [&kubelet, "TCP", "nodes", "Prometheus", "kubelet's metrics and statistics", "`kubelet-port`"],
+        [&kubelet, "TCP", "nodes", "nodes, Prometheus", "[images](../guides/image-sharing.md), and kubelet's metrics and statistics", "`kubelet-port`"],
         ["off", "TCP", "nodes", "Prometheus", "the agent's health and metrics", "`metrics-listen`"],
         [&node_ports, "TCP, UDP", "nodes", "visitors", "node ports of services", ""],
         ["as in manifests", "TCP, UDP", "nodes", "visitors", "Gateways, load balancers and host ports", ""],

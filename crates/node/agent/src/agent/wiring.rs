@@ -9,8 +9,10 @@ use crate::ledger::{Contents, Ledger};
 use crate::limits::{PODS_DEFAULT_COUNT, TUNNELS_COUNT};
 use crate::network::{Network, gateway, overlap, paths, upkeep};
 use crate::past::Past;
+use crate::peers::Acceptor;
 use crate::pods::{Facilities, Pods, admission::Admission, driver::pulls::Pulls};
 use crate::session::{Session, authorities, status, tunnel::Tunnels};
+use crate::sharing::Sharing;
 use crate::usage::{Meter, kubelet_port};
 use futures::FutureExt as _;
 use pontoon_volumes::internal::{self as volumes, ImageBackups, Storage};
@@ -36,14 +38,18 @@ pub(super) async fn start(
         ..
     } = &*node;
     let mut tasks = JoinSet::new();
+    let has_port = options.serves_kubelet_port;
+    let sharing = Sharing::start(host, cluster, &node.images, has_port, &mut tasks);
     let pods = start_pods(&node, kept, &mut tasks).await;
     let settings = options.housekeeping.clone();
     let meter = Meter::start(host, cluster, past, &pods, settings.period, &mut tasks);
     let housekeeper = Housekeeper::start(host, &pods, storage, past, cluster, settings, &mut tasks);
     (node.plugins).start(options.kubelet_dir.as_deref(), &mut tasks);
     authorities::start(&pods, cluster, &mut tasks);
-    if options.serves_kubelet_port {
-        kubelet_port::start(&meter, network.dataplane.node_address(), &mut tasks);
+    if has_port {
+        let sharing = sharing.clone();
+        let peers = Acceptor::new(move |caller| sharing.routes(caller));
+        kubelet_port::start(&meter, peers, network.dataplane.node_address(), &mut tasks);
     }
     if let Some(ranges) = options.ranges {
         tasks.spawn(overlap::watch(cluster.clone(), ranges));
@@ -69,7 +75,7 @@ pub(super) async fn start(
             pods: pods.clone(),
             storage: storage.clone(),
             past: past.clone(),
-            images: node.images.clone(),
+            images: sharing,
             meter: meter.clone(),
             dataplane: network.dataplane.clone(),
             room: Semaphore::new(TUNNELS_COUNT),

@@ -379,7 +379,8 @@ impl Dial for Member {
 
     fn accepting(&self) -> Option<tls::Server> {
         let (own, demand) = (Arc::clone(&self.presented), ClientCertificate::Optional);
-        tls::server(own, &self.roots, demand, &[b"http/1.1"], &self.world).ok()
+        let protocols: [&[u8]; 2] = [b"http/1.1", pontoon_identity::internal::NODE_PROTOCOL];
+        tls::server(own, &self.roots, demand, &protocols, &self.world).ok()
     }
 
     fn learn_range(&self, pod_cidr: &str) {

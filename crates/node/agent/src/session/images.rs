@@ -2,11 +2,12 @@
 
 use crate::host::Host;
 use crate::pods::driver::pulls::cause;
+use crate::sharing::Sharing;
 use bytes::Bytes;
 use futures::StreamExt as _;
+use pontoon_runtime::internal::sharing::with_registry;
 use pontoon_runtime::progress::Progress;
 use pontoon_runtime::{ImageRequest, PullPolicy, Runtime, RuntimeError, StoredImage};
-use pontoon_volumes::internal::ImageBackups;
 use pontoon_wire::node::v1::images_tunnel::Order;
 use pontoon_wire::pontoon::v1::{Image, ImagesResponse, PullProgress};
 use std::io;
@@ -23,7 +24,7 @@ pub(crate) type Archive = mpsc::Receiver<io::Result<Bytes>>;
 /// A message for the person who gave the order.
 pub(crate) async fn carry_out(
     host: &Host,
-    backups: &ImageBackups,
+    sharing: &Sharing,
     runtime: &str,
     order: Option<Order>,
     archive: Archive,
@@ -36,29 +37,47 @@ pub(crate) async fn carry_out(
             let runtime = keeper(host, runtime)?;
             let archive = ReceiverStream::new(archive).boxed();
             let names = runtime.load_images(archive).await.map_err(words)?;
-            vec![named(&*runtime, names)]
+            let shared = sharing.loaded(&*runtime).await;
+            let images = names.into_iter().map(|name| {
+                let found = shared.iter().find(|it| it.name == name);
+                Image {
+                    digest: found.map(|it| it.digest.clone()).unwrap_or_default(),
+                    ..named(&*runtime, vec![name])
+                }
+            });
+            images.collect()
         }
         Some(Order::Pull(image)) => {
             let runtime = keeper(host, runtime)?;
-            let request = ImageRequest {
-                image: image.clone(),
-                policy: PullPolicy::Always,
-                logins: Vec::new(),
-            };
-            let failed = |error| format!("failed to pull image {image:?}: {}", cause(&error));
-            let pulled = runtime.pull_image(&request).await.map_err(failed)?;
-            vec![Image {
-                digest: pulled.id,
-                ..named(&*runtime, vec![image])
-            }]
+            vec![Box::pin(pull(sharing, &*runtime, image)).await?]
         }
         None => return Err("this node does not know the order".to_owned()),
     };
     if changes {
         let names = images.iter().flat_map(|it| it.names.clone()).collect();
-        backups.report_change(names).await;
+        sharing.backups.report_change(names).await;
     }
     Ok(ImagesResponse { images })
+}
+
+async fn pull(sharing: &Sharing, runtime: &dyn Runtime, image: String) -> Result<Image, String> {
+    if let Some(copied) = sharing.pull_loaded(runtime, &image).await {
+        let name = copied.map_err(|error| error.to_string())?;
+        return Ok(named(runtime, vec![name]));
+    }
+    let request = ImageRequest {
+        image: image.clone(),
+        policy: PullPolicy::Always,
+        logins: Vec::new(),
+    };
+    let failed = |error| format!("failed to pull image {image:?}: {}", cause(&error));
+    let pulled = with_registry(runtime.pull_image(&request))
+        .await
+        .map_err(failed)?;
+    Ok(Image {
+        digest: pulled.id,
+        ..named(runtime, vec![image])
+    })
 }
 
 /// The progress of a pull as a client gets it.

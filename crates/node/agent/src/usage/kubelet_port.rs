@@ -1,5 +1,5 @@
 //! The port that a Node advertises as kubelet's. It serves the pages of `usage`, and nothing that
-//! changes anything.
+//! changes anything. It hands the connections of other nodes to `peers`.
 //!
 //! It shows the node's own certificate. That is a client's and has no address, so it cannot pass
 //! for a server's; callers skip its verification, as they do with a kubelet's.
@@ -16,12 +16,14 @@ use crate::limits::{
     PORT_REVIEW_TIMEOUT, PORT_STRANGER_PACE, PORT_STRANGER_TIMEOUT, PORT_STRANGERS_COUNT,
     PORT_TELL_AGAIN,
 };
+use crate::peers::Acceptor;
 use crate::usage::pages::{self, text};
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
+use pontoon_identity::internal::NODE_PROTOCOL;
 use pontoon_identity::strangers::{Stranger, Strangers};
 use pontoon_identity::tls;
 use pontoon_wire::internal::node::v1::{AccessDecision, AccessReview};
@@ -63,7 +65,7 @@ impl Node for Arc<Meter> {
 }
 
 /// Opens the port.
-pub(crate) fn start(meter: &Arc<Meter>, ip: IpAddr, tasks: &mut JoinSet<()>) {
+pub(crate) fn start(meter: &Arc<Meter>, peers: Acceptor, ip: IpAddr, tasks: &mut JoinSet<()>) {
     let Some(tls) = meter.cluster.dial.accepting() else {
         return tracing::warn!("kubelet's port stays closed: the node has no certificate to show");
     };
@@ -78,7 +80,7 @@ pub(crate) fn start(meter: &Arc<Meter>, ip: IpAddr, tasks: &mut JoinSet<()>) {
         });
         let listener = listener.await;
         tracing::info!(%address, "the node serves its metrics");
-        serve(listener, tls, meter).await;
+        serve(listener, tls, meter, peers).await;
     });
 }
 
@@ -103,6 +105,7 @@ async fn listen(address: SocketAddr, say: impl Fn(String)) -> TcpListener {
 /// What all connections share.
 struct Port<N> {
     node: N,
+    peers: Acceptor,
     tls: tls::Server,
     known: Arc<Semaphore>,
     /// Strangers wait for it in the order of their coming.
@@ -122,11 +125,12 @@ impl Place {
 }
 
 /// Serves until it is dropped.
-async fn serve(listener: TcpListener, tls: tls::Server, node: impl Node) {
+async fn serve(listener: TcpListener, tls: tls::Server, node: impl Node, peers: Acceptor) {
     let mut pace = interval(PORT_STRANGER_PACE);
     pace.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let port = Arc::new(Port {
         node,
+        peers,
         tls,
         known: Arc::new(Semaphore::new(PORT_KNOWN_COUNT)),
         pace: tokio::sync::Mutex::new(pace),
@@ -160,13 +164,21 @@ async fn serve(listener: TcpListener, tls: tls::Server, node: impl Node) {
 impl<N: Node> Port<N> {
     /// `None` when the connection breaks off, which strangers can cause at will, so it is not told.
     async fn talk(self: Arc<Self>, stream: TcpStream, place: Arc<Mutex<Place>>) -> Option<()> {
+        stream.set_nodelay(true).ok()?;
         let handshake = self.tls.handshake();
         let accepted = TlsAcceptor::from(handshake.config).accept(stream).await;
         let stream = accepted.ok()?;
         let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
         let chain = chain.to_vec();
         let certificate = chain.first().map(|own| own.to_vec());
+        let is_peer = stream.get_ref().1.alpn_protocol() == Some(NODE_PROTOCOL);
         let stream = handshake.guard.around(stream, chain);
+        if is_peer {
+            let admitted =
+                move |permit: OwnedSemaphorePermit| *place.lock() = Place::Known { _place: permit };
+            let served = self.peers.serve(stream, certificate?.into(), admitted);
+            return Box::pin(served).await.ok();
+        }
         let answers = service_fn(move |request: Request<Incoming>| {
             let (port, place) = (Arc::clone(&self), Arc::clone(&place));
             let reads = matches!(*request.method(), Method::GET | Method::HEAD);

@@ -44,7 +44,8 @@ async fn port() -> (SocketAddr, Credentials) {
     let tls = tls::server(own, &roots, demand, &[], &world).unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    tokio::spawn(serve(listener, tls, Played));
+    let peers = Acceptor::new(|_| tonic::service::Routes::default());
+    tokio::spawn(serve(listener, tls, Played, peers));
     (address, authority.administrator(world.now()).unwrap())
 }
 
@@ -164,4 +165,30 @@ async fn a_port_that_is_taken_is_told_once_and_opened_when_it_is_free() {
         matches!(&said[..], [one] if one.contains("in use")),
         "{said:?}"
     );
+}
+
+#[tokio::test]
+async fn a_node_accepts_only_the_node_that_it_has_dialled() {
+    let (ours, theirs, world) = (authorities(), authorities(), World::real());
+    let node = |of: &Authorities, name: &str| {
+        let own = of.cluster.node(&NodeName::new(name), world.now()).unwrap();
+        let roots = Roots::new([of.cluster.certificate()]).unwrap();
+        let (own, demand) = (Presented::new(&own).unwrap(), ClientCertificate::Optional);
+        tls::server(own, &roots, demand, &[NODE_PROTOCOL], &world).unwrap()
+    };
+    for (of, name, is_accepted) in [
+        (&ours, "n2", true),
+        (&ours, "n3", false),
+        (&theirs, "n2", false),
+    ] {
+        let (near, far) = tokio::io::duplex(1 << 16);
+        let client = pontoon_identity::internal::node_client(&node(&ours, "n1"), "n2").unwrap();
+        let dialled = TlsConnector::from(client).connect("node".try_into().unwrap(), near);
+        let answered = TlsAcceptor::from(node(of, name).handshake().config).accept(far);
+        assert_eq!(
+            tokio::join!(dialled, answered).0.is_ok(),
+            is_accepted,
+            "{name}"
+        );
+    }
 }
