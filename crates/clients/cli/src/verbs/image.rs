@@ -20,6 +20,8 @@ use std::task::Poll;
 use tokio::sync::watch;
 use tokio_util::io::ReaderStream;
 
+mod copies;
+
 /// What there is to do with images.
 #[derive(Debug, clap::Subcommand)]
 pub enum Images {
@@ -276,7 +278,12 @@ async fn load(args: &LoadArgs, session: &Session, console: &mut Console) -> Resu
     let total_bytes = total_bytes.map(|file| file.len());
     let mut code = exit::OK;
     let mut latest: Option<String> = None;
+    let mut copies = copies::Copies::among(session, &nodes).await;
     for node in nodes {
+        if let Some(images) = Box::pin(copies.copy(session, console, &args.place, &node)).await {
+            tell(console, &node, &images, "loaded")?;
+            continue;
+        }
         let input = if standard { console.take_input() } else { None };
         let archive = open(&args.file, input).await?;
         let progress = Progress::new(console.terminal(), format!("loading on node {node}"));
@@ -287,6 +294,7 @@ async fn load(args: &LoadArgs, session: &Session, console: &mut Console) -> Resu
         match answer {
             Ok(images) => {
                 tell(console, &node, &images, "loaded")?;
+                copies.uploaded(&node, &images);
                 let mut names = images.into_iter().flat_map(|image| image.names);
                 latest = latest.or(names.find(|name| name.ends_with(":latest")));
             }
