@@ -93,7 +93,7 @@ test-unit: needs-unit $(NEXTEST) ## Runs the tests of all crates that need no cl
 	$(RUN_TESTS) --test-threads $(SLOTS) --lib $(TESTS)
 
 # Add new Python files here. Tests need no types.
-LINTED_PYTHON := tests/compat tests/testdata/backups
+LINTED_PYTHON := chaos/campaign/year tests/compat tests/testdata/backups
 TYPED_PYTHON := tests/compat/signatures.py
 
 .PHONY: lint
@@ -193,6 +193,12 @@ chaos-nodes: needs-build needs-chaos ## Breaks the machines of three real nodes 
 chaos-backups: needs-build needs-cluster needs-databases ## Backs busy databases up under faults and checks each restore, as root. SEED=1 BACKUPS=100 change the run; FREEZE=no must find corruption
 	PONTOON_SEED=$(SEED) PONTOON_FREEZE=$(FREEZE) PONTOON_BACKUPS=$(or $(BACKUPS),$(if $(filter no,$(FREEZE)),10,100)) \
 	  $(CARGO) test --workspace --profile $(PROFILE) --test stories --test command_line backup_campaign:: -- --nocapture
+
+.PHONY: chaos-year
+chaos-year: needs-build needs-cluster needs-registry ## Plays years of deploys, upgrades and faults on three machines, as root. SEED=1 STEPS=300 KINDS=drain,month change the run; STEPS=each plays each kind once
+	$(CARGO) build --workspace --profile $(PROFILE) --bin chaos-year $(if $(PONTOON_BIN),,--bin pontoon)
+	$(TARGET)/$(patsubst dev,debug,$(PROFILE))/chaos-year --out $(TARGET)/chaos $(addprefix --seed=,$(SEED)) $(addprefix --kinds=,$(KINDS)) \
+	  $(if $(filter each,$(STEPS)),--each,$(addprefix --steps=,$(STEPS)))
 
 .PHONY: power-cuts
 power-cuts: needs-build needs-chaos ## Cuts the power of three real servers as often as possible for ten minutes, as root

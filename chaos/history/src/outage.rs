@@ -246,7 +246,10 @@ impl History {
         Verdict::Invalid(vec![Anomaly::new("silent-outage", story)])
     }
 
-    fn copies(&self, workload: &str) -> Verdict {
+    /// Judges whether a workload ever had two processes at once.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn copies(&self, workload: &str) -> Verdict {
         let own = self.processes.iter().filter(|it| it.workload == workload);
         let mut own: Vec<&Process> = own.collect();
         if own.is_empty() {

@@ -67,17 +67,19 @@ pub(crate) fn ask(journal: &Arc<journal::Writer>, path: Path, host: String) {
     let journal = Arc::clone(journal);
     std::thread::spawn(move || {
         let at = journal::now();
-        let outcome = get(&host).map_err(|error| format!("{error:#}"));
+        let outcome = get(&host, "/").map_err(|error| format!("{error:#}"));
         journal.write(&Entry::Request(Request { path, at, outcome }));
     });
 }
 
-fn get(host: &str) -> Result<String> {
+/// The body of an answer from one of our pods, which all put an `@` into it.
+pub(crate) fn get(host: &str, target: &str) -> Result<String> {
     let address = (host, 80).to_socket_addrs()?.next();
     let address = address.context("no address")?;
     let mut stream = TcpStream::connect_timeout(&address, REQUEST_TIMEOUT)?;
     stream.set_read_timeout(Some(REQUEST_TIMEOUT))?;
-    stream.write_all(b"GET / HTTP/1.1\r\nHost: web.test\r\nConnection: close\r\n\r\n")?;
+    let request = format!("GET {target} HTTP/1.1\r\nHost: web.test\r\nConnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes())?;
     let mut answer = String::new();
     let read = stream.take(ANSWER_BYTES).read_to_string(&mut answer);
     read.context("read the answer")?;

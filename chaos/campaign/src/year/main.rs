@@ -1,0 +1,156 @@
+//! Plays the events of years on three machines that are each server and node.
+//!
+//! The seed chooses the steps, their machines and their forms. A run fails in these cases:
+//! - an invariant of [`checks`] does not hold after a step;
+//! - a command fails, or the cluster does not come back by itself;
+//! - a program panicked, or `pontoon why` still finds a fault at the end.
+
+mod checks;
+mod clients;
+mod cluster;
+mod health;
+#[path = "../nodes/journal.rs"]
+mod journal;
+mod limits;
+mod machines;
+#[path = "../nodes/programs.rs"]
+mod programs;
+mod steps;
+
+use anyhow::{Context as _, Result, ensure};
+use checks::Disruption;
+use clap::{Parser, ValueEnum as _};
+use cluster::Cluster;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Instant;
+use steps::{Kind, Step};
+
+/// Mixes deploys, backups, upgrades and faults of machines while months pass. It needs root.
+#[derive(Debug, Parser)]
+struct Arguments {
+    /// What chooses the steps [default: a random one].
+    #[arg(long)]
+    seed: Option<u64>,
+    /// How many steps.
+    #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u16).range(1..))]
+    steps: u16,
+    /// The kinds of step [default: all].
+    #[arg(long, value_enum, value_delimiter = ',')]
+    kinds: Vec<Kind>,
+    /// Plays each kind once, in the given order.
+    #[arg(long, conflicts_with = "steps")]
+    each: bool,
+    /// The program under test [default: the one beside this].
+    #[arg(long, env = "PONTOON_BIN")]
+    program: Option<PathBuf>,
+    /// Where logs, requests and the answers of `why` go.
+    #[arg(long, default_value = "target/chaos")]
+    out: PathBuf,
+    /// Where the machines' files lie while the run lasts. The path must have no spaces.
+    #[arg(long, default_value = "/tmp")]
+    ground: PathBuf,
+    #[command(subcommand)]
+    instead: Option<Instead>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Instead {
+    #[command(subcommand, hide = true)]
+    Pod(programs::Program),
+}
+
+fn main() -> ExitCode {
+    let mut arguments = Arguments::parse();
+    let passed = match arguments.instead.take() {
+        None => campaign(&arguments),
+        Some(Instead::Pod(program)) => program.run().map(|()| true),
+    };
+    match passed {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+fn campaign(arguments: &Arguments) -> Result<bool> {
+    let seed = arguments.seed.unwrap_or_else(rand::random);
+    let kinds = match arguments.kinds.as_slice() {
+        [] => Kind::value_variants(),
+        kinds => kinds,
+    };
+    let steps = match arguments.each {
+        true => steps::each_once(kinds, seed),
+        false => steps::mixed(kinds, seed, arguments.steps.into()),
+    };
+    let program = match &arguments.program {
+        Some(path) => path.clone(),
+        None => std::env::current_exe()?.with_file_name("pontoon"),
+    };
+    let mut cluster = Cluster::new(&arguments.ground, &program).context("make the machines")?;
+    println!(
+        "seed {seed}, {} steps, in {}",
+        steps.len(),
+        cluster.machines.directory().display()
+    );
+    let ended = play_all(&mut cluster, &steps);
+    if let Err(error) = &ended {
+        println!("FAILED: {error:#}");
+    }
+    let folder = arguments.out.join(format!("year-seed-{seed}"));
+    let panics = cluster.keep(&folder)?;
+    panics.iter().for_each(|it| println!("FAILED: {it}"));
+    let passed = ended.is_ok() && panics.is_empty();
+    let word = if passed { "passed" } else { "failed" };
+    println!("{word}: {}", folder.display());
+    Ok(passed)
+}
+
+fn play_all(cluster: &mut Cluster, steps: &[Step]) -> Result<()> {
+    cluster.start().context("start the cluster")?;
+    let began = Instant::now();
+    for (number, step) in (1_u32..).zip(steps) {
+        let (since, kind) = (Instant::now(), step.kind.name());
+        let title = format!("step {number}, {kind}");
+        cluster.log(&title)?;
+        let form = play(cluster, *step).context(title)?;
+        let (history, disruption) = (&cluster.history, &cluster.disruption);
+        let paths = history.paths.iter();
+        let failed: usize = paths.map(|it| disruption.failures(history, it).len()).sum();
+        println!(
+            "{number:>3}  day {:>4}  {kind:<16} {:>5.1} s  {failed:>3} failed requests  {form}",
+            cluster.machines.age / limits::DAY_SECONDS,
+            since.elapsed().as_secs_f64(),
+        );
+    }
+    cluster.await_no_finding()?;
+    let records = cluster.clients.records();
+    println!(
+        "{} s, {} requests, {} rows and {} objects kept, {} processes of singletons",
+        began.elapsed().as_secs(),
+        cluster.history.requests.len(),
+        records.database.count(),
+        records.api.count(),
+        cluster.history.processes.len(),
+    );
+    Ok(())
+}
+
+fn play(cluster: &mut Cluster, step: Step) -> Result<String> {
+    cluster.disruption = Disruption {
+        from: journal::now(),
+        is_seamless: step.kind.is_seamless(),
+        ..Disruption::default()
+    };
+    let form = step.act(cluster)?;
+    cluster.settle(step.machine).with_context(|| form.clone())?;
+    let writes = cluster.eventually("all writes are read", |it| {
+        it.clients.check_writes(step.machine)
+    })?;
+    let verdict = writes.and(cluster.disruption.check(&cluster.history));
+    ensure!(verdict.is_valid(), "{form}: {verdict}");
+    Ok(form)
+}

@@ -1,0 +1,164 @@
+//! The kinds of step, and their order.
+//!
+//! To add one, add a variant to [`Kind`] and an arm to [`Step::act`]. A step ends its own fault, and
+//! fails if the fault had no effect. The caller waits for the cluster and checks the invariants.
+
+mod faults;
+mod operations;
+mod releases;
+
+use crate::cluster::Cluster;
+use crate::limits::MACHINES;
+use anyhow::Result;
+use clap::ValueEnum;
+use rand::{RngExt as _, SeedableRng as _, rngs::SmallRng, seq::SliceRandom as _};
+
+/// docs/concepts/reliability.md describes each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Kind {
+    Deploy,
+    Load,
+    Undo,
+    Mistake,
+    Backup,
+    Restore,
+    Drain,
+    Firewall,
+    OldImages,
+    Reboot,
+    PowerCut,
+    Rename,
+    Rollback,
+    ReadOnlyDisk,
+    Clone,
+    Month,
+    MonthsOff,
+    ClockAhead,
+    ClockBehind,
+    RegistryDown,
+    Upgrade,
+    UpgradeUndo,
+    BadRelease,
+    ClusterReboot,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Step {
+    pub(crate) kind: Kind,
+    pub(crate) machine: usize,
+    /// Chooses among the forms of its kind.
+    form: usize,
+}
+
+/// Each kind once, in the given order.
+pub(crate) fn each_once(kinds: &[Kind], seed: u64) -> Vec<Step> {
+    let mut random = SmallRng::seed_from_u64(seed);
+    kinds
+        .iter()
+        .map(|it| Step::draw(*it, &mut random))
+        .collect()
+}
+
+/// Shuffled rounds that each have all kinds. A shorter run is the beginning of a longer one.
+pub(crate) fn mixed(kinds: &[Kind], seed: u64, count: usize) -> Vec<Step> {
+    let (mut random, mut steps) = (SmallRng::seed_from_u64(seed), Vec::new());
+    let round = kinds
+        .iter()
+        .flat_map(|it| std::iter::repeat_n(*it, it.weight()));
+    let mut round: Vec<Kind> = round.collect();
+    while steps.len() < count && !round.is_empty() {
+        round.shuffle(&mut random);
+        steps.extend(round.iter().map(|it| Step::draw(*it, &mut random)));
+    }
+    steps.truncate(count);
+    steps
+}
+
+impl Kind {
+    pub(crate) fn name(self) -> String {
+        let value = self.to_possible_value().expect("no variant is skipped");
+        value.get_name().to_owned()
+    }
+
+    /// Whether the product promises that no request fails.
+    pub(crate) fn is_seamless(self) -> bool {
+        matches!(
+            self,
+            Self::Upgrade | Self::UpgradeUndo | Self::BadRelease | Self::ClusterReboot
+        )
+    }
+
+    /// How often a round has it.
+    fn weight(self) -> usize {
+        match self {
+            Self::Deploy => 9,
+            Self::Backup => 6,
+            Self::Load | Self::Undo | Self::Mistake | Self::Restore | Self::Drain => 4,
+            Self::Month | Self::Reboot | Self::PowerCut | Self::BadRelease => 3,
+            _ => 1,
+        }
+    }
+}
+
+impl Step {
+    /// Returns a few words about the form that it took.
+    pub(crate) fn act(self, cluster: &mut Cluster) -> Result<String> {
+        let machine = self.machine;
+        match self.kind {
+            Kind::Deploy => cluster.deploy(0),
+            Kind::Load => cluster.deploy_loaded(),
+            Kind::Undo => cluster.deploy_and_undo(),
+            Kind::Mistake => cluster.break_service(machine),
+            Kind::Backup => cluster.back_up().map(|(id, _)| id),
+            Kind::Restore => cluster.restore(machine),
+            Kind::Drain => cluster.drain(machine),
+            Kind::Firewall => cluster.deny_port(machine),
+            Kind::OldImages => cluster.claim_space_of_images(machine),
+            Kind::Reboot => cluster.reboot(machine),
+            Kind::PowerCut if self.choose(&[true, false, false]) => cluster.cut_all(),
+            Kind::PowerCut => cluster.cut_one(machine),
+            Kind::Rename => cluster.rename(machine),
+            Kind::Rollback => cluster.roll_back(machine),
+            Kind::ReadOnlyDisk => cluster.fail_disk(machine),
+            Kind::Clone => cluster.start_clone(),
+            Kind::Month => cluster.pass_month(machine),
+            Kind::MonthsOff => cluster.stay_off(machine, self.choose(&[120, 400])),
+            Kind::ClockAhead => cluster.boot_with_clock(machine, self.choose(&[70, 400, 4_000])),
+            Kind::ClockBehind => cluster.boot_with_clock(machine, self.choose(&[-70, -20_000])),
+            Kind::RegistryDown => cluster.move_without_registry(machine),
+            Kind::Upgrade => cluster.upgrade(self.choose(&[None, Some(machine)])),
+            Kind::UpgradeUndo => cluster.upgrade_and_undo(),
+            Kind::BadRelease => cluster.offer_bad_release(self.choose(&releases::DEFECTS)),
+            Kind::ClusterReboot => cluster.reboot_all(),
+        }
+    }
+
+    fn draw(kind: Kind, random: &mut SmallRng) -> Self {
+        Self {
+            kind,
+            machine: random.random_range(0..MACHINES),
+            form: usize::from(random.random::<u16>()),
+        }
+    }
+
+    fn choose<T: Copy>(self, forms: &[T]) -> T {
+        forms[self.form % forms.len()]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_seed_repeats_its_steps_and_300_have_every_kind() {
+        let kinds = Kind::value_variants();
+        let steps = mixed(kinds, 1, 300);
+        assert_eq!(steps.len(), 300);
+        assert_eq!(mixed(kinds, 1, 70), steps[..70]);
+        assert_ne!(mixed(kinds, 2, 300), steps);
+        for kind in kinds {
+            assert!(steps.iter().any(|it| it.kind == *kind), "{kind:?}");
+        }
+    }
+}
