@@ -194,9 +194,10 @@ chaos-backups: needs-build needs-cluster needs-databases ## Backs busy databases
 	PONTOON_SEED=$(SEED) PONTOON_FREEZE=$(FREEZE) PONTOON_BACKUPS=$(or $(BACKUPS),$(if $(filter no,$(FREEZE)),10,100)) \
 	  $(CARGO) test --workspace --profile $(PROFILE) --test stories --test command_line backup_campaign:: -- --nocapture
 
+# Cargo builds the programs for these tests, with the libraries of `make test`.
 .PHONY: chaos-year
 chaos-year: needs-build needs-cluster needs-registry ## Plays years of deploys, upgrades and faults on three machines, as root. SEED=1 STEPS=300 KINDS=drain,month change the run; STEPS=each plays each kind once
-	$(CARGO) build --workspace --profile $(PROFILE) --bin chaos-year $(if $(PONTOON_BIN),,--bin pontoon)
+	$(CARGO) test --workspace --profile $(PROFILE) --no-run --test short $(if $(PONTOON_BIN),,--test command_line)
 	$(TARGET)/$(patsubst dev,debug,$(PROFILE))/chaos-year --out $(TARGET)/chaos $(addprefix --seed=,$(SEED)) $(addprefix --kinds=,$(KINDS)) \
 	  $(if $(filter each,$(STEPS)),--each,$(addprefix --steps=,$(STEPS)))
 
