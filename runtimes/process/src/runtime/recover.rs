@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use pontoon_runtime::driver::Backend;
 use pontoon_runtime::{ContainerState, Exit, ExitReason, SandboxState, records};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsFd;
 use std::sync::Arc;
@@ -75,6 +75,9 @@ async fn recover_container(
     sandbox: &Sandbox,
     directory: ContainerDirectory,
 ) -> io::Result<()> {
+    if sandbox.record.boot_id != Some(procfs::boot_id()) {
+        remove_torn_records(&directory)?;
+    }
     let Some(plan) = layout::read_record::<LaunchPlan>(&directory.plan())? else {
         return pontoon_runtime::tree::remove(directory.path());
     };
@@ -85,6 +88,18 @@ async fn recover_container(
     let container = inner.table.adopt_container(status, attempt);
     let refreshed = driver::refresh(inner, &container).await;
     refreshed.map_err(io::Error::other)
+}
+
+/// These records are not synced, so a power cut can leave them empty or partial.
+fn remove_torn_records(directory: &ContainerDirectory) -> io::Result<()> {
+    let is_torn = |bytes: Vec<u8>| serde_json::from_slice::<serde_json::Value>(&bytes).is_err();
+    for path in [directory.plan(), directory.shim(), directory.started()] {
+        if fs::read(&path).is_ok_and(is_torn) {
+            tracing::warn!(path = %path.display(), "a record that a power cut tore is removed");
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
 }
 
 /// What the directory of an attempt says. A shim that runs is watched from then on.

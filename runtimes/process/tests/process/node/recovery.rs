@@ -55,6 +55,30 @@ async fn after_a_reboot_containers_have_ended_and_no_stranger_is_killed() {
     case.finish().await;
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_that_a_power_cut_left_empty_do_not_stop_the_runtime() {
+    for record in ["shim.json", "started.json", "plan.json"] {
+        let mut case = case().await;
+        let status = case.run(&Program::Forever).await;
+        let directory = container_directory(&case, "main-0");
+        case.subject.kill_supervisor(&status.id).await;
+        case.exit_of(&status.id).await;
+        case.subject.close();
+        fs::remove_file(directory.join("exit.json")).unwrap();
+        fs::write(directory.join(record), "").unwrap();
+        falsify(
+            &directory.join("../../sandbox.json"),
+            "boot_id",
+            "\"another\"",
+        );
+        case.subject.restart().await;
+        let found = case.runtime().container_status(&status.id).await;
+        let has_ended = found.map(|it| matches!(it.state, ContainerState::Exited(_)));
+        assert_eq!(has_ended.ok(), (record != "plan.json").then_some(true));
+        case.finish().await;
+    }
+}
+
 async fn state_of_sandbox(case: &Case<ProcessSubject>) -> SandboxState {
     let status = case.runtime().sandbox_status(&case.sandbox).await;
     status.unwrap().state
