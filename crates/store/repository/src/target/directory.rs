@@ -212,7 +212,6 @@ fn write(
 ) -> io::Result<()> {
     let incoming = root.join(INCOMING);
     make_directory(&incoming)?;
-    remove_abandoned(&incoming)?;
     let parents = path.ancestors().skip(1).take_while(|it| *it != root);
     for directory in parents.collect::<Vec<_>>().into_iter().rev() {
         make_directory(directory)?;
@@ -220,7 +219,8 @@ fn write(
     let temporary = incoming.join(format!("{:?}", rustic_core::Id::random()));
     let mut options = File::options();
     let mut file = (options.write(true).create_new(true).mode(0o600)).open(&temporary)?;
-    (file.write_all(contents))
+    remove_abandoned(&incoming, &file)
+        .and_then(|()| file.write_all(contents))
         .and_then(|()| file.sync_all())
         .and_then(|()| rename(&temporary, path))
         .inspect_err(|_| drop(fs::remove_file(&temporary)))?;
@@ -249,10 +249,12 @@ fn sync_parent(path: &Path) -> io::Result<()> {
     }
 }
 
-fn remove_abandoned(incoming: &Path) -> io::Result<()> {
+/// A share dates files by its own clock, so ages count back from a file that was just made there.
+fn remove_abandoned(incoming: &Path, newest: &File) -> io::Result<()> {
+    let now = newest.metadata()?.modified()?;
     for entry in fs::read_dir(incoming)?.flatten() {
-        let age =
-            (entry.metadata().and_then(|it| it.modified()).ok()).and_then(|it| it.elapsed().ok());
+        let age = (entry.metadata().and_then(|it| it.modified()).ok())
+            .and_then(|it| now.duration_since(it).ok());
         if age.is_some_and(|age| age > TEMPORARY_FILE_AGE) {
             // Another server may have been faster.
             let _ = fs::remove_file(entry.path());
@@ -276,6 +278,22 @@ fn remove_empty(directory: &Path) -> io::Result<()> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+
+    #[test]
+    fn a_clock_ahead_of_the_share_removes_no_file_that_is_being_written() {
+        let incoming = tempfile::tempdir().unwrap();
+        let create = |name: &str, periods: u32| {
+            let file = File::create(incoming.path().join(name)).unwrap();
+            file.set_modified(std::time::UNIX_EPOCH + TEMPORARY_FILE_AGE * periods)
+                .unwrap();
+            file
+        };
+        create("abandoned", 1);
+        create("in-use", 3);
+        remove_abandoned(incoming.path(), &create("new", 3)).unwrap();
+        assert!(incoming.path().join("in-use").exists());
+        assert!(!incoming.path().join("abandoned").exists());
+    }
 
     #[test]
     fn a_directory_that_hangs_is_given_up_and_keeps_few_threads() {
