@@ -46,6 +46,10 @@ test: needs-test $(NEXTEST) ## Runs the tests: unit, property, scripted, and end
 stories: clients $(NEXTEST) ## Builds only the program and runs the end-to-end tests, as root. TESTS=tutorial:: runs a part
 	$(RUN_TESTS) --test-threads $(SLOTS) --test stories --test command_line $(TESTS)
 
+.PHONY: image-sharing
+image-sharing: ## Checks that ten nodes take each layer from a registry once, as root
+	PONTOON_NODES=10 $(MAKE) stories TESTS=image_sharing::
+
 .PHONY: test-all
 test-all: test test-emulated compat upgrades sim ## Also runs the suites in emulated machines, compat, upgrades and the simulation
 

@@ -34,6 +34,7 @@ mod ha;
 mod host_image;
 mod https;
 mod image;
+mod image_sharing;
 mod interfaces;
 mod killed_agent;
 mod kube_rs;

@@ -154,6 +154,7 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     .add_service(
         NodesServer::new(nodes::front(server)).max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
+    .add_service(nodes::images(server))
     .add_service(health_service)
     .add_service(v1)
     .add_service(v1alpha)

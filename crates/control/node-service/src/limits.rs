@@ -156,6 +156,36 @@ pub(crate) const BOOT_SILENCE: Duration = Duration::from_secs(6);
 /// After these pauses a new session checks that the Node has its boot id. The second outlasts any greeting.
 pub(crate) const BOOT_RECHECKS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(30)];
 
+/// Names of pulled images, and of loaded ones. A new one replaces the one that changed longest ago.
+pub(crate) const IMAGE_RECORDS: usize = 4_096;
+
+/// The longest of these: a host, a repository and a tag at their limits.
+pub(crate) const IMAGE_NAME_BYTES: usize = 650;
+
+/// Holders of one name, with any digest, architecture or login.
+pub(crate) const IMAGE_COPIES: usize = 64;
+
+/// Holders that are alike. Further nodes cause no write.
+pub(crate) const IMAGE_COPIES_ALIKE: usize = 16;
+
+/// Logins for one copy.
+pub(crate) const IMAGE_GRANTS: usize = 16;
+
+/// Holders that a node tries. Each can cost it two seconds.
+pub(crate) const IMAGE_SOURCES: usize = 3;
+
+/// Images in one call. Each can be a write.
+pub(crate) const IMAGE_OFFERS: usize = 32;
+
+/// How long nodes wait for a downloading node that has fallen silent.
+pub(crate) const IMAGE_CLAIM_SECONDS: u64 = 15;
+
+/// How long one node has to copy a loaded image before the next is asked too.
+pub(crate) const IMAGE_REPAIR_TURN_SECONDS: u64 = 120;
+
+/// Images that one message names.
+pub(crate) const IMAGES_NAMED: usize = 8;
+
 /// How often the condition `Cloned` is written while a clone asks, which it does every few seconds.
 pub(crate) const CLONE_REPORT_SECONDS: u64 = 60;
 

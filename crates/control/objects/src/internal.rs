@@ -1,6 +1,7 @@
 //! What Pontoon's other crates need of this one. It may change in any release.
 
 pub mod folder;
+pub mod image_name;
 pub mod memory;
 pub mod namespaces;
 pub mod prefetch;

@@ -202,6 +202,57 @@ pub const PORT_RETRY: Duration = Duration::from_secs(5);
 /// How often that is said. An event lasts an hour.
 pub const PORT_TELL_AGAIN: Duration = Duration::from_mins(30);
 
+/// Connections of other nodes. One more stays a stranger's, and ends soon.
+pub(crate) const PEER_CONNECTIONS_COUNT: usize = 256;
+
+/// Calls at once on one of them. More wait.
+pub(crate) const PEER_STREAMS_COUNT: u32 = 32;
+
+/// How often such a connection is tested, so that a lost node frees its places.
+pub(crate) const PEER_PING: Duration = Duration::from_secs(20);
+
+/// Blobs and archives on their way to other nodes, each with a buffer of 1 MiB. More are refused.
+pub(crate) const IMAGE_UPLOADS_COUNT: usize = 64;
+
+/// One message of an image. It is small, so that a slow link does not look like a stall.
+pub(crate) const IMAGE_PART_BYTES: usize = 64 << 10;
+
+/// How long a pull waits for a server that hangs.
+pub(crate) const IMAGE_CALL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How often a node says that it is still downloading: three times in the life of its claim.
+pub(crate) const IMAGE_CLAIM_RENEWAL: Duration = Duration::from_secs(5);
+
+/// The first pause between two questions about another node's download.
+pub(crate) const IMAGE_POLL_FIRST: Duration = Duration::from_millis(200);
+
+/// The longest of these pauses.
+pub(crate) const IMAGE_POLL_MAX: Duration = Duration::from_secs(3);
+
+/// How long a node waits for another node's download, which may be slow or a lie.
+pub(crate) const IMAGE_WAIT_MAX: Duration = Duration::from_mins(5);
+
+/// After so many failed downloads of others, a node tries itself, and its pod shows the error.
+pub(crate) const IMAGE_DOWNLOADERS_COUNT: usize = 2;
+
+/// Images in one offer. Each can be a write.
+pub(crate) const IMAGE_OFFERS_COUNT: usize = 16;
+
+/// Pods that start within this time share one offer.
+pub(crate) const IMAGE_OFFER_PAUSE: Duration = Duration::from_millis(200);
+
+/// How often all images are offered. Servers remember few holders, and need new ones when those go.
+pub(crate) const IMAGE_OFFER_PERIOD: Duration = Duration::from_mins(2);
+
+/// How often a node asks for loaded images that lack their second copy.
+pub(crate) const IMAGE_REPAIR_PERIOD: Duration = Duration::from_secs(15);
+
+/// How long an image may have one copy before that is a fault.
+pub(crate) const IMAGE_REPAIR_GRACE: Duration = Duration::from_mins(1);
+
+/// How long a peer that has answered may take to begin an archive. Docker writes it to disk first.
+pub(crate) const IMAGE_EXPORT_START: Duration = Duration::from_mins(2);
+
 /// Room that is set aside for ending pods on a full disk: some records of each of 110.
 pub const BALLAST_BYTES: u64 = 2 << 20;
 

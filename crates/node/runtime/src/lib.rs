@@ -64,7 +64,10 @@ pub use error::RuntimeError;
 pub mod internal {
     pub use crate::cgroup::freezer::Freezer;
     pub use crate::changes::Changes;
-    pub use crate::contract::loaded::{ImageArchive, LoadedImage, LoadedImages};
+    pub use crate::contract::loaded::{ImageArchive, LoadedImage, LoadedImages, NameConflict};
+    pub mod sharing {
+        pub use crate::contract::sharing::*;
+    }
     pub mod machine {
         pub use crate::machine::*;
     }

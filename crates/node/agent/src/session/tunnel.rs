@@ -21,11 +21,12 @@ use crate::pods::Pods;
 use crate::pods::view::PodView;
 use crate::session::images;
 use crate::session::logs;
+use crate::sharing::Sharing;
 use crate::usage::Meter;
 use bytes::Bytes;
 use pontoon_network::dataplane::Dataplane;
 use pontoon_runtime::{ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize, progress};
-use pontoon_volumes::internal::{ImageBackups, Storage};
+use pontoon_volumes::internal::Storage;
 use pontoon_wire::internal::compat;
 use pontoon_wire::internal::node::v1::nodes_client::NodesClient;
 use pontoon_wire::internal::node::v1::{
@@ -53,7 +54,7 @@ pub(crate) struct Tunnels {
     pub(crate) host: Arc<Host>,
     pub(crate) pods: Arc<Pods>,
     pub(crate) storage: Arc<Storage>,
-    pub(crate) images: Arc<ImageBackups>,
+    pub(crate) images: Arc<Sharing>,
     pub(crate) past: Arc<Past>,
     pub(crate) meter: Arc<Meter>,
     pub(crate) dataplane: Arc<dyn Dataplane>,
@@ -280,13 +281,13 @@ async fn serve_exec(
 /// its reader.
 async fn serve_images(
     host: &Host,
-    backups: &ImageBackups,
+    sharing: &Sharing,
     request: ImagesTunnel,
     tunnel: &mut Tunnel,
 ) -> Result<Frame, Gone> {
     let Tunnel { up, down } = tunnel;
     let (sender, archive) = mpsc::channel(TUNNEL_FRAMES_COUNT);
-    let order = images::carry_out(host, backups, &request.runtime, request.order, archive);
+    let order = images::carry_out(host, sharing, &request.runtime, request.order, archive);
     let (order, mut observer) = progress::observe(order);
     let outward = async {
         while observer.changed().await.is_ok() {
