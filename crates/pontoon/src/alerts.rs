@@ -24,7 +24,11 @@ use pontoon_state::{Key, Replica as _};
 use pontoon_world::World;
 use record::Record;
 use serde_json::Value;
-use std::{net::SocketAddr, path::PathBuf, time::Duration};
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 use tokio::time::Instant;
 use webhook::{Message, Webhook};
 
@@ -43,18 +47,6 @@ impl Alerts {
     fn stored(&self, resource: &str) -> Option<Value> {
         let key = Key::new(resource, NAMESPACE, NAME);
         self.replica.view().get(&key)?.value().ok()
-    }
-
-    /// The file is read each time, because its certificate is renewed.
-    fn connect(&self) -> anyhow::Result<Cluster> {
-        let kubeconfig = Kubeconfig::read(&self.kubeconfig, None)?;
-        let transport = Transport::new(&transport::Config {
-            servers: vec![format!("https://{}", self.api), kubeconfig.server.clone()],
-            server_name: Some("localhost".to_owned()),
-            tls: kubeconfig.client_config(tls::GRPC_PROTOCOLS)?,
-            user_agent: concat!("pontoon-alerts/", env!("CARGO_PKG_VERSION")).to_owned(),
-        })?;
-        Ok(Cluster::new(Client::new(&transport)))
     }
 
     /// Gives how long to rest for what it has cost.
@@ -76,7 +68,7 @@ impl Alerts {
                 .await?;
             record.reached(&webhook.version).await;
         }
-        let cluster = self.connect()?;
+        let cluster = connect(self.api, &self.kubeconfig, "alerts")?;
         let began = Instant::now();
         let mut survey = survey(&cluster, "").await?;
         summarize_alerts(&mut survey, &record.open);
@@ -107,6 +99,18 @@ impl Alerts {
         }
         result
     }
+}
+
+/// A client for a task of the leader. The file is read each time, because its certificate is renewed.
+pub(crate) fn connect(api: SocketAddr, kubeconfig: &Path, task: &str) -> anyhow::Result<Cluster> {
+    let kubeconfig = Kubeconfig::read(kubeconfig, None)?;
+    let transport = Transport::new(&transport::Config {
+        servers: vec![format!("https://{api}"), kubeconfig.server.clone()],
+        server_name: Some("localhost".to_owned()),
+        tls: kubeconfig.client_config(tls::GRPC_PROTOCOLS)?,
+        user_agent: format!("pontoon-{task}/{}", env!("CARGO_PKG_VERSION")),
+    })?;
+    Ok(Cluster::new(Client::new(&transport)))
 }
 
 /// None if a fault seems to have ended only because something could not be looked at.

@@ -91,6 +91,8 @@ pub struct Config {
     pub repair: bool,
     /// Whether the cluster may write forms of data that the version before cannot read.
     pub new_formats: bool,
+    /// That of the machine's updater.
+    pub(crate) updater_dir: Option<PathBuf>,
     /// The node's name.
     pub node_name: String,
     /// The address at which other nodes reach this one.
@@ -159,6 +161,7 @@ impl Config {
             access: access::Access::read(&values)?,
             repair: values.is("repair", "auto", "off")?,
             new_formats: values.is("new-formats", "auto", "off")?,
+            updater_dir: updater_dir(&values),
             node_name: node_name(role, &values)?,
             node_ip: values.parsed("node-ip", str::parse::<Ipv4Addr>)?,
             cluster_domain: values.text("cluster-domain").to_owned(),
@@ -225,6 +228,14 @@ fn wrapping(values: &Values) -> Result<Wrapping, ConfigError> {
         ));
     }
     Ok(Wrapping { key, old_key })
+}
+
+/// `pontoon dev` has none, so it never reboots its machine.
+pub(crate) fn updater_dir(values: &Values) -> Option<PathBuf> {
+    values
+        .given("updater-dir")
+        .filter(|_| values.has("updater-dir"))
+        .map(PathBuf::from)
 }
 
 /// The name of the node that has used a data directory. The agent reports a damaged file.

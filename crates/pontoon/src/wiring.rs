@@ -5,6 +5,7 @@ mod authorities;
 mod backups;
 mod liveness;
 mod local_server;
+mod maintenance;
 mod manifests;
 mod planner;
 #[cfg(test)]
@@ -37,6 +38,7 @@ use pontoon_controllers::service_ranges::ServiceRanges;
 use pontoon_identity::authority::generations::Generations;
 use pontoon_identity::{ServerNames, tls};
 use pontoon_leader::internal::Runner;
+use pontoon_maintenance::internal::{Releases, Updaters, holds_formats};
 use pontoon_objects::internal::trial::is_trial;
 use pontoon_reconcile::Reconciler;
 use pontoon_state::level::{self, LEVEL};
@@ -143,6 +145,7 @@ pub(crate) struct ControlPlane {
     consensus: Arc<Consensus>,
     runner: Runner,
     backups: pontoon_backups::Backups,
+    updaters: Updaters,
     api: Arc<ApiServer>,
     authorities: Arc<Generations>,
     certificates: Arc<Certificates>,
@@ -275,7 +278,22 @@ impl ControlPlane {
         let runner = Runner::with_writer(replica.clone(), writer);
         tasks.spawn(acme::run(runner.clone(), world.clone(), stop.clone()));
         let (others, cluster) = (OtherServers(consensus.clone()), place.cluster.clone());
-        let backups = backups::join(&api, replica.clone(), others, world.clone(), cluster);
+        let updaters = Updaters {
+            replica: replica.clone(),
+            others: Arc::new(OtherServers(consensus.clone())),
+            nodes: api.nodes().clone(),
+            releases: Releases(server_dir.join("releases")),
+            directory: config.updater_dir.clone(),
+        };
+        let routes = maintenance::routes(&api, updaters.clone(), world.clone());
+        let backups = backups::join(
+            &api,
+            replica.clone(),
+            others,
+            world.clone(),
+            cluster,
+            routes,
+        );
         let backing_up = (stop.clone()).run_until_cancelled_owned(Box::pin(backups.clone().run()));
         tasks.spawn(async move { backing_up.await.unwrap_or_default() });
         let root = first.cluster.certificate_pem();
@@ -300,6 +318,7 @@ impl ControlPlane {
             peer_tls,
             runner,
             backups,
+            updaters,
             consensus,
             api,
             authorities,
@@ -348,10 +367,13 @@ impl ControlPlane {
         self.admission().await?;
         let listener = tokio::net::TcpListener::from_std(listener)
             .context("the peers' listener cannot be used")?;
+        let routes = self
+            .updaters
+            .add_peer_services(grpc::peer_routes(&self.api));
         let (service, tls, stop) = (
             self.consensus
                 .service()
-                .beside(self.backups.add_peer_services(grpc::peer_routes(&self.api))),
+                .beside(self.backups.add_peer_services(routes)),
             self.peer_tls.clone(),
             self.stop.clone(),
         );
@@ -408,7 +430,7 @@ impl ControlPlane {
             None => (String::new(), self.address().to_string()),
         };
         // One member of a low level holds the whole cluster there.
-        let level = if self.new_formats {
+        let level = if self.new_formats && !holds_formats(&self.consensus.view()) {
             LEVEL
         } else {
             LEVEL.min(level::of(&self.consensus.view()))
@@ -428,6 +450,9 @@ impl ControlPlane {
             };
             told = waiting(told, "the cluster to record this server's address", why);
             tokio::time::sleep(WAIT_PAUSE).await;
+        }
+        if self.new_formats && level < LEVEL {
+            self.raise_level_later(peer, api.clone());
         }
         pontoon_apiserver::bootstrap(&self.api)
             .await
@@ -464,6 +489,7 @@ impl ControlPlane {
         });
         let alerts = self.stop.clone().run_until_cancelled_owned(alerts);
         self.tasks.spawn(async { alerts.await.unwrap_or_default() });
+        self.start_maintenance();
         Ok(())
     }
 

@@ -164,13 +164,15 @@ async fn a_handle_that_outlives_its_term_neither_writes_nor_confirms() {
 }
 
 /// Product code that asks who leads for another reason than to do the leader's work, and how often.
-const ASKS_WHO_LEADS: [(&str, usize); 8] = [
+const ASKS_WHO_LEADS: [(&str, usize); 9] = [
     // A released method takes one step of a task.
     ("control/apiserver/src/compat.rs", 1),
     // It shows the leader.
     ("control/apiserver/src/grpc/cluster.rs", 2),
     // A write to the backup target waits for a quorum, but not after the term.
     ("control/backups/src/leader.rs", 1),
+    // A preview lists the leader after the followers.
+    ("control/maintenance/src/service.rs", 1),
     // They send soft state to the leader.
     ("control/node-service/src/heartbeat_relay.rs", 2),
     ("control/node-service/src/paths.rs", 2),

@@ -138,6 +138,16 @@ impl NodeService {
         Ok(time.to_string())
     }
 
+    /// Opens a stream to the updater of a node's machine.
+    #[doc(hidden)]
+    pub async fn updater(
+        &self,
+        node: &str,
+        order: wire::UpdaterTunnel,
+    ) -> Result<Tunnel, VerbError> {
+        self.open(node, Request::Updater(order)).await
+    }
+
     /// Opens a stream for an order that concerns the images of a node.
     ///
     /// # Errors

@@ -141,6 +141,7 @@ fn agent(values: &Values) -> Result<pontoon_agent::Options, ConfigError> {
     };
     let mut options = pontoon_agent::Options::default();
     options.version = Some(crate::VERSION);
+    options.updater_dir = crate::config::updater_dir(values);
     options.unsafe_sysctls = values.list("allowed-unsafe-sysctls", unsafe_sysctl)?;
     options.runtime_aliases = super::runtime_aliases::read(values)?;
     options.refuses_host_image = !values.is("host-image", "on", "off")?;

@@ -30,13 +30,14 @@ struct Archive {
     piece: Bytes,
 }
 
-/// Makes the backups of a server, and has its API serve them.
+/// Makes the backups of a server, and has its API serve them with the services of `beside`.
 pub(super) fn join(
     api: &Arc<ApiServer>,
     replica: Arc<dyn Replica>,
     others: impl Others,
     world: World,
     cluster: String,
+    beside: Routes,
 ) -> Backups {
     let host = Host {
         api: Arc::downgrade(api),
@@ -46,7 +47,7 @@ pub(super) fn join(
     };
     let writer = Writer::new(replica.clone(), api.verbs().webhooks());
     let backups = Backups::new(replica, writer, world, cluster, Box::new(host));
-    api.serve_beside(backups.add_api_services(Routes::default()));
+    api.serve_beside(backups.add_api_services(beside));
     backups
 }
 

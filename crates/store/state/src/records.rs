@@ -26,6 +26,9 @@ pub const REVOCATIONS: &str = "revocations.pontoon";
 pub const REPLACEMENTS: &str = "replacements.pontoon";
 /// The resource of the keys that sign the tokens of service accounts.
 pub const TOKEN_KEYS: &str = "tokenkeys.pontoon";
+/// The resource of the last upgrade and the last reboot.
+#[doc(hidden)]
+pub const MAINTENANCE: &str = "maintenance.pontoon";
 
 /// What a member should be. The leader changes Raft's configuration to match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@
 //! Objects keep everything except their revision, which belongs to the new history
 //! ([`epoch`](crate::epoch)). So a write that depends on a cached object is refused. The
 //! [`records`](crate::records) change as follows: members are marked as removed, because their logs
-//! belong to another cluster. Join tokens are dropped. Revocations stay.
+//! belong to another cluster. Join tokens, upgrades and reboots are dropped. Revocations stay.
 
 use crate::command::Transaction;
 use crate::digest::Digest;
@@ -12,7 +12,7 @@ use crate::encoding::without_revision;
 use crate::key::Key;
 use crate::limits::{RESTORE_BYTES, RESTORE_WRITES};
 use crate::object::{Meta, Object};
-use crate::records::{MEMBERS, Member, Record as _, TOKENS, Wish};
+use crate::records::{MAINTENANCE, MEMBERS, Member, Record as _, TOKENS, Wish};
 use bytes::Bytes;
 use pontoon_types::Revision;
 
@@ -116,7 +116,7 @@ impl Restoring {
         self.found.add(&object);
         self.last = Some(object.key.clone());
         let encoded = match &*object.key.resource {
-            TOKENS => return Ok(None),
+            TOKENS | MAINTENANCE => return Ok(None),
             MEMBERS => self.former(&object)?.encoded(&object.key.name),
             _ => encoded,
         };

@@ -31,6 +31,9 @@ pub struct Options {
     pub log_root: Option<PathBuf>,
     /// The most bytes of logs that are kept of earlier runs and of pods that are gone.
     pub kept_logs_bytes: u64,
+    /// That of the machine's updater. Without it the cluster cannot upgrade or reboot the machine.
+    #[doc(hidden)]
+    pub updater_dir: Option<PathBuf>,
     /// Eviction and limits.
     pub housekeeping: Housekeeping,
     /// Where plugins look for kubelet, such as /var/lib/kubelet. Pods and their volumes are in

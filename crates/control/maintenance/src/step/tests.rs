@@ -1,0 +1,149 @@
+#![allow(clippy::unwrap_used)]
+
+use super::Backup;
+use super::model::{Cluster, Host};
+use crate::run::{Cause, ControlError, Goal, Stage, State};
+use proptest::prelude::*;
+
+#[test]
+fn followers_go_first_then_the_leader_one_node_and_batches() {
+    let mut cluster = Cluster::new(Goal::Upgrade, 12);
+    assert_eq!(cluster.run.finish(), Err(ControlError::Incomplete));
+    assert_eq!(cluster.end(), State::Done);
+    let order: [&[usize]; 7] = [&[1], &[2], &[0], &[3], &[4, 5], &[6, 7, 8], &[9, 10, 11]];
+    assert_eq!(cluster.batches(), order);
+    assert!(cluster.run.holds_formats());
+    cluster.run.finish().unwrap();
+    assert_eq!(cluster.end(), State::Done);
+    assert!(!cluster.run.holds_formats() && !cluster.run.is_open());
+    assert_eq!(cluster.run.undo(), Err(ControlError::Finished));
+}
+
+#[test]
+fn a_change_of_leader_at_any_step_restarts_each_machine_once() {
+    for goal in [Goal::Upgrade, Goal::Reboot] {
+        let mut whole = Cluster::new(goal, 5);
+        whole.end();
+        for ticks in 0..whole.now {
+            let mut cluster = Cluster::new(goal, 5);
+            (0..ticks).for_each(|_| cluster.tick());
+            cluster.change_leader();
+            assert_eq!(cluster.end(), State::Done);
+            let mut restarted = cluster.batches().concat();
+            restarted.sort_unstable();
+            assert_eq!(restarted, [0, 1, 2, 3, 4]);
+        }
+    }
+}
+
+#[test]
+fn nothing_restarts_after_a_refused_release_or_a_failed_backup() {
+    let mut cluster = Cluster::new(Goal::Upgrade, 12);
+    cluster.hosts[11].refuses_release = true;
+    cluster.backup = Backup::Failed("full".to_owned());
+    assert!(matches!(cluster.end(), State::Stopped(Cause::Refused(name, _)) if name == "m11"));
+    cluster.hosts[11].refuses_release = false;
+    cluster.run.resume().unwrap();
+    assert!(matches!(
+        cluster.end(),
+        State::Stopped(Cause::BackupFailed(_))
+    ));
+    assert!(cluster.restarts.is_empty() && !cluster.run.is_open());
+}
+
+#[test]
+fn a_release_that_crashes_reaches_one_machine() {
+    let mut cluster = Cluster::new(Goal::Upgrade, 5);
+    cluster
+        .hosts
+        .iter_mut()
+        .for_each(|it| it.crashes_when_new = true);
+    assert!(matches!(
+        cluster.end(),
+        State::Stopped(Cause::RolledBack(..))
+    ));
+    assert_eq!(cluster.batches(), [[1]]);
+    assert!(!cluster.run.is_open());
+}
+
+#[test]
+fn a_new_fault_stops_the_run_unconfirmed_and_resume_accepts_it() {
+    let mut cluster = Cluster::new(Goal::Upgrade, 5);
+    cluster.until(|run| run.machines[2].stage == Stage::Checking);
+    cluster
+        .faults
+        .insert("web".to_owned(), "web fails".to_owned());
+    assert_eq!(
+        cluster.end(),
+        State::Stopped(Cause::NewFault("web fails".to_owned()))
+    );
+    cluster.until(|run| !run.is_busy());
+    assert!(cluster.hosts[1].is_new() && !cluster.hosts[2].is_new());
+    cluster.run.resume().unwrap();
+    assert_eq!(cluster.end(), State::Done);
+}
+
+#[test]
+fn cancel_completes_the_machine_that_restarts() {
+    let mut cluster = Cluster::new(Goal::Upgrade, 5);
+    cluster.until(|run| run.machines[1].stage == Stage::Checking);
+    cluster.run.cancel().unwrap();
+    assert_eq!(cluster.end(), State::Cancelled);
+    assert_eq!(cluster.batches(), [[1]]);
+    assert_eq!(cluster.run.machines[1].stage, Stage::Done);
+}
+
+#[test]
+fn a_reboot_stops_for_a_budget_and_for_a_machine_that_stays_away() {
+    let mut cluster = Cluster::new(Goal::Reboot, 5);
+    cluster.holdups.push("a budget".to_owned());
+    assert_eq!(
+        cluster.end(),
+        State::Stopped(Cause::TimedOut("a budget".to_owned()))
+    );
+    assert!(cluster.restarts.is_empty() && cluster.cordoned.is_empty());
+    cluster.holdups.clear();
+    cluster.run.resume().unwrap();
+    cluster.until(|run| run.machines[1].stage == Stage::Restarting);
+    cluster.tick();
+    cluster.hosts[1].down_until = u64::MAX;
+    assert!(matches!(cluster.end(), State::Stopped(Cause::TimedOut(_))));
+    assert_eq!(cluster.batches(), [[1]]);
+    assert!(cluster.cordoned.contains("m1"));
+    cluster.run.cancel().unwrap();
+    cluster.until(|run| !run.is_open());
+    assert!(cluster.cordoned.is_empty());
+}
+
+proptest! {
+    #[test]
+    fn any_faults_and_commands_keep_the_rules_and_leave_a_way_to_the_end(
+        is_reboot in any::<bool>(),
+        events in prop::collection::vec((0..12_u64, 0..8_u8, 0..8_usize, 1..200_u64), 0..30),
+    ) {
+        let mut cluster = Cluster::new(if is_reboot { Goal::Reboot } else { Goal::Upgrade }, 8);
+        cluster.cordoned.insert("m3".to_owned());
+        for (ticks, event, at, seconds) in events {
+            (0..ticks).for_each(|_| cluster.tick());
+            match event {
+                0 => cluster.change_leader(),
+                1 => cluster.loses_effects = true,
+                2 => cluster.hosts[at].down_until = cluster.now + seconds / (ticks + 1),
+                3 if at < 2 => _ = cluster.faults.insert(seconds.to_string(), String::new()),
+                4 => _ = cluster.run.cancel(),
+                5 if at < 2 => _ = cluster.run.undo(),
+                _ => _ = cluster.run.resume(),
+            }
+        }
+        (0..300).for_each(|_| cluster.tick());
+        if cluster.end() != State::Done {
+            cluster.run.resume().unwrap();
+        }
+        prop_assert_eq!(cluster.end(), State::Done);
+        let is_upgrade = cluster.run.goal == Goal::Upgrade;
+        prop_assert!(cluster.hosts.iter().map(Host::is_new).all(|it| it == is_upgrade));
+        let boot = if is_reboot { "boot+" } else { "boot" };
+        prop_assert!(cluster.hosts.iter().all(|it| it.status.boot_id == boot));
+        prop_assert_eq!(Vec::from_iter(cluster.cordoned), ["m3"]);
+    }
+}

@@ -1,0 +1,184 @@
+//! Joins upgrades and reboots to the API server, `why` and backups.
+
+use super::{ControlPlane, VERSION};
+use crate::limits::WAIT_PAUSE;
+use pontoon_apiserver::{ApiServer, VerbError};
+use pontoon_cli::embed::Cluster;
+use pontoon_cli::internal::survey;
+use pontoon_client::internal::Backups;
+use pontoon_diagnosis::internal::{Finding, State};
+use pontoon_identity::Identity;
+use pontoon_leader::internal::{StepError, async_trait};
+use pontoon_maintenance::internal::{
+    Authorizer, Backup, ClusterApi, Faults, MaintenanceTask, Updaters, api_routes, holds_formats,
+};
+use pontoon_state::Replica as _;
+use pontoon_state::level::LEVEL;
+use pontoon_types::internal::reports::MAINTENANCE_KIND;
+use pontoon_world::World;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::{Arc, Weak};
+use tokio_util::sync::CancellationToken;
+use tonic::service::Routes;
+
+/// The API server holds the service, which holds this.
+struct Administrators(Weak<ApiServer>);
+
+/// This server's API, asked with the administrator's kubeconfig.
+#[derive(Clone)]
+struct OwnApi {
+    address: SocketAddr,
+    kubeconfig: PathBuf,
+}
+
+pub(super) fn routes(api: &Arc<ApiServer>, updaters: Updaters, world: World) -> Routes {
+    api_routes(
+        updaters,
+        Box::new(Administrators(Arc::downgrade(api))),
+        world,
+    )
+}
+
+impl ControlPlane {
+    pub(super) fn start_maintenance(&mut self) {
+        let api = OwnApi {
+            address: self.inside.unwrap_or(self.address()),
+            kubeconfig: self.kubeconfig(),
+        };
+        let (world, updaters) = (self.world.clone(), self.updaters.clone());
+        let task = self.runner.run("maintenance", move |store| {
+            MaintenanceTask::new(
+                store,
+                world.clone(),
+                updaters.clone(),
+                Box::new(api.clone()),
+            )
+        });
+        self.spawn_until_stop(task);
+        self.spawn_until_stop(self.updaters.clone().expire_releases());
+    }
+
+    /// Registers this program's level once the upgrade is finished, without a restart.
+    pub(super) fn raise_level_later(&mut self, peer: String, address: String) {
+        let (api, store) = (self.api.clone(), self.consensus.clone());
+        self.spawn_until_stop(Box::pin(async move {
+            loop {
+                tokio::time::sleep(WAIT_PAUSE).await;
+                if holds_formats(&store.view()) {
+                    continue;
+                }
+                match api
+                    .registrar()
+                    .register(&peer, &address, VERSION, LEVEL)
+                    .await
+                {
+                    Ok(()) => return,
+                    Err(error) => tracing::warn!(%error, "new formats cannot be allowed yet"),
+                }
+            }
+        }));
+    }
+
+    fn spawn_until_stop(&mut self, work: impl Future<Output = ()> + Send + 'static) {
+        let work = self.stop.clone().run_until_cancelled_owned(work);
+        self.tasks.spawn(async { work.await.unwrap_or_default() });
+    }
+}
+
+#[async_trait]
+impl Authorizer for Administrators {
+    async fn permit(&self, identity: &Identity) -> Result<(), VerbError> {
+        let stops = || VerbError::Unavailable("the server is stopping".into());
+        let api = self.0.upgrade().ok_or_else(stops)?;
+        api.permit_administration(identity, "machines").await
+    }
+}
+
+#[async_trait]
+impl ClusterApi for OwnApi {
+    async fn faults(&self) -> Result<Faults, StepError> {
+        self.ask(faults).await
+    }
+
+    async fn backup(&self, ticket: Option<u64>) -> Result<Backup, StepError> {
+        self.ask(move |cluster| backup(cluster, ticket)).await
+    }
+}
+
+impl OwnApi {
+    /// It takes a thread, because a survey of a large cluster computes for seconds.
+    async fn ask<T, F>(
+        &self,
+        work: impl FnOnce(Cluster) -> F + Send + 'static,
+    ) -> Result<T, StepError>
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, StepError>>,
+    {
+        let cluster = crate::alerts::connect(self.address, &self.kubeconfig, "maintenance")?;
+        let (cancelled, runtime) = (CancellationToken::new(), tokio::runtime::Handle::current());
+        let _ends_the_work = cancelled.clone().drop_guard();
+        let thread = tokio::task::spawn_blocking(move || {
+            runtime.block_on(cancelled.run_until_cancelled(Box::pin(work(cluster))))
+        });
+        thread
+            .await?
+            .expect("the work is cancelled only when nobody waits for it")
+    }
+}
+
+async fn faults(cluster: Cluster) -> Result<Faults, StepError> {
+    let survey = Box::pin(survey(&cluster, "")).await?;
+    let mut faults = Faults::new();
+    for (cause, effects) in &survey.causes {
+        for finding in [cause].into_iter().chain(effects) {
+            if finding.is_fault() && finding.subject.kind != MAINTENANCE_KIND {
+                faults
+                    .entry(key(finding))
+                    .or_insert_with(|| format!("{} {}", cause.subject, cause.state));
+            }
+        }
+    }
+    Ok(faults)
+}
+
+/// Pods and their states come and go while one fault of a workload lasts. A machine's faults differ.
+fn key(finding: &Finding) -> String {
+    let subject = finding.workload.as_ref().unwrap_or(&finding.subject);
+    let fault = match &finding.state {
+        State::ServerFault { area, .. } => area.as_str(),
+        State::NodeDegraded { condition } => condition.as_str(),
+        state if subject.kind == "Node" => state.code(),
+        _ => "",
+    };
+    format!(
+        "{}/{}/{}/{fault}",
+        subject.kind, subject.namespace, subject.name
+    )
+}
+
+async fn backup(cluster: Cluster, ticket: Option<u64>) -> Result<Backup, StepError> {
+    let backups = Backups(cluster.client());
+    let Some(ticket) = ticket else {
+        if backups
+            .backup_status(Default::default())
+            .await?
+            .target
+            .is_none()
+        {
+            return Ok(Backup::Done);
+        }
+        return match backups.start_backup_task(Default::default()).await {
+            Ok(started) => Ok(Backup::Running(started.ticket)),
+            Err(error) if error.is_transient() => Err(error.into()),
+            Err(error) => Ok(Backup::Failed(error.to_string())),
+        };
+    };
+    let progress = backups.follow_backups(Default::default()).await?;
+    Ok(match progress.backup.filter(|it| it.served >= ticket) {
+        None => Backup::Running(ticket),
+        Some(ended) if ended.error.is_empty() => Backup::Done,
+        Some(ended) => Backup::Failed(ended.error),
+    })
+}
