@@ -26,6 +26,7 @@ pub mod images;
 #[doc(hidden)]
 pub mod internal;
 pub mod limits;
+mod maintenance;
 mod moves;
 mod past;
 mod recovery;

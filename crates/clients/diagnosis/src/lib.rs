@@ -42,6 +42,7 @@ mod folders;
 mod limits;
 mod listeners;
 mod lookup;
+mod maintenance;
 mod notes;
 mod object;
 mod pod;

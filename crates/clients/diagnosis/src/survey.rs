@@ -7,6 +7,7 @@ use crate::{
     finding::{Finding, Unchecked},
     folders,
     lookup::Lookup,
+    maintenance,
     object::{
         Body, CronJob, Kind as _, Node, Object, PersistentVolumeClaim, Pod, Service, TypeName,
         gateway, time,
@@ -80,6 +81,7 @@ pub(crate) fn of(look: &Lookup<'_>, namespace: &str) -> Survey {
     others.extend(backups::finding(look, namespace));
     others.extend(backups::rehearsals(look, namespace));
     others.extend(alerts::finding(look, namespace));
+    others.extend(maintenance::findings(look, namespace).unwrap_or_default());
     others.into_iter().for_each(|it| sorter.add(it, &[]));
     sorter.survey.unchecked.extend(look.unchecked());
     sorter.survey

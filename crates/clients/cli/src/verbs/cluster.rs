@@ -10,6 +10,7 @@ mod client_alone;
 pub(crate) mod conditions;
 mod gateway_api;
 mod keys;
+mod maintenance;
 mod members;
 mod recover;
 mod setup;
@@ -30,6 +31,10 @@ pub(crate) enum ClusterCommand {
     Common(Cluster),
     Recover(RecoverArgs),
     ReplaceAuthorities(ReplaceAuthoritiesArgs),
+    /// Install a signed release on all machines, in a safe order.
+    Upgrade(maintenance::UpgradeArgs),
+    /// Reboot machines one at a time, with spares for their pods.
+    Reboot(maintenance::RebootArgs),
 }
 
 /// What there is to do with the cluster itself.
@@ -126,6 +131,8 @@ impl ClusterCommand {
             }
             Self::Common(Cluster::Backup(args)) if args.verify.is_some() => args.check(console),
             Self::Common(verb) => Box::pin(verb.run(&open()?, console)).await,
+            Self::Upgrade(args) => Box::pin(args.run(&open()?, console)).await,
+            Self::Reboot(args) => Box::pin(args.run(&open()?, console)).await,
             Self::Recover(args) => Box::pin(args.run(&open()?, console)).await,
             Self::ReplaceAuthorities(args) => Box::pin(args.run(invocation, console)).await,
         }

@@ -1,0 +1,45 @@
+//! Upgrades and reboots that wait for an administrator.
+
+use crate::{
+    Subject,
+    command::Command,
+    finding::Finding,
+    lookup::Lookup,
+    object::{ConfigMap, Kind as _},
+    verdict::Verdict,
+    wording::State,
+};
+use pontoon_types::internal::reports::{
+    MAINTENANCE_KIND, MAINTENANCE_NOTICE, UPGRADE_INCOMPLETE, UPGRADE_UNFINISHED,
+};
+
+/// Whoever may not read the leader's notice is not told.
+pub(crate) fn findings(look: &Lookup<'_>, scope: &str) -> Option<Vec<Finding>> {
+    let (namespace, name) = MAINTENANCE_NOTICE;
+    if !["", namespace].contains(&scope) {
+        return None;
+    }
+    let named = format!("metadata.namespace={namespace},metadata.name={name}");
+    let notices = look.separate().list(ConfigMap::NAME, namespace, &named)?;
+    let notice: &ConfigMap = notices.named(namespace, name)?;
+    let findings = notice
+        .spec
+        .data
+        .iter()
+        .flatten()
+        .filter_map(|(key, value)| {
+            let (run, state, flag) = match key.as_str() {
+                UPGRADE_UNFINISHED => ("upgrade", State::upgrade_unfinished(value), "--finish"),
+                UPGRADE_INCOMPLETE => ("upgrade", State::upgrade_incomplete(value), "--status"),
+                run @ ("upgrade" | "reboot") => (
+                    run,
+                    State::maintenance_stopped(value.trim_end_matches('.')),
+                    "--status",
+                ),
+                _ => return None,
+            };
+            let verdict = Verdict::unhealthy(state).next(Command::new(["cluster", run, flag]));
+            Some(verdict.about(Subject::new(MAINTENANCE_KIND, "", run)))
+        });
+    Some(findings.collect())
+}
