@@ -14,7 +14,9 @@ pub struct Lan {
 }
 
 impl Lan {
-    fn new() -> Self {
+    /// Nothing runs on the machines.
+    #[must_use]
+    pub fn bare() -> Self {
         let servers = Servers::new();
         let connect = |namespace: &NetworkNamespace, link: &str, number: u8| {
             namespace.run(
@@ -56,7 +58,7 @@ impl Lan {
     /// With an agent on each machine, and one server at the switch.
     #[must_use]
     pub fn of_nodes() -> Self {
-        let mut lan = Self::new();
+        let mut lan = Self::bare();
         lan.servers.start_at(1, "192.168.78.100:6443");
         (1..=3).for_each(|number| lan.join_agent(number, "https://192.168.78.100:6443"));
         lan
@@ -65,7 +67,7 @@ impl Lan {
     /// With a server on each machine. They share an address.
     #[must_use]
     pub fn of_servers(shared: &str) -> Self {
-        let mut lan = Self::new();
+        let mut lan = Self::bare();
         for (number, machine) in (1..).zip(&lan.machines) {
             lan.servers
                 .place(number, machine, &format!("192.168.78.{number}:6443"));
@@ -98,6 +100,12 @@ impl Lan {
                 .kubectl(number, [&*server, "get", "--raw=/readyz"]);
             (answer.code == 0).then_some(()).ok_or(answer.stderr)
         });
+    }
+
+    /// The network of a machine.
+    #[must_use]
+    pub fn machine(&self, number: u8) -> &NetworkNamespace {
+        &self.machines[usize::from(number - 1)]
     }
 
     /// Makes a machine a node.

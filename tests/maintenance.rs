@@ -1,0 +1,291 @@
+//! `cluster upgrade` and `cluster reboot` of three machines that are each server and node, with
+//! real updaters.
+
+use pontoon_release::internal::testing::{Publisher, wrapper};
+use pontoon_tests::{Lan, Output, binary, eventually, testdata};
+use std::io::{self, Write as _};
+use std::net::TcpStream;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::PathBuf;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+use std::{fs, thread};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+struct Machines {
+    lan: Lan,
+    publisher: Publisher,
+}
+
+impl Machines {
+    fn start() -> Self {
+        let machines = Self {
+            lan: Lan::bare(),
+            publisher: Publisher::generate(),
+        };
+        (1..=3).for_each(|number| machines.install(number));
+        machines.fails("cluster reboot", "n3: no updater runs there");
+        (1..=3).for_each(|number| machines.control(number, "start updater"));
+        machines.await_health();
+        machines
+            .lan
+            .apply(&fs::read_to_string(testdata("maintenance.yaml")).unwrap());
+        machines.says("rollout status deployment/web", "web");
+        machines.says("wait pod/single --for=condition=Ready", "single");
+        machines
+    }
+
+    fn install(&self, number: u8) {
+        let (root, servers) = (self.root(number), &self.lan.servers);
+        self.publisher.trust(&root.join("keys")).unwrap();
+        symlink(binary(), root.join("real")).unwrap();
+        fs::write(root.join("boot-id"), "boot").unwrap();
+        fs::write(root.join("pontoon"), wrapper(&binary(), "old")).unwrap();
+        fs::set_permissions(root.join("pontoon"), fs::Permissions::from_mode(0o755)).unwrap();
+        let join = |role| {
+            format!(
+                "https://192.168.78.1:6443 --token {}",
+                servers.token(1, role)
+            )
+        };
+        let mut flags = format!(
+            "--listen 192.168.78.{number}:6443 --data-dir {}",
+            servers.data_dir(number).display()
+        );
+        if number > 1 {
+            flags = format!("{flags} --join {}", join("server"));
+        }
+        fs::write(root.join("server.flags"), flags).unwrap();
+        self.control(number, "start server");
+        eventually("the server has a kubeconfig", || {
+            fs::metadata(servers.kubeconfig(number)).map_err(|it| it.to_string())
+        });
+        self.lan.await_ready(number);
+        let flags = format!(
+            "--node-name n{number} --data-dir {}/agent --server {}",
+            root.display(),
+            join("agent")
+        );
+        fs::write(root.join("agent.flags"), flags).unwrap();
+        self.control(number, "start agent");
+        self.shows(&format!("get node n{number}"), " Ready");
+    }
+
+    fn root(&self, number: u8) -> PathBuf {
+        self.lan.servers.directory().join(format!("m{number}"))
+    }
+
+    fn read(&self, number: u8, file: &str) -> String {
+        fs::read_to_string(self.root(number).join(file)).unwrap_or_default()
+    }
+
+    fn control(&self, number: u8, words: &str) {
+        let mut command = self.lan.machine(number).command("sh");
+        command
+            .arg(testdata("machine.sh"))
+            .arg(self.root(number))
+            .args(words.split(' '));
+        assert!(command.status().unwrap().success(), "{words}");
+    }
+
+    fn run(&self, words: &str) -> Output {
+        self.lan.servers.pontoon(1, words.split(' '))
+    }
+
+    #[track_caller]
+    fn says(&self, words: &str, part: &str) {
+        let output = self.run(words).ok();
+        assert!(output.contains(part), "{output}");
+    }
+
+    #[track_caller]
+    fn fails(&self, words: &str, part: &str) {
+        let output = self.run(words);
+        assert!(
+            output.code == 1 && output.stderr.contains(part),
+            "{}{}",
+            output.stdout,
+            output.stderr
+        );
+    }
+
+    #[track_caller]
+    fn shows(&self, words: &str, part: &str) {
+        eventually(part, || {
+            let output = self.run(words);
+            output
+                .stdout
+                .contains(part)
+                .then_some(())
+                .ok_or(output.stdout + &output.stderr)
+        });
+    }
+
+    fn await_health(&self) {
+        self.shows("cluster reboot --dry-run", "in this order");
+    }
+
+    /// The command that upgrades to a release.
+    fn upgrade(&self, release: &[u8]) -> String {
+        let file = self.lan.servers.directory().join("pontoon.release");
+        fs::write(&file, release).unwrap();
+        format!("cluster upgrade {}", file.display())
+    }
+
+    fn pids(&self) -> Vec<String> {
+        (1..=3)
+            .flat_map(|number| ["server.pid", "agent.pid"].map(|it| self.read(number, it)))
+            .collect()
+    }
+
+    #[track_caller]
+    fn assert_build(&self, build: &str) {
+        for pid in self.pids() {
+            let variables = fs::read(format!("/proc/{}/environ", pid.trim())).unwrap();
+            assert!(String::from_utf8_lossy(&variables).contains(&format!("TEST_BUILD={build}\0")));
+        }
+    }
+
+    /// No request to the site may fail during `work`.
+    fn under_requests(&self, work: impl FnOnce()) {
+        let switch = self.lan.servers.namespace();
+        eventually("the site answers", || {
+            switch
+                .inside(|| (0..10).try_for_each(|_| visit()))
+                .map_err(|it| it.to_string())
+        });
+        let results = thread::scope(|scope| {
+            let (running, ended) = mpsc::channel::<()>();
+            let visitor = scope.spawn(move || {
+                switch.inside(move || {
+                    let mut results = Vec::new();
+                    while ended.recv_timeout(Duration::from_millis(100))
+                        == Err(RecvTimeoutError::Timeout)
+                    {
+                        results.push(visit());
+                    }
+                    results
+                })
+            });
+            work();
+            drop(running);
+            visitor.join().unwrap()
+        });
+        let failures: Vec<_> = results
+            .iter()
+            .enumerate()
+            .filter(|it| it.1.is_err())
+            .collect();
+        assert!(
+            results.len() > 20 && failures.is_empty(),
+            "of {}: {failures:?}",
+            results.len()
+        );
+    }
+}
+
+impl Drop for Machines {
+    fn drop(&mut self) {
+        for number in (1..=3).filter(|_| thread::panicking()) {
+            eprintln!("--- machine {number}\n{}", self.read(number, "machine.log"));
+        }
+    }
+}
+
+fn visit() -> io::Result<()> {
+    let patience = Duration::from_secs(5);
+    let mut stream = TcpStream::connect_timeout(&"192.168.78.1:30080".parse().unwrap(), patience)?;
+    stream.set_read_timeout(Some(patience))?;
+    stream.write_all(b"GET / HTTP/1.0\r\n\r\n")?;
+    let answer = io::read_to_string(stream)?;
+    answer
+        .starts_with("HTTP/1.0 200")
+        .then_some(())
+        .ok_or_else(|| io::Error::other(answer))
+}
+
+#[test]
+fn a_site_serves_through_an_upgrade_whose_leader_dies_and_through_its_undo() {
+    let machines = Machines::start();
+    let upgrade = machines.upgrade(
+        &machines
+            .publisher
+            .release(VERSION, &wrapper(&binary(), "new")),
+    );
+    machines.fails(&format!("{upgrade} --as=tenant"), "Forbidden");
+    machines.says(&format!("{upgrade} --dry-run"), "server/1,node");
+    machines.fails("cluster upgrade --status", "no upgrade has been started");
+    machines.under_requests(|| {
+        machines.says(&format!("{upgrade} --detach"), "is running");
+        machines.fails("cluster reboot", "is still open");
+        machines.shows("cluster upgrade --status", "checking");
+        machines.control(machines.lan.servers.leader(1).unwrap(), "crash server");
+        machines.says("cluster upgrade --attach", "is done");
+        machines.assert_build("new");
+        machines.shows("why", "cluster upgrade --finish");
+
+        machines.says("cluster upgrade --undo", "is done");
+        machines.assert_build("old");
+
+        machines.says(&upgrade, "is done");
+        machines.says("cluster upgrade --finish", "is done");
+        machines.fails("cluster upgrade --undo", "cannot be undone");
+        machines.assert_build("new");
+    });
+}
+
+#[test]
+fn a_site_serves_through_bad_releases_and_a_reboot() {
+    let machines = Machines::start();
+    let (publisher, program) = (&machines.publisher, wrapper(&binary(), "new"));
+    let (whole, pids) = (publisher.release(VERSION, &program), machines.pids());
+    machines.under_requests(|| {
+        for (release, error) in [
+            (whole[..whole.len() - 9].to_vec(), "truncated"),
+            (publisher.release("0.1.0", &program), "older"),
+            (
+                Publisher::generate().release(VERSION, &program),
+                "no valid signature",
+            ),
+            (
+                publisher.release(VERSION, b"#!/bin/sh\nexit 1\n"),
+                "failed its check",
+            ),
+        ] {
+            machines.fails(&machines.upgrade(&release), error);
+        }
+        assert_eq!(machines.pids(), pids);
+        let crashes = format!(
+            "#!/bin/sh\n[ $1 = server ] && exit 1\nexec '{}' \"$@\"\n",
+            binary().display()
+        );
+        let upgrade = machines.upgrade(&publisher.release(VERSION, crashes.as_bytes()));
+        machines.fails(
+            &format!("{upgrade} --timeout=20s"),
+            "returned to its old version",
+        );
+        machines.shows("why", "returned to its old version");
+        machines.await_health();
+        machines.assert_build("old");
+        machines.says("cluster upgrade --cancel", "was cancelled");
+
+        machines.shows(
+            "cluster reboot --dry-run",
+            "Pod default/single goes down with n2",
+        );
+        machines.says("cordon n3", "n3");
+        machines.says(
+            "cluster reboot --detach",
+            "PodDisruptionBudget default/single",
+        );
+        machines.shows("cluster reboot --status", "waits for PodDisruptionBudget");
+        machines.says("delete pdb single", "single");
+        machines.says("cluster reboot --attach", "is done");
+    });
+    for number in 1..=3 {
+        assert_eq!(machines.read(number, "boot-id"), "boot+");
+        let node = machines.run(&format!("get node n{number}")).ok();
+        assert_eq!(node.contains("SchedulingDisabled"), number == 3, "{node}");
+    }
+}
