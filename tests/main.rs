@@ -42,6 +42,7 @@ mod kubectl;
 mod layers;
 mod limits;
 mod links;
+mod maintenance;
 mod metrics;
 mod moves;
 mod name_server;

@@ -27,6 +27,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "pontoon/v1/authorities.proto",
         "pontoon/v1/backups.proto",
         "pontoon/v1/recovery.proto",
+        "pontoon/v1/maintenance.proto",
+        "node/v1/updaters.proto",
         "node/v1/calls.proto",
         "node/v1/node.proto",
         "node/v1/moves.proto",

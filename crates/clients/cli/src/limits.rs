@@ -105,6 +105,12 @@ pub const FOLLOW_PATIENCE: Duration = Duration::from_secs(120);
 /// The pause before that wait asks again.
 pub const FOLLOW_PAUSE: Duration = Duration::from_millis(500);
 
+/// How long `cluster upgrade` and `cluster reboot` wait for the API. The only server may be rebooting.
+pub(crate) const MAINTENANCE_PATIENCE: Duration = Duration::from_secs(20 * 60);
+
+/// One call of a release's upload. All servers sync it within the call's deadline.
+pub(crate) const RELEASE_PIECE_BYTES: u64 = 1 << 20;
+
 /// The width of a progress bar: it leaves room for its words in 80 columns.
 pub const BAR_CHARACTERS: usize = 24;
 

@@ -1,5 +1,6 @@
 //! What the other crates of Pontoon need. It promises nothing.
 
+pub use crate::maintenance::Maintenance;
 pub use crate::moves::prefetch;
 pub use pontoon_wire::internal::compat::transcode;
 pub use pontoon_wire::internal::pontoon::v1 as messages;

@@ -52,6 +52,18 @@ pub async fn prepare_drain(
     Ok(holdups)
 }
 
+/// Whether [`prepare_drain`] would create a spare for this pod.
+#[must_use]
+pub fn may_have_spare(view: &View, pod: Stored<'_, Pod>) -> bool {
+    manifest(view, pod).is_some()
+}
+
+/// The uids of a node's pods whose replacements another node would take.
+#[must_use]
+pub fn movable_pods(view: &View, node: &str) -> Vec<String> {
+    crate::shutdown::replaceable(view, node)
+}
+
 /// Pods pass admission as those of ReplicaSets do.
 pub(crate) fn controller_request(world: &World) -> Request {
     let mut request = Request::new(

@@ -151,6 +151,8 @@ pub(crate) const GROUPS: &[(&str, &[Setting])] = &[
             .help("Log entries between two snapshots. As many older entries are kept for slow servers. The same on all servers"),
         Setting::new(CONTROL, "new-formats", "auto|off").or("auto")
             .help("auto uses new forms of stored data when all servers are upgraded; off on one server lets you go back to the old version"),
+        Setting::new(JOINING, "updater-dir", "DIR").or(pontoon_release::internal::DEFAULT_DIRECTORY)
+            .help("The directory of this machine's updater, through which the cluster upgrades and reboots the machine"),
         Setting::new(SERVER, "repair", "auto|off").or("auto")
             .help("What a server does when it finds its data damaged at the start: auto joins again as a new member, off refuses to start"),
         Setting::new(CONTROL, "encryption-key-file", "FILE")

@@ -43,6 +43,9 @@ codes! {
     AlertsLeftOut(faults: usize) = "stands for faults beyond the limit of open alerts: {faults} at present.";
     AlertsNotDelivered(error) = "asks for alerts, which are not delivered: {error}.";
     BackupFailing(message) = "{message}";
+    MaintenanceStopped(message) = "has stopped: {message}.";
+    UpgradeIncomplete(version) = "was cancelled midway: some machines run {version}, and new formats are held back.";
+    UpgradeUnfinished(version) = "is not finished: the machines run {version}, and new formats are held back.";
 
     // Pods without a node.
     StartOrderPending = "waits for its turn to start ({START_AFTER}).";

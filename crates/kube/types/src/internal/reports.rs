@@ -29,6 +29,19 @@ pub const TRIAL_NOTICE: (&str, &str) = ("kube-system", "pontoon-trial");
 /// The key in [`TRIAL_NOTICE`] with the id of the cluster that was backed up.
 pub const TRIAL_ORIGINAL: &str = "original";
 
+/// The ConfigMap that tells `why` of upgrades and reboots. Its keys `upgrade` and `reboot` say why
+/// that run has stopped.
+pub const MAINTENANCE_NOTICE: (&str, &str) = ("kube-system", "pontoon-maintenance");
+
+/// The key in [`MAINTENANCE_NOTICE`] with the version of an upgrade that waits for `--finish`.
+pub const UPGRADE_UNFINISHED: &str = "unfinished";
+
+/// The key in [`MAINTENANCE_NOTICE`] with the version of an upgrade that was cancelled midway.
+pub const UPGRADE_INCOMPLETE: &str = "incomplete";
+
+/// The kind of the findings about upgrades and reboots.
+pub const MAINTENANCE_KIND: &str = "ClusterMaintenance";
+
 /// The part of a node's gateway that an Event `GatewayProblem` is about: its `fieldPath`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GatewayPart<'a> {

@@ -42,6 +42,7 @@ pub(super) async fn start(
     let sharing = Sharing::start(host, cluster, &node.images, has_port, &mut tasks);
     let pods = start_pods(&node, kept, &mut tasks).await;
     let settings = options.housekeeping.clone();
+    let updater_dir = options.updater_dir.clone();
     let meter = Meter::start(host, cluster, past, &pods, settings.period, &mut tasks);
     let housekeeper = Housekeeper::start(host, &pods, storage, past, cluster, settings, &mut tasks);
     (node.plugins).start(options.kubelet_dir.as_deref(), &mut tasks);
@@ -78,6 +79,7 @@ pub(super) async fn start(
             images: sharing,
             meter: meter.clone(),
             dataplane: network.dataplane.clone(),
+            updater_dir,
             room: Semaphore::new(TUNNELS_COUNT),
         }),
         paths: paths::start(network, &mut tasks),

@@ -8,6 +8,7 @@
 mod listeners;
 mod node;
 mod past;
+mod updater;
 
 use crate::cluster::dial::{Connection, Dial};
 use crate::host::Host;
@@ -58,6 +59,7 @@ pub(crate) struct Tunnels {
     pub(crate) past: Arc<Past>,
     pub(crate) meter: Arc<Meter>,
     pub(crate) dataplane: Arc<dyn Dataplane>,
+    pub(crate) updater_dir: Option<std::path::PathBuf>,
     /// [`TUNNELS_COUNT`] permits.
     pub(crate) room: Semaphore,
 }
@@ -160,6 +162,10 @@ impl Tunnels {
             Some(open_tunnel::Request::Exec(exec)) => &exec.pod_uid,
             Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid.is_empty() => {
                 return node::serve(self, forward.port, tunnel).await;
+            }
+            Some(open_tunnel::Request::Updater(order)) => {
+                let directory = self.updater_dir.as_deref();
+                return Box::pin(updater::serve(directory, order.clone(), tunnel)).await;
             }
             Some(open_tunnel::Request::Move(_)) => {
                 let Tunnel { up, down } = tunnel;
