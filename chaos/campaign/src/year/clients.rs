@@ -108,14 +108,13 @@ impl Clients {
         Ok(())
     }
 
-    /// Reads the database, and the API at this machine's server.
+    /// Reads the database through this machine's gateway, and the API.
     pub(crate) fn check_writes(&self, machine: usize) -> Result<Verdict> {
         let database = self.records().database.clone();
         let api = self.records().api.clone();
         let host = address(machine).to_string();
         let rows = get(&host, "/db").context("read the database")?;
-        let list = format!("get configmaps -n writes -o name --server https://{host}:6443");
-        let names = self.query(&list)?;
+        let names = self.query("get configmaps -n writes -o name")?;
         let verdict = database.check("the database", &numbers(&rows, ""));
         Ok(verdict.and(api.check("the API", &numbers(&names, "configmap/w"))))
     }

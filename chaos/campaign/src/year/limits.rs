@@ -24,8 +24,11 @@ pub(crate) const CLIENT_PERIOD: Duration = Duration::from_secs(4);
 /// How long a command may take that waits for nothing.
 pub(crate) const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long any other command may take. A release that crashes uses up its whole trial.
+/// How long any other command may take. An upgrade gives up by itself before that.
 pub(crate) const COMMAND_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// The trial of a release whose server crashes: the shortest that an upgrade allows.
+pub(crate) const TRIAL_SECONDS: u32 = 20;
 
 /// How long a condition may take with a debug build on a busy machine.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(180);
@@ -49,7 +52,7 @@ pub(crate) const DISK_BYTES: u64 = 2 << 30;
 pub(crate) const EVICTION_BYTES: u64 = 512 << 20;
 
 /// The padding of a large image: much more than anything else frees during a step.
-pub(crate) const LARGE_IMAGE_BYTES: u64 = 64 << 20;
+pub(crate) const LARGE_IMAGE_BYTES: u64 = 48 << 20;
 
 pub(crate) const DAY_SECONDS: i64 = 86_400;
 

@@ -105,10 +105,16 @@ impl Machines {
         (0..NAMES.len()).try_for_each(|machine| self.set_clock(machine, 0))
     }
 
-    /// Runs a verb of `machine.sh` among a machine's mounts.
+    /// Runs a verb of `machine.sh` on a machine.
     pub(crate) fn control(&self, machine: usize, verb: &[&str]) -> Result<String> {
         let home = self.path(NAMES[machine]);
-        let mut words = vec![MACHINE_SCRIPT, home.as_str()];
+        // The machine's /proc has a `self` only for processes of its pid namespace.
+        let mut words = vec![
+            "nsenter",
+            "--pid=/proc/1/ns/pid",
+            MACHINE_SCRIPT,
+            home.as_str(),
+        ];
         words.extend_from_slice(verb);
         self.hosts[machine].enter(&words)
     }

@@ -147,6 +147,10 @@ fn play(cluster: &mut Cluster, step: Step) -> Result<String> {
     };
     let form = step.act(cluster)?;
     cluster.settle(step.machine).with_context(|| form.clone())?;
+    if step.kind.is_seamless() {
+        // A request that hangs is in the journal only after its timeout.
+        std::thread::sleep(limits::REQUEST_TIMEOUT);
+    }
     let writes = cluster.eventually("all writes are read", |it| {
         it.clients.check_writes(step.machine)
     })?;

@@ -38,7 +38,9 @@ pub(crate) enum Kind {
     RegistryDown,
     Upgrade,
     UpgradeUndo,
+    UpgradeCut,
     BadRelease,
+    CrashingRelease,
     ClusterReboot,
 }
 
@@ -84,18 +86,25 @@ impl Kind {
     pub(crate) fn is_seamless(self) -> bool {
         matches!(
             self,
-            Self::Upgrade | Self::UpgradeUndo | Self::BadRelease | Self::ClusterReboot
+            Self::Upgrade
+                | Self::UpgradeUndo
+                | Self::BadRelease
+                | Self::CrashingRelease
+                | Self::ClusterReboot
         )
     }
 
-    /// How often a round has it.
+    /// How often a round has it. Slow steps are rare.
     fn weight(self) -> usize {
         match self {
-            Self::Deploy => 9,
-            Self::Backup => 6,
-            Self::Load | Self::Undo | Self::Mistake | Self::Restore | Self::Drain => 4,
-            Self::Month | Self::Reboot | Self::PowerCut | Self::BadRelease => 3,
-            _ => 1,
+            Self::Deploy => 18,
+            Self::Backup | Self::Month => 12,
+            Self::Load | Self::Mistake => 9,
+            Self::Undo | Self::Restore | Self::Drain => 6,
+            Self::Reboot | Self::PowerCut | Self::BadRelease => 4,
+            Self::Upgrade | Self::UpgradeUndo | Self::UpgradeCut => 1,
+            Self::CrashingRelease | Self::ClusterReboot | Self::OldImages => 1,
+            _ => 2,
         }
     }
 }
@@ -126,7 +135,9 @@ impl Step {
             Kind::ClockAhead => cluster.boot_with_clock(machine, self.choose(&[70, 400, 4_000])),
             Kind::ClockBehind => cluster.boot_with_clock(machine, self.choose(&[-70, -20_000])),
             Kind::RegistryDown => cluster.move_without_registry(machine),
-            Kind::Upgrade => cluster.upgrade(self.choose(&[None, Some(machine)])),
+            Kind::Upgrade => cluster.upgrade(),
+            Kind::UpgradeCut => cluster.upgrade_with_power_cut(machine),
+            Kind::CrashingRelease => cluster.install_crashing_release(),
             Kind::UpgradeUndo => cluster.upgrade_and_undo(),
             Kind::BadRelease => cluster.offer_bad_release(self.choose(&releases::DEFECTS)),
             Kind::ClusterReboot => cluster.reboot_all(),

@@ -164,6 +164,12 @@ impl Cluster {
     fn await_cron_run(&mut self, machine: usize, before: &Value) -> Result<()> {
         self.eventually("the daily CronJob runs", |it| {
             it.copy_kubeconfig(machine)?;
+            // Its timer does not jump with the clock, and would take up to 30 seconds.
+            let wake = format!(
+                "annotate cronjob report --overwrite wake={}",
+                it.next_serial()
+            );
+            it.clients.query(&wake)?;
             ensure!(it.last_cron_run()? != *before, "it last ran at {before}");
             Ok(())
         })

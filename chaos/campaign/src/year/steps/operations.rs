@@ -53,7 +53,7 @@ impl Cluster {
         let from = now();
         self.pontoon("backup now --wait")?;
         let latest = self.clients.json("backup list latest")?;
-        let id = latest["id"].as_str();
+        let id = latest["backups"][0]["id"].as_str();
         let id = id.with_context(|| format!("no id in {latest}"))?;
         Ok(self.backup.insert((id.to_owned(), from..now())).clone())
     }
@@ -62,7 +62,13 @@ impl Cluster {
         // Scheduled backups may have pushed the last one out of the retention.
         let listed = self.clients.json("backup list")?;
         let (id, backup) = match self.backup.clone() {
-            Some(last) if items(&listed).iter().any(|it| it["id"] == last.0) => last,
+            Some(last)
+                if items(&listed["backups"])
+                    .iter()
+                    .any(|it| it["id"] == last.0) =>
+            {
+                last
+            }
             _ => self.back_up()?,
         };
         // This write must be gone afterwards.
@@ -107,7 +113,7 @@ impl Cluster {
             .control(machine, &["free-bytes"])?
             .trim()
             .parse()?;
-        let bytes = free.saturating_sub(EVICTION_BYTES * 3 / 2) + LARGE_IMAGE_BYTES / 8;
+        let bytes = free.saturating_sub(EVICTION_BYTES * 3 / 2) + LARGE_IMAGE_BYTES * 2 / 3;
         let (node, size) = (NAMES[machine], format!("{}Mi", bytes >> 20));
         self.apply(
             "large-pvc.yaml",

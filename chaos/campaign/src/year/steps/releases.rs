@@ -3,7 +3,7 @@
 //! A release holds a script that runs the program under test, and names its build in the environment.
 
 use crate::cluster::Cluster;
-use crate::limits::MACHINES;
+use crate::limits::{MACHINES, TRIAL_SECONDS};
 use crate::machines::NAMES;
 use anyhow::{Result, ensure};
 use pontoon_release::internal::testing::{Publisher, wrapper};
@@ -30,12 +30,8 @@ pub(super) const DEFECTS: [Defect; 5] = [
 ];
 
 impl Cluster {
-    /// With `reboot`, that machine reboots before the upgrade is finished.
-    pub(super) fn upgrade(&mut self, reboot: Option<usize>) -> Result<String> {
+    pub(super) fn upgrade(&mut self) -> Result<String> {
         self.install()?;
-        if let Some(machine) = reboot {
-            self.run_plan(&format!("cluster reboot {}", NAMES[machine]))?;
-        }
         self.pontoon("cluster upgrade --finish")?;
         Ok(self.build.clone())
     }
@@ -45,6 +41,43 @@ impl Cluster {
         self.install()?;
         self.pontoon("cluster upgrade --undo")?;
         self.build = before;
+        Ok(format!("back to {}", self.build))
+    }
+
+    /// A machine loses power as soon as it runs the new release.
+    pub(super) fn upgrade_with_power_cut(&mut self, machine: usize) -> Result<String> {
+        self.begin_upgrade("--detach")?;
+        self.eventually("the machine runs the release", |it| {
+            let builds = it.machines.control(machine, &["builds"])?;
+            ensure!(builds.lines().any(|build| build == it.build), "{builds}");
+            Ok(())
+        })?;
+        self.crash(machine)?;
+        self.machines.boot(machine)?;
+        // The power cut is a new fault, which may stop the run.
+        let went_on = self.attempt("cluster upgrade --attach")?.0.success();
+        if !went_on {
+            self.pontoon("cluster upgrade --resume")?;
+        }
+        self.pontoon("cluster upgrade --finish")?;
+        let outcome = if went_on { "went on" } else { "was resumed" };
+        Ok(format!("{}; the run {outcome}", NAMES[machine]))
+    }
+
+    /// It passes all checks, so the first machine must return to the old build by itself.
+    pub(super) fn install_crashing_release(&mut self) -> Result<String> {
+        let (real, mark) = (self.machines.path("pontoon"), self.machines.path("crashed"));
+        let crash = format!("[ $1 = server ] && touch {mark} && exit 1");
+        let program = format!("#!/bin/sh\n{crash}\nexec {real} \"$@\"\n");
+        let release = self.publisher.release(VERSION, program.as_bytes());
+        fs::write(self.machines.path(FILE), release)?;
+        let upgrade = format!("cluster upgrade {FILE} --no-backup --timeout {TRIAL_SECONDS}s");
+        self.await_plan(&upgrade)?;
+        let (status, text) = self.attempt(&upgrade)?;
+        ensure!(status.code() == Some(1), "{status}\n{text}");
+        ensure!(fs::remove_file(mark).is_ok(), "no machine ran it:\n{text}");
+        self.eventually("the old build is back", |it| it.check_machines(0))?;
+        self.pontoon("cluster upgrade --cancel")?;
         Ok(format!("back to {}", self.build))
     }
 
@@ -75,7 +108,8 @@ impl Cluster {
     }
 
     pub(super) fn reboot_all(&mut self) -> Result<String> {
-        self.run_plan("cluster reboot")?;
+        self.await_plan("cluster reboot")?;
+        self.pontoon("cluster reboot")?;
         let order = self.disruption.power_offs.iter().map(|it| it.0.as_str());
         let mut nodes: Vec<&str> = order.collect();
         let order = nodes.join(" ");
@@ -84,11 +118,15 @@ impl Cluster {
         Ok(order)
     }
 
+    fn begin_upgrade(&mut self, flags: &str) -> Result<()> {
+        self.build = format!("b{}", self.next_serial());
+        self.write_release(&self.build)?;
+        self.await_plan(&format!("cluster upgrade {FILE}"))?;
+        self.pontoon(&format!("cluster upgrade {FILE} {flags}"))
+    }
+
     fn install(&mut self) -> Result<()> {
-        let build = format!("b{}", self.next_serial());
-        self.write_release(&build)?;
-        self.run_plan(&format!("cluster upgrade {FILE}"))?;
-        self.build = build;
+        self.begin_upgrade("")?;
         self.eventually("all machines run the release", |it| it.check_machines(0))
     }
 
@@ -100,11 +138,6 @@ impl Cluster {
             .release(&format!("{VERSION}+{build}"), &program);
         fs::write(self.machines.path(FILE), release)?;
         Ok(program)
-    }
-
-    fn run_plan(&mut self, words: &str) -> Result<()> {
-        self.await_plan(words)?;
-        self.pontoon(words)
     }
 
     fn await_plan(&mut self, words: &str) -> Result<()> {
