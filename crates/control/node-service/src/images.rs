@@ -207,6 +207,7 @@ impl ImageSharing for ImagesFront {
         Ok(Response::new(wire::ImageRepairs {
             fetch: repairs.due_on(&node, inner.world.now().as_second()),
             has_only_copy: !only.is_empty(),
+            outdated: repairs.outdated_on(&node),
         }))
     }
 }
@@ -224,8 +225,9 @@ pub async fn share_loaded(
     check(name, Some(&digest), &[])?;
     let written = service.inner.write(|draft| {
         let machine = draft.view.machine(node).unwrap_or_default();
+        let inventory: loaded::Inventory = stored(draft.view, name);
         change(draft, name, |record: &mut LoadedName| {
-            record.load(machine.architecture, &digest)
+            record.load(&inventory, machine.architecture, &digest)
         });
         Ok(())
     });

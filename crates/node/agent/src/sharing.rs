@@ -14,7 +14,7 @@ use crate::peers::Dialer;
 use futures::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use pontoon_runtime::internal::sharing::{BlobSource, ImagePeers, Location, PulledImage};
-use pontoon_runtime::internal::{ImageArchive, LoadedImages};
+use pontoon_runtime::internal::{ImageArchive, LoadedImages, NameConflict};
 use pontoon_volumes::internal::ImageBackups;
 use pontoon_wire::internal::node::v1 as wire;
 use std::collections::{BTreeMap, BTreeSet};
@@ -172,7 +172,7 @@ impl ImagePeers for Sharing {
     }
 
     async fn fetch_loaded(&self, into: &dyn LoadedImages, name: &str) {
-        self.fetch_missing(into, name).await;
+        self.fetch(into, name, NameConflict::Keep).await;
     }
 }
 

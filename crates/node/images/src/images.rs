@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pontoon_runtime::internal::LoadedImage;
 use pontoon_runtime::internal::sharing::needs_registry;
 use pontoon_runtime::{
     ImageRequest, ImageStatus, ImageUser, PullPolicy, RuntimeError, StoredImage,
@@ -280,3 +281,19 @@ fn flight(reference: &Reference, logins: &[Logins]) -> String {
 
 #[cfg(test)]
 mod tests;
+
+/// Fails if the name of an arriving image has got a third one. That may be the only copy of a newer load.
+fn check_not_reloaded(
+    image: &LoadedImage,
+    before: &[LoadedImage],
+    now: &[LoadedImage],
+) -> Result<(), RuntimeError> {
+    if now
+        .iter()
+        .any(|it| it.name == image.name && it != image && !before.contains(it))
+    {
+        let message = format!("{} was loaded again during the copy", image.name);
+        return Err(refusal::unavailable(message));
+    }
+    Ok(())
+}

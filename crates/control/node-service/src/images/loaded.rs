@@ -21,6 +21,8 @@ pub(super) struct LoadedName {
     digests: BTreeMap<String, String>,
     /// The holders from which a person has removed it since.
     removed: BTreeSet<String>,
+    /// The digests that nodes had at the last load. No later image is ever replaced.
+    earlier: BTreeSet<String>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -37,9 +39,13 @@ struct Version {
 /// All records, decoded once.
 struct Catalogue(Vec<(String, LoadedName, Inventory)>);
 
-/// The images that are on one ready node, and should be on two.
 #[derive(Default)]
-pub(super) struct Repairs(Vec<Repair>);
+pub(super) struct Repairs {
+    /// The images that are on one ready node, and should be on two.
+    single: Vec<Repair>,
+    /// By node: its images that a load elsewhere has replaced.
+    outdated: BTreeMap<String, Vec<wire::ImageTicket>>,
+}
 
 struct Repair {
     name: String,
@@ -59,8 +65,10 @@ impl Record for Inventory {
 }
 
 impl LoadedName {
-    pub(super) fn load(&mut self, architecture: String, digest: &str) {
-        self.digests.insert(architecture, digest.to_owned());
+    pub(super) fn load(&mut self, inventory: &Inventory, architecture: String, digest: &str) {
+        let before = self.digests.insert(architecture, digest.to_owned());
+        let held = inventory.versions.iter().map(|it| it.digest.clone());
+        self.earlier = held.chain(before).collect();
         self.removed.clear();
     }
 
@@ -169,9 +177,32 @@ impl Repairs {
             let is_ready = |node: &str| address(fleet, node, architecture).is_some();
             let holders = record.holders(inventory, digest);
             let mut ready = holders.iter().copied().filter(|it| is_ready(it));
-            let (Some(holder), None) = (ready.next(), ready.next()) else {
+            let Some(holder) = ready.next() else {
                 continue;
             };
+            let replaced = inventory
+                .versions
+                .iter()
+                .filter(|it| it.digest != *digest && record.earlier.contains(&it.digest));
+            for version in replaced {
+                for node in version
+                    .nodes
+                    .iter()
+                    .filter(|it| is_ready(it) && !holders.contains(it))
+                {
+                    self.outdated
+                        .entry(node.clone())
+                        .or_default()
+                        .push(wire::ImageTicket {
+                            name: name.to_owned(),
+                            digest: version.digest.clone(),
+                            signature: String::new(),
+                        });
+                }
+            }
+            if ready.next().is_some() {
+                continue;
+            }
             let is_free = |node: &str| !inventory.lists(node) && !record.removed.contains(node);
             let candidates = Vec::from_iter(
                 nodes
@@ -180,9 +211,15 @@ impl Repairs {
                     .cloned(),
             );
             let is_lost = |node: &str| fleet.machine(node).is_some_and(|it| it.address.is_none());
+            let mut others = inventory
+                .versions
+                .iter()
+                .filter(|it| it.digest != *digest)
+                .flat_map(|it| &it.nodes);
+            let is_behind = others.any(|it| it != holder && is_ready(it));
             // A cluster of one node has nothing to repair.
-            if !candidates.is_empty() || holders.iter().any(|it| is_lost(it)) {
-                self.0.push(Repair {
+            if !candidates.is_empty() || is_behind || holders.iter().any(|it| is_lost(it)) {
+                self.single.push(Repair {
                     name: name.to_owned(),
                     holder: holder.clone(),
                     candidates,
@@ -191,15 +228,20 @@ impl Repairs {
         }
     }
 
+    pub(super) fn outdated_on(&self, node: &str) -> Vec<wire::ImageTicket> {
+        let own = self.outdated.get(node).into_iter().flatten();
+        own.take(IMAGE_OFFERS).cloned().collect()
+    }
+
     pub(super) fn only_on(&self, node: &str) -> Vec<String> {
-        let own = self.0.iter().filter(|it| it.holder == node);
+        let own = self.single.iter().filter(|it| it.holder == node);
         own.map(|it| it.name.clone()).collect()
     }
 
     /// Candidates take turns, so one that cannot copy does not block the repair.
     pub(super) fn due_on(&self, node: &str, now: i64) -> Vec<String> {
         let turn = (now.unsigned_abs() / IMAGE_REPAIR_TURN_SECONDS) as usize;
-        let due = self.0.iter().filter(|it| {
+        let due = self.single.iter().filter(|it| {
             let first: usize = it.name.bytes().map(usize::from).sum();
             let chosen = it
                 .candidates

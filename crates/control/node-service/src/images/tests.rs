@@ -170,7 +170,7 @@ fn a_lost_copy_is_repaired_and_a_removed_image_is_not() {
         repairs(&record, "b").only_on("a").is_empty(),
         "nobody has loaded it"
     );
-    record.load("amd64".to_owned(), "1");
+    record.load(&inventory, "amd64".to_owned(), "1");
     assert!(repairs(&record, "").only_on("a").is_empty());
     let needed = repairs(&record, "b");
     assert_eq!(needed.only_on("a"), [NAME]);
@@ -182,4 +182,27 @@ fn a_lost_copy_is_repaired_and_a_removed_image_is_not() {
     assert!(record.has("1"));
     record.remove(&inventory, "b");
     assert!(!record.has("1"));
+}
+
+#[test]
+fn a_node_that_missed_a_load_replaces_its_image_but_never_a_later_one() {
+    let inventory = |of_b: &str| -> loaded::Inventory {
+        let versions = json!([{"digest": "2", "nodes": ["a"]}, {"digest": of_b, "nodes": ["b"]}]);
+        serde_json::from_value(json!({"versions": versions})).unwrap()
+    };
+    let mut record = LoadedName::default();
+    record.load(&inventory("1"), "amd64".to_owned(), "2");
+    for (of_b, lost, outdated) in [("1", "", 1), ("1", "a", 0), ("3", "", 0)] {
+        let (mut repairs, nodes) = (
+            Repairs::default(),
+            Nodes {
+                lost,
+                ..Nodes::default()
+            },
+        );
+        repairs.add(&nodes, &[], NAME, &record, &inventory(of_b));
+        assert_eq!(repairs.outdated_on("b").len(), outdated, "{of_b} {lost}");
+        assert!(repairs.outdated_on("a").is_empty());
+        assert_eq!(repairs.only_on("a").len(), usize::from(lost.is_empty()));
+    }
 }

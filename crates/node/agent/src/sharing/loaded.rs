@@ -18,10 +18,11 @@ use tonic::Status;
 impl Sharing {
     /// The digests under which other nodes can get the runtime's loaded images.
     pub(crate) async fn loaded(&self, runtime: &dyn Runtime) -> Vec<LoadedImage> {
+        // A load can come before the first round of repairs.
+        let is_active = self.is_active.load(Ordering::Relaxed)
+            || (self.has_port && self.repairs(false).await.is_ok());
         match runtime.loaded_images() {
-            Some(store) if self.is_active.load(Ordering::Relaxed) => {
-                store.loaded().await.unwrap_or_default()
-            }
+            Some(store) if is_active => store.loaded().await.unwrap_or_default(),
             _ => Vec::new(),
         }
     }
@@ -46,12 +47,13 @@ impl Sharing {
         Some(copied.map(|()| name.to_owned()))
     }
 
-    pub(super) async fn fetch_missing(&self, into: &dyn LoadedImages, name: &str) {
+    pub(super) async fn fetch(&self, into: &dyn LoadedImages, name: &str, conflict: NameConflict) {
         let Some(found) = self.locate_loaded(name).await else {
             return;
         };
-        match self.copy(into, name, found, NameConflict::Keep).await {
-            Ok(()) => self.backups.report_change(Vec::new()).await,
+        let changed = Vec::from_iter((conflict == NameConflict::Replace).then(|| name.to_owned()));
+        match self.copy(into, name, found, conflict).await {
+            Ok(()) => self.backups.report_change(changed).await,
             Err(error) => {
                 tracing::warn!(%error, "a loaded image is missing");
                 self.cluster
@@ -70,15 +72,30 @@ impl Sharing {
                 self.is_active.store(true, Ordering::Relaxed);
                 alone_since =
                     (repairs.has_only_copy).then(|| alone_since.unwrap_or_else(Instant::now));
+                for old in repairs.outdated {
+                    Box::pin(self.replace(old)).await;
+                }
                 for name in repairs.fetch {
                     if let Some(store) = runtime.loaded_images()
                         && !store.has(&name).await.unwrap_or(true)
                     {
-                        self.fetch_missing(store, &name).await;
+                        self.fetch(store, &name, NameConflict::Keep).await;
                     }
                 }
             }
             sleep(IMAGE_REPAIR_PERIOD).await;
+        }
+    }
+
+    async fn replace(&self, old: wire::ImageTicket) {
+        let old = LoadedImage {
+            name: old.name,
+            digest: old.digest,
+        };
+        for store in self.stores() {
+            if store.loaded().await.unwrap_or_default().contains(&old) {
+                self.fetch(store, &old.name, NameConflict::Replace).await;
+            }
         }
     }
 

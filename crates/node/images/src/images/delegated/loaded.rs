@@ -72,12 +72,14 @@ impl<E: Engine> LoadedImages for Delegated<E> {
         conflict: NameConflict,
     ) -> Result<(), RuntimeError> {
         let name = read(&image.name)?;
+        let before = self.loaded().await?;
         let single = SingleImage::receive(archive, &self.state, &name, &image.digest).await;
         let archive = single.map_err(refuse_archive)?.repack().await;
         let _alone = self.cache.loading.write().await;
         if conflict == NameConflict::Keep && self.has(&image.name).await? {
             return Ok(());
         }
+        crate::images::check_not_reloaded(image, &before, &self.loaded().await?)?;
         self.cache.forget(&name).map_err(unavailable)?;
         self.engine.load(archive.map_err(refuse_archive)?).await?;
         let kept = self.find(&image.name).await?;

@@ -77,12 +77,14 @@ impl<L: Library> LoadedImages for Images<L> {
         conflict: NameConflict,
     ) -> Result<(), RuntimeError> {
         let (store, name) = (&self.store, read(&image.name)?);
+        let before = self.loaded().await?;
         let single = SingleImage::receive(archive, &store.settings.state, &name, &image.digest);
         let single = single.await.map_err(refuse_archive)?;
         let _alone = store.cache.loading.write().await;
         if conflict == NameConflict::Keep && self.has(&image.name).await? {
             return Ok(());
         }
+        crate::images::check_not_reloaded(image, &before, &self.loaded().await?)?;
         let _hold = store.hold().await?;
         store.cache.forget(&name).map_err(unavailable)?;
         let target = single.store(&*store.library).await;
