@@ -9,6 +9,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
 use pontoon_identity::internal::node_client;
+use pontoon_runtime::internal::sharing::PEER_STALL;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -69,6 +70,18 @@ impl Dialer {
         open.insert(key, Arc::downgrade(&channel));
         channel
     }
+}
+
+/// Whether the port at this IP address takes connections. A firewall may drop them.
+pub(crate) async fn is_reachable(ip: &str) -> bool {
+    let (Ok(ip), Ok(port)) = (
+        ip.parse::<IpAddr>(),
+        u16::try_from(pontoon_wire::AGENT_PORT),
+    ) else {
+        return false;
+    };
+    let connected = tokio::time::timeout(PEER_STALL, TcpStream::connect((ip, port))).await;
+    matches!(connected, Ok(Ok(_)))
 }
 
 async fn connect(

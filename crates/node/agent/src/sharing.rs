@@ -10,7 +10,7 @@ use crate::limits::{
     IMAGE_CALL_TIMEOUT, IMAGE_CLAIM_RENEWAL, IMAGE_DOWNLOADERS_COUNT, IMAGE_POLL_FIRST,
     IMAGE_POLL_MAX, IMAGE_UPLOADS_COUNT, IMAGE_WAIT_MAX,
 };
-use crate::peers::Dialer;
+use crate::peers::{Dialer, is_reachable};
 use futures::{StreamExt as _, TryStreamExt as _};
 use parking_lot::Mutex;
 use pontoon_runtime::internal::sharing::{BlobSource, ImagePeers, Location, PulledImage};
@@ -126,6 +126,9 @@ impl ImagePeers for Sharing {
         let (began, mut awaited) = (Instant::now(), BTreeSet::new());
         while let Ok(found) = locate_pulled(&self.cluster, query.clone()).await {
             if found.downloader.is_empty() {
+                if digest.is_some() && !reaches_any(&found.holders).await {
+                    break;
+                }
                 return self.location(found);
             }
             if found.downloader == self.cluster.node.as_str() {
@@ -136,6 +139,9 @@ impl ImagePeers for Sharing {
                 };
             }
             if awaited.insert(found.downloader.clone()) {
+                if !is_reachable(&found.downloader_address).await {
+                    break;
+                }
                 tracing::info!(
                     image = name,
                     node = found.downloader,
@@ -196,6 +202,20 @@ impl BlobSource for Holder {
         };
         parts(self.client().read_blob(request).await)
     }
+}
+
+/// Tries all at once, so that a firewall costs one timeout.
+async fn reaches_any(holders: &[wire::ImageHolder]) -> bool {
+    let mut probes = futures::stream::FuturesUnordered::new();
+    for holder in holders {
+        probes.push(is_reachable(&holder.address));
+    }
+    while let Some(is_open) = probes.next().await {
+        if is_open {
+            return true;
+        }
+    }
+    false
 }
 
 fn parts(

@@ -168,6 +168,8 @@ impl PulledName {
                 renewed: now,
             };
             found.downloader = self.downloader(claim, query.claims).unwrap_or_default();
+            let downloader = fleet.machine(&found.downloader);
+            found.downloader_address = downloader.and_then(|it| it.address).unwrap_or_default();
         }
         found
     }
