@@ -123,14 +123,27 @@ impl ImageSharing for ImagesFront {
         let used = OnceLock::<BTreeSet<String>>::new();
         for offer in images {
             check(&offer.name, Some(&offer.digest), &offer.grants)?;
-            let changed = inner.change_pulled(&offer.name, |record, view| {
-                let is_used = || {
-                    used.get_or_init(|| view.images(&node))
-                        .contains(&offer.name)
-                };
-                record.offer(view, &node, &offer, is_used);
-            });
-            changed.await?;
+            let is_used = |view: &View| {
+                used.get_or_init(|| view.images(&node))
+                    .contains(&offer.name)
+            };
+            let edit = |record: &mut PulledName, view: &View| {
+                // Or else unused images would push each other out at every round of offers.
+                if *record != PulledName::default()
+                    || view.count(PulledName::RESOURCE, None) < IMAGE_RECORDS
+                    || is_used(view)
+                {
+                    record.offer(view, &node, &offer, || is_used(view));
+                }
+            };
+            // Most offers are repeated ones, and need no word from the leader.
+            let view = inner.replica.view();
+            let before: PulledName = stored(&view, &offer.name);
+            let mut after = before.clone();
+            edit(&mut after, &view);
+            if after != before {
+                inner.change_pulled(&offer.name, edit).await?;
+            }
         }
         for name in gone {
             inner
