@@ -149,3 +149,7 @@ pub(crate) const FALLBACK_TIME: Duration = Duration::from_secs(10);
 
 /// A pod that has waited so long for another pod's copy of a loaded image does not try again.
 pub(crate) const IMPORT_QUEUE_TIME: Duration = Duration::from_secs(1);
+
+/// Rounds of PBKDF2 for a login that leaves the node. All nodes must agree on it.
+pub(crate) const GRANT_ROUNDS: std::num::NonZeroU32 =
+    std::num::NonZeroU32::new(100_000).expect("it is not zero");

@@ -7,12 +7,13 @@ use parking_lot::Mutex;
 use pontoon_runtime::internal::LoadedImages;
 use pontoon_runtime::internal::sharing::{ANONYMOUS, ImagePeers, PulledImage};
 use pontoon_runtime::{PullPolicy, records};
+use ring::pbkdf2;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
 use crate::image::Digest;
-use crate::limits::{IMPORT_QUEUE_TIME, SHARED_GRANTS};
+use crate::limits::{GRANT_ROUNDS, IMPORT_QUEUE_TIME, SHARED_GRANTS};
 use crate::logins::Login;
 use crate::reference::Reference;
 use crate::turns::Turns;
@@ -27,13 +28,28 @@ pub struct Sharing {
     imports: Turns,
 }
 
-/// What stands for a login outside this node. It is valid for one repository.
-pub fn grant_of(name: &Reference, login: Option<&Login>) -> String {
+/// What stands for a login outside this node. It is valid for one repository. The hash is slow,
+/// because servers store it, and they do not have the passwords of nodes.
+pub async fn grant_of(name: &Reference, login: Option<&Login>) -> Option<String> {
     let Some(login) = login else {
-        return ANONYMOUS.to_owned();
+        return Some(ANONYMOUS.to_owned());
     };
-    let text = format!("{} {}", name.place(), login.fingerprint());
-    Digest::of(text.as_bytes()).hex().to_owned()
+    let (salt, secret) = (
+        format!("{} {}", name.place(), login.user),
+        login.fingerprint(),
+    );
+    let hashed = tokio::task::spawn_blocking(move || {
+        let mut key = [0_u8; 32];
+        pbkdf2::derive(
+            pbkdf2::PBKDF2_HMAC_SHA256,
+            GRANT_ROUNDS,
+            salt.as_bytes(),
+            secret.as_bytes(),
+            &mut key,
+        );
+        Digest::of(&key).hex().to_owned()
+    });
+    hashed.await.ok()
 }
 
 impl Sharing {

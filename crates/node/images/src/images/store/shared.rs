@@ -19,6 +19,7 @@ use crate::images::refusal::{absent, refuse, unavailable};
 use crate::keyring::Keyring;
 use crate::library::Library;
 use crate::limits::{FALLBACK_TIME, READ_BYTES, SHARED_GRANTS};
+use crate::logins::Login;
 use crate::puller::{PullError, Pulled, Resolved, Sources};
 use crate::reference::{Reference, Version};
 use crate::sharing::grant_of;
@@ -77,9 +78,11 @@ impl<L: Library> Store<L> {
         reference: &Reference,
         resolved: Resolved,
     ) -> Result<Fetched, PullError> {
-        let grant = resolved
-            .is_shared
-            .then(|| grant_of(reference, resolved.login.as_ref()));
+        let login = resolved.login.clone();
+        let mut grant = match resolved.is_shared {
+            true => grant_of(reference, login.as_ref()).await,
+            false => None,
+        };
         let mut location = Location::default();
         if let (Some(peers), Some(grant)) = (self.sharing.peers(), &grant)
             && self.target_of(reference).await.ok().flatten().as_ref() != Some(&resolved.target)
@@ -95,7 +98,9 @@ impl<L: Library> Store<L> {
         sources.prefer(location.holders);
         let pulled = sources.pull(resolved, &self.node).await;
         let pulled = pulled.map_err(|error| sources.with_peer_failures(error))?;
-        let grant = grant.map(|_| grant_of(reference, pulled.login.as_ref()));
+        if grant.is_some() && pulled.login != login {
+            grant = grant_of(reference, pulled.login.as_ref()).await;
+        }
         let provenance = Provenance {
             grant,
             is_resolved: true,
@@ -112,17 +117,18 @@ impl<L: Library> Store<L> {
         reference: &Reference,
     ) -> Option<Fetched> {
         let name = reference.to_string();
-        let mut grants = Vec::new();
+        let mut logins = Vec::new();
         for login in sources.logins.iter().take(SHARED_GRANTS - 1) {
-            grants.push(grant_of(reference, Some(login)));
+            logins.push((grant_of(reference, Some(login)).await?, Some(login)));
         }
-        grants.push(ANONYMOUS.to_owned());
+        logins.push((ANONYMOUS.to_owned(), None));
+        let grants = logins.iter().map(|it| it.0.clone()).collect();
         let location = peers.locate(&name, None, grants).await;
         let own = self.earlier_pull(sources, reference).await;
         let is_current = own
             .as_ref()
             .is_some_and(|it| it.target.as_str() == location.digest);
-        if !is_current && let Some(resolved) = remembered(sources, reference, &location) {
+        if !is_current && let Some(resolved) = remembered(&logins, reference, &location) {
             sources.prefer(location.holders);
             match sources.pull(resolved, &self.node).await {
                 Ok(pulled) => {
@@ -181,8 +187,8 @@ impl<L: Library> Store<L> {
 }
 
 /// What the cluster remembers, in the place of a registry's answer.
-fn remembered<L: Library>(
-    sources: &Sources<'_, L>,
+fn remembered(
+    logins: &[(String, Option<&Login>)],
     reference: &Reference,
     location: &Location,
 ) -> Option<Resolved> {
@@ -192,8 +198,7 @@ fn remembered<L: Library>(
     {
         return None;
     }
-    let mut logins = sources.logins.iter().map(Some).chain([None]);
-    let login = logins.find(|it| grant_of(reference, *it) == location.grant)?;
+    let login = logins.iter().find(|it| it.0 == location.grant)?.1;
     Some(Resolved {
         target,
         media_type: None,
