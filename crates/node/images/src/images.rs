@@ -279,9 +279,6 @@ fn flight(reference: &Reference, logins: &[Logins]) -> String {
     format!("{reference} {}", asking.join(" "))
 }
 
-#[cfg(test)]
-mod tests;
-
 /// Fails if the name of an arriving image has got a third one. That may be the only copy of a newer load.
 fn check_not_reloaded(
     image: &LoadedImage,
@@ -297,3 +294,6 @@ fn check_not_reloaded(
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests;
