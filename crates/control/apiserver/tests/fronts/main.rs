@@ -9,6 +9,7 @@ mod golden;
 mod grpc_only;
 mod history;
 mod host_image;
+mod images;
 mod long_lists;
 mod node;
 mod node_port;

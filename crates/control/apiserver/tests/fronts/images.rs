@@ -1,0 +1,116 @@
+//! What a server answers nodes that share a loaded image.
+
+use crate::suite::grpc::channel;
+use crate::suite::rest::Rest;
+use crate::suite::{admin, server_on};
+use pontoon_api::NodeName;
+use pontoon_apiserver::ApiServer;
+use pontoon_apiserver::authenticate::agent;
+use pontoon_identity::{Authorities, Credentials};
+use pontoon_state::records::REVOCATIONS;
+use pontoon_state::{Key, Replica as _, Solo, Transaction};
+use pontoon_wire::internal::node::v1::{self as wire, image_sharing_client::ImageSharingClient};
+use pontoon_world::World;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use tonic::Code;
+
+const NAME: &str = "ex.org/a:1";
+
+async fn put(store: &Solo, resource: &str, name: &str, object: Value) {
+    let put = Transaction::default().put(
+        Key::new(resource, "", name),
+        pontoon_state::encode(&object).unwrap(),
+    );
+    assert!(store.propose(put).await.unwrap().committed().is_ok());
+}
+
+async fn put_record(store: &Solo, resource: &str, name: &str, record: Value) {
+    put(
+        store,
+        resource,
+        name,
+        json!({"metadata": {"name": name}, "record": record}),
+    )
+    .await;
+}
+
+async fn set_holders(store: &Solo, nodes: &[&str]) {
+    let record = json!({"versions": [{"digest": "1", "architecture": "x86_64", "nodes": nodes}]});
+    put_record(store, "backupimages.pontoon", NAME, record).await;
+}
+
+/// Three nodes, of which `n1` has the image and `n3` is revoked.
+async fn cluster() -> (Arc<Solo>, Arc<ApiServer>) {
+    let store = Solo::new();
+    put_record(
+        &store,
+        "loadedimages.pontoon",
+        NAME,
+        json!({"digests": {"amd64": "1"}}),
+    )
+    .await;
+    put_record(
+        &store,
+        REVOCATIONS,
+        "node/n3",
+        json!({"before": "2999-01-01T00:00:00Z"}),
+    )
+    .await;
+    set_holders(&store, &["n1"]).await;
+    for name in ["n1", "n2", "n3"] {
+        let mut node = crate::node::node(name);
+        node["metadata"]["uid"] = name.into();
+        node["metadata"]["labels"]["kubernetes.io/arch"] = "amd64".into();
+        put(&store, "nodes", name, node).await;
+    }
+    (store.clone(), server_on(store).await)
+}
+
+#[tokio::test]
+async fn a_revoked_or_deleted_node_gets_no_image() {
+    let ((_, server), world) = (cluster().await, World::real());
+    let directory = tempfile::tempdir().unwrap();
+    let authority = Authorities::open(directory.path(), &world).unwrap().cluster;
+    let mut holder = ImageSharingClient::new(channel(server, Some(agent("n1"))));
+    let denied = Some(Code::PermissionDenied);
+    for (caller, refusal) in [("n2", None), ("n3", denied), ("n4", denied)] {
+        let shown: Credentials = authority.node(&NodeName::new(caller), world.now()).unwrap();
+        let review = wire::ImageReview {
+            certificate: shown.chain()[0].to_vec().into(),
+            ticket: Some(wire::ImageTicket {
+                name: NAME.into(),
+                digest: "1".into(),
+                signature: String::new(),
+            }),
+            is_loaded: true,
+        };
+        assert_eq!(
+            holder.review(review).await.err().map(|it| it.code()),
+            refusal,
+            "{caller}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn an_overdue_only_copy_is_at_risk_until_a_second_node_has_it() {
+    let (store, server) = cluster().await;
+    let rest = Rest::new(server.clone(), admin());
+    let mut holder = ImageSharingClient::new(channel(server, Some(agent("n1"))));
+    for (copies, is_overdue, status) in [
+        (1, false, None),
+        (1, true, Some("True")),
+        (2, false, Some("False")),
+    ] {
+        set_holders(&store, &["n1", "n2"][..copies]).await;
+        holder
+            .get_repairs(wire::ImageRepairsRequest { is_overdue })
+            .await
+            .unwrap();
+        let node = rest.get("/api/v1/nodes/n1").await.json();
+        let mut conditions = node["status"]["conditions"].as_array().unwrap().iter();
+        let risk = conditions.find(|it| it["type"] == "ImagesAtRisk");
+        assert_eq!(risk.and_then(|it| it["status"].as_str()), status);
+    }
+}
