@@ -8,8 +8,8 @@ use crate::shutdown::{is_active, is_starting};
 use crate::unreadable::readable;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
-use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_api::Resource as _;
+use pontoon_api::internal::surge::{self, may_run_twice};
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_leader::internal::Fenced;
 use pontoon_objects::{Draft, Origin, Request, Start, Stop, User, VerbError, respond};
@@ -136,8 +136,7 @@ pub(crate) fn manifest(view: &View, pod: Stored<'_, Pod>) -> Option<Pod> {
         let deployment = view.of::<Deployment>().find(namespace, &owner.name);
         let deployment = deployment.filter(|it| it.meta().uid == owner.uid)?;
         let strategy = readable(deployment.content())?.spec?.strategy?;
-        let surge = strategy.rolling_update?.max_surge?;
-        if surge == IntOrString::Int(0) || surge == IntOrString::String("0%".to_owned()) {
+        if !surge::is_allowed(&strategy) {
             return None;
         }
     }
@@ -160,11 +159,4 @@ fn leaves(spec: &PodSpec) -> bool {
         ) && matches!(it.effect.as_deref(), None | Some("" | "NoSchedule"))
     });
     !tolerates && spec.node_name.as_ref().is_none_or(String::is_empty)
-}
-
-fn may_run_twice(spec: &PodSpec) -> bool {
-    let mut volumes = spec.volumes.iter().flatten();
-    !volumes.any(|it| {
-        it.persistent_volume_claim.is_some() || it.ephemeral.is_some() || it.host_path.is_some()
-    }) && spec.resource_claims.as_ref().is_none_or(Vec::is_empty)
 }

@@ -4,5 +4,6 @@ pub mod admission;
 pub mod body;
 pub mod checks;
 pub mod rollout;
+pub mod surge;
 
 pub use crate::patch::json::apply_if_tests_hold;

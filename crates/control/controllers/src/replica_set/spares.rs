@@ -11,9 +11,10 @@ use crate::node_health::stays_on_lost_node;
 use crate::node_health::suspicion::{self, left};
 use crate::ownership::OwnerKind;
 use crate::pod::Summarized;
-use k8s_openapi::api::apps::v1::{Deployment, DeploymentStrategy};
+use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Node, Pod, PodSpec};
 use pontoon_api::Resource as _;
+use pontoon_api::internal::surge;
 use pontoon_state::{Change, Key, Object, View};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -128,11 +129,7 @@ pub(super) fn wakes(kind: OwnerKind, change: &Change, view: &View, wake: &mut dy
 
 /// Whether a second pod of this kind may start while the first one may still run.
 fn may_run_twice(spec: &PodSpec) -> bool {
-    let mut volumes = spec.volumes.iter().flatten();
-    !volumes.any(|it| {
-        it.persistent_volume_claim.is_some() || it.ephemeral.is_some() || it.host_path.is_some()
-    }) && spec.resource_claims.as_ref().is_none_or(Vec::is_empty)
-        && !stays_on_lost_node(spec)
+    surge::may_run_twice(spec) && !stays_on_lost_node(spec)
 }
 
 /// Whether the set's controller allows more pods than replicas. Of another controller than a
@@ -147,11 +144,10 @@ fn may_surge(view: &View, set: &Object) -> bool {
 }
 
 fn surges(deployment: &Object) -> bool {
-    let allows = |strategy: DeploymentStrategy| {
-        let surge = strategy.rolling_update.and_then(|it| it.max_surge);
-        strategy.type_.as_deref() != Some("Recreate")
-            && deployment::resolve(surge.as_ref(), 1, true) > 0
-    };
     let spec = deployment.decode::<Deployment>().map(|it| it.spec);
-    spec.is_ok_and(|spec| spec.and_then(|it| it.strategy).is_none_or(allows))
+    spec.is_ok_and(|spec| {
+        spec.and_then(|it| it.strategy)
+            .as_ref()
+            .is_none_or(surge::is_allowed)
+    })
 }

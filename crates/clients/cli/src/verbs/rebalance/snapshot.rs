@@ -1,10 +1,12 @@
 //! What a rebalance reads of the cluster, and which of its pods may move.
 
 use crate::{error::CliError, fields, session::Session};
+use k8s_openapi::api::apps::v1::DeploymentStrategy;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, PodSpec, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_api::internal::surge;
 use pontoon_api::selector::LabelSelector;
 use pontoon_scheduler::Cluster;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -215,8 +217,8 @@ fn is_settled(workload: &Value, count: &str) -> bool {
 /// Whether a Deployment allows more pods than replicas.
 pub(crate) fn surges(deployment: &Value) -> bool {
     let strategy = &deployment["spec"]["strategy"];
-    let surge = &strategy["rollingUpdate"]["maxSurge"];
-    strategy["type"] != "Recreate" && *surge != 0 && *surge != "0%"
+    Option::<DeploymentStrategy>::deserialize(strategy)
+        .is_ok_and(|it| it.as_ref().is_none_or(surge::is_allowed))
 }
 
 fn judge_deployment(deployment: &Value) -> Result<(), &'static str> {
@@ -232,12 +234,9 @@ fn judge_deployment(deployment: &Value) -> Result<(), &'static str> {
 /// Why no second pod of this spec may take the place of the first.
 pub(crate) fn judge_spec(spec: &PodSpec, drops_data: bool) -> Result<(), &'static str> {
     let volumes = spec.volumes.as_deref().unwrap_or_default();
-    let has_claim = volumes
-        .iter()
-        .any(|it| it.persistent_volume_claim.is_some() || it.ephemeral.is_some());
-    if has_claim || spec.resource_claims.iter().flatten().next().is_some() {
+    if surge::has_claim(spec) {
         Err("with a claim")
-    } else if volumes.iter().any(|volume| volume.host_path.is_some()) {
+    } else if !surge::may_run_twice(spec) {
         Err("with a hostPath volume")
     } else if !drops_data && volumes.iter().any(|volume| volume.empty_dir.is_some()) {
         Err("with an emptyDir volume (--delete-emptydir-data moves them)")
