@@ -73,6 +73,12 @@ impl Holder {
         Self::alone(hash(("system", name)), Pool::System)
     }
 
+    /// Work that the server does for a namespace. It shares the places of that team.
+    #[doc(hidden)]
+    pub fn namespace(name: &str) -> Self {
+        Self::alone(hash((ACCOUNT_PREFIX, name)), Pool::Spare)
+    }
+
     /// Somebody without credentials.
     pub fn stranger(address: Option<IpAddr>) -> Self {
         Self::alone(hash(address.map(crate::strangers::origin)), Pool::Spare)

@@ -28,14 +28,14 @@ use tokio_util::task::AbortOnDropHandle;
 #[async_trait]
 pub(super) trait Puller: Send + Sync {
     /// Has a node pull the images of a pod and keep them for a while. The error is for people.
-    async fn pull(&self, node: &str, pod: Assign) -> Result<(), String>;
+    async fn pull(&self, node: &str, holder: Holder, pod: Assign) -> Result<(), String>;
 }
 
 #[async_trait]
 impl Puller for Inner {
-    async fn pull(&self, node: &str, pod: Assign) -> Result<(), String> {
+    async fn pull(&self, node: &str, holder: Holder, pod: Assign) -> Result<(), String> {
         let request = open_tunnel::Request::Prefetch(pod);
-        let opened = Box::pin(self.open_tunnel(node, request, Holder::system("prefetch"))).await;
+        let opened = Box::pin(self.open_tunnel(node, request, holder)).await;
         let mut tunnel = opened.map_err(|error| error.to_string())?;
         match tunnel.receive.recv().await.and_then(|it| it.frame) {
             Some(Frame::ExitCode(0)) => Ok(()),
@@ -186,9 +186,13 @@ impl Driver {
     ) -> Result<State, VerbError> {
         let mut state = State::Done(Vec::new());
         if let Some(order) = order
-            && let Some(message) = self.admitted(&order.pod).await?
+            && let Some(pod) = self.admitted(&order.pod).await?
+            && let Some(message) = self.message(&pod)
         {
-            state = self.pull_all(&order.candidates, &message).await;
+            let holder = Holder::namespace(pod.metadata.namespace.as_deref().unwrap_or_default());
+            state = self
+                .pull_all(order.candidates_for(&pod), holder, &message)
+                .await;
         }
         let request = controller_request(&self.world);
         let written = self
@@ -207,11 +211,16 @@ impl Driver {
         Ok(state)
     }
 
+    /// A view must not be held during a pull.
+    fn message(&self, pod: &Pod) -> Option<Assign> {
+        order::message(&self.store.view(), pod)
+    }
+
     /// Admission adds pull secrets, and may rewrite images. `None` if it refuses the pod: its
     /// controller reports that, as in Kubernetes.
-    async fn admitted(&self, pod: &Pod) -> Result<Option<Assign>, VerbError> {
+    async fn admitted(&self, pod: &Pod) -> Result<Option<Box<Pod>>, VerbError> {
         if pod.metadata.uid.is_some() {
-            return Ok(order::message(&self.store.view(), pod));
+            return Ok(Some(Box::new(pod.clone())));
         }
         let mut request = controller_request(&self.world);
         request.dry_run = true;
@@ -222,7 +231,7 @@ impl Driver {
                 let target = core_target(Pod::RESOURCE, namespace, "");
                 let admitted =
                     serde_json::from_value::<Pod>(prefetch::admit(draft, &target, json!(pod))?);
-                Ok(admitted.ok().and_then(|it| order::message(draft.view, &it)))
+                Ok(admitted.ok().map(Box::new))
             });
         match written.await {
             Ok(written) => Ok(written.result),
@@ -235,13 +244,13 @@ impl Driver {
     }
 
     /// Asks the candidates of each successor in turn, until one has the images.
-    async fn pull_all(&self, candidates: &[Vec<String>], pod: &Assign) -> State {
+    async fn pull_all(&self, candidates: &[Vec<String>], holder: Holder, pod: &Assign) -> State {
         let mut results = Results::new();
         for rank in 0..PREFETCH_CANDIDATES {
             let nodes = untried(candidates, rank, &results);
             let mut pulls = Vec::new();
             for node in &nodes {
-                pulls.push(self.pull(node, pod));
+                pulls.push(self.pull(node, holder, pod));
             }
             let answers = join_all(pulls).await;
             results.extend(nodes.into_iter().zip(answers));
@@ -261,7 +270,7 @@ impl Driver {
     }
 
     /// `None` if the node cannot prefetch, or is lost meanwhile.
-    async fn pull(&self, node: &str, pod: &Assign) -> Option<Result<(), String>> {
+    async fn pull(&self, node: &str, holder: Holder, pod: &Assign) -> Option<Result<(), String>> {
         let unable = async {
             while prefetch::is_possible_on(&self.store.view(), node) {
                 sleep(PREFETCH_POLL).await;
@@ -270,7 +279,7 @@ impl Driver {
         tokio::select! {
             biased;
             () = unable => None,
-            result = self.nodes.pull(node, pod.clone()) => Some(result),
+            result = self.nodes.pull(node, holder, pod.clone()) => Some(result),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use crate::limits::{PREFETCH_CANDIDATES, PREFETCH_SUCCESSORS};
 use crate::placement::{self, need_of_claim, pod_of};
-use crate::shutdown::replacement;
+use crate::shutdown::{is_active, replacement};
 use crate::unreadable::readable;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{Node, Pod, Secret};
@@ -20,7 +20,24 @@ pub(super) struct Order {
     /// A successor. It has a uid if it has passed admission.
     pub(super) pod: Pod,
     /// For each successor the nodes that take it, the best first.
-    pub(super) candidates: Vec<Vec<String>>,
+    candidates: Vec<Vec<String>>,
+    /// In a rollout, the node of each old pod.
+    former: Option<Vec<Vec<String>>>,
+}
+
+impl Order {
+    /// Admission may confine a pod to other nodes than the planned ones. Then the nodes of the old
+    /// pods pull, which passed admission too.
+    pub(super) fn candidates_for(&self, admitted: &Pod) -> &[Vec<String>] {
+        let [planned, actual] = [&self.pod, admitted].map(|pod| {
+            let spec = pod.spec.as_ref()?;
+            Some((&spec.node_selector, &spec.affinity, &spec.node_name))
+        });
+        match &self.former {
+            Some(former) if planned != actual => former,
+            _ => &self.candidates,
+        }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -123,8 +140,18 @@ impl<'a> Planner<'a> {
                     .as_ref()
                     .filter(|it| !it.is_empty());
                 let known = settled.or_else(|| Some(vec![alone(pinned?)]));
-                let candidates = known.or_else(|| self.place_replicas(deployment, &pod))?;
-                Some(Order { pod, candidates })
+                let old = active_pods(view, deployment);
+                let candidates = known.or_else(|| self.place_replicas(&old, &pod))?;
+                let nodes = old.iter().filter_map(|it| it.meta().node.as_deref());
+                let former = nodes
+                    .take(PREFETCH_SUCCESSORS)
+                    .map(|it| vec![it.to_owned()]);
+                let former = Some(former.collect());
+                Some(Order {
+                    pod,
+                    candidates,
+                    former,
+                })
             }
             Subject::Pod { name, to } => {
                 let stored = view.of::<Pod>().find(namespace, name)?;
@@ -132,10 +159,14 @@ impl<'a> Planner<'a> {
                 let known = settled.or_else(|| Some(vec![alone(to.as_ref()?)]));
                 let candidates = known.unwrap_or_else(|| {
                     self.cluster().remove_pod(&stored.key().path());
-                    vec![self.place(&pod, &|node| is_open(view, node))]
+                    vec![self.place(&pod, None, &|node| is_open(view, node))]
                 });
                 let pod = updated(view, stored, &pod).unwrap_or(pod);
-                Some(Order { pod, candidates })
+                Some(Order {
+                    pod,
+                    candidates,
+                    former: None,
+                })
             }
         }
     }
@@ -145,31 +176,30 @@ impl<'a> Planner<'a> {
             .get_or_insert_with(|| placement::cluster(self.view))
     }
 
-    fn place_replicas(
-        &mut self,
-        deployment: Stored<'_, Deployment>,
-        pod: &Pod,
-    ) -> Option<Vec<Vec<String>>> {
-        let (view, uid) = (self.view, &deployment.meta().uid);
-        let replicas = readable(deployment.content())?.spec?.replicas?;
-        for set in view.of::<ReplicaSet>().owned_by(uid) {
-            for old in view.of::<Pod>().owned_by(&set.meta().uid) {
-                self.cluster().remove_pod(&old.key().path());
-            }
+    /// One successor for each old pod. Quotas bound those, and do not bound `replicas`.
+    fn place_replicas(&mut self, old: &[Stored<'_, Pod>], pod: &Pod) -> Option<Vec<Vec<String>>> {
+        for old in old {
+            self.cluster().remove_pod(&old.key().path());
         }
         let mut pod = pod.clone();
         pod.spec.as_mut()?.scheduler_name = None;
         pod.spec.as_mut()?.scheduling_gates = None;
-        let placed = (0..replicas).take(PREFETCH_SUCCESSORS).map(|number| {
-            pod.metadata.name = Some(format!("{uid}-{number}"));
+        let placed = old.iter().take(PREFETCH_SUCCESSORS).map(|old| {
+            pod.metadata.name = Some(format!("{}-next", old.meta().uid));
             pod.metadata.uid.clone_from(&pod.metadata.name);
-            self.place(&pod, &|_| true)
+            self.place(&pod, old.meta().node.as_deref(), &|_| true)
         });
         Some(placed.collect())
     }
 
-    /// Counts the pod on the best node, and gives that with some others.
-    fn place(&mut self, pod: &Pod, is_allowed: &dyn Fn(&str) -> bool) -> Vec<String> {
+    /// Counts the pod on the best node, and gives that with some others. `former` comes second: it
+    /// may be the only node with the images.
+    fn place(
+        &mut self,
+        pod: &Pod,
+        former: Option<&str>,
+        is_allowed: &dyn Fn(&str) -> bool,
+    ) -> Vec<String> {
         let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
         let lasting = volume::claims_of(pod).filter(|(source, _)| source.ephemeral.is_none());
         let needs = lasting.filter_map(|(_, claim)| need_of_claim(self.view, namespace, &claim));
@@ -186,11 +216,18 @@ impl<'a> Planner<'a> {
             Ok(0)
         });
         if let Decision::Bind { node, .. } = decision {
-            nodes.sort_by_key(|it| it != node.as_str());
+            nodes.sort_by_key(|it| (it != node.as_str(), Some(it.as_str()) != former));
         }
         nodes.truncate(PREFETCH_CANDIDATES);
         nodes
     }
+}
+
+fn active_pods<'v>(view: &'v View, deployment: Stored<'v, Deployment>) -> Vec<Stored<'v, Pod>> {
+    let sets = view.of::<ReplicaSet>().owned_by(&deployment.meta().uid);
+    sets.flat_map(|set| view.of::<Pod>().owned_by(&set.meta().uid))
+        .filter(is_active)
+        .collect()
 }
 
 /// The successor of a StatefulSet's pod, if it will be of a newer revision.

@@ -5,6 +5,7 @@ use super::*;
 use crate::spares::prepare_drain;
 use parking_lot::Mutex;
 use pontoon_api::kinds;
+use pontoon_identity::places::Holder;
 use pontoon_leader::internal::async_trait;
 use pontoon_state::{Key, Replica as _, Solo, Transaction};
 use pontoon_wire::internal::node::v1::Assign;
@@ -19,7 +20,7 @@ struct Registry(Mutex<&'static str>);
 
 #[async_trait]
 impl Puller for Registry {
-    async fn pull(&self, node: &str, pod: Assign) -> Result<(), String> {
+    async fn pull(&self, node: &str, _: Holder, pod: Assign) -> Result<(), String> {
         match pod.references.len() {
             1 if *self.0.lock() == node => Ok(()),
             1 => Err("no route".to_owned()),
@@ -103,6 +104,21 @@ impl Scene {
         self.put("Node", name, node).await;
     }
 
+    async fn roll_out(&self) {
+        let record = Prefetch {
+            namespace: "n".into(),
+            owner: "s".into(),
+            subject: Subject::Rollout {
+                deployment: "d".into(),
+                generation: 0,
+                set: "s".into(),
+            },
+            state: State::Pulling,
+        };
+        let put = Transaction::default().put(Prefetch::key("s"), record.encoded("s"));
+        assert!(self.store.propose(put).await.unwrap().committed().is_ok());
+    }
+
     async fn prepare(&self) -> Vec<Holdup> {
         let store = Runner::new(self.store.clone()).current_term().unwrap();
         Box::pin(prepare_drain(&store, &self.world, "a"))
@@ -157,18 +173,7 @@ async fn a_rollout_pulls_with_the_login_of_its_account_although_its_quota_is_use
     let none = json!({"pods": "0"});
     let quota = json!({"spec": {"hard": none}, "status": {"hard": none, "used": none}});
     scene.put("ResourceQuota", "q", quota).await;
-    let record = Prefetch {
-        namespace: "n".into(),
-        owner: "s".into(),
-        subject: Subject::Rollout {
-            deployment: "d".into(),
-            generation: 0,
-            set: "s".into(),
-        },
-        state: State::Pulling,
-    };
-    let put = Transaction::default().put(Prefetch::key("s"), record.encoded("s"));
-    assert!(scene.store.propose(put).await.unwrap().committed().is_ok());
+    scene.roll_out().await;
     assert_eq!(scene.state_after(1).await, done(&["b"]));
     assert_eq!(scene.store.view().of::<Pod>().count(None), 1);
 }
@@ -181,4 +186,28 @@ async fn a_pod_of_which_two_may_run_gets_one_spare_and_no_prefetch() {
         assert_eq!(scene.store.view().of::<Pod>().count(None), 2);
     }
     assert_eq!(scene.state_after(1).await, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_rollout_pulls_once_for_each_old_pod_and_tries_its_node() {
+    let scene = Scene::new(json!({"type": "Recreate"})).await;
+    for name in ["e", "f", "g", "z"] {
+        scene.node(name, false, "True").await;
+    }
+    let view = scene.store.view();
+    for (kind, resource, name, field, value) in [
+        ("Deployment", "deployments.apps", "d", "replicas", json!(50)),
+        ("Pod", "pods", "p", "nodeName", json!("z")),
+    ] {
+        let mut object = view
+            .get(&Key::new(resource, "n", name))
+            .unwrap()
+            .value()
+            .unwrap();
+        object["spec"][field] = value;
+        scene.put(kind, name, object).await;
+    }
+    *scene.registry.0.lock() = "z";
+    scene.roll_out().await;
+    assert_eq!(scene.state_after(1).await, done(&["z"]));
 }
