@@ -124,6 +124,8 @@ pub(crate) const PREFETCH_SUCCESSORS: usize = 1000;
 pub(crate) const PREFETCH_RETRY: Duration = Duration::from_secs(2);
 /// Attempts on the same nodes: four minutes in all, about kubelet's longest back-off.
 pub(crate) const PREFETCH_ATTEMPTS: u32 = 7;
+/// Failed prefetches get new nodes together and at most so often, because that reads all pods.
+pub(crate) const PREFETCH_REPLAN: Duration = Duration::from_secs(60);
 /// Nodes keep a prefetched image for ten minutes, so one renewal may fail.
 pub(crate) const PREFETCH_RENEWAL: Duration = Duration::from_secs(240);
 /// How long a record outlasts its use. Controllers create the successors in this time.

@@ -252,12 +252,13 @@ pub(super) fn stop(draft: &mut Draft<'_>, name: &str) -> Result<(), Stop> {
         return evict(draft, &moving);
     }
     heed_budgets(draft, &moving)?;
-    choice::check(draft.view, &moving).map_err(refusal)?;
     if let Some(holdup) = departure(draft.view, &moving).holdups(draft.view).first() {
         return Err(refusal(format!(
             "{holdup} (`drain --no-prefetch` does not wait)"
         )));
     }
+    // It reads all pods, so it comes last.
+    choice::check(draft.view, &moving).map_err(refusal)?;
     evict(draft, &moving)?;
     (moving.stage, moving.problem) = (Stage::Stopped, String::new());
     save(draft, &moving)

@@ -3,7 +3,7 @@
 use super::order::{self, Order, Planner, Relevance};
 use crate::limits::{
     PREFETCH_ATTEMPTS, PREFETCH_CANDIDATES, PREFETCH_ERROR_CHARS, PREFETCH_LINGER, PREFETCH_POLL,
-    PREFETCH_RENEWAL, PREFETCH_RETRY,
+    PREFETCH_RENEWAL, PREFETCH_REPLAN, PREFETCH_RETRY,
 };
 use crate::spares::{controller_request, is_transient};
 use crate::{Inner, core_target};
@@ -57,6 +57,7 @@ pub(super) async fn run(runner: Runner, world: World, nodes: Arc<dyn Puller>) {
         jobs: BTreeMap::new(),
         relevance: BTreeMap::new(),
         seen: Revision(0),
+        replanned: Instant::now(),
     };
     runner.run("prefetches", make).await;
 }
@@ -68,6 +69,8 @@ struct Prefetches {
     /// Since when records have had this relevance.
     relevance: BTreeMap<String, (Relevance, Instant)>,
     seen: Revision,
+    /// When failed records last got new nodes.
+    replanned: Instant,
 }
 
 #[async_trait]
@@ -136,6 +139,10 @@ impl Prefetches {
             std::mem::take(&mut self.relevance),
         );
         let (mut due, mut expired) = (Vec::new(), Vec::new());
+        let replans = self.replanned.elapsed() >= PREFETCH_REPLAN;
+        if replans {
+            self.replanned = Instant::now();
+        }
         for (name, record) in Prefetch::all(view) {
             let relevance = order::relevance(view, &name, &record);
             let known = earlier.remove(&name).filter(|it| it.0 == relevance);
@@ -146,8 +153,9 @@ impl Prefetches {
             if relevance == Relevance::Void || has_lingered {
                 expired.push((name, record));
             } else if relevance != Relevance::Over && record.state != State::Waived {
+                let waits = !replans && matches!(record.state, State::Failed(_));
                 match jobs.remove(&name) {
-                    Some(job) if job.0 == record.subject && !job.1.is_finished() => {
+                    Some(job) if job.0 == record.subject && (waits || !job.1.is_finished()) => {
                         self.jobs.insert(name, job);
                     }
                     _ => due.push((name, record)),
