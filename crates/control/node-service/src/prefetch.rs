@@ -141,10 +141,11 @@ pub(crate) fn serving<'v>(view: &'v View, node: &str) -> Vec<Stored<'v, Pod>> {
     pods.filter(is_active).filter(is_ready).collect()
 }
 
-/// Whether the images for a pod's replacement are requested and not there.
+/// Whether the images for a pod's replacement could not be pulled. A slow pull does not count: the
+/// machine that shuts down may never come back.
 pub(crate) fn lacks_images(view: &View, pod: Stored<'_, Pod>) -> bool {
     Prefetch::find(view, &pod.meta().uid)
-        .is_some_and(|(it, _)| matches!(it.state, State::Pulling | State::Failed(_)))
+        .is_some_and(|(it, _)| matches!(it.state, State::Failed(_)))
 }
 
 /// Requests the images for a drain, and gives the pods that must wait.

@@ -33,7 +33,10 @@ impl Rollout<'_> {
     ) -> Result<bool, PlanError> {
         let record = self.prefetch(revisions);
         // A wait that has begun goes on while the old pods restart.
-        if !self.wants_images(revisions) || (record.is_none() && !self.old_pods_serve(revisions)) {
+        let has_begun = record
+            .as_ref()
+            .is_some_and(|it| matches!(it.state, State::Pulling | State::Failed(_)));
+        if !self.wants_images(revisions) || (!has_begun && !self.old_pods_serve(revisions)) {
             return Ok(false);
         }
         // The empty set makes the template a revision, which has a deadline and can be undone.
@@ -53,7 +56,7 @@ impl Rollout<'_> {
         &self,
         revisions: &Revisions<'_>,
     ) -> Option<(&'static str, String)> {
-        if !self.wants_images(revisions) {
+        if self.is_paused() || !self.wants_images(revisions) {
             return None;
         }
         match self.prefetch(revisions)?.state {
