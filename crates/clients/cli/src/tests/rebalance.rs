@@ -273,3 +273,24 @@ async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_drain_fails_and_evicts_nothing_while_images_are_missing() {
+    let at = uneven(|object| {
+        if object["kind"] == "Pod" {
+            object["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
+        } else if object["kind"] == "Node" {
+            object["status"]["declaredFeatures"] = json!(["ImagePrefetch"]);
+        }
+    })
+    .await;
+    for (flag, stays) in [("", true), (" --no-prefetch", false)] {
+        // No agent pulls an image or ends a pod, so each drain times out.
+        let line = format!("drain n0 --no-spares --timeout 1ms{flag}");
+        let told = at.run(&line).await.failed();
+        assert_eq!(told.contains("replacements lack images"), stays, "{told}");
+        assert_eq!(told.contains("--no-prefetch evicts"), stays, "{told}");
+        let pod = at.run("get pod web-0 -o json").await.fine();
+        assert_eq!(pod.contains("deletionTimestamp"), !stays, "{told}");
+    }
+}

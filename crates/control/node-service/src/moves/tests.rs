@@ -301,3 +301,37 @@ fn pods_stop_together_and_only_within_their_budget_and_with_room_at_the_destinat
     stop(0).unwrap();
     assert!(stage.is_evicted("db") && stage.is_evicted("sharer"));
 }
+
+#[test]
+fn a_move_evicts_no_pod_until_its_destination_has_the_images_or_that_is_waived() {
+    use pontoon_objects::internal::prefetch::{Prefetch, State};
+    for last in [State::Done(vec!["b".into()]), State::Waived] {
+        let stage = Stage::moving();
+        stage.edit("nodes", "b", |it| {
+            it["status"]["declaredFeatures"] = json!(["ImagePrefetch"]);
+        });
+        stage.edit("pods", "db", |it| {
+            it["spec"]["containers"] = json!([{"name": "db", "image": "db"}]);
+            it["metadata"]["ownerReferences"] = json!([
+                {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "s", "uid": "s", "controller": true},
+            ]);
+        });
+        stage.attempt();
+        let stop_at = |state| {
+            let (record, _) = Prefetch::find(&stage.0.view(), "db").unwrap();
+            let form = Prefetch { state, ..record }.encoded("db");
+            assert!(stage.commits(Transaction::default().put(Prefetch::key("db"), form)));
+            stage.run(|draft| steps::stop(draft, X))
+        };
+        assert!(
+            stop_at(State::Pulling)
+                .unwrap_err()
+                .contains("being pulled")
+        );
+        let refused = stop_at(State::Failed("no route".into())).unwrap_err();
+        assert!(refused.contains("n/db: no route"), "{refused}");
+        assert!(!stage.is_evicted("db"));
+        stop_at(last).unwrap();
+        assert!(stage.is_evicted("db"));
+    }
+}
