@@ -82,7 +82,7 @@ async fn serve(
         () = requests.first() => return Ok(End::Asked),
     };
     place.adopt_settings(&mut config)?;
-    let clones = CloneCheck::new(&place, &addresses, &process.world);
+    let clones = CloneCheck::new(&place, &addresses, &process.world)?;
     Box::pin(clones.at_start()).await?;
     ranges::warn_of_overlap(&config.service_cidr, &config.pod_cidr);
     warn_of_open_choice(&config, &addresses);

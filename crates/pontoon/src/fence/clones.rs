@@ -7,7 +7,7 @@ use crate::certificates::dial_as_administrator;
 use crate::joining::Addresses;
 use crate::limits::{CLONE_WATCH, MEET_LONG_PATIENCE, MEET_PATIENCE, MEET_PERIOD};
 use crate::server_record::{self, ServerRecord};
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow, ensure};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use pontoon_identity::authority::generations::Generations;
@@ -15,6 +15,8 @@ use pontoon_wire::pontoon::v1::recovery_client::RecoveryClient;
 use pontoon_wire::pontoon::v1::{MeetRequest, ServerAddress};
 use pontoon_world::World;
 use std::collections::BTreeMap;
+use std::fs::{File, TryLockError};
+use std::path::Path;
 use tokio::net::{UdpSocket, lookup_host};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -31,17 +33,23 @@ pub(crate) struct CloneCheck {
     /// As of the last run.
     known: BTreeMap<u64, String>,
     world: World,
+    _lock: File,
 }
 
 impl CloneCheck {
-    pub(crate) fn new(place: &ServerRecord, addresses: &Addresses, world: &World) -> Self {
+    pub(crate) fn new(
+        place: &ServerRecord,
+        addresses: &Addresses,
+        world: &World,
+    ) -> anyhow::Result<Self> {
         let (member, Addresses { peer, api }) = (place.member, addresses.clone());
-        Self {
+        Ok(Self {
             place: place.clone(),
             own: ServerAddress { member, peer, api },
             known: remembered(place),
             world: world.clone(),
-        }
+            _lock: lock(place.directory())?,
+        })
     }
 
     /// Call it before the store opens: a clone must not vote, or ask for a repair in the original's name.
@@ -123,6 +131,19 @@ impl CloneCheck {
     }
 }
 
+/// A second process on the same directory must not mark it as a clone's. This creates no file, so it
+/// works on a full disk.
+fn lock(directory: &Path) -> anyhow::Result<File> {
+    let shown = directory.display();
+    let file = File::open(directory).with_context(|| format!("{shown} cannot be opened"))?;
+    // Some file systems lock no directories. The store has its own lock.
+    ensure!(
+        !matches!(file.try_lock(), Err(TryLockError::WouldBlock)),
+        "{shown} is already in use by another server: end that one, or choose another --data-dir"
+    );
+    Ok(file)
+}
+
 /// Stores the members' addresses for the next start.
 pub(crate) fn remember(place: &ServerRecord, servers: impl Iterator<Item = ServerAddress>) {
     let servers = servers.filter(|it| !it.api.is_empty());
@@ -200,6 +221,14 @@ mod tests {
             std::future::ready(Vec::from_iter(servers))
         };
         find(1, &known, ask).await
+    }
+
+    #[test]
+    fn a_directory_admits_one_check_at_a_time() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let _first = lock(directory.path())?;
+        assert!(lock(directory.path()).is_err());
+        Ok(())
     }
 
     #[tokio::test]
