@@ -223,7 +223,11 @@ fn a_site_serves_through_an_upgrade_whose_leader_dies_and_through_its_undo() {
         machines.control(machines.lan.servers.leader(1).unwrap(), "crash server");
         machines.says("cluster upgrade --attach", "is done");
         machines.assert_build("new");
-        machines.shows("why", "cluster upgrade --finish");
+        machines.shows(
+            "get configmap pontoon-maintenance -n kube-system -o yaml",
+            "unfinished",
+        );
+        assert!(!machines.run("why").stdout.contains("--finish"));
 
         machines.says("cluster upgrade --undo", "is done");
         machines.assert_build("old");

@@ -72,3 +72,6 @@ pub(crate) const FIRST_METRICS_SECONDS: i64 = 120;
 
 /// A certificate that ends sooner is a fault: a week is time enough to get another.
 pub(crate) const CERTIFICATE_WARNING_SECONDS: i64 = 7 * 86_400;
+
+/// How long a new version may be watched before its unfinished upgrade is a fault.
+pub(crate) const UNFINISHED_UPGRADE_SECONDS: i64 = 24 * 3600;

@@ -4,6 +4,7 @@ use crate::{
     Subject,
     command::Command,
     finding::Finding,
+    limits::UNFINISHED_UPGRADE_SECONDS,
     lookup::Lookup,
     object::{ConfigMap, Kind as _},
     verdict::Verdict,
@@ -22,6 +23,8 @@ pub(crate) fn findings(look: &Lookup<'_>, scope: &str) -> Option<Vec<Finding>> {
     let named = format!("metadata.namespace={namespace},metadata.name={name}");
     let notices = look.separate().list(ConfigMap::NAME, namespace, &named)?;
     let notice: &ConfigMap = notices.named(namespace, name)?;
+    // A running upgrade has no notice, so this one dates from its end.
+    let is_recent = look.is_recent(notice.created, UNFINISHED_UPGRADE_SECONDS);
     let findings = notice
         .spec
         .data
@@ -29,6 +32,7 @@ pub(crate) fn findings(look: &Lookup<'_>, scope: &str) -> Option<Vec<Finding>> {
         .flatten()
         .filter_map(|(key, value)| {
             let (run, state, flag) = match key.as_str() {
+                UPGRADE_UNFINISHED if is_recent => return None,
                 UPGRADE_UNFINISHED => ("upgrade", State::upgrade_unfinished(value), "--finish"),
                 UPGRADE_INCOMPLETE => ("upgrade", State::upgrade_incomplete(value), "--status"),
                 run @ ("upgrade" | "reboot") => (
