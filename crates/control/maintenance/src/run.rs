@@ -169,6 +169,14 @@ impl Run {
         matches!(self.goal, Goal::Upgrade | Goal::Undo) && self.is_open()
     }
 
+    /// Whether machines may keep their old program beside this release, although formats have risen.
+    /// A new run of it could be undone, and their servers would then refuse to start.
+    pub(crate) fn is_partly_finished(&self, digest: &str) -> bool {
+        self.goal == Goal::Finish
+            && self.state != State::Done
+            && self.releases.iter().any(|it| it.digest == digest)
+    }
+
     pub(crate) fn resume(&mut self) -> Result<(), ControlError> {
         match self.state {
             State::Done => return Err(ControlError::Done),

@@ -72,6 +72,11 @@ impl Maintenance for Service {
             it.is_busy() || (it.name() == name && it.is_open())
         })?;
         let manifests = self.inspect(&asked.files).await?;
+        refuse_beside(&view, |run| {
+            manifests
+                .iter()
+                .any(|it| run.is_partly_finished(&it.digest))
+        })?;
         let probes = self.probe(&view).await;
         let scope = Scope {
             goal,

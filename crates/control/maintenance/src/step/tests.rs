@@ -115,6 +115,20 @@ fn a_reboot_stops_for_a_budget_and_for_a_machine_that_stays_away() {
     assert!(cluster.cordoned.is_empty());
 }
 
+#[test]
+fn a_cancelled_finish_keeps_only_its_own_release_from_starting_again() {
+    let mut cluster = Cluster::new(Goal::Upgrade, 3);
+    cluster.end();
+    cluster.run.finish().unwrap();
+    cluster.run.cancel().unwrap();
+    assert_eq!(cluster.end(), State::Cancelled);
+    assert!(cluster.run.is_partly_finished("new"));
+    assert!(!cluster.run.is_partly_finished("next"));
+    cluster.run.resume().unwrap();
+    cluster.end();
+    assert!(!cluster.run.is_partly_finished("new"));
+}
+
 proptest! {
     #[test]
     fn any_faults_and_commands_keep_the_rules_and_leave_a_way_to_the_end(
