@@ -1,9 +1,8 @@
-//! `cluster upgrade` and `cluster reboot` of three machines that are each server and node, with
-//! real updaters.
+//! `cluster upgrade` and `cluster reboot` with real updaters.
 
 use pontoon_release::internal::testing::{Publisher, wrapper};
 use pontoon_tests::{Lan, Output, binary, eventually, testdata};
-use std::io::{self, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
@@ -16,17 +15,22 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 struct Machines {
     lan: Lan,
     publisher: Publisher,
+    /// Every machine is a node. The first ones are servers too.
+    nodes: u8,
+    servers: u8,
 }
 
 impl Machines {
-    fn start() -> Self {
+    fn start(servers: u8, nodes: u8) -> Self {
         let machines = Self {
             lan: Lan::bare(),
             publisher: Publisher::generate(),
+            nodes,
+            servers,
         };
-        (1..=3).for_each(|number| machines.install(number));
-        machines.fails("cluster reboot", "n3: no updater runs there");
-        (1..=3).for_each(|number| machines.control(number, "start updater"));
+        (1..=nodes).for_each(|number| machines.install(number));
+        machines.fails("cluster reboot", "n2: no updater runs there");
+        (1..=nodes).for_each(|number| machines.control(number, "start updater"));
         machines.await_health();
         machines
             .lan
@@ -56,12 +60,14 @@ impl Machines {
         if number > 1 {
             flags = format!("{flags} --join {}", join("server"));
         }
-        fs::write(root.join("server.flags"), flags).unwrap();
-        self.control(number, "start server");
-        eventually("the server has a kubeconfig", || {
-            fs::metadata(servers.kubeconfig(number)).map_err(|it| it.to_string())
-        });
-        self.lan.await_ready(number);
+        if number <= self.servers {
+            fs::write(root.join("server.flags"), flags).unwrap();
+            self.control(number, "start server");
+            eventually("the server has a kubeconfig", || {
+                fs::metadata(servers.kubeconfig(number)).map_err(|it| it.to_string())
+            });
+            self.lan.await_ready(number);
+        }
         let flags = format!(
             "--node-name n{number} --data-dir {}/agent --server {}",
             root.display(),
@@ -134,8 +140,9 @@ impl Machines {
     }
 
     fn pids(&self) -> Vec<String> {
-        (1..=3)
-            .flat_map(|number| ["server.pid", "agent.pid"].map(|it| self.read(number, it)))
+        (1..=self.servers)
+            .map(|it| self.read(it, "server.pid"))
+            .chain((1..=self.nodes).map(|it| self.read(it, "agent.pid")))
             .collect()
     }
 
@@ -187,7 +194,7 @@ impl Machines {
 
 impl Drop for Machines {
     fn drop(&mut self) {
-        for number in (1..=3).filter(|_| thread::panicking()) {
+        for number in (1..=self.nodes).filter(|_| thread::panicking()) {
             eprintln!("--- machine {number}\n{}", self.read(number, "machine.log"));
         }
     }
@@ -207,7 +214,7 @@ fn visit() -> io::Result<()> {
 
 #[test]
 fn a_site_serves_through_an_upgrade_whose_leader_dies_and_through_its_undo() {
-    let machines = Machines::start();
+    let machines = Machines::start(3, 3);
     let upgrade = machines.upgrade(
         &machines
             .publisher
@@ -231,7 +238,18 @@ fn a_site_serves_through_an_upgrade_whose_leader_dies_and_through_its_undo() {
 
         machines.says("cluster upgrade --undo", "is done");
         machines.assert_build("old");
+    });
+}
 
+#[test]
+fn the_only_server_upgrades_itself_and_a_node_and_finishes() {
+    let machines = Machines::start(1, 2);
+    // The release takes several pieces, and is larger than a gRPC message.
+    let mut program = wrapper(&binary(), "new");
+    let noise = fs::File::open("/dev/urandom").unwrap();
+    noise.take(5 << 20).read_to_end(&mut program).unwrap();
+    let upgrade = machines.upgrade(&machines.publisher.release(VERSION, &program));
+    machines.under_requests(|| {
         machines.says(&upgrade, "is done");
         machines.says("cluster upgrade --finish", "is done");
         machines.fails("cluster upgrade --undo", "cannot be undone");
@@ -241,13 +259,14 @@ fn a_site_serves_through_an_upgrade_whose_leader_dies_and_through_its_undo() {
 
 #[test]
 fn a_site_serves_through_bad_releases_and_a_reboot() {
-    let machines = Machines::start();
+    let machines = Machines::start(3, 3);
     let (publisher, program) = (&machines.publisher, wrapper(&binary(), "new"));
     let (whole, pids) = (publisher.release(VERSION, &program), machines.pids());
     machines.under_requests(|| {
         for (release, error) in [
             (whole[..whole.len() - 9].to_vec(), "truncated"),
             (publisher.release("0.1.0", &program), "older"),
+            (publisher.release_for("s390x", VERSION, &program), "s390x"),
             (
                 Publisher::generate().release(VERSION, &program),
                 "no valid signature",

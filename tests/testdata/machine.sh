@@ -1,6 +1,6 @@
 #!/bin/sh
-# Stands in for systemd on a machine with a server, an agent and an updater: machine.sh DIRECTORY VERB [ROLE].
-# A reboot ends the three and the pods, and changes the updater's boot id. The kernel's rules stay.
+# Stands in for systemd on a machine with an agent, an updater and maybe a server: machine.sh DIRECTORY VERB [ROLE].
+# A reboot ends these and the pods, and changes the updater's boot id. The kernel's rules stay.
 set -eu
 root=$1
 cd "$root"
@@ -22,6 +22,7 @@ start() {
 }
 
 stop() {
+  [ -e "$1.pid" ] || return 0
   pid=$(cat "$1.pid")
   # A crashed program's pid may belong to a stranger by now.
   grep -qsF "$root/updater" "/proc/$pid/cmdline" || return 0
@@ -29,13 +30,16 @@ stop() {
   while grep -qs 'State:.[^Z]' "/proc/$pid"/task/*/status; do sleep 0.1; done
 }
 
+roles=agent
+[ ! -e server.flags ] || roles="server agent"
+
 case $2 in
   start) start "$3" ;;
   crash) stop "$3" KILL; start "$3" ;;
-  restart) for role in server agent; do stop $role TERM; start $role; done ;;
+  restart) for role in $roles; do stop "$role" TERM; start "$role"; done ;;
   reboot)
     touch down
     stop agent PWR; stop server TERM; stop updater KILL
     printf + >>boot-id
-    for role in updater server agent; do start $role; done ;;
+    for role in updater $roles; do start "$role"; done ;;
 esac
