@@ -297,6 +297,8 @@ fn a_site_serves_through_bad_releases_and_a_reboot() {
             "cluster reboot --dry-run",
             "Pod default/single goes down with n2",
         );
+        let ignoring = machines.run("cluster reboot --dry-run --ignore-namespace=default");
+        assert!(!ignoring.ok().contains("PodDisruptionBudget"));
         machines.says("cordon n3", "n3");
         machines.says(
             "cluster reboot --detach",

@@ -10,8 +10,8 @@ use pontoon_state::{Stored, View};
 use std::collections::BTreeMap;
 
 /// The PDBs that do not let all ready pods of a node stop at once.
-pub(crate) fn exceeded_budgets(view: &View, node: &str) -> Vec<String> {
-    exceeded(view, node, &serving(view, node), &mut BTreeMap::new())
+pub(crate) fn exceeded_budgets(view: &View, run: &Run, node: &str) -> Vec<String> {
+    exceeded(view, run, node, &serving(view, node), &mut BTreeMap::new())
 }
 
 /// The sentences of a preview.
@@ -56,7 +56,7 @@ pub(crate) fn warnings(view: &View, run: &Run, voters: usize) -> Vec<String> {
                 ));
             }
         }
-        let budgets = exceeded(view, node, &stopping, &mut allowances);
+        let budgets = exceeded(view, run, node, &stopping, &mut allowances);
         warnings.extend(
             budgets
                 .iter()
@@ -78,12 +78,16 @@ pub(crate) fn warnings(view: &View, run: &Run, voters: usize) -> Vec<String> {
 /// `allowances` keeps what each budget allows, so that each is counted once.
 fn exceeded(
     view: &View,
+    run: &Run,
     node: &str,
     pods: &[Stored<'_, Pod>],
     allowances: &mut BTreeMap<String, usize>,
 ) -> Vec<String> {
     let mut stopping = BTreeMap::<String, usize>::new();
     for pod in pods {
+        if run.ignored_namespaces.contains(&*pod.key().namespace) {
+            continue;
+        }
         let object = pod.object();
         for budget in Budget::of(view, &object) {
             let name = format!("{}/{}", budget.key.namespace, budget.key.name);

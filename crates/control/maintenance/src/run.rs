@@ -26,6 +26,8 @@ pub(crate) struct Run {
     pub(crate) needs_backup: bool,
     /// The faults that do not stop it. `None` until the first survey of an attempt.
     pub(crate) known_faults: Option<BTreeSet<String>>,
+    /// Without them, a tenant could hold up every run.
+    pub(crate) ignored_namespaces: BTreeSet<String>,
     /// Only for people.
     pub(crate) waiting_for: String,
 }

@@ -116,6 +116,7 @@ impl Maintenance for Service {
             timeout_seconds: asked.timeout_seconds,
             needs_backup: goal == Goal::Upgrade && !asked.no_backup,
             known_faults: None,
+            ignored_namespaces: namespaces(&asked.ignored_namespaces)?,
             waiting_for: String::new(),
         };
         if !asked.dry_run && plan.obstacles.is_empty() && !self.commit(&view, &run).await? {
@@ -158,6 +159,8 @@ impl Maintenance for Service {
                 Verb::Unspecified => return Err(Status::invalid_argument("the verb is unknown")),
             };
             result.map_err(|error| conflict(error.to_string()))?;
+            run.ignored_namespaces
+                .extend(namespaces(&asked.ignored_namespaces)?);
             refuse_beside(&view, |it| {
                 it.name() != name && it.is_busy() && run.is_active()
             })?;
@@ -263,6 +266,14 @@ fn validate(goal: Goal, asked: &wire::StartMaintenanceRequest) -> Result<(), Sta
         return Ok(());
     };
     Err(Status::invalid_argument(mistake))
+}
+
+/// The empty name would hide the faults of servers and nodes.
+fn namespaces(names: &[String]) -> Result<BTreeSet<String>, Status> {
+    if names.iter().any(String::is_empty) {
+        return Err(Status::invalid_argument("the name of a namespace is empty"));
+    }
+    Ok(names.iter().cloned().collect())
 }
 
 fn name_of(kind: wire::MaintenanceKind) -> Result<&'static str, Status> {

@@ -17,8 +17,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What a run asks of the cluster as an administrator would.
 #[async_trait]
 pub trait ClusterApi: Send + Sync {
-    /// What `why` finds, without what it says of runs.
-    async fn faults(&self) -> Result<Faults, StepError>;
+    /// What `why` finds, without what it says of runs and of the `ignored` namespaces.
+    async fn faults(&self, ignored: BTreeSet<String>) -> Result<Faults, StepError>;
     /// Starts a backup, or says how far that with this ticket is.
     async fn backup(&self, ticket: Option<u64>) -> Result<Backup, StepError>;
 }
@@ -222,7 +222,10 @@ impl MaintenanceTask {
         for effect in effects {
             match effect {
                 Effect::Order(at, order) => orders.push((at, order)),
-                Effect::Survey => self.memory.answers.faults = Some(self.api.faults().await?),
+                Effect::Survey => {
+                    let faults = self.api.faults(run.ignored_namespaces.clone()).await?;
+                    self.memory.answers.faults = Some(faults);
+                }
                 Effect::Backup => {
                     let backup = self.api.backup(self.memory.backup_ticket).await?;
                     if let Backup::Running(ticket) = backup {
@@ -236,6 +239,7 @@ impl MaintenanceTask {
                     let mut holdups: Vec<_> = pods.iter().map(ToString::to_string).collect();
                     holdups.extend(crate::disruption::exceeded_budgets(
                         &self.store.view(),
+                        run,
                         node,
                     ));
                     self.memory.answers.holdups = Some(holdups);

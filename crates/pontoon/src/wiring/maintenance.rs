@@ -16,6 +16,7 @@ use pontoon_state::Replica as _;
 use pontoon_state::level::LEVEL;
 use pontoon_types::internal::reports::MAINTENANCE_KIND;
 use pontoon_world::World;
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
@@ -97,8 +98,8 @@ impl Authorizer for Administrators {
 
 #[async_trait]
 impl ClusterApi for OwnApi {
-    async fn faults(&self) -> Result<Faults, StepError> {
-        self.ask(faults).await
+    async fn faults(&self, ignored: BTreeSet<String>) -> Result<Faults, StepError> {
+        self.ask(move |cluster| faults(cluster, ignored)).await
     }
 
     async fn backup(&self, ticket: Option<u64>) -> Result<Backup, StepError> {
@@ -128,12 +129,15 @@ impl OwnApi {
     }
 }
 
-async fn faults(cluster: Cluster) -> Result<Faults, StepError> {
+async fn faults(cluster: Cluster, ignored: BTreeSet<String>) -> Result<Faults, StepError> {
     let survey = Box::pin(survey(&cluster, "")).await?;
     let mut faults = Faults::new();
     for (cause, effects) in &survey.causes {
         for finding in [cause].into_iter().chain(effects) {
-            if finding.is_fault() && finding.subject.kind != MAINTENANCE_KIND {
+            if finding.is_fault()
+                && finding.subject.kind != MAINTENANCE_KIND
+                && !ignored.contains(&finding.subject.namespace)
+            {
                 faults
                     .entry(key(finding))
                     .or_insert_with(|| format!("{} {}", cause.subject, cause.state));

@@ -76,6 +76,7 @@ impl Cluster {
             timeout_seconds: 60,
             needs_backup: goal == Goal::Upgrade,
             known_faults: None,
+            ignored_namespaces: BTreeSet::new(),
             waiting_for: String::new(),
         };
         Self {

@@ -69,6 +69,9 @@ struct RunFlags {
         conflicts_with = "action"
     )]
     skip: Vec<String>,
+    /// Do not wait or stop for the faults, budgets and pods of these namespaces. Also with --resume.
+    #[arg(long, value_name = "NAMESPACE", value_delimiter = ',', conflicts_with_all = ["status", "attach"])]
+    ignore_namespace: Vec<String>,
     /// Do not wait for the end.
     #[arg(long, conflicts_with_all = ["status", "attach"])]
     detach: bool,
@@ -126,6 +129,7 @@ impl RunFlags {
         StartMaintenanceRequest {
             kind: kind.into(),
             skip: self.skip.clone(),
+            ignored_namespaces: self.ignore_namespace.clone(),
             dry_run: true,
             timeout_seconds: timeout.as_secs().try_into().unwrap_or(u32::MAX),
             ..Default::default()
@@ -149,6 +153,7 @@ impl RunFlags {
                 .control(ControlMaintenanceRequest {
                     kind,
                     verb: verb.into(),
+                    ignored_namespaces: request.ignored_namespaces,
                 })
                 .await?
         } else if self.status || self.attach {
