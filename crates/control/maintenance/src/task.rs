@@ -235,7 +235,8 @@ impl MaintenanceTask {
                 }
                 Effect::Drain(at) => {
                     let node = &run.machines[at].name;
-                    let pods = Box::pin(prepare_drain(&self.store, &self.world, node)).await?;
+                    let mut pods = Box::pin(prepare_drain(&self.store, &self.world, node)).await?;
+                    pods.retain(|it| !run.ignored_namespaces.contains(&it.namespace));
                     let mut holdups: Vec<_> = pods.iter().map(ToString::to_string).collect();
                     holdups.extend(crate::disruption::exceeded_budgets(
                         &self.store.view(),
