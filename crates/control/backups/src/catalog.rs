@@ -9,7 +9,7 @@ use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use pontoon_archive::Reader;
 use pontoon_repository::{FileKind, Repository, Target};
 use pontoon_state::records::Record;
-use pontoon_state::{Key, Meta, Object};
+use pontoon_state::{Key, Meta, Object, View};
 use pontoon_wire::internal::pontoon::v1::{BackupSummary, VolumeBackup};
 use std::collections::BTreeMap;
 use std::io::{BufReader, Read};
@@ -114,10 +114,36 @@ pub(crate) fn summary(id: &str, backup: &Backup, cluster: &str) -> BackupSummary
     }
 }
 
+/// Counts as failed the copies that have gone with their repository since their backup was made.
+pub(crate) fn recount(view: &View, backups: &mut [(String, Backup)]) {
+    let mut present = BTreeMap::<String, Backup>::new();
+    for entry in Series::all(view).flat_map(|(_, it)| it.entries) {
+        present
+            .entry(entry.backup.clone())
+            .or_default()
+            .count(&entry);
+    }
+    for (id, backup) in backups {
+        if let Some(now) = present
+            .get(id.as_str())
+            .filter(|it| it.failed > backup.failed)
+        {
+            (backup.copied, backup.failed) = (now.copied, now.failed);
+            backup.not_at_one_moment = now.not_at_one_moment;
+        }
+    }
+}
+
 /// What a backup has of a claim, if it knew the claim.
 pub(crate) fn volume(path: &str, series: &Series, backup: &str) -> Option<VolumeBackup> {
     let entry = series.entry(backup).filter(|_| !images::is_image(path))?;
     let (result, detail) = match &entry.outcome {
+        Outcome::Copied(copy) if copy.not_at_one_moment.is_empty() && !series.damage.is_empty() => {
+            (
+                "copied",
+                "its repository is damaged, so it may not restore".to_owned(),
+            )
+        }
         Outcome::Copied(copy) if copy.not_at_one_moment.is_empty() => {
             ("copied", copy.warning.clone())
         }
@@ -157,6 +183,7 @@ fn with_fallback(why: &str, series: &Series, entry: &Entry) -> String {
     let mut earlier = series.clone();
     earlier.entries.retain(|it| it.backup < entry.backup);
     match earlier.newest_copy(&entry.claim_uid) {
+        Some(_) if !series.damage.is_empty() => format!("{why}; earlier copies may be damaged"),
         Some((id, copy)) if copy.not_at_one_moment.is_empty() => {
             format!("{why}; a restore takes the copy of {id}")
         }

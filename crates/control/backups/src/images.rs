@@ -1,7 +1,7 @@
 //! Loaded images as subjects of backups (ADR 47). Pure.
 //!
 //! Nodes report what they have, into one record for each name. Each digest that a workload uses has
-//! a series. One node copies it once, and later backups list that copy again.
+//! a series. One node copies it once, and later backups list that copy while it is whole.
 //!
 //! A report is only a node's word. So no other node gets a copy until a restore releases it.
 

@@ -3,6 +3,7 @@
 
 mod backup;
 mod check;
+mod earlier;
 mod handover;
 mod images;
 mod jobs;

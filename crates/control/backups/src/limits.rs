@@ -202,3 +202,6 @@ pub(crate) const FOLLOW: Duration = Duration::from_secs(2);
 
 /// The least time between two looks of `Follow`: as fast as an eye follows a progress bar.
 pub(crate) const FOLLOW_PAUSE: Duration = Duration::from_millis(100);
+
+/// Earlier copies whose files a backup looks for at once. The others wait.
+pub(crate) const EARLIER_COPIES: usize = 8;

@@ -6,7 +6,9 @@
 use crate::context::blocking;
 use crate::{Error, catalog};
 use pontoon_leader::internal::async_trait;
-use pontoon_repository::internal::{Patience, empty_repository, patient, rename_index, with_store};
+use pontoon_repository::internal::{
+    Patience, empty_repository, patient, rename_index, verify_snapshot, with_store,
+};
 use pontoon_repository::{self as restic, NewSnapshot, Progress, Target};
 use std::io::Read;
 
@@ -43,6 +45,11 @@ pub trait Repository: Send + Sync {
     async fn list(&self) -> Result<Vec<Snapshot>, Error>;
     /// One snapshot.
     async fn get(&self, id: String) -> Result<Snapshot, Error>;
+    /// Sees that all files of a snapshot are there, and reads no data. The default suits a target
+    /// that keeps a snapshot in one piece.
+    async fn verify(&self, id: String) -> Result<(), Error> {
+        self.get(id).await.map(drop)
+    }
     /// Stores an archive of the cluster's objects.
     async fn add(&self, file: Box<dyn Read + Send>, new: NewSnapshot) -> Result<Snapshot, Error>;
     /// Removes those of the snapshots that exist.
@@ -144,6 +151,11 @@ impl Repository for Opened {
 
     async fn get(&self, id: String) -> Result<Snapshot, Error> {
         Ok(self.call(move |it, _| it.snapshot(&id)).await?.into())
+    }
+
+    async fn verify(&self, id: String) -> Result<(), Error> {
+        self.call(move |it, progress| verify_snapshot(it, &id, 0, progress).map(drop))
+            .await
     }
 
     async fn add(&self, file: Box<dyn Read + Send>, new: NewSnapshot) -> Result<Snapshot, Error> {

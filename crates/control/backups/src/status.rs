@@ -252,11 +252,7 @@ fn claim(
         None => {}
     }
     if has_copy && !series.damage.is_empty() {
-        let summary = format!(
-            "has damaged backups: {}.",
-            reason(&series.damage, all.namespace)
-        );
-        status.problem = Some(problem(summary, all.if_writable("pontoon backup check")));
+        status.problem = Some(damaged(&path, &series, all));
     }
     if let Some((node, advice)) = crate::restore::advice(view, object, &series) {
         if restore.as_ref().is_none_or(|it| it.stage == Stage::GivenUp) {
@@ -276,6 +272,20 @@ fn claim(
             .extend(earlier.map(|it| format!("It {}", it.summary)));
     }
     Some(status)
+}
+
+fn damaged(path: &str, series: &Series, all: &Circumstances<'_>) -> wire::BackupProblem {
+    let mut summary = format!(
+        "has damaged backups: {}.",
+        reason(&series.damage, all.namespace)
+    );
+    if !all.is_read_only {
+        summary += &format!(
+            " Before the next check, put the files back, or move {} out of the target and run `{BACK_UP}`.",
+            catalog::repository_of(path)
+        );
+    }
+    problem(summary, all.if_writable("pontoon backup check"))
 }
 
 /// Tells of a last attempt that gave no good copy, and of a copy that takes long.

@@ -94,6 +94,14 @@ impl Backup {
                     "No damage was found. {} % of the data was read.",
                     args.read_data
                 ))?;
+                let all = wire::ListBackupsRequest::default();
+                let mut lacking = Backups(&session.client).list_backups(all).await?.backups;
+                lacking.retain(|it| it.failed > 0);
+                if let Some(last) = lacking.last() {
+                    console.line(&format!(
+"In {} of the backups, copies have failed or are gone: see `pontoon backup list {}`.",
+lacking.len(), last.id))?;
+                }
                 Ok(exit::OK)
             }
             Self::Prune => {

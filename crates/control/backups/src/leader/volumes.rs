@@ -49,8 +49,9 @@ impl Leader<'_> {
         let known = known.filter(|it| self.left(it) > 0 && !self.is_queue_old(memory));
         let mut queue = known.unwrap_or_else(|| self.plan(run, memory));
         let has_started = Box::pin(self.start_jobs(run, &mut queue, memory)).await?;
-        self.settle(run, &std::mem::take(&mut queue.settled))
-            .await?;
+        if Box::pin(self.settle_verified(run, &mut queue)).await? {
+            queue = self.plan(run, memory);
+        }
 
         let (left, second) = (self.left(&queue), self.monotonic().as_secs());
         let tells = memory.told.replace(second) != Some(second);
@@ -102,7 +103,7 @@ impl Leader<'_> {
     /// The volumes that wait or have a job.
     fn left(&self, queue: &Queue) -> usize {
         let waiting: usize = queue.waiting.iter().map(|it| it.members.len()).sum();
-        waiting + self.backup_jobs().len()
+        waiting + queue.settled.len() + self.backup_jobs().len()
     }
 
     /// Tells whether it has tried to start any.
@@ -179,6 +180,7 @@ impl Leader<'_> {
     async fn start_group(&self, run: &Run, group: &Group) -> Result<(), Error> {
         let (mut keys, mut ids) = (Vec::new(), Vec::new());
         for member in &group.members {
+            Box::pin(self.discard_damaged_image(run, &member.path)).await?;
             keys.push(self.ensure_repository(&member.path).await?);
             let suffix = self.world.entropy().u64();
             ids.push(format!("{}{}-{suffix:016x}", self.job_prefix(), run.id));

@@ -98,6 +98,7 @@ impl Backups for ForClients {
             images = crate::images::listed(&view, &id);
             backups = vec![(id, backup)];
         }
+        catalog::recount(&view, &mut backups);
         let backups = backups
             .iter()
             .map(|(id, it)| catalog::summary(id, it, &self.0.cluster));

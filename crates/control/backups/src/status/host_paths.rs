@@ -1,6 +1,6 @@
 //! The status of host paths, and of the data that is in no backup. Pure.
 
-use super::{Circumstances, add_attempts, problem, reason};
+use super::{Circumstances, add_attempts, damaged, problem};
 use crate::claims::{self, Subject};
 use crate::host_paths;
 use crate::limits::HOST_PATH_PROBLEMS;
@@ -64,11 +64,7 @@ fn of(
         add_attempts(&mut status, series, &subject.uid, all);
     }
     if series.newest_copy(&subject.uid).is_some() && !series.damage.is_empty() {
-        let summary = format!(
-            "has damaged backups: {}.",
-            reason(&series.damage, all.namespace)
-        );
-        status.problem = Some(problem(summary, all.if_writable("pontoon backup check")));
+        status.problem = Some(damaged(&subject.path, series, all));
     }
     status.problem = advice::of_lost_node(view, &subject.path).or(status.problem);
     status

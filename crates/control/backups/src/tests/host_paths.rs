@@ -195,3 +195,21 @@ async fn a_copy_warns_of_a_shared_path_and_a_rehearsal_gets_the_included_one() {
     );
     assert!(volumes[2]["emptyDir"].is_object());
 }
+
+#[tokio::test]
+async fn an_unmounted_host_path_fails_when_its_copy_has_lost_files() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = shop(directory.path(), "db").await;
+    stage.finish_backup().await;
+    let mut next = pod("second", "db");
+    next["spec"]["nodeName"].take();
+    stage.put("pods", next);
+    stage.remove("pods", "shop", "first");
+    let repository = crate::catalog::repository_of(&series_name("shop", "n1", "/srv/db"));
+    stage.lose(&repository, pontoon_repository::FileKind::Pack);
+    for _ in 0..2 {
+        assert_eq!(stage.back_up().await.failed, 1);
+    }
+    let advice = format!("move {repository} out");
+    assert!(stage.status().await.problems[0].summary.contains(&advice));
+}

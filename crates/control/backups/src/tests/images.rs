@@ -173,3 +173,37 @@ async fn a_loaded_image_counts_unless_its_pods_run_another() {
     );
     assert_eq!(images::subjects(&stage.view()).len(), 1);
 }
+
+#[tokio::test]
+async fn an_image_that_has_lost_files_is_uploaded_again_or_fails() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = shop(&directory).await;
+    stage.keep_only_last().await;
+    stage.finish_backup().await;
+    let name = format!("images/{}-x86_64", "a".repeat(64));
+    for kind in [
+        FileKind::Pack,
+        FileKind::Index,
+        FileKind::Snapshot,
+        FileKind::Config,
+    ] {
+        stage.lose(&name, kind);
+        stage.back_up().await;
+        let (_, series) = Series::all(&stage.view()).next().unwrap();
+        let copy = series.entries.last().unwrap().copy().unwrap();
+        let repository = crate::catalog::open(&stage.target(), &name, &series.master_key).unwrap();
+        repository.snapshot(&copy.snapshot).unwrap();
+        repository.check(100, &Default::default()).unwrap();
+        assert!(stage.status().await.problems.is_empty(), "{kind:?}");
+    }
+
+    for node in ["n1", "n2"] {
+        report(&stage, node, None, &[]).await;
+    }
+    stage.lose(&name, FileKind::Pack);
+    stage.back_up().await;
+    let id = stage.progress().await.id;
+    assert_eq!(images::listed(&stage.view(), &id)[0].result, "failed");
+    let store = stage.target().store(&name).unwrap();
+    assert_eq!(store.list(FileKind::Snapshot).unwrap().len(), 1);
+}

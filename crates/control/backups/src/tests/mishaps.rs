@@ -171,3 +171,33 @@ async fn the_archive_of_a_failed_backup_is_removed_and_that_of_an_earlier_epoch_
     let left = repository.snapshots().unwrap().into_iter().map(|it| it.id);
     assert_eq!(left.collect::<Vec<_>>(), kept);
 }
+
+#[tokio::test]
+async fn the_list_counts_no_copy_whose_repository_was_removed() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    std::fs::remove_dir_all(directory.path().join("target/volumes/shop/a")).unwrap();
+    stage.request().await;
+    stage.job().await;
+    let listed = stage.api().list(as_admin(Default::default())).await;
+    let old = listed.unwrap().into_inner().backups.remove(0);
+    assert_eq!((old.copied, old.failed), (0, 1));
+}
+
+#[tokio::test]
+async fn an_unchanged_volume_gets_no_snapshot_that_needs_a_lost_pack() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.lose("volumes/shop/a", FileKind::Pack);
+    stage.request().await;
+    let (_, job) = stage.job().await;
+    let repository = catalog::open(&stage.target(), "volumes/shop/a", &job.master_key).unwrap();
+    let new = NewSnapshot::new(jiff::Timestamp::UNIX_EPOCH, "n1", Vec::new());
+    let data = directory.path().join("data");
+    assert!(
+        repository
+            .back_up_directory(&data, &new, &Progress::default())
+            .is_err()
+    );
+    assert_eq!(stage.snapshots("a"), 1);
+}

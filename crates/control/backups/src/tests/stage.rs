@@ -210,6 +210,14 @@ impl Stage {
         store.list(FileKind::Snapshot).unwrap().len()
     }
 
+    /// Removes all files of one kind from a repository.
+    pub(super) fn lose(&self, repository: &str, kind: FileKind) {
+        let store = self.target().store(repository).unwrap();
+        for (name, _) in store.list(kind).unwrap() {
+            store.remove(kind, &name).unwrap();
+        }
+    }
+
     pub(super) fn skip(&self, seconds: u64) {
         *self.outside.skipped.lock() += Duration::from_secs(seconds);
         self.backups.0.changed.send_replace(());
