@@ -24,6 +24,8 @@ impl Releases {
             .truncate(false)
             .open(self.path(file))?;
         file.write_all_at(data, offset)?;
+        // `prune` compares with this clock, which need not be that of the file system.
+        file.set_modified(std::time::SystemTime::now())?;
         file.sync_all()
     }
 
