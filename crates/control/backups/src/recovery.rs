@@ -2,6 +2,7 @@
 //! cluster get its volumes back. Everything here blocks, and nothing writes to the target.
 
 mod copies;
+mod deletions;
 
 use crate::catalog::{self, ARCHIVE, Catalog, OBJECTS};
 use crate::images::release;
@@ -138,6 +139,7 @@ impl Recovery {
         }
         for claim in view.list(PersistentVolumeClaim::RESOURCE, None) {
             let path = claim.key.path();
+            writes.extend(deletions::cancel(view, claim));
             let restore = restore_of(view, claim);
             writes.extend(restore.map(|it| Write::Put(Restore::key(&path), it.encoded(&path))));
         }
@@ -165,7 +167,10 @@ impl Recovery {
         let images =
             images.filter_map(|it| it.warning(|path| self.catalog.series.get(path).cloned()));
         let paths = crate::restore::host_paths::advice::of_cluster(view, &self.summary.id);
-        warnings.chain(images).chain(paths).collect()
+        let deleted = view
+            .list(PersistentVolumeClaim::RESOURCE, None)
+            .filter_map(|claim| deletions::warning(view, claim, &self.summary.id));
+        warnings.chain(deleted).chain(images).chain(paths).collect()
     }
 
     /// The [`Recovery::warnings`] that a restore would give. It loads the objects into memory.

@@ -14,6 +14,7 @@ mod restored;
 mod restores;
 mod rounds;
 pub(crate) mod stage;
+mod terminating;
 
 use crate::records::{self, Backup, Job, Restore, Series};
 use crate::service::ForNodes;

@@ -1,6 +1,7 @@
 //! Which copy of a PVC the restore of a cluster takes, and what is wrong with it. Pure.
 
 use crate::records::{self, Entry, Outcome, Series, VolumeCopy};
+use crate::restore::host_paths::pairs;
 use pontoon_state::View;
 use std::fmt;
 
@@ -36,6 +37,8 @@ impl fmt::Display for Flaw {
 pub(super) fn usable(view: &View, path: &str, uid: &str) -> Series {
     let all: Series = records::get(view, path).unwrap_or_default();
     let mut series = all.clone();
+    series.entries.retain(|it| it.claim_uid == uid);
+    pairs::drop_unmatched(view, path, &mut series);
     while let Some((backup, copy)) = series.newest_copy(uid) {
         if is_consistent(view, backup, copy) {
             return series;

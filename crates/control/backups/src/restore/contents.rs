@@ -29,6 +29,8 @@ pub(super) struct Contents {
     pub(super) users: Users,
     /// See [`removed_copies`].
     pub(super) removed: BTreeSet<String>,
+    /// A newer backup, in which the namespace was Terminating.
+    pub(super) passed_over: Option<String>,
 }
 
 impl Contents {
@@ -36,17 +38,10 @@ impl Contents {
         self.objects.get(key).map(|it| &**it)
     }
 
-    /// An object that was not being deleted.
-    pub(super) fn living(&self, key: &Key) -> Option<&Object> {
-        self.get(key).filter(|it| !it.meta.deleting)
-    }
-
-    /// The PVCs that a restore brings back.
+    /// The PVCs that a restore brings back. A pod can use one that is Terminating for weeks.
     pub(super) fn claims(&self) -> impl Iterator<Item = &Object> {
         let all = self.objects.values().map(|it| &**it);
-        all.filter(|it| {
-            it.key.is::<PersistentVolumeClaim>() && !it.meta.deleting && !is_ephemeral(it)
-        })
+        all.filter(|it| it.key.is::<PersistentVolumeClaim>() && !is_ephemeral(it))
     }
 
     /// The volume that a PVC named, which may be another's.
@@ -98,6 +93,7 @@ pub(super) fn candidates(
 }
 
 /// The newest of the backups that has what is wanted. A damaged one is an error, not passed over.
+/// A Terminating namespace has lost objects already, so such a backup is the last choice.
 pub(super) async fn find(
     setting: &Setting,
     backups: Vec<(String, Backup)>,
@@ -116,6 +112,7 @@ pub(super) async fn find(
             PersistentVolume::RESOURCE | StorageClass::RESOURCE | ImageName::RESOURCE => true,
             _ => it.namespace == namespace,
         };
+        let mut found = None::<Contents>;
         for (id, backup) in backups
             .into_iter()
             .rev()
@@ -127,19 +124,36 @@ pub(super) async fn find(
             let pods = objects.values().filter(|it| {
                 it.key.is::<Pod>() && readable(PodSummary::of(it)).is_some_and(|it| is_user(&it))
             });
-            let mut contents = Contents {
+            let contents = Contents {
                 backup: id,
                 cluster: backup.cluster,
                 namespace: namespace.clone(),
                 users: by_claim(pods.cloned()),
                 removed: BTreeSet::new(),
+                passed_over: found.as_ref().map(|it| it.backup.clone()),
                 objects,
             };
-            if contents.living(&key).is_some() {
-                let objects = contents.objects.values().map(|it| &**it);
-                contents.removed = removed_copies(&setting.target, objects);
-                return Ok(contents);
+            let Some(object) = contents.get(&key) else {
+                continue;
+            };
+            if found
+                .as_ref()
+                .and_then(|it| it.get(&key))
+                .is_some_and(|it| it.meta.uid != object.meta.uid)
+            {
+                // An earlier namespace of this name may be another team's.
+                break;
             }
+            if !(object.meta.deleting && key.is::<Namespace>()) {
+                found = Some(contents);
+                break;
+            }
+            found = found.or(Some(contents));
+        }
+        if let Some(mut contents) = found {
+            let objects = contents.objects.values().map(|it| &**it);
+            contents.removed = removed_copies(&setting.target, objects);
+            return Ok(contents);
         }
         let kind = if key.is::<PersistentVolumeClaim>() {
             "claim"

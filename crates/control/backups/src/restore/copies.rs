@@ -1,10 +1,12 @@
 //! Which copy each PVC gets. The PVCs of one pod get those of one backup. Pure.
 
 use super::contents::Contents;
+use super::host_paths::pairs::Pair;
 use super::plan::Obstacle;
-use super::{belongs_to, components};
+use super::{belongs_to, components, is_lost};
 use crate::records::{Outcome, Series, VolumeCopy};
 use pontoon_api::volume::local;
+use pontoon_objects::internal::scratch::is_scratch;
 use pontoon_state::records::Record as _;
 use pontoon_state::{Object, View};
 use pontoon_wire::internal::pontoon::v1 as wire;
@@ -73,7 +75,8 @@ pub(super) fn choose(
             let own = common.and_then(|it| member.of_backup(&it.backup));
             let mut choice = own.unwrap_or_else(|| member.newest()).clone();
             choice.group = group;
-            choice.notes = notes(member, &choice, members.len());
+            let more = notes(member, &choice, members.len());
+            choice.notes.extend(more);
             if own.is_none() && !asked.allow_inconsistent {
                 choice.obstacle = Some(match member.copies.iter().any(Choice::is_consistent) {
                     true => Obstacle::NoCommonBackup,
@@ -106,6 +109,8 @@ fn candidates<'a>(
                     .is_none_or(|copy| !contents.removed.contains(&copy.snapshot))
                 && (takes_any || lineage.owns(view, &contents.cluster, claim, it))
         });
+        let is_covered = !matches!(series.entries.last()?.outcome, Outcome::NotCovered(_));
+        let note = match_host_path(view, contents, asked, &mut series);
         let copies = series
             .entries
             .iter()
@@ -117,12 +122,11 @@ fn candidates<'a>(
                     backup: entry.backup.clone(),
                     claim_uid: entry.claim_uid.clone(),
                     group: 0,
-                    notes: Vec::new(),
+                    notes: Vec::from_iter(note.clone()),
                     obstacle: None,
                 })
             });
         let copies: Vec<Choice> = copies.collect();
-        let is_covered = !matches!(series.entries.last()?.outcome, Outcome::NotCovered(_));
         (!copies.is_empty()).then_some(Candidates {
             claim,
             copies,
@@ -130,6 +134,38 @@ fn candidates<'a>(
         })
     };
     contents.claims().filter_map(of).collect()
+}
+
+/// Drops the copies that are newer than that of a host path, if the pods get that copy. Gives a note.
+fn match_host_path(
+    view: &View,
+    contents: &Contents,
+    asked: &wire::RestoreRequest,
+    series: &mut Series,
+) -> Option<String> {
+    let pair = Pair::of(view, series)?;
+    let (place, backup, name) = (&pair.place, &pair.backup, &asked.new_name);
+    let is_whole = asked.claim.is_empty();
+    let own_name = if is_whole {
+        &asked.namespace
+    } else {
+        &asked.claim
+    };
+    let gets_copy = match name.is_empty() || name == own_name {
+        true => is_lost(view, &place.node),
+        // A rehearsal takes no earlier copy of a host path.
+        false => is_whole && !is_scratch(name),
+    };
+    if !gets_copy || asked.allow_inconsistent || pair.is_outlived(&contents.users) {
+        let level = if gets_copy { "WARNING: " } else { "" };
+        return Some(format!(
+            "{level}It may not match the copy of host path {place}, which was last captured in backup {backup}."
+        ));
+    }
+    series.entries.retain(|it| it.backup <= *backup);
+    Some(format!(
+        "Its newer copies do not match that of host path {place}; --allow-inconsistent takes the newest."
+    ))
 }
 
 /// The PVCs that were captured together, or that one pod used. Backups of 0.2.0 have only the pods.

@@ -3,6 +3,7 @@
 
 pub(crate) mod advice;
 pub(crate) mod as_claim;
+pub(crate) mod pairs;
 pub(super) mod steps;
 
 use super::lineage::Lineage;

@@ -148,7 +148,14 @@ impl<'a> Planner<'a> {
             permits_ports: !self.is_renamed()
                 && !earlier.is_some_and(|it| objects::is_allowed(it, ports::LABEL)),
         };
-        let notes = objects::renew(resource, &mut body, &destination);
+        let mut notes = objects::renew(resource, &mut body, &destination);
+        if object.meta.deleting {
+            notes.push(match object.key.is::<Namespace>() {
+                true => "WARNING: It was Terminating, so the backup may lack some of its objects."
+                    .into(),
+                false => "It was Terminating at the backup. The restored one is not.".into(),
+            });
+        }
         body["metadata"]["name"] = name.into();
         let [version, kind] = ["apiVersion", "kind"].map(|it| body[it].as_str().unwrap_or(""));
         let catalogue = Catalogue::of(self.view);
@@ -198,7 +205,7 @@ impl<'a> Planner<'a> {
                 Namespace::RESOURCE => self.to,
                 _ if object.key.namespace.is_empty() || is_ephemeral(object) => continue,
                 // Data is never left out for the sake of its owner.
-                PersistentVolumeClaim::RESOURCE if !object.meta.deleting => &*object.key.name,
+                PersistentVolumeClaim::RESOURCE => &*object.key.name,
                 _ if is_left_out => continue,
                 _ => &*object.key.name,
             };

@@ -110,6 +110,7 @@ pub(super) fn plan(
             objects: objects.collect(),
             users: users(view, namespace),
             removed: BTreeSet::new(),
+            passed_over: None,
         };
         let planner = Planner::new(view, &contents, asked, request);
         for claim in contents.claims() {

@@ -42,6 +42,7 @@ pub(super) fn renew(
     let mut notes = Vec::new();
     let given = ["uid", "resourceVersion", "generation", "creationTimestamp"];
     remove(object, "/metadata", &given);
+    cancel_deletion(object);
     renew_status(resource, object, destination);
     let is_renamed = destination.from != destination.to;
     let member = if resource == Namespace::RESOURCE {
@@ -94,6 +95,21 @@ pub(super) fn renew(
         _ => {}
     }
     notes
+}
+
+/// Removes the marks that a deletion has left on an object.
+pub(crate) fn cancel_deletion(object: &mut Value) {
+    if object["metadata"]["deletionTimestamp"].is_null() {
+        return;
+    }
+    remove(
+        object,
+        "/metadata",
+        &["deletionTimestamp", "deletionGracePeriodSeconds"],
+    );
+    if let Some(Value::Array(all)) = object.pointer_mut("/metadata/finalizers") {
+        all.retain(|it| !matches!(it.as_str(), Some("foregroundDeletion" | "orphan")));
+    }
 }
 
 /// Only a custom resource keeps its status, which may be its operator's only record.

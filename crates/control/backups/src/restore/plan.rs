@@ -85,7 +85,9 @@ pub(crate) enum Obstacle {
     PartnerStays(String),
     #[error("its copy is that of an earlier PVC and has {}: make this PVC larger first", size(*.0))]
     TooSmall(i64),
-    #[error("it or its volume is being deleted: wait until it is gone, or restore with --as NAME")]
+    #[error(
+        "it or its volume is being deleted: stop its workload and wait until it is gone, or restore the PVC with --as NAME"
+    )]
     Deleting,
     #[error("it has no local volume: restore with --as NAME")]
     NotLocal,

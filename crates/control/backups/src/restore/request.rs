@@ -61,6 +61,9 @@ impl Restorer<'_> {
         let mut plan = planner.plan()?;
         if let Some(first) = plan.items.first_mut() {
             first.notes.extend(warning);
+            first.notes.extend(contents.passed_over.iter().map(|id| {
+                format!("It was Terminating in a newer backup, which may have newer data but fewer objects: --backup {id} takes that.")
+            }));
         }
         as_claim::substitute(&view, &mut plan, asked, &request);
         Ok(plan)

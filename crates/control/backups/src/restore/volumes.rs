@@ -152,6 +152,9 @@ impl Planner<'_> {
         let has_data = own_volume(self.view, present).is_some_and(|it| !local::awaits_data(&it));
         let command = format!("pontoon restore pvc/{} -n {}", present.key.name, self.to);
         let has_copy = self.copies.contains_key(&*claim.key.name);
+        if has_copy && present.meta.deleting {
+            return item.block(Obstacle::Deleting);
+        }
         let note = if earlier.is_some_and(|it| it.stage != Stage::GivenUp) {
             format!(
                 "It is being restored. `pontoon restore -n {}` waits for that.",

@@ -213,3 +213,61 @@ async fn an_unmounted_host_path_fails_when_its_copy_has_lost_files() {
     let advice = format!("move {repository} out");
     assert!(stage.status().await.problems[0].summary.contains(&advice));
 }
+
+/// Its second backup has copied only the PVC, which `next` uses. Gives the id of the first.
+async fn stopped(directory: &Path, next: Value) -> (Stage, String) {
+    let stage = shop(directory, "db").await;
+    stage.finish_backup().await;
+    let first = records::backups(&stage.view()).pop().unwrap().0;
+    let mut waiting = pod("second", "db");
+    waiting["spec"]["nodeName"].take();
+    stage.put("pods", waiting);
+    if !next.is_null() {
+        stage.put("pods", next);
+    }
+    stage.remove("pods", "shop", "first");
+    assert_eq!(stage.back_up().await.copied, 1);
+    (stage, first)
+}
+
+fn notes_of_claim(plan: &wire::RestorePlan) -> String {
+    let claim = plan.items.iter().find(|it| it.name == "a");
+    claim.unwrap().notes.concat()
+}
+
+#[tokio::test]
+async fn a_stopped_workload_gets_its_pvc_from_the_backup_that_has_its_host_path() {
+    let directory = tempfile::tempdir().unwrap();
+    let (stage, first) = stopped(directory.path(), Value::Null).await;
+    let older = format!("is from backup {first}");
+    let copy = stage.restore("", "copy", true).await.unwrap();
+    assert!(notes_of_claim(&copy).contains(&older), "{copy:?}");
+    // The files on the node match the newest copy.
+    let in_place = stage.restore("a", "", true).await.unwrap();
+    assert!(!notes_of_claim(&in_place).contains(&older), "{in_place:?}");
+    let recovery = crate::Recovery::read(&stage.location(), None, "words", "").unwrap();
+    assert!(recovery.preview_warnings().unwrap()[0].contains(&older));
+
+    stage.remove("nodes", "", "n1");
+    let asked = wire::RestoreRequest {
+        lost_node: "n1".into(),
+        dry_run: true,
+        ..Default::default()
+    };
+    let lost = super::restores::ask(&stage, &asked).await.unwrap();
+    assert!(notes_of_claim(&lost).contains(&older), "{lost:?}");
+}
+
+#[tokio::test]
+async fn a_host_path_does_not_hold_back_a_pvc_that_another_pod_uses() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut other = pod("other", "");
+    other["spec"]["volumes"][1] = json!({"name": "db", "emptyDir": {}});
+    let (stage, _) = stopped(directory.path(), other).await;
+    let copy = stage.restore("", "copy", true).await.unwrap();
+    let notes = notes_of_claim(&copy);
+    assert!(
+        notes.contains("may not match") && !notes.contains("is older"),
+        "{notes}"
+    );
+}

@@ -70,7 +70,7 @@ pub(super) fn edit(
     stage.put(resource, object);
 }
 
-fn add_pod(stage: &Stage, claims: &[&str]) {
+pub(super) fn add_pod(stage: &Stage, claims: &[&str]) {
     let volumes: Value = claims
         .iter()
         .map(|it| json!({"name": it, "persistentVolumeClaim": {"claimName": it}}))

@@ -1,6 +1,6 @@
 //! Names the command that restores a host path: in plans, in the status, and to waiting pods. Pure.
 
-use super::{KIND, keep_own, source};
+use super::{KIND, keep_own, pairs, source};
 use crate::claims;
 use crate::host_paths::{name_of, recorded};
 use crate::records::{self, Restore, Series, Source, Stage};
@@ -54,6 +54,7 @@ pub(in crate::restore) fn of_plan(
         } else {
             ""
         };
+        let backup = pairs::backup_for(plan, &name);
         let mut notes = vec![format!(
             "{place} is not changed. If it is missing, its pods wait for `{} --backup {backup}{node}`.",
             command(&name)

@@ -1,6 +1,6 @@
 //! Puts the copy of a host path into a new PVC, so that nothing writes to the original's. Pure.
 
-use super::{judge_copy, keep_of, source};
+use super::{judge_copy, keep_of, pairs, source};
 use crate::claims;
 use crate::error::{readable, stored};
 use crate::host_paths::index::template;
@@ -90,6 +90,12 @@ pub(crate) fn substitute(
                 others.find(|it| own.source.copy.captured_with.contains(&it.source.series))
             {
                 own.group.clone_from(&partner.group);
+                if own.source.backup != partner.source.backup {
+                    item.notes.push(format!(
+                        "WARNING: It may not match {}, whose copy is from another backup.",
+                        partner.source.series
+                    ));
+                }
             }
         }
         judge_copy(&mut item, &plan.backup, asked);
@@ -107,7 +113,12 @@ fn substitutes(
     for (name, place, mut series) in recorded(view, Some(&asked.namespace)) {
         keep_of(&lineage, &mut series);
         if series.entry(&plan.backup).is_some()
-            && let Some(source) = source(&name, &series, &plan.backup, asked.allow_inconsistent)
+            && let Some(source) = source(
+                &name,
+                &series,
+                pairs::backup_for(plan, &name),
+                asked.allow_inconsistent,
+            )
         {
             let key = claims::key(&format!(
                 "{}/hostpath-{}",
