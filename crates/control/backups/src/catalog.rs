@@ -4,7 +4,7 @@
 use crate::images;
 use crate::records::{Backup, Entry, Origin, Outcome, Series, Setting};
 use crate::repositories::Snapshot;
-use crate::{Error, claims};
+use crate::{Error, claims, retention};
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use pontoon_archive::Reader;
 use pontoon_repository::{FileKind, Repository, Target};
@@ -276,10 +276,8 @@ pub(crate) fn drop_removed_copies(
     if !series.entries.iter().any(is_torn) {
         return Ok(false);
     }
-    let listed = target.store(&repository_of(path))?.list(FileKind::Snapshot);
-    let files: BTreeMap<String, u64> = match listed.map_err(Error::from) {
-        Err(error) if !error.is_general() => return Ok(false),
-        listed => listed?.into_iter().collect(),
+    let Some(files) = snapshot_files(target, path)? else {
+        return Ok(false);
     };
     let is_gone = |it: &Entry| {
         it.copy()
@@ -297,7 +295,36 @@ pub(crate) fn drop_removed_copies(
     Ok(series.entries.len() < before)
 }
 
+/// `None` if this repository cannot be listed.
+fn snapshot_files(target: &Target, path: &str) -> Result<Option<BTreeMap<String, u64>>, Error> {
+    let listed = target.store(&repository_of(path))?.list(FileKind::Snapshot);
+    match listed.map_err(Error::from) {
+        Err(error) if !error.is_general() => Ok(None),
+        listed => Ok(Some(listed?.into_iter().collect())),
+    }
+}
+
 impl Catalog {
+    /// Drops the copies that retention removed after the newest archive had named them. A lost copy
+    /// that a backup relies on stays, so that a check reports it.
+    pub(crate) fn drop_expired_copies(&mut self, target: &Target) -> Result<(), Error> {
+        let backups = &self.backups;
+        for (path, series) in &mut self.series {
+            let kept = retention::kept_entries(series, |id| backups.contains_key(id), false);
+            if kept.len() < series.entries.len()
+                && let Some(files) = snapshot_files(target, path)?
+            {
+                series.entries.retain(|entry| {
+                    entry
+                        .copy()
+                        .is_none_or(|it| files.contains_key(&it.snapshot))
+                        || kept.contains(entry)
+                });
+            }
+        }
+        Ok(())
+    }
+
     /// Takes the backups from the snapshots of the objects, and the series from the newest backup
     /// that can be read.
     pub(crate) fn read(repository: &Repository, snapshots: &[Snapshot]) -> Result<Self, Error> {

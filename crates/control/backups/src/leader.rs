@@ -1,6 +1,7 @@
 //! The leader's work. Backups and thinning take turns in one task. Checks and restores go on beside
 //! them, and no check meets a backup or thinning in one repository.
 
+mod access;
 mod backup;
 mod check;
 mod earlier;

@@ -47,6 +47,9 @@ pub(crate) struct State {
     pub(crate) thinning_error: String,
     /// What is wrong with the repository of the objects.
     pub(crate) damage: String,
+    /// Shows which of its key files the passphrase has opened.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) key_proof: String,
     /// The incomplete rounds that somebody has asked for, with the requests that each serves.
     pub(crate) awaited: BTreeMap<String, u64>,
     /// Unset after a leader of 0.2.0.
@@ -147,6 +150,9 @@ pub(crate) struct Series {
     /// The oldest first.
     pub(crate) entries: Vec<Entry>,
     pub(crate) damage: String,
+    /// As in [`State`].
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) key_proof: String,
     /// The repository is being emptied, and must not get a snapshot.
     pub(crate) is_removed: bool,
     /// How many attempts in a row have failed, and when the last one ended.

@@ -106,7 +106,7 @@ pub(crate) struct Run {
 pub(crate) struct Scope {
     backup: String,
     workloads: u64,
-    volumes: u64,
+    pub(crate) volumes: u64,
     bytes: u64,
     /// The workload and the container of the check.
     check: Option<(String, String)>,

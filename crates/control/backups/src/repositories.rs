@@ -7,7 +7,8 @@ use crate::context::blocking;
 use crate::{Error, catalog};
 use pontoon_leader::internal::async_trait;
 use pontoon_repository::internal::{
-    Patience, empty_repository, patient, rename_index, verify_snapshot, with_store,
+    Access, Patience, empty_repository, ensure_access, patient, rename_index, verify_snapshot,
+    with_store,
 };
 use pontoon_repository::{self as restic, NewSnapshot, Progress, Target};
 use std::io::Read;
@@ -34,6 +35,16 @@ pub trait Repositories: Send + Sync {
     async fn open(&self, at: &Target, name: &str, key: &str) -> Result<Box<dyn Repository>, Error>;
     /// Makes one unless it exists, and gives its master key.
     async fn create(&self, at: &Target, name: &str, passphrase: &str) -> Result<String, Error>;
+    /// Sees that the passphrase opens one, and gives the proof. The default suits a target without
+    /// key files.
+    async fn ensure_access(
+        &self,
+        _at: &Target,
+        _name: &str,
+        access: Access,
+    ) -> Result<String, Error> {
+        Ok(access.proof)
+    }
     /// Removes all snapshots and data of one. It keeps its key.
     async fn empty(&self, at: &Target, name: &str) -> Result<(), Error>;
 }
@@ -122,6 +133,18 @@ impl Repositories for Restic {
             Ok(catalog::master_key(&made))
         });
         key.await
+    }
+
+    async fn ensure_access(
+        &self,
+        at: &Target,
+        name: &str,
+        access: Access,
+    ) -> Result<String, Error> {
+        patiently(at, name, move |at, name, _| {
+            Ok(ensure_access(&at.store(name)?, &access)?)
+        })
+        .await
     }
 
     async fn empty(&self, at: &Target, name: &str) -> Result<(), Error> {

@@ -235,6 +235,7 @@ fn claim_target(
     for (path, series) in &mut catalog.series {
         catalog::drop_removed_copies(&setting.target, path, series)?;
     }
+    catalog.drop_expired_copies(&setting.target)?;
     Ok((setting, Some(catalog)))
 }
 

@@ -1,6 +1,7 @@
 //! The leader and the services over a store in memory and a real target. The test plays the nodes.
 #![allow(clippy::unwrap_used)]
 
+mod access;
 mod groups;
 mod host_paths;
 mod images;

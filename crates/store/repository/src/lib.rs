@@ -9,6 +9,7 @@
 //! - a backup and a restore follow no symbolic link below their directory;
 //! - nothing is cached on disk.
 
+mod access;
 mod backend;
 mod backup;
 mod check;
@@ -17,6 +18,7 @@ mod error;
 #[doc(hidden)]
 pub mod internal {
     //! What other crates of Pontoon need.
+    pub use crate::access::{Access, ensure_access};
     pub use crate::backup::cutoff::Cutoff;
     pub use crate::backup::staged::{Pass, StageError, StagedBackup};
     pub use crate::backup::staging::{Medium, StagingSpace};

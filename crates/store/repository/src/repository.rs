@@ -132,11 +132,7 @@ impl Repository {
     /// # Errors
     /// As [`Self::open`].
     pub fn open_with_master_key(store: Arc<dyn Store>, json: &[u8]) -> Result<Self, Error> {
-        let key = serde_json::from_slice::<MasterKey>(json)
-            .ok()
-            .filter(|key| (key.encrypt.len(), key.mac.k.len(), key.mac.r.len()) == (32, 16, 16))
-            .ok_or_else(|| Error::Invalid("the master key is not in restic's format".to_owned()))?;
-        Self::with_key(store, key)
+        Self::with_key(store, parse_master_key(json)?)
     }
 
     /// The key of this repository alone, as `restic cat masterkey` prints it.
@@ -213,7 +209,7 @@ impl Repository {
         Session::new(&self.store, &self.key, progress)
     }
 
-    fn with_key(store: Arc<dyn Store>, key: MasterKey) -> Result<Self, Error> {
+    pub(crate) fn with_key(store: Arc<dyn Store>, key: MasterKey) -> Result<Self, Error> {
         let repository = Self { store, key };
         repository.session(&Progress::default()).open()?;
         Ok(repository)
@@ -240,8 +236,15 @@ pub fn with_store(repository: &Repository, store: Arc<dyn Store>) -> Repository 
     Repository { store, key }
 }
 
+pub(crate) fn parse_master_key(json: &[u8]) -> Result<MasterKey, Error> {
+    serde_json::from_slice::<MasterKey>(json)
+        .ok()
+        .filter(|key| (key.encrypt.len(), key.mac.k.len(), key.mac.r.len()) == (32, 16, 16))
+        .ok_or_else(|| Error::Invalid("the master key is not in restic's format".to_owned()))
+}
+
 /// The master key in a key file.
-fn unlock(store: &dyn Store, name: &str, passphrase: &str) -> Result<MasterKey, Error> {
+pub(crate) fn unlock(store: &dyn Store, name: &str, passphrase: &str) -> Result<MasterKey, Error> {
     let (bytes, location) = (store.read(FileKind::Key, name, None)?, store.location());
     let is_affordable = |file: &KeyFile| {
         let factors = [file.n, file.r, file.p].map(u64::from);

@@ -3,7 +3,7 @@
 use crate::backend::{Backend, hash, hex};
 use crate::progress::Bars;
 use crate::{Error, FileKind, Progress, Store, StoreError};
-use aes256ctr_poly1305aes::aead::AeadInPlace;
+use aes256ctr_poly1305aes::aead::{Aead, AeadInPlace};
 use aes256ctr_poly1305aes::{Aes256CtrPoly1305Aes, Key, Nonce};
 use bytes::Bytes;
 use ring::rand::{SecureRandom, SystemRandom};
@@ -160,15 +160,25 @@ impl Session {
         Ok(bytes)
     }
 
-    /// restic's form of encrypted bytes: a random nonce, the ciphertext and its MAC.
-    pub(crate) fn encrypt(&self, plain: &[u8]) -> Vec<u8> {
+    fn cipher(&self) -> Aes256CtrPoly1305Aes {
         let key = [
             &self.key.encrypt[..],
             &self.key.mac.k[..],
             &self.key.mac.r[..],
         ]
         .concat();
-        let cipher = Aes256CtrPoly1305Aes::new(&key.into_iter().collect::<Key>());
+        Aes256CtrPoly1305Aes::new(&key.into_iter().collect::<Key>())
+    }
+
+    /// Whether a file was encrypted with this key.
+    pub(crate) fn can_decrypt(&self, file: &[u8]) -> bool {
+        file.split_first_chunk::<16>()
+            .is_some_and(|(nonce, rest)| self.cipher().decrypt(&Nonce::from(*nonce), rest).is_ok())
+    }
+
+    /// restic's form of encrypted bytes: a random nonce, the ciphertext and its MAC.
+    pub(crate) fn encrypt(&self, plain: &[u8]) -> Vec<u8> {
+        let cipher = self.cipher();
         let mut nonce = [0_u8; 16];
         (SystemRandom::new().fill(&mut nonce)).expect("the kernel has random numbers");
         let mut bytes = Vec::with_capacity(plain.len() + 32);

@@ -111,6 +111,7 @@ impl Leader<'_> {
     }
 
     async fn store_objects(&self, run: &Run) -> Result<Backup, Error> {
+        self.ensure_access_to_objects().await?;
         let (repository, snapshots) = self.own_objects().await?;
         let is_ours = |it: &_| {
             catalog::tag(it, "backup") == run.id && catalog::epoch(it) == self.setting.epoch

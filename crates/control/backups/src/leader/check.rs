@@ -13,7 +13,8 @@ use std::collections::BTreeSet;
 
 /// What is to be done with one repository.
 struct Order {
-    name: String,
+    /// Of the series. Empty for the objects.
+    path: String,
     /// Empty if there is no repository.
     master_key: String,
     /// The snapshots that backups rely on.
@@ -66,6 +67,7 @@ impl Leader<'_> {
         let order = self.order(&view, &run, path);
         drop(view);
         if path.is_empty() {
+            self.ensure_access_to_objects().await?;
             self.own_objects().await?;
         }
         let damage = self.check_and_prune(&order, &run).await?;
@@ -107,7 +109,10 @@ impl Leader<'_> {
     }
 
     async fn open_checked(&self, order: &Order) -> Result<Box<dyn Repository>, Error> {
-        let repository = self.open(&order.name, &order.master_key).await?;
+        let repository = match order.path.as_str() {
+            "" => self.open(catalog::OBJECTS, &order.master_key).await?,
+            path => self.open_series(path, &order.master_key).await?,
+        };
         let found = repository.list().await?.into_iter().map(|it| it.id);
         if let Some(missing) = order.needed.difference(&found.collect()).next() {
             return Err(Error::Refused(format!("snapshot {missing} is missing")));
@@ -122,7 +127,7 @@ impl Leader<'_> {
         if path.is_empty() {
             let backups = records::backups(view).into_iter();
             return Order {
-                name: catalog::OBJECTS.to_owned(),
+                path: String::new(),
                 master_key: self.setting.master_key.clone(),
                 needed: backups.map(|(_, backup)| backup.snapshot).collect(),
                 percent: percent(&records::state(view).damage),
@@ -131,7 +136,7 @@ impl Leader<'_> {
         }
         let series: Series = records::get(view, path).unwrap_or_default();
         Order {
-            name: catalog::repository_of(path),
+            path: path.to_owned(),
             needed: snapshots(&series.entries),
             percent: percent(&series.damage),
             prunes: run.prunes && !is_read(view, path),

@@ -7,7 +7,7 @@ use crate::claims::Subject;
 use crate::error::stored;
 use crate::limits::EARLIER_COPIES;
 use crate::records::{self, Outcome, Run, Series};
-use crate::{Error, catalog, host_paths, images};
+use crate::{Error, host_paths, images};
 use futures::future::join_all;
 use pontoon_repository::Error as RepositoryError;
 
@@ -84,9 +84,8 @@ impl Leader<'_> {
         if !series.damage.is_empty() {
             return Ok(Finding::Damaged(series.damage));
         }
-        let name = catalog::repository_of(path);
         let verified = async {
-            let repository = self.open(&name, &series.master_key).await?;
+            let repository = self.open_series(path, &series.master_key).await?;
             repository.verify(snapshot).await
         };
         match verified.await {
@@ -106,9 +105,8 @@ impl Leader<'_> {
         if !images::is_image(path) || series.damage.is_empty() {
             return Ok(());
         }
-        let name = catalog::repository_of(path);
         let checked = async {
-            let repository = self.open(&name, &series.master_key).await?;
+            let repository = self.open_series(path, &series.master_key).await?;
             repository.check(100).await?;
             repository.list().await
         };

@@ -3,13 +3,13 @@
 use super::jobs::{self, NamedJob};
 use super::volumes::Memory;
 use super::{Leader, Presence};
+use crate::Error;
 use crate::claims::{self, Subject};
 use crate::error::stored;
 use crate::groups::{self, Captured};
 use crate::limits::{GROUP_REPORT_SECONDS, RECORDS_PER_WRITE};
 use crate::records::{self, Entry, Job, JobResult, Origin, Outcome, Run, Series, VolumeCopy};
 use crate::schedule::has_passed;
-use crate::{Error, catalog};
 use pontoon_objects::Draft;
 
 impl Leader<'_> {
@@ -128,8 +128,7 @@ impl Leader<'_> {
         if result.is_not_directory && job.host_path.is_some() {
             return Ok(Captured::default());
         }
-        let name = catalog::repository_of(&job.series);
-        let repository = self.open(&name, &job.master_key).await?;
+        let repository = self.open_series(&job.series, &job.master_key).await?;
         let snapshot = repository.get(result.snapshot).await?;
         Ok(Captured {
             copy: Some(VolumeCopy {

@@ -35,6 +35,7 @@ impl Leader<'_> {
     pub(super) async fn copy_volumes(&self, run: &Run, memory: &mut Memory) -> Result<(), Error> {
         let mut known = memory.queue.take();
         if memory.backup != run.id {
+            self.ensure_access_to_objects().await?;
             self.own_objects().await?;
             (memory.backup, known) = (run.id.clone(), None);
         }
@@ -157,7 +158,7 @@ impl Leader<'_> {
         let (target, name) = (&self.target(), catalog::repository_of(path));
         if !series.is_removed && !series.master_key.is_empty() {
             // The passphrase costs a third of a second, and the master key nothing.
-            match self.open(&name, &series.master_key).await {
+            match self.open_series(path, &series.master_key).await {
                 Err(error) if error.is_general() => return Err(error),
                 Err(error) => tracing::warn!(%error, "a repository is not as it was"),
                 Ok(_) => return Ok(series.master_key),

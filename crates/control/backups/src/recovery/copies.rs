@@ -12,6 +12,8 @@ pub(super) enum Flaw {
     Older(String),
     /// No copy is crash-consistent. It is from the backup with this id.
     Torn(String),
+    /// The backup leaves it out, but the one with this id has a copy.
+    LeftOut { why: String, id: String },
     /// With the reason, if the backup has one.
     Missing(Option<String>),
 }
@@ -26,6 +28,10 @@ impl fmt::Display for Flaw {
             Self::Torn(id) => write!(
                 f,
                 "gets a copy from backup {id} that is not crash-consistent: check its data before you use it"
+            ),
+            Self::LeftOut { why, id } => write!(
+                f,
+                "is not restored: {why}. `pontoon restore` can take its copy from backup {id}"
             ),
             Self::Missing(Some(why)) => write!(f, "has no copy: {why}"),
             Self::Missing(None) => f.write_str("has no copy"),
@@ -55,7 +61,11 @@ pub(super) fn flaw(view: &View, path: &str, uid: &str, backup: &str) -> Option<F
     let outcome = all.entry(backup).map(|it| &it.outcome);
     let series = usable(view, path, uid);
     Some(match (series.newest_copy(uid), outcome) {
-        (_, Some(Outcome::NotCovered(why))) | (None, Some(Outcome::Failed(why))) => {
+        (Some((id, _)), Some(Outcome::NotCovered(why))) => Flaw::LeftOut {
+            why: why.clone(),
+            id: id.to_owned(),
+        },
+        (None, Some(Outcome::NotCovered(why) | Outcome::Failed(why))) => {
             Flaw::Missing(Some(why.clone()))
         }
         (None, _) => Flaw::Missing(None),
@@ -92,6 +102,14 @@ mod tests {
         let older = || Some(Flaw::Older("1".into()));
         let cases = [
             ("a/good", [torn.clone(), good.clone()], None),
+            (
+                "a/off",
+                [good.clone(), json!({"notCovered": "off"})],
+                Some(Flaw::LeftOut {
+                    why: "off".into(),
+                    id: "1".into(),
+                }),
+            ),
             ("a/older", [good, torn.clone()], older()),
             (
                 "a/torn",

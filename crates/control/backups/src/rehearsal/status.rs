@@ -82,9 +82,12 @@ fn schedule_problem(
     let schedule = record.schedule.as_ref()?;
     let (age, every) = (now - schedule.since, schedule.every_seconds);
     let mut next = format!("pontoon backup rehearse {name}");
-    let summary = if !record.is_of_present(view, name) {
+    let summary = if namespace_uid(view, name).is_none() {
         next += " --unschedule";
         "is scheduled for a namespace that was deleted.".to_owned()
+    } else if !record.is_of_present(view, name) {
+        next = format!("{next} --every {every}s");
+        "has stopped: its namespace was deleted and created again. Schedule it again with its options, or end it with --unschedule.".to_owned()
     } else if !schedule.error.is_empty() {
         format!("has failed: {}.", schedule.error)
     } else if age > 2 * every + schedule.options.timeout() + LATE_SLACK_SECONDS {

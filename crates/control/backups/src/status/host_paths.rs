@@ -10,7 +10,8 @@ use pontoon_state::View;
 use pontoon_wire::internal::pontoon::v1 as wire;
 
 /// Adds to the statuses and the counts of the PVCs. No object stands for a host path, so its problem
-/// is given as one of the backup, which `why` and alerts report.
+/// is given as one of the backup, which `why` and alerts report. A note of the host path repeats it,
+/// by which clients know that it concerns no PVC.
 pub(super) fn add(
     view: &View,
     all: &Circumstances<'_>,
@@ -32,6 +33,7 @@ pub(super) fn add(
                 "has a problem in namespace {}: host path {place} {}",
                 status.namespace, own.summary
             );
+            status.notes.push(format!("The backup {summary}"));
             problems.push(problem(summary, &own.next));
         }
         statuses.push(status);

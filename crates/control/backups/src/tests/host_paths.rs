@@ -211,7 +211,16 @@ async fn an_unmounted_host_path_fails_when_its_copy_has_lost_files() {
         assert_eq!(stage.back_up().await.failed, 1);
     }
     let advice = format!("move {repository} out");
-    assert!(stage.status().await.problems[0].summary.contains(&advice));
+    let status = stage.status().await;
+    let summary = &status.problems[0].summary;
+    assert!(summary.contains(&advice));
+    assert!(
+        status
+            .claims
+            .iter()
+            .flat_map(|it| &it.notes)
+            .any(|it| it.ends_with(summary.as_str()))
+    );
 }
 
 /// Its second backup has copied only the PVC, which `next` uses. Gives the id of the first.

@@ -6,7 +6,7 @@ use crate::records::{self, Series};
 use crate::service::ForImages;
 use k8s_openapi::api::batch::v1::CronJob;
 use pontoon_api::Resource as _;
-use pontoon_repository::FileKind;
+use pontoon_repository::{FileKind, Repository};
 use pontoon_state::records::Record as _;
 use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::node::v1::image_backups_server::ImageBackups as _;
@@ -186,12 +186,14 @@ async fn an_image_that_has_lost_files_is_uploaded_again_or_fails() {
         FileKind::Index,
         FileKind::Snapshot,
         FileKind::Config,
+        FileKind::Key,
     ] {
         stage.lose(&name, kind);
         stage.back_up().await;
         let (_, series) = Series::all(&stage.view()).next().unwrap();
         let copy = series.entries.last().unwrap().copy().unwrap();
-        let repository = crate::catalog::open(&stage.target(), &name, &series.master_key).unwrap();
+        let store = stage.target().store(&name).unwrap();
+        let repository = Repository::open(store, "words").unwrap();
         repository.snapshot(&copy.snapshot).unwrap();
         repository.check(100, &Default::default()).unwrap();
         assert!(stage.status().await.problems.is_empty(), "{kind:?}");

@@ -30,7 +30,7 @@ async fn remove_newest(stage: &Stage) {
 }
 
 /// Waits for the checks that were asked for, and gives the error of the last.
-async fn checked(stage: &Stage) -> String {
+pub(super) async fn checked(stage: &Stage) -> String {
     let done = stage.until(|view| {
         let check = records::state(view).check;
         check.last.filter(|_| check.served == check.requested)

@@ -138,6 +138,11 @@ async fn the_next_leader_finds_a_crash_loop_that_looks_ready() {
         it["metadata"]["uid"] = "next".into()
     });
     assert!(crate::rehearsal::status::summaries(&stage.view(), "shop", 0).is_empty());
+    let problems = stage.status().await.rehearsals.remove(0).problems;
+    assert_eq!(
+        problems[0].next,
+        "pontoon backup rehearse shop --every 3600s"
+    );
     cancel(&stage, true).await;
     assert!(stage.status().await.rehearsals[0].problems.is_empty());
 }

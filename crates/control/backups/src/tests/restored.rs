@@ -1,7 +1,11 @@
 //! The status of a cluster that was restored from a target.
 
+use super::mishaps::backed_up;
+use super::only_last;
 use super::stage::Stage;
+use crate::records::{self, Series};
 use crate::{Recovery, status};
+use pontoon_repository::FileKind;
 use pontoon_state::Replica as _;
 use pontoon_wire::internal::node::v1 as node;
 
@@ -49,4 +53,25 @@ async fn a_restored_cluster_names_a_pvc_without_a_copy_and_advises_no_backup() {
     // A machine joins under the old name, and gets a new PVC.
     stage.add_claim("c", "n1");
     assert_eq!(certainty("new"), [Some(false), None, None]);
+}
+
+#[tokio::test]
+async fn the_next_owner_expects_a_lost_copy_but_none_that_retention_has_removed() {
+    let directory = tempfile::tempdir().unwrap();
+    let old = backed_up(directory.path()).await;
+    old.back_up().await;
+    old.stop();
+    old.lose("volumes/shop/a", FileKind::Snapshot);
+    let mut asked = only_last(&old.location());
+    asked.take_over = true;
+    let new = Stage::new("new", directory.path());
+    new.stop();
+    new.set_target(asked).await.unwrap();
+    let entries = |it: &Stage| {
+        records::get::<Series>(&it.view(), "shop/a")
+            .unwrap()
+            .entries
+    };
+    assert_eq!(entries(&new).len(), 1);
+    assert_eq!(entries(&new), entries(&old));
 }
