@@ -59,6 +59,9 @@ trait Fleet {
 
     /// The images that its pods name.
     fn images(&self, node: &str) -> BTreeSet<String>;
+
+    /// Whether one of its pods has started a container with this digest.
+    fn has_started(&self, node: &str, digest: &str) -> bool;
 }
 
 impl Fleet for View {
@@ -99,6 +102,15 @@ impl Fleet for View {
             );
         }
         names
+    }
+
+    fn has_started(&self, node: &str, digest: &str) -> bool {
+        self.of::<Pod>()
+            .on_node(node)
+            .filter_map(|it| readable(it.content())?.status)
+            .flat_map(|it| [it.container_statuses, it.init_container_statuses])
+            .flat_map(Option::unwrap_or_default)
+            .any(|it| it.image_id.ends_with(digest))
     }
 }
 
@@ -160,6 +172,17 @@ impl ImageSharing for ImagesFront {
         let (node, inner) = self.caller(&request)?;
         let (query, now) = (request.into_inner(), inner.world.now().as_second());
         check(&query.name, query.digest.as_ref(), &query.grants)?;
+        if let (Some(digest), []) = (&query.digest, query.grants.as_slice()) {
+            // A query without grants tells what the registry has just answered. That is rarely news.
+            let record: PulledName = stored(&inner.replica.view(), &query.name);
+            if record.is_news(digest) {
+                let edit = |record: &mut PulledName, view: &View| {
+                    record.resolved(digest, || view.images(&node).contains(&query.name));
+                };
+                inner.change_pulled(&query.name, edit).await?;
+            }
+            return Ok(Response::new(wire::ImageLocation::default()));
+        }
         let found = inner.change_pulled(&query.name, |record, view| {
             record.locate(view, &node, &query, now)
         });
@@ -178,7 +201,8 @@ impl ImageSharing for ImagesFront {
     ) -> Answer<wire::ImageLocation> {
         let (node, inner) = self.caller(&request)?;
         let view = inner.replica.read().await.map_err(VerbError::from)?;
-        let mut found = loaded::locate(&view, &node, &request.get_ref().name).unwrap_or_default();
+        let name = normal(&request.get_ref().name);
+        let mut found = loaded::locate(&view, &node, &name).unwrap_or_default();
         inner.spread(&mut found.holders);
         found.holders.truncate(IMAGE_SOURCES);
         Ok(Response::new(found))

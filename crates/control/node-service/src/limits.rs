@@ -167,6 +167,9 @@ pub(crate) const IMAGE_NAME_BYTES: usize = 650;
 /// Holders of one name, with any digest, architecture or login.
 pub(crate) const IMAGE_COPIES: usize = 64;
 
+/// Digests of one name whose order is remembered. Those with a holder always fit.
+pub(crate) const IMAGE_HISTORY: usize = 2 * IMAGE_COPIES;
+
 /// Holders that are alike. Further nodes cause no write.
 pub(crate) const IMAGE_COPIES_ALIKE: usize = 16;
 

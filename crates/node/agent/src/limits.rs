@@ -247,6 +247,12 @@ pub(crate) const IMAGE_OFFER_PERIOD: Duration = Duration::from_mins(2);
 /// How often a node asks for loaded images that lack their second copy.
 pub(crate) const IMAGE_REPAIR_PERIOD: Duration = Duration::from_secs(15);
 
+/// The longest pause after a failed copy, which may have moved a whole image.
+pub(crate) const IMAGE_RETRY_MAX: Duration = Duration::from_mins(15);
+
+/// How often a server is asked whether a name is a loaded image. That outlasts an election.
+pub(crate) const IMAGE_CALL_ATTEMPTS: usize = 4;
+
 /// How long an image may have one copy before that is a fault.
 pub(crate) const IMAGE_REPAIR_GRACE: Duration = Duration::from_mins(1);
 

@@ -2,6 +2,8 @@
 
 mod loaded;
 mod offers;
+pub(crate) mod pulls;
+mod retries;
 mod serving;
 
 use crate::cluster::{Cluster, dial::Connection};
@@ -26,9 +28,12 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::transport::Channel;
-use tonic::{Response, Status, Streaming};
+use tonic::{Code, Response, Status, Streaming};
 use wire::image_sharing_client::ImageSharingClient;
 use wire::peer_images_client::PeerImagesClient;
+
+/// Stands for a tag's digest while the server gives no answer. No image of the node matches it.
+const UNKNOWN_DIGEST: &str = "no server tells its digest";
 
 pub(crate) struct Sharing {
     host: Arc<Host>,
@@ -75,9 +80,11 @@ impl Sharing {
         for store in sharing.stores() {
             store.attach(Arc::<Self>::downgrade(&sharing));
         }
-        if has_port && !sharing.stores().is_empty() {
+        if !sharing.stores().is_empty() {
             tasks.spawn(sharing.clone().keep_offering());
-            tasks.spawn(sharing.clone().keep_repairing());
+            if has_port {
+                tasks.spawn(sharing.clone().keep_repairing());
+            }
         }
         sharing
     }
@@ -98,6 +105,23 @@ impl Sharing {
             node: holder.node,
             ticket: holder.ticket?,
         })
+    }
+
+    /// The server first learns of the node's own image, which may be newer than all that it knows.
+    async fn locate_in_outage(&self, query: wire::PulledImageQuery) -> Location {
+        let is_tag = !query.name.contains('@');
+        let found = match self.offer_now(&query.name).await {
+            Ok(()) => locate_pulled(&self.cluster, query).await,
+            Err(error) => Err(error),
+        };
+        match found {
+            Ok(found) => self.location(found),
+            Err(error) if is_tag && !is_alone(&self.cluster, &error) => Location {
+                digest: UNKNOWN_DIGEST.to_owned(),
+                ..Location::default()
+            },
+            Err(_) => Location::default(),
+        }
     }
 
     fn location(&self, found: wire::ImageLocation) -> Location {
@@ -123,10 +147,13 @@ impl ImagePeers for Sharing {
             grants,
             claims: self.has_port,
         };
+        if digest.is_none() {
+            return self.locate_in_outage(query).await;
+        }
         let (began, mut awaited) = (Instant::now(), BTreeSet::new());
         while let Ok(found) = locate_pulled(&self.cluster, query.clone()).await {
             if found.downloader.is_empty() {
-                if digest.is_some() && !reaches_any(&found.holders).await {
+                if !reaches_any(&found.holders).await {
                     break;
                 }
                 return self.location(found);
@@ -157,10 +184,8 @@ impl ImagePeers for Sharing {
     }
 
     fn offer(&self, image: PulledImage) {
-        if self.has_port {
-            self.offers.lock().insert(image.name.clone(), image);
-            self.has_offers.notify_one();
-        }
+        self.offers.lock().insert(image.name.clone(), image);
+        self.has_offers.notify_one();
     }
 
     fn report_fallback(&self, name: &str, digest: &str, witnesses: &[String]) {
@@ -178,7 +203,10 @@ impl ImagePeers for Sharing {
     }
 
     async fn fetch_loaded(&self, into: &dyn LoadedImages, name: &str) {
-        self.fetch(into, name, NameConflict::Keep).await;
+        // Pods have their own back-off.
+        if let Some(found) = self.locate_loaded(name).await {
+            self.fetch(into, name, found, NameConflict::Keep).await;
+        }
     }
 }
 
@@ -232,6 +260,11 @@ fn server(cluster: &Cluster) -> Result<ImageSharingClient<Connection>, Status> {
     client.ok_or_else(|| Status::unavailable("no server is connected"))
 }
 
+/// Whether a call has failed because the node has no server that shares images.
+fn is_alone(cluster: &Cluster, error: &Status) -> bool {
+    error.code() == Code::Unimplemented || cluster.line.borrow().is_none()
+}
+
 /// The call is boxed, because long-lived tasks hold this future.
 async fn answer<T>(
     call: futures::future::BoxFuture<'_, Result<Response<T>, Status>>,
@@ -248,6 +281,18 @@ async fn locate_pulled(
     query: wire::PulledImageQuery,
 ) -> Result<wire::ImageLocation, Status> {
     answer(Box::pin(server(cluster)?.locate_pulled(query))).await
+}
+
+/// `None` if the cluster has no loaded image of the name.
+async fn locate_loaded(
+    cluster: &Cluster,
+    name: &str,
+) -> Result<Option<wire::ImageLocation>, Status> {
+    let query = wire::LoadedImageQuery {
+        name: name.to_owned(),
+    };
+    let found = answer(Box::pin(server(cluster)?.locate_loaded(query))).await?;
+    Ok((!found.digest.is_empty()).then_some(found))
 }
 
 async fn keep_claim(cluster: Arc<Cluster>, query: wire::PulledImageQuery) {

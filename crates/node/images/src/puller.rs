@@ -13,6 +13,7 @@ use pontoon_runtime::progress::{self, Progress};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -106,6 +107,10 @@ pub struct Sources<'a, L: ?Sized> {
     peer_failures: Mutex<BTreeSet<String>>,
     silence: Duration,
     downloads: Mutex<Downloads>,
+    /// Whether a blob was missing, so that somebody had to allow its download.
+    lacked_blob: AtomicBool,
+    /// The login that a registry wanted for a blob. A mirror may have resolved the name without one.
+    blob_login: Mutex<Option<Login>>,
 }
 
 /// How much of the missing layers has arrived.
@@ -183,6 +188,8 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
             peer_failures: Mutex::default(),
             silence,
             downloads: Mutex::default(),
+            lacked_blob: AtomicBool::new(false),
+            blob_login: Mutex::default(),
         })
     }
 
@@ -226,7 +233,10 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
                         .await?;
                     // A registry may ask for the login only at the blobs.
                     if let Some(from) = registry.and_then(|it| self.registries.get(it)) {
-                        login = from.login().await;
+                        login = from
+                            .login()
+                            .await
+                            .or_else(|| self.blob_login.lock().clone());
                     }
                     return Ok(Pulled {
                         image,
@@ -237,6 +247,26 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
             }
         }
         Err(BadDocument("its indexes are nested too deeply".to_owned()).into())
+    }
+
+    /// Asks for one blob if the pull needed none, because a registry may protect only its blobs.
+    ///
+    /// # Errors
+    /// [`PullError::Registries`].
+    pub async fn check_access(&self, pulled: &mut Pulled) -> Result<(), PullError> {
+        if self.lacked_blob.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let (blob, mut failures) = (&pulled.image.config_digest, Failures::default());
+        for registry in self.registries.iter().filter(|it| it.endpoint.pulls) {
+            let refusal = registry.blob(blob, 0).await.err();
+            let Some(error) = refusal else {
+                pulled.login = registry.login().await.or(pulled.login.take());
+                return Ok(());
+            };
+            failures.add(registry, error);
+        }
+        Err(failures.into_error(format!("blob {}: ", short(blob))))
     }
 
     /// Fetches configuration and layers. An image for other machines is refused before its layers.
@@ -368,7 +398,11 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
 
     /// A configuration or a layer, from all that have blobs, in order.
     async fn blob(&self, blob: &Descriptor) -> Result<(), PullError> {
-        if self.library.size(&blob.digest).await?.is_some() || self.blob_of_peers(blob).await? {
+        if self.library.size(&blob.digest).await?.is_some() {
+            return Ok(());
+        }
+        self.lacked_blob.store(true, Ordering::Relaxed);
+        if self.blob_of_peers(blob).await? {
             return Ok(());
         }
         let mut failures = Failures::default();
@@ -378,7 +412,12 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
             .filter(|registry| registry.endpoint.pulls)
         {
             match self.download(registry, blob).await {
-                Ok(()) => return Ok(()),
+                Ok(()) => {
+                    if let Some(login) = registry.login().await {
+                        *self.blob_login.lock() = Some(login);
+                    }
+                    return Ok(());
+                }
                 Err(Failure::Registry(error)) => failures.add(registry, error),
                 Err(Failure::Library(error @ LibraryError::Damaged { .. })) => {
                     failures.add(registry, RegistryError::Answer(error.to_string()));

@@ -98,8 +98,8 @@ impl Sharing {
         (found.digest == digest.as_str()).then_some(found)
     }
 
-    /// Records a pull. If that fails, the image is only not shared.
-    pub fn add(&self, name: &str, digest: &Digest, grant: String, is_resolved: bool) {
+    /// Records a pull. Without a grant, servers learn its digest, but no node gets it from here.
+    pub fn add(&self, name: &str, digest: &Digest, grant: Option<String>, is_resolved: bool) {
         let _write = self.writes.lock();
         let before = self.find(name, digest);
         let mut image = before.clone().unwrap_or_else(|| PulledImage {
@@ -109,7 +109,9 @@ impl Sharing {
             is_resolved,
         });
         image.is_resolved |= is_resolved;
-        if !image.grants.contains(&grant) {
+        if let Some(grant) = grant
+            && !image.grants.contains(&grant)
+        {
             image.grants.insert(0, grant);
             image.grants.truncate(SHARED_GRANTS);
         }

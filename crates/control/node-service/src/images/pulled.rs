@@ -4,7 +4,7 @@
 //! tag only if the node had a pod with that tag.
 
 use super::Fleet;
-use crate::limits::{IMAGE_CLAIM_SECONDS, IMAGE_COPIES, IMAGE_COPIES_ALIKE};
+use crate::limits::{IMAGE_CLAIM_SECONDS, IMAGE_COPIES, IMAGE_COPIES_ALIKE, IMAGE_HISTORY};
 use pontoon_state::records::Record;
 use pontoon_wire::internal::node::v1 as wire;
 use serde::{Deserialize, Serialize};
@@ -18,6 +18,16 @@ pub(super) struct PulledName {
     /// One for each node. Those of the newest digest come first.
     copies: Vec<NodeCopy>,
     claims: Vec<Claim>,
+    /// The newest first. A digest outlives its holders, so that no older one takes its place.
+    history: Vec<Version>,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Version {
+    digest: String,
+    /// It has had a witness, so a pod may have run it.
+    is_used: bool,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -64,6 +74,53 @@ impl NodeCopy {
 impl PulledName {
     /// `is_used` tells whether a pod of the node has the name. It is costly, and so asked last.
     pub(super) fn offer(
+        &mut self,
+        fleet: &impl Fleet,
+        node: &str,
+        offer: &wire::ImageOffer,
+        is_used: impl FnOnce() -> bool,
+    ) {
+        self.add_copy(fleet, node, offer, is_used);
+        if offer.is_resolved {
+            // Offers are repeated, so they do not make a known digest the newest.
+            self.resolved(&offer.digest, || false);
+        }
+        let has_witness = !self.witnesses(&offer.digest).is_empty();
+        if let Some(version) = self.history.iter_mut().find(|it| it.digest == offer.digest) {
+            version.is_used |= has_witness;
+        }
+    }
+
+    /// Whether the name had another digest last.
+    pub(super) fn is_news(&self, digest: &str) -> bool {
+        self.history.first().is_some_and(|it| it.digest != digest)
+    }
+
+    /// The registry has named this digest. A known one means that the tag was set back.
+    pub(super) fn resolved(&mut self, digest: &str, may_set_back: impl FnOnce() -> bool) {
+        if let Some(place) = self.history.iter().position(|it| it.digest == digest) {
+            if may_set_back() {
+                self.history[..=place].rotate_right(1);
+            }
+            return;
+        }
+        if self.history.len() >= IMAGE_HISTORY {
+            let newest = self.history.iter().find(|it| it.is_used);
+            let needless = self.history.iter().rposition(|it| {
+                Some(it) != newest && self.copies.iter().all(|copy| copy.digest != it.digest)
+            });
+            if let Some(place) = needless {
+                self.history.remove(place);
+            }
+        }
+        let version = Version {
+            digest: digest.to_owned(),
+            is_used: false,
+        };
+        self.history.insert(0, version);
+    }
+
+    fn add_copy(
         &mut self,
         fleet: &impl Fleet,
         node: &str,
@@ -121,10 +178,11 @@ impl PulledName {
         self.claims.retain(|it| it.node != node);
     }
 
-    /// A record has a secret while it has copies.
+    /// A record has a secret and a history while it has copies.
     pub(super) fn keep_secret(&mut self, new: impl FnOnce() -> String) {
         if self.copies.is_empty() {
             self.secret.clear();
+            self.history.clear();
         } else if self.secret.is_empty() {
             self.secret = new();
         }
@@ -140,11 +198,19 @@ impl PulledName {
         self.drop_void(fleet);
         let mut found = wire::ImageLocation::default();
         let exact = query.name.split_once('@').map(|it| it.1.to_owned());
-        let digest =
-            (query.digest.clone().or(exact)).or_else(|| self.last_digest(fleet, &query.name));
+        let known = query.digest.clone().or(exact);
+        let is_remembered = known.is_none();
+        let digest = known.or_else(|| self.last_digest(node));
         let (Some(digest), Some(machine)) = (digest, fleet.machine(node)) else {
             return found;
         };
+        if is_remembered {
+            // Also without holders, so that the node does not start an older image of its own.
+            found.digest.clone_from(&digest);
+            if !self.is_believed(fleet, node, &query.name, &digest) {
+                return found;
+            }
+        }
         for grant in &query.grants {
             let usable = self.copies.iter().filter(|it| {
                 it.node != node
@@ -205,17 +271,28 @@ impl PulledName {
         format!("{:x}", Sha256::digest(text))
     }
 
-    /// The newest digest of a tag. A single witness does not overrule another whose pod has the tag.
-    fn last_digest(&self, fleet: &impl Fleet, name: &str) -> Option<String> {
-        let mut witnesses = self.copies.iter().filter(|it| it.is_witness);
-        let newest = &witnesses.next()?.digest;
-        if self.witnesses(newest).len() > 1 {
-            return Some(newest.clone());
+    /// The newest digest of a tag that a pod may have run, or that this node has.
+    fn last_digest(&self, node: &str) -> Option<String> {
+        let own = self.copies.iter().find(|it| it.node == node);
+        let counts = |it: &&Version| it.is_used || own.is_some_and(|own| own.digest == it.digest);
+        Some(self.history.iter().find(counts)?.digest.clone())
+    }
+
+    /// A single witness does not overrule another whose pod has the tag. The pod for which `node`
+    /// asks counts only if it has started.
+    fn is_believed(&self, fleet: &impl Fleet, node: &str, name: &str, digest: &str) -> bool {
+        let mut others = self
+            .copies
+            .iter()
+            .filter(|it| it.is_witness && it.digest != digest);
+        match self.witnesses(digest).len() {
+            0 => false,
+            1 => !others.any(|it| match it.node == node {
+                true => fleet.has_started(node, &it.digest),
+                false => fleet.images(&it.node).contains(name),
+            }),
+            _ => true,
         }
-        let Some(other) = witnesses.find(|it| fleet.images(&it.node).contains(name)) else {
-            return Some(newest.clone());
-        };
-        (self.witnesses(&other.digest).len() > 1).then(|| other.digest.clone())
     }
 
     fn witnesses(&self, digest: &str) -> Vec<String> {

@@ -10,6 +10,8 @@ struct Nodes {
     lost: &'static str,
     revoked: &'static str,
     idle: &'static str,
+    /// Its pod has not started yet.
+    waiting: &'static str,
 }
 
 impl Fleet for Nodes {
@@ -24,9 +26,19 @@ impl Fleet for Nodes {
     fn images(&self, node: &str) -> BTreeSet<String> {
         BTreeSet::from_iter((node != self.idle).then(|| NAME.to_owned()))
     }
+
+    fn has_started(&self, node: &str, _: &str) -> bool {
+        node != self.idle && node != self.waiting
+    }
 }
 
 impl Nodes {
+    /// The digest that a node is told in an outage, and the number of its holders.
+    fn outage(&self, record: &mut PulledName, node: &str) -> String {
+        let found = record.locate(self, node, &query(None, "ann"), 0);
+        format!("{} on {}", found.digest, found.holders.len())
+    }
+
     /// Each offer is a node, a digest and a grant.
     fn offer(&self, record: &mut PulledName, offers: &[[&str; 3]]) {
         for &[node, digest, grant] in offers {
@@ -110,26 +122,50 @@ fn one_node_does_not_change_a_tag_for_the_others() {
         PulledName::default(),
     );
     for (node, digest, chosen) in [
-        ("idle", "9", ""),
-        ("a", "1", "1"),
-        ("x", "2", ""),
-        ("b", "1", "1"),
-        ("y", "2", "2"),
+        ("idle", "9", " on 0"),
+        ("a", "1", "1 on 1"),
+        ("x", "2", "2 on 0"),
+        ("b", "1", "2 on 0"),
+        ("y", "2", "2 on 2"),
     ] {
         nodes.offer(&mut record, &[[node, digest, "ann"]]);
-        assert_eq!(
-            record.locate(&nodes, "new", &query(None, "ann"), 0).digest,
-            chosen,
-            "{node}"
-        );
+        assert_eq!(nodes.outage(&mut record, "new"), chosen, "{node}");
     }
     nodes.revoked = "y";
-    assert_eq!(
-        record
-            .locate(&nodes, "new", &query(None, "ann"), 0)
-            .witnesses,
-        ["b", "a"]
+    assert_eq!(nodes.outage(&mut record, "new"), "2 on 0");
+}
+
+#[test]
+fn an_outage_names_no_older_digest_whatever_becomes_of_the_newest() {
+    let (mut nodes, mut record) = (Nodes::default(), PulledName::default());
+    nodes.offer(
+        &mut record,
+        &[["a", "1", "ann"], ["b", "1", "ann"], ["x", "2", "ann"]],
     );
+    assert_eq!(nodes.outage(&mut record, "x"), "2 on 0");
+    nodes.lost = "x";
+    assert_eq!(nodes.outage(&mut record, "a"), "2 on 0");
+    record.withdraw("x");
+    for number in 3..300 {
+        record.resolved(&number.to_string(), || false);
+    }
+    nodes.offer(&mut record, &[["a", "1", "ann"], ["late", "1", "ann"]]);
+    assert_eq!(nodes.outage(&mut record, "a"), "2 on 0");
+    record.resolved("1", || true);
+    assert_eq!(
+        nodes.outage(&mut record, "a"),
+        "1 on 2",
+        "the tag was set back"
+    );
+}
+
+#[test]
+fn a_pod_that_moves_to_a_node_with_an_older_image_gets_the_newest() {
+    let (mut nodes, mut record) = (Nodes::default(), PulledName::default());
+    nodes.offer(&mut record, &[["a", "1", "ann"], ["x", "2", "ann"]]);
+    assert_eq!(nodes.outage(&mut record, "a"), "2 on 0");
+    nodes.waiting = "a";
+    assert_eq!(nodes.outage(&mut record, "a"), "2 on 1");
 }
 
 #[test]

@@ -59,6 +59,8 @@ pub(crate) struct Driver {
     renewals: Mutex<token_files::Renewals>,
     /// The user of each container's image, known once the image is there.
     image_users: Mutex<BTreeMap<String, ImageUser>>,
+    /// The image that each container last got under each name.
+    image_ids: Mutex<BTreeMap<(String, String), String>>,
 }
 
 /// What an action tells its pod's task. One queue keeps the order of a pull's steps and its end.
@@ -101,6 +103,7 @@ impl Driver {
             hooked: Mutex::default(),
             renewals: Mutex::default(),
             image_users: Mutex::default(),
+            image_ids: Mutex::default(),
         }
     }
 

@@ -4,6 +4,7 @@ use super::container::pull_policy;
 use super::driver::pulls::cause;
 use super::{Pods, assignment};
 use crate::limits::{PREFETCH_HOLD, PREFETCH_HOLDS_COUNT};
+use crate::sharing::pulls;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::internal::{containers, volumes};
 use pontoon_runtime::{ImageRequest, PullPolicy};
@@ -52,7 +53,8 @@ impl Pods {
                 policy,
                 logins: order.references.logins(pod),
             };
-            if let Err(error) = runtime.pull_image(&request).await {
+            let pull = pulls::pull(&self.node.cluster, &*runtime, &request, None);
+            if let Err(error) = Box::pin(pull).await {
                 let mut message = format!("failed to pull image {image:?}: {}", cause(&error));
                 for name in order.references.missing_pull_secrets(pod) {
                     message += &format!("; the pull secret {name:?} does not exist");

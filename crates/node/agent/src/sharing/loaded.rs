@@ -1,7 +1,8 @@
 //! Gets loaded images from other nodes: for a pod, for `image load`, and as the second copy. They
 //! travel as the archives that backups use, so every runtime sends and receives them.
 
-use super::{Holder, Sharing, answer, parts, server};
+use super::retries::Retries;
+use super::{Holder, Sharing, answer, locate_loaded, parts, server};
 use crate::limits::{IMAGE_EXPORT_START, IMAGE_REPAIR_GRACE, IMAGE_REPAIR_PERIOD};
 use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_runtime::Runtime;
@@ -47,12 +48,17 @@ impl Sharing {
         Some(copied.map(|()| name.to_owned()))
     }
 
-    pub(super) async fn fetch(&self, into: &dyn LoadedImages, name: &str, conflict: NameConflict) {
-        let Some(found) = self.locate_loaded(name).await else {
-            return;
-        };
+    /// Tells whether the image has arrived.
+    pub(super) async fn fetch(
+        &self,
+        into: &dyn LoadedImages,
+        name: &str,
+        found: wire::ImageLocation,
+        conflict: NameConflict,
+    ) -> bool {
         let changed = Vec::from_iter((conflict == NameConflict::Replace).then(|| name.to_owned()));
-        match self.copy(into, name, found, conflict).await {
+        let copied = self.copy(into, name, found, conflict).await;
+        match &copied {
             Ok(()) => self.backups.report_change(changed).await,
             Err(error) => {
                 tracing::warn!(%error, "a loaded image is missing");
@@ -61,11 +67,28 @@ impl Sharing {
                     .node_warning("ImageCopyFailed", error.to_string());
             }
         }
+        copied.is_ok()
+    }
+
+    async fn repair(
+        &self,
+        into: &dyn LoadedImages,
+        name: &str,
+        conflict: NameConflict,
+        retries: &mut Retries,
+    ) {
+        if let Some(found) = self.locate_loaded(name).await {
+            let image = format!("{name}@{}", found.digest);
+            retries
+                .attempt(image, Box::pin(self.fetch(into, name, found, conflict)))
+                .await;
+        }
     }
 
     pub(super) async fn keep_repairing(self: Arc<Self>) {
         let (mut synced, runtime) = (self.cluster.synced.clone(), self.host.default_runtime());
         let mut alone_since: Option<Instant> = None;
+        let mut retries = Retries::default();
         while synced.wait_for(|it| *it).await.is_ok() {
             let is_overdue = alone_since.is_some_and(|it| it.elapsed() >= IMAGE_REPAIR_GRACE);
             if let Ok(repairs) = self.repairs(is_overdue).await {
@@ -73,13 +96,14 @@ impl Sharing {
                 alone_since =
                     (repairs.has_only_copy).then(|| alone_since.unwrap_or_else(Instant::now));
                 for old in repairs.outdated {
-                    Box::pin(self.replace(old)).await;
+                    Box::pin(self.replace(old, &mut retries)).await;
                 }
                 for name in repairs.fetch {
                     if let Some(store) = runtime.loaded_images()
                         && !store.has(&name).await.unwrap_or(true)
                     {
-                        self.fetch(store, &name, NameConflict::Keep).await;
+                        self.repair(store, &name, NameConflict::Keep, &mut retries)
+                            .await;
                     }
                 }
             }
@@ -87,14 +111,15 @@ impl Sharing {
         }
     }
 
-    async fn replace(&self, old: wire::ImageTicket) {
+    async fn replace(&self, old: wire::ImageTicket, retries: &mut Retries) {
         let old = LoadedImage {
             name: old.name,
             digest: old.digest,
         };
         for store in self.stores() {
             if store.loaded().await.unwrap_or_default().contains(&old) {
-                self.fetch(store, &old.name, NameConflict::Replace).await;
+                self.repair(store, &old.name, NameConflict::Replace, retries)
+                    .await;
             }
         }
     }
@@ -104,12 +129,8 @@ impl Sharing {
         answer(Box::pin(server(&self.cluster)?.get_repairs(request))).await
     }
 
-    async fn locate_loaded(&self, name: &str) -> Option<wire::ImageLocation> {
-        let query = wire::LoadedImageQuery {
-            name: name.to_owned(),
-        };
-        let found = answer(Box::pin(server(&self.cluster).ok()?.locate_loaded(query))).await;
-        found.ok().filter(|it| !it.digest.is_empty())
+    pub(super) async fn locate_loaded(&self, name: &str) -> Option<wire::ImageLocation> {
+        locate_loaded(&self.cluster, name).await.ok()?
     }
 
     async fn copy(

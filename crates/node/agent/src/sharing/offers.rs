@@ -39,6 +39,13 @@ impl Sharing {
         }
     }
 
+    pub(super) async fn offer_now(&self, name: &str) -> Result<(), Status> {
+        let mut images = BTreeMap::new();
+        self.add_all(&mut images).await;
+        images.retain(|it, _| it == name);
+        self.send_offers(images, Vec::new()).await
+    }
+
     /// Tells whether every runtime has answered.
     async fn add_all(&self, images: &mut BTreeMap<String, PulledImage>) -> bool {
         let mut is_complete = true;
@@ -59,7 +66,8 @@ impl Sharing {
         let mut images = Vec::from_iter(images.into_values().map(|it| wire::ImageOffer {
             name: it.name,
             digest: it.digest,
-            grants: it.grants,
+            // Without its port, the node is only a witness.
+            grants: if self.has_port { it.grants } else { Vec::new() },
             is_resolved: it.is_resolved,
         }));
         while !images.is_empty() || !gone.is_empty() {

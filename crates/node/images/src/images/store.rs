@@ -147,11 +147,13 @@ impl<L: Library> Store<L> {
         let named = self.library.name(&full, &image.target, &pulled.media_type);
         named.await.map_err(unavailable)?;
         self.cache.pulled(reference, before.as_ref(), &image.target);
-        if let Some(grant) = provenance.grant {
-            self.sharing
-                .add(&full, &image.target, grant, provenance.is_resolved);
-            self.sharing.offer(reference, &image.target);
-        }
+        self.sharing.add(
+            &full,
+            &image.target,
+            provenance.grant,
+            provenance.is_resolved,
+        );
+        self.sharing.offer(reference, &image.target);
         tracing::info!(image = %reference, digest = %image.target, "pulled an image");
         if let Ok(size_bytes) = stored::size(&*self.library, &image).await {
             progress::report(Progress::Pulled { size_bytes });

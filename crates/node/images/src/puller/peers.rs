@@ -90,7 +90,11 @@ impl<L: Library + ?Sized> Sources<'_, L> {
         let node = peer.node();
         tracing::warn!(image = %self.reference, node, %error, "a node fails to send an image");
         self.peers.lock().retain(|it| it.node() != node);
-        let cause = format!("node {node}: {error}");
+        self.add_peer_failure(format!("node {node}: {error}"));
+    }
+
+    /// It becomes part of the error if the pull fails.
+    pub fn add_peer_failure(&self, cause: String) {
         self.peer_failures.lock().insert(cause);
     }
 }

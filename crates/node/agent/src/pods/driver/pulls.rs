@@ -8,6 +8,7 @@ use super::{Answer, Driver, options};
 use crate::limits::{PULL_PAUSE_AGE_DIVISOR, PULL_PAUSE_FIRST, PULL_PAUSE_MAX};
 use crate::metrics::Operation;
 use crate::pods::container;
+use crate::sharing;
 use pontoon_lifecycle::internal::container_spec;
 use pontoon_lifecycle::{Input, PullStep};
 use pontoon_runtime::progress::{self, Observer, Progress};
@@ -133,7 +134,14 @@ impl Driver {
                 )
                 .await?;
             }
-            runtime.pull_image(request).await
+            let key = (container.to_owned(), request.image.clone());
+            let last_id = self.image_ids.lock().get(&key).cloned();
+            let last_id = last_id.or_else(|| self.reported_image_id(container));
+            let pull =
+                sharing::pulls::pull(&self.node.cluster, runtime, request, last_id.as_deref());
+            Box::pin(pull).await.inspect(|status| {
+                self.image_ids.lock().insert(key, status.id.clone());
+            })
         });
         let pulled = tokio::select! {
             biased;
@@ -155,6 +163,16 @@ impl Driver {
             steps.tell(PullStep::Done { took, size_bytes }).await;
         }
         pulled
+    }
+
+    /// The image that a container ran before the agent started.
+    fn reported_image_id(&self, container: &str) -> Option<String> {
+        let status = self.snapshot().pod.status.clone()?;
+        [status.container_statuses, status.init_container_statuses]
+            .into_iter()
+            .flat_map(Option::unwrap_or_default)
+            .find(|it| it.name == container && !it.image_id.is_empty())
+            .map(|it| it.image_id)
     }
 
     /// Tells the beginning and the progress of a pull, until it is dropped.

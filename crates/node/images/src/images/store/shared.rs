@@ -83,21 +83,37 @@ impl<L: Library> Store<L> {
             true => grant_of(reference, login.as_ref()).await,
             false => None,
         };
+        let name = reference.to_string();
+        if let (Some(peers), Version::Tag(_)) = (self.sharing.peers(), reference.version()) {
+            // Servers learn the order of a tag's digests from these queries without grants.
+            peers
+                .locate(&name, Some(resolved.target.as_str()), Vec::new())
+                .await;
+        }
+        let is_granted =
+            self.sharing
+                .find(&name, &resolved.target)
+                .is_some_and(|it| match &grant {
+                    Some(grant) => it.grants.contains(grant),
+                    None => (self.grants)
+                        .permits(&reference.place(), &resolved.target, login.iter())
+                        .unwrap_or(false),
+                });
         let mut location = Location::default();
         if let (Some(peers), Some(grant)) = (self.sharing.peers(), &grant)
             && self.target_of(reference).await.ok().flatten().as_ref() != Some(&resolved.target)
         {
-            let (name, grants) = (
-                reference.to_string(),
-                vec![grant.clone(), ANONYMOUS.to_owned()],
-            );
+            let grants = vec![grant.clone(), ANONYMOUS.to_owned()];
             location = peers
                 .locate(&name, Some(resolved.target.as_str()), grants)
                 .await;
         }
         sources.prefer(location.holders);
         let pulled = sources.pull(resolved, &self.node).await;
-        let pulled = pulled.map_err(|error| sources.with_peer_failures(error))?;
+        let mut pulled = pulled.map_err(|error| sources.with_peer_failures(error))?;
+        if !is_granted {
+            Box::pin(sources.check_access(&mut pulled)).await?;
+        }
         if grant.is_some() && pulled.login != login {
             grant = grant_of(reference, pulled.login.as_ref()).await;
         }
@@ -109,7 +125,8 @@ impl<L: Library> Store<L> {
         Ok(Fetched::New(Box::new(pulled), provenance))
     }
 
-    /// The cluster comes first, because another node may have seen a newer image of the tag.
+    /// The cluster comes first, because another node may have seen a newer image of the tag. If that
+    /// cannot be had, the pull fails: the pod may have run it on another node.
     async fn fall_back(
         &self,
         peers: &dyn ImagePeers,
@@ -128,7 +145,14 @@ impl<L: Library> Store<L> {
         let is_current = own
             .as_ref()
             .is_some_and(|it| it.target.as_str() == location.digest);
-        if !is_current && let Some(resolved) = remembered(&logins, reference, &location) {
+        // Servers do not know the age of an image that was never offered, so it may be the newer one.
+        let is_offered = own
+            .as_ref()
+            .is_none_or(|it| self.sharing.find(&name, &it.target).is_some());
+        if !is_current
+            && is_offered
+            && let Some(resolved) = remembered(&logins, reference, &location)
+        {
             sources.prefer(location.holders);
             match sources.pull(resolved, &self.node).await {
                 Ok(pulled) => {
@@ -142,6 +166,13 @@ impl<L: Library> Store<L> {
                 }
                 Err(error) => tracing::warn!(image = name, %error, "no node has sent an image"),
             }
+        }
+        if !is_current && !location.digest.is_empty() {
+            sources.add_peer_failure(format!(
+                "the node cannot take the cluster's newest image of this name ({}) from other nodes, and starts no older one",
+                location.digest
+            ));
+            return None;
         }
         let own = own?;
         peers.report_fallback(&name, own.target.as_str(), &[]);

@@ -32,6 +32,9 @@ struct Peer {
 
 struct Peers(Vec<Arc<Peer>>);
 
+/// A cluster whose newest image no node sends.
+struct Ahead;
+
 /// A registry, a node that has pulled from it, and a new node.
 struct Scene {
     mock: Mock,
@@ -76,6 +79,22 @@ impl ImagePeers for Peers {
             }
         }
         location
+    }
+
+    fn offer(&self, _: PulledImage) {}
+
+    fn report_fallback(&self, _: &str, _: &str, _: &[String]) {}
+
+    async fn fetch_loaded(&self, _: &dyn LoadedImages, _: &str) {}
+}
+
+#[async_trait]
+impl ImagePeers for Ahead {
+    async fn locate(&self, _: &str, _: Option<&str>, _: Vec<String>) -> Location {
+        Location {
+            digest: Digest::of(b"newer").to_string(),
+            ..Location::default()
+        }
     }
 
     fn offer(&self, _: PulledImage) {}
@@ -190,4 +209,40 @@ async fn a_holder_sends_no_blob_of_another_image() {
     ingest.commit().await.expect("stored");
     assert!(peer.read(layer().as_str(), 0).await.is_ok());
     assert!(peer.read(other.as_str(), 0).await.is_err());
+}
+
+#[tokio::test]
+async fn an_outage_starts_no_image_that_is_older_than_the_clusters() {
+    let (scene, ahead) = (Scene::new(&[], None).await, Arc::new(Ahead));
+    assert!(scene.starts(PullPolicy::Always, None).await);
+    scene.node.images.attach(Arc::<Ahead>::downgrade(&ahead));
+    scene.status.store(503, Ordering::Relaxed);
+    let pulled = scene.node.ensure(IMAGE, PullPolicy::Always, None).await;
+    let message = pulled.expect_err("its own is older").to_string();
+    assert!(message.contains("starts no older one"), "{message}");
+    assert!(
+        scene.starts(PullPolicy::Never, None).await,
+        "the image stays"
+    );
+}
+
+#[tokio::test]
+async fn an_open_manifest_does_not_make_protected_blobs_public() {
+    let usual = registry(&sample_image());
+    let mock = Mock::start(move |request: &Request| {
+        match request.path.contains("/blobs/") && request.header("authorization").is_empty() {
+            true => Reply::status(401).header("www-authenticate", "Basic realm=\"test\""),
+            false => usual(request),
+        }
+    })
+    .await;
+    let (node, ann) = (Node::new(), config("ex.org", "ann"));
+    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    for login in [Some(ann.as_str()), None, Some(ann.as_str())] {
+        let pulled = node.ensure(IMAGE, PullPolicy::Always, login).await;
+        assert_eq!(pulled.is_ok(), login.is_some());
+    }
+    assert!(node.ensure(IMAGE, PullPolicy::Never, None).await.is_err());
+    let shared = node.images.pulled().await.expect("listed");
+    assert_eq!(shared[0].grants.len(), 1, "only Ann's");
 }
