@@ -5,13 +5,26 @@ use crate::run::{Goal, Run};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_node_service::internal::{may_have_spare, movable_pods};
 use pontoon_objects::disruption::Budget;
-use pontoon_objects::summaries::PodSummary;
-use pontoon_state::{Stored, View};
-use std::collections::BTreeMap;
+use pontoon_objects::summaries::{Phase, PodSummary};
+use pontoon_state::{Owner, Stored, View};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The PDBs that do not let all ready pods of a node stop at once.
 pub(crate) fn exceeded_budgets(view: &View, run: &Run, node: &str) -> Vec<String> {
     exceeded(view, run, node, &serving(view, node), &mut BTreeMap::new())
+}
+
+/// The Jobs that a reboot of the node waits for.
+pub(crate) fn running_jobs(view: &View, run: &Run, node: &str) -> Vec<String> {
+    let pods = running(view, node).into_iter();
+    pods.filter_map(|it| {
+        awaited_job(
+            &run.ignored_namespaces,
+            &it.key().namespace,
+            it.controller()?,
+        )
+    })
+    .collect()
 }
 
 /// The sentences of a preview.
@@ -42,6 +55,30 @@ pub(crate) fn warnings(view: &View, run: &Run, voters: usize) -> Vec<String> {
                     .filter(|it| !movable.contains(&it.meta().uid.to_string())),
             );
         }
+        let mut interrupted = BTreeSet::new();
+        for pod in running(view, node) {
+            let (namespace, name) = (&pod.key().namespace, &pod.key().name);
+            let warning = match pod.controller() {
+                Some(owner) if is_job(owner) => {
+                    match awaited_job(&run.ignored_namespaces, namespace, owner) {
+                        Some(job) => format!("The reboot of {node} will wait for {job}."),
+                        None => format!(
+                            "Pod {namespace}/{name} ends with {node}, so its Job may fail for good."
+                        ),
+                    }
+                }
+                None if pod.content().is_ok_and(never_restarts) => {
+                    format!(
+                        "Pod {namespace}/{name} ends with {node} for good: its restartPolicy is Never."
+                    )
+                }
+                _ => continue,
+            };
+            if warnings.last() != Some(&warning) {
+                warnings.push(warning);
+            }
+            interrupted.insert(pod.meta().uid.clone());
+        }
         for pod in &stopping {
             let serves_elsewhere = pod.controller().is_some_and(|owner| {
                 *is_spread.entry(owner.uid.clone()).or_insert_with(|| {
@@ -49,7 +86,7 @@ pub(crate) fn warnings(view: &View, run: &Run, voters: usize) -> Vec<String> {
                     siblings.any(|it| it.meta().node != pod.meta().node && is_serving(&it))
                 })
             });
-            if !serves_elsewhere {
+            if !serves_elsewhere && !interrupted.contains(&pod.meta().uid) {
                 let (namespace, name) = (&pod.key().namespace, &pod.key().name);
                 warnings.push(format!(
                     "Pod {namespace}/{name} goes down with {node}: it has no replica elsewhere, and gets no spare."
@@ -113,4 +150,50 @@ fn serving<'a>(view: &'a View, node: &str) -> Vec<Stored<'a, Pod>> {
 
 fn is_serving(pod: &Stored<'_, Pod>) -> bool {
     !pod.meta().deleting && pod.summary::<PodSummary>().is_ok_and(|it| it.is_ready)
+}
+
+fn running<'a>(view: &'a View, node: &str) -> Vec<Stored<'a, Pod>> {
+    view.of::<Pod>().on_node(node).filter(is_running).collect()
+}
+
+fn is_running(pod: &Stored<'_, Pod>) -> bool {
+    !pod.meta().deleting
+        && pod
+            .summary::<PodSummary>()
+            .is_ok_and(|it| matches!(it.phase, Phase::Running))
+}
+
+/// A reboot would lose the pod's work, and use up one of the Job's retries.
+fn awaited_job(ignored: &BTreeSet<String>, namespace: &str, owner: &Owner) -> Option<String> {
+    (is_job(owner) && !ignored.contains(namespace))
+        .then(|| format!("Job {namespace}/{} to end", owner.name))
+}
+
+fn is_job(owner: &Owner) -> bool {
+    (&*owner.api_version, &*owner.kind) == ("batch/v1", "Job")
+}
+
+fn never_restarts(pod: Pod) -> bool {
+    pod.spec.and_then(|it| it.restart_policy).as_deref() == Some("Never")
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_reboot_waits_for_jobs_outside_ignored_namespaces() {
+        let ignored = BTreeSet::from(["tenant".to_owned()]);
+        let awaited = |namespace: &str, version: &str, kind: &str| {
+            let owner = serde_json::json!({"apiVersion": version, "kind": kind, "name": "long"});
+            awaited_job(&ignored, namespace, &serde_json::from_value(owner).unwrap())
+        };
+        assert_eq!(
+            awaited("shop", "batch/v1", "Job").unwrap(),
+            "Job shop/long to end"
+        );
+        assert_eq!(awaited("tenant", "batch/v1", "Job"), None);
+        assert_eq!(awaited("shop", "apps/v1", "StatefulSet"), None);
+    }
 }

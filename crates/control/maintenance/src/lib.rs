@@ -4,6 +4,7 @@
 //! The updater of each machine verifies, installs and rolls back by itself.
 
 mod disruption;
+mod drift;
 mod limits;
 mod plan;
 mod releases;

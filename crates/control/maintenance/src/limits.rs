@@ -17,6 +17,8 @@ pub(crate) const REPORT_TIME: Duration = Duration::from_secs(90);
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// For the read by which a server proves that it is current. It is part of a call.
 pub(crate) const READ_TIMEOUT: Duration = Duration::from_secs(2);
+/// One piece of a release that a server copies to another. It fits a gRPC message.
+pub(crate) const PIECE_BYTES: usize = 1 << 20;
 /// For one piece of an upload, within the client's minute.
 pub(crate) const PIECE_TIMEOUT: Duration = Duration::from_secs(45);
 /// For a call with a release: 100 MB at 1.4 Mbit/s.

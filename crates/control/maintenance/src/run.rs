@@ -57,6 +57,8 @@ pub(crate) enum Cause {
     Refused(String, Failure),
     #[error("{0} has returned to its old version: {1}")]
     RolledBack(String, Failure),
+    #[error("{0} no longer runs the new version")]
+    Outdated(String),
     #[error("there is a new fault: {0}")]
     NewFault(String),
     #[error("the backup failed: {0}")]
@@ -122,6 +124,10 @@ pub(crate) enum ControlError {
     Finished,
     #[error("not all machines run the new version: see `pontoon cluster upgrade --status`")]
     Incomplete,
+    #[error(
+        "{0} does not answer, so its version is unknown: start its server and its updater, or remove the server"
+    )]
+    Silent(String),
 }
 
 impl Record for Run {

@@ -3,7 +3,7 @@
 use crate::limits::{CONTROL_ATTEMPTS, PROBES, RELEASE_FILES, TIMEOUT_SECONDS};
 use crate::plan::{Probes, Scope};
 use crate::run::{Goal, REBOOT, Release, Run, State, UPGRADE};
-use crate::updaters::{Endpoint, Updaters, blocking};
+use crate::updaters::{Endpoint, Replies, Updaters, blocking};
 use crate::{disruption, step, store};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Node;
@@ -148,16 +148,24 @@ impl Maintenance for Service {
     ) -> Answer<wire::MaintenanceRun> {
         let asked = self.permitted(request).await?;
         let name = name_of(asked.kind())?;
+        let verb = asked.verb();
+        if verb == Verb::Unspecified {
+            return Err(Status::invalid_argument("the verb is unknown"));
+        }
+        let (view, mut replies) = (self.view().await?, Replies::new());
+        if existing(&view, name)?.checks_machines(verb) {
+            for (endpoint, reply) in self.probe(&view).await {
+                replies.extend(reply.ok().map(|it| (endpoint, it)));
+            }
+        }
+        drop(view);
         for _ in 0..CONTROL_ATTEMPTS {
             let view = self.view().await?;
             let mut run = existing(&view, name)?;
-            let result = match asked.verb() {
-                Verb::Resume => run.resume(),
-                Verb::Cancel => run.cancel(),
-                Verb::Undo => run.undo(),
-                Verb::Finish => run.finish(),
-                Verb::Unspecified => return Err(Status::invalid_argument("the verb is unknown")),
-            };
+            if run.checks_machines(verb) {
+                store::follow_membership(&view, &mut run);
+            }
+            let result = run.control(verb, &replies);
             result.map_err(|error| conflict(error.to_string()))?;
             run.ignored_namespaces
                 .extend(namespaces(&asked.ignored_namespaces)?);

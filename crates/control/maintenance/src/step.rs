@@ -228,6 +228,15 @@ impl<'a> Step<'a> {
             Some(action) if !self.is_answered(at)? => self.order(at, action),
             _ => self.run.machines[at].stage = next,
         }
+        // It stays done: the finish cannot upgrade it, and must be able to go on.
+        let machine = &self.run.machines[at];
+        if (self.run.goal, machine.stage) == (Goal::Finish, Stage::Done)
+            && self
+                .status(at)
+                .is_some_and(|it| !self.run.is_upgraded(machine, it))
+        {
+            return Err(Cause::Outdated(self.name(at)));
+        }
         Ok(())
     }
 

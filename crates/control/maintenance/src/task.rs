@@ -4,7 +4,7 @@ use crate::limits::{IDLE_PERIOD, STEP_PERIOD};
 use crate::run::{Cause, Goal, Machine, Run, State};
 use crate::step::{self, Answers, Backup, Effect, Faults, MachineStatus, Observation, Timers};
 use crate::store::{self, Revisions};
-use crate::updaters::{Endpoint, Reply, Updaters};
+use crate::updaters::{Endpoint, Replies, Updaters, endpoints};
 use futures::future::join_all;
 use pontoon_leader::internal::{Fenced, Next, StepError, Task, async_trait};
 use pontoon_node_service::internal::prepare_drain;
@@ -12,7 +12,7 @@ use pontoon_objects::{Origin, Request, Start, User, respond};
 use pontoon_release::internal::{Action, Order};
 use pontoon_state::{Replica as _, Transaction};
 use pontoon_world::World;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// What a run asks of the cluster as an administrator would.
 #[async_trait]
@@ -44,8 +44,6 @@ struct Memory {
     delivered: BTreeSet<String>,
 }
 
-type Replies = BTreeMap<Endpoint, Reply>;
-
 #[async_trait]
 impl Task for MaintenanceTask {
     async fn step(&mut self) -> Result<Next, StepError> {
@@ -58,7 +56,20 @@ impl Task for MaintenanceTask {
         if let Err(error) = published.await {
             tracing::warn!(%error, "`why` cannot be told of upgrades and reboots");
         }
-        let Some(before) = runs.into_iter().find(Run::is_busy) else {
+        let Some(before) = runs.iter().find(|it| it.is_busy()).cloned() else {
+            let unfinished = runs
+                .into_iter()
+                .find(|it| it.goal == Goal::Upgrade && it.state == State::Done);
+            if let Some(mut run) = unfinished {
+                store::follow_membership(&view, &mut run);
+                drop(view);
+                // It asks only servers.
+                let replies = self.probe(&run).await;
+                run.note_drift(&replies);
+                if run.state != State::Done {
+                    self.put(&run).await?;
+                }
+            }
             return Ok(Next::within(IDLE_PERIOD));
         };
         let mut run = before.clone();
@@ -243,6 +254,11 @@ impl MaintenanceTask {
                         run,
                         node,
                     ));
+                    holdups.extend(crate::disruption::running_jobs(
+                        &self.store.view(),
+                        run,
+                        node,
+                    ));
                     self.memory.answers.holdups = Some(holdups);
                 }
             }
@@ -278,6 +294,14 @@ impl MaintenanceTask {
         let mut result = Ok(None);
         for endpoint in endpoints(machine) {
             if replies.contains_key(&endpoint) {
+                // A server that was restored or repaired since the start lacks its copy.
+                if run.attempt > 0
+                    && let (Endpoint::Server(id), Some(file)) = (&endpoint, file)
+                    && let Err(error) = Box::pin(self.updaters.copy_to(*id, file)).await
+                {
+                    result = Err(format!("{}: {error}", machine.name));
+                    continue;
+                }
                 match self.updaters.call(&endpoint, Some(&order), file).await {
                     Ok(_) => return Ok(delivers.then(|| machine.name.clone())),
                     Err(error) => result = Err(format!("{}: {error}", machine.name)),
@@ -286,17 +310,4 @@ impl MaintenanceTask {
         }
         result.map_err(StepError::from)
     }
-}
-
-/// The server comes first, because it has its own copy of the release.
-fn endpoints(machine: &Machine) -> Vec<Endpoint> {
-    let node = machine
-        .is_node
-        .then(|| Endpoint::Node(machine.name.clone()));
-    machine
-        .member
-        .map(Endpoint::Server)
-        .into_iter()
-        .chain(node)
-        .collect()
 }

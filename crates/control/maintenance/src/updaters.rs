@@ -1,11 +1,11 @@
 //! The way to each machine's updater: through its server on the peer port, or its agent in a tunnel.
 
 use crate::limits::{
-    CALL_TIMEOUT, DELIVERY_TIMEOUT, FRAME_BYTES, IDLE_PERIOD, PIECE_TIMEOUT, READ_TIMEOUT,
-    STATUS_BYTES,
+    CALL_TIMEOUT, DELIVERY_TIMEOUT, FRAME_BYTES, IDLE_PERIOD, PIECE_BYTES, PIECE_TIMEOUT,
+    READ_TIMEOUT, STATUS_BYTES,
 };
 use crate::releases::Releases;
-use crate::run::{Goal, Run, UPGRADE};
+use crate::run::{Goal, Machine, Run, UPGRADE};
 use futures::future::join_all;
 use pontoon_node_service::{NodeService, Others};
 use pontoon_objects::VerbError;
@@ -17,6 +17,7 @@ use pontoon_wire::internal::node::v1::updaters_client::UpdatersClient;
 use pontoon_wire::internal::node::v1::updaters_server::{self, UpdatersServer};
 use pontoon_wire::internal::node::v1::{TunnelFrame, UpdaterAnswer, UpdaterRequest, UpdaterTunnel};
 use pontoon_wire::internal::pontoon::v1::{ReleasePiece, ReleasePieceStored};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -54,6 +55,9 @@ pub(crate) struct Reply {
     /// A server is current, or a node is ready.
     pub(crate) is_healthy: bool,
 }
+
+/// Of the endpoints that have answered.
+pub(crate) type Replies = BTreeMap<Endpoint, Reply>;
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
@@ -157,6 +161,30 @@ impl Updaters {
             return Err(tonic::Status::failed_precondition(message));
         }
         Ok(())
+    }
+
+    /// Gives another server this one's copy of a release, if there is one.
+    pub(crate) async fn copy_to(&self, id: u64, file: u64) -> Result<(), CallError> {
+        let own = self.releases.open(file).ok();
+        let Some(own) = own.filter(|_| id != self.others.me()) else {
+            return Ok(());
+        };
+        let (mut source, mut offset) = (tokio::fs::File::from_std(own), 0);
+        loop {
+            let mut data = Vec::<u8>::with_capacity(PIECE_BYTES);
+            let length = source.read_buf(&mut data).await?;
+            if length == 0 {
+                return Ok(());
+            }
+            let piece = ReleasePiece {
+                file,
+                offset,
+                data: data.into(),
+            };
+            let stored = timeout(PIECE_TIMEOUT, Box::pin(self.store_at(id, piece))).await;
+            stored.map_err(|_| CallError::Unreachable("timed out".to_owned()))??;
+            offset += length as u64;
+        }
     }
 
     async fn store_at(&self, id: u64, piece: ReleasePiece) -> Result<(), tonic::Status> {
@@ -300,4 +328,17 @@ pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await?
+}
+
+/// The server comes first, because it has its own copy of the release.
+pub(crate) fn endpoints(machine: &Machine) -> Vec<Endpoint> {
+    let node = machine
+        .is_node
+        .then(|| Endpoint::Node(machine.name.clone()));
+    machine
+        .member
+        .map(Endpoint::Server)
+        .into_iter()
+        .chain(node)
+        .collect()
 }

@@ -1,6 +1,6 @@
 //! A run as clients get it.
 
-use crate::run::{Goal, Machine, Run, Stage, State};
+use crate::run::{Cause, Goal, Machine, Run, Stage, State};
 use pontoon_wire::internal::pontoon::v1::{MaintenanceMachine, MaintenanceRun, maintenance_run};
 
 impl Run {
@@ -29,6 +29,9 @@ impl Run {
             (State::Done, false) => return String::new(),
             (_, true) => "--resume` continues it, and `--undo` returns to the old version",
             (State::Cancelled, false) => "--resume` continues it",
+            (State::Stopped(Cause::Outdated(_)), false) if self.goal == Goal::Finish => {
+                "--resume` finishes the other machines. Then upgrade with the same release again"
+            }
             (State::Stopped(_), false) => "--resume` tries again, and `--cancel` ends it",
         };
         format!("`pontoon cluster {} {flags}.", self.name())

@@ -2,8 +2,10 @@
 
 use super::*;
 use crate::plan::tests::idle;
-use crate::run::Release;
-use pontoon_release::internal::Outcome;
+use crate::run::{ControlError, Release};
+use crate::updaters::{Replies, Reply, endpoints};
+use pontoon_release::internal::{Manifest, Outcome};
+use pontoon_wire::internal::pontoon::v1::control_maintenance_request::Verb;
 
 pub(super) const SERVERS: usize = 3;
 const RESTART_TICKS: u64 = 3;
@@ -112,6 +114,25 @@ impl Cluster {
         self.run.state.clone()
     }
 
+    /// Gives a command, and waits for the run's end.
+    pub(super) fn command(&mut self, verb: Verb) -> Result<State, ControlError> {
+        let mut replies = Replies::new();
+        for at in (0..self.hosts.len()).filter(|at| self.is_up(*at)) {
+            for endpoint in endpoints(&self.run.machines[at]) {
+                let status = Some(self.hosts[at].status.clone());
+                replies.insert(
+                    endpoint,
+                    Reply {
+                        status,
+                        is_healthy: true,
+                    },
+                );
+            }
+        }
+        self.run.control(verb, &replies)?;
+        Ok(self.end())
+    }
+
     pub(super) fn batches(&self) -> Vec<Vec<usize>> {
         self.restarts.values().cloned().collect()
     }
@@ -129,6 +150,7 @@ impl Cluster {
         for host in &mut self.hosts {
             if host.status.phase == Phase::Trial && self.now >= host.trial_ends {
                 host.status.phase = Phase::Idle;
+                (host.status.installed, host.status.release) = (None, None);
                 host.status.rolled_back = Some(Failure::NotConfirmed { seconds: 60 });
                 host.down_until = host.down_until.max(self.now + RESTART_TICKS);
             }
@@ -230,6 +252,7 @@ impl Cluster {
                 self.restart(at);
                 self.hosts[at].trial_ends = self.now + confirm_seconds;
                 status.phase = Phase::Trial;
+                status.installed = Some("new".to_owned());
             }
             (Action::Install { .. } | Action::Confirm { .. }, Phase::Idle) => {
                 failure = Some(Failure::NotStaged)
@@ -237,7 +260,10 @@ impl Cluster {
             (Action::Confirm { .. }, Phase::Trial) => status.phase = Phase::Confirmed,
             (Action::Undo { .. }, Phase::Trial | Phase::Confirmed) => {
                 self.restart(at);
-                status.phase = Phase::Idle;
+                (status.phase, status.installed) = (Phase::Idle, None);
+            }
+            (Action::Finish { .. }, _) if status.installed.is_none() => {
+                failure = Some(Failure::NotInstalled)
             }
             (Action::Undo { .. } | Action::Finish { .. }, _) => status.phase = Phase::Idle,
             (Action::Reboot { boot_id }, _) if boot_id == status.boot_id => {
@@ -248,6 +274,13 @@ impl Cluster {
             }
             _ => {}
         }
+        status.release = (status.phase != Phase::Idle).then(|| Manifest {
+            format: String::new(),
+            version: "0.4.0".to_owned(),
+            architecture: "amd64".to_owned(),
+            size: 0,
+            digest: "new".to_owned(),
+        });
         status.outcome = Some(Outcome { id, failure });
         self.hosts[at].status = status;
     }

@@ -2,7 +2,10 @@
 
 use super::Backup;
 use super::model::{Cluster, Host};
+use crate::plan::tests::idle;
 use crate::run::{Cause, ControlError, Goal, Stage, State};
+use pontoon_release::internal::Phase;
+use pontoon_wire::internal::pontoon::v1::control_maintenance_request::Verb;
 use proptest::prelude::*;
 
 #[test]
@@ -127,6 +130,64 @@ fn a_cancelled_finish_keeps_only_its_own_release_from_starting_again() {
     cluster.run.resume().unwrap();
     cluster.end();
     assert!(!cluster.run.is_partly_finished("new"));
+}
+
+fn upgraded() -> Cluster {
+    let mut cluster = Cluster::new(Goal::Upgrade, 5);
+    assert_eq!(cluster.end(), State::Done);
+    cluster.restarts.clear();
+    cluster
+}
+
+#[test]
+fn a_machine_that_is_old_again_stops_the_finish_and_resume_upgrades_it() {
+    for at in [1, 2, 4] {
+        let mut cluster = upgraded();
+        cluster.hosts[at].status = idle("");
+        let stopped = State::Stopped(Cause::Outdated(format!("m{at}")));
+        assert_eq!(cluster.command(Verb::Finish), Ok(stopped));
+        assert!(cluster.run.holds_formats());
+        assert_eq!(cluster.command(Verb::Finish), Err(ControlError::Incomplete));
+        assert_eq!(cluster.command(Verb::Resume), Ok(State::Done));
+        assert_eq!(cluster.batches(), [[at]]);
+        assert_eq!(cluster.command(Verb::Finish), Ok(State::Done));
+    }
+}
+
+#[test]
+fn a_finish_needs_each_server_and_names_a_node_that_returns_old() {
+    let mut cluster = upgraded();
+    cluster.hosts[1].down_until = u64::MAX;
+    assert_eq!(
+        cluster.command(Verb::Finish),
+        Err(ControlError::Silent("m1".to_owned()))
+    );
+    cluster.hosts[1].down_until = 0;
+    cluster.hosts[3].down_until = cluster.now + 10;
+    cluster.hosts[3].status = idle("");
+    let stopped = State::Stopped(Cause::Outdated("m3".to_owned()));
+    assert_eq!(cluster.command(Verb::Finish), Ok(stopped));
+    assert_eq!(cluster.command(Verb::Resume), Ok(State::Done));
+}
+
+#[test]
+fn a_finish_accepts_a_later_version_that_root_has_installed() {
+    let mut cluster = upgraded();
+    cluster.hosts[1].status = idle("");
+    cluster.hosts[1].status.version = "0.4.1".to_owned();
+    assert_eq!(cluster.command(Verb::Finish), Ok(State::Done));
+}
+
+#[test]
+fn a_second_finish_or_undo_closes_the_upgrade_on_a_restored_machine() {
+    for verb in [Verb::Finish, Verb::Undo] {
+        let mut cluster = upgraded();
+        let snapshot = cluster.hosts[1].status.clone();
+        assert_eq!(cluster.command(verb), Ok(State::Done));
+        cluster.hosts[1].status = snapshot;
+        assert_eq!(cluster.command(verb), Ok(State::Done));
+        assert_eq!(cluster.hosts[1].status.phase, Phase::Idle);
+    }
 }
 
 proptest! {
