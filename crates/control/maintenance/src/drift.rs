@@ -1,8 +1,9 @@
-//! Machines that no longer have what a run left there, for example after the restore of a disk
+//! Machines that no longer have what a run left there, after a crash or the restore of a disk
 //! snapshot. It is pure.
 
+use crate::limits::BOOT_ID_CHARACTERS;
 use crate::run::{Cause, ControlError, Goal, Machine, Run, Stage, State};
-use crate::updaters::{Replies, endpoints};
+use crate::updaters::{Endpoint, Replies, endpoints};
 use pontoon_release::internal::{Failure, Phase, Status, is_older};
 use pontoon_wire::internal::pontoon::v1::control_maintenance_request::Verb;
 
@@ -22,9 +23,14 @@ impl Run {
         let was_done = self.state == State::Done;
         if self.checks_machines(verb) {
             self.note_drift(replies);
+            self.note_restarts(replies);
         }
         match verb {
-            Verb::Resume => self.resume(),
+            Verb::Resume => {
+                self.resume()?;
+                self.note_restarts(replies);
+                Ok(())
+            }
             Verb::Cancel => self.cancel(),
             Verb::Undo => self.undo(),
             Verb::Finish if self.goal != Goal::Upgrade || !was_done => self.finish(),
@@ -53,6 +59,42 @@ impl Run {
             self.machines[at].stage = Stage::Pending;
             if self.state == State::Done {
                 self.state = State::Stopped(cause);
+            }
+        }
+    }
+
+    /// Stops an upgrade if a process of the new version has ended, unless its machine has rebooted.
+    pub(crate) fn note_restarts(&mut self, replies: &Replies) {
+        if self.goal != Goal::Upgrade || !matches!(self.state, State::Running | State::Done) {
+            return;
+        }
+        for machine in self
+            .machines
+            .iter_mut()
+            .filter(|it| it.stage >= Stage::Checking)
+        {
+            for endpoint in endpoints(machine) {
+                let status = replies.get(&endpoint).and_then(|it| it.status.as_ref());
+                let Some(status) =
+                    status.filter(|it| matches!(it.phase, Phase::Trial | Phase::Confirmed))
+                else {
+                    continue;
+                };
+                let boot_id: String = status.boot_id.chars().take(BOOT_ID_CHARACTERS).collect();
+                if machine.boot_id != boot_id {
+                    (machine.boot_id, machine.processes) = (boot_id, [None; 2]);
+                }
+                let (known, role) = match endpoint {
+                    Endpoint::Server(_) => (&mut machine.processes[0], "server"),
+                    Endpoint::Node(_) => (&mut machine.processes[1], "agent"),
+                };
+                if known.is_none() {
+                    *known = status.reader;
+                } else if *known != status.reader {
+                    self.state =
+                        State::Stopped(Cause::Restarted(machine.name.clone(), role.to_owned()));
+                    return;
+                }
             }
         }
     }

@@ -29,6 +29,10 @@ pub(crate) const DELIVERIES: usize = 8;
 pub(crate) const FRAME_BYTES: usize = 64 << 10;
 /// Machines that a plan asks at once: 1,000 silent ones take 40 s.
 pub(crate) const PROBES: usize = 128;
+/// Upgraded machines that each step asks for crashes, beside the servers. A finish asks all.
+pub(crate) const CANARIES: usize = 10;
+/// Of a boot id in an upgrade: a UUID.
+pub(crate) const BOOT_ID_CHARACTERS: usize = 36;
 /// A batch has at most one in so many machines.
 pub(crate) const BATCH_SHARE: usize = 4;
 /// The most agents that reconnect at once.

@@ -168,6 +168,7 @@ pub(crate) mod tests {
             outcome: None,
             rolled_back: None,
             obstacle: None,
+            reader: None,
         }
     }
 

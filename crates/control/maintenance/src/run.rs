@@ -59,6 +59,10 @@ pub(crate) enum Cause {
     RolledBack(String, Failure),
     #[error("{0} no longer runs the new version")]
     Outdated(String),
+    #[error(
+        "the {1} of {0} has crashed or was restarted since its upgrade: see `journalctl -u pontoon-{1}` there"
+    )]
+    Restarted(String, String),
     #[error("there is a new fault: {0}")]
     NewFault(String),
     #[error("the backup failed: {0}")]
@@ -93,7 +97,10 @@ pub(crate) struct Machine {
     pub(crate) stage: Stage,
     /// The run has cordoned the node. The node changes in the same transaction as this field.
     pub(crate) owns_cordon: bool,
-    /// The boot that a reboot ends.
+    /// The `Status::reader` of its upgraded server and of its agent.
+    #[serde(default)]
+    pub(crate) processes: [Option<u32>; 2],
+    /// The boot that a reboot ends, or that of `processes`.
     pub(crate) boot_id: String,
     /// The attempt in which it was drained.
     pub(crate) drained_in: u32,
@@ -244,6 +251,9 @@ impl Run {
         self.state = State::Running;
         self.attempt += 1;
         self.known_faults = None;
+        for machine in &mut self.machines {
+            machine.processes = [None; 2];
+        }
         self.waiting_for.clear();
     }
 }

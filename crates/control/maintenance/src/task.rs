@@ -1,7 +1,7 @@
 //! The leader's task: it observes, takes a step, stores the run and carries out the effects.
 
-use crate::limits::{IDLE_PERIOD, STEP_PERIOD};
-use crate::run::{Cause, Goal, Machine, Run, State};
+use crate::limits::{CANARIES, IDLE_PERIOD, STEP_PERIOD};
+use crate::run::{Cause, Goal, Machine, Run, Stage, State};
 use crate::step::{self, Answers, Backup, Effect, Faults, MachineStatus, Observation, Timers};
 use crate::store::{self, Revisions};
 use crate::updaters::{Endpoint, Replies, Updaters, endpoints};
@@ -63,10 +63,11 @@ impl Task for MaintenanceTask {
             if let Some(mut run) = unfinished {
                 store::follow_membership(&view, &mut run);
                 drop(view);
-                // It asks only servers.
+                let before = run.clone();
                 let replies = self.probe(&run).await;
                 run.note_drift(&replies);
-                if run.state != State::Done {
+                run.note_restarts(&replies);
+                if run != before {
                     self.put(&run).await?;
                 }
             }
@@ -88,6 +89,7 @@ impl Task for MaintenanceTask {
             };
         }
         let replies = self.probe(&run).await;
+        run.note_restarts(&replies);
         let seen = self.observe(&run, &replies);
         let effects = step::step(&mut run, &mut self.memory.timers, &seen);
         if run != before {
@@ -171,6 +173,10 @@ impl MaintenanceTask {
                 .iter()
                 .map(|it| Endpoint::Server(it.id)),
         );
+        if run.goal == Goal::Upgrade {
+            let upgraded = run.machines.iter().filter(|it| it.stage == Stage::Done);
+            asked.extend(upgraded.take(CANARIES).flat_map(endpoints));
+        }
         for at in step::watched(run) {
             asked.extend(endpoints(&run.machines[at]));
         }

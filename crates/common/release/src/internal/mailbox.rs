@@ -10,6 +10,7 @@ use std::fs::{self, File, Permissions, TryLockError};
 use std::io::{self, Read as _, Write};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use tempfile::NamedTempFile;
 
 /// Where the systemd unit has the updater's directory.
@@ -21,6 +22,9 @@ pub(super) const RELEASE: &str = "inbox/release";
 pub(super) const STATUS: &str = "status.json";
 /// The updater locks it once the status is of this boot.
 pub(super) const RUNNING: &str = "running";
+
+/// A pid would repeat in a container.
+static READER: LazyLock<u32> = LazyLock::new(|| uuid::Uuid::new_v4().as_fields().0);
 
 /// A machine's updater, as a server or an agent sees it.
 #[derive(Clone, Debug)]
@@ -58,7 +62,9 @@ impl Mailbox {
             Ok(()) => Ok(None),
             Err(TryLockError::Error(error)) => Err(error),
             Err(TryLockError::WouldBlock) => {
-                Ok(Some(serde_json::from_slice(&fs::read(self.path(STATUS))?)?))
+                let mut status: Status = serde_json::from_slice(&fs::read(self.path(STATUS))?)?;
+                status.reader = Some(*READER);
+                Ok(Some(status))
             }
         }
     }

@@ -90,4 +90,7 @@ pub struct Status {
     pub rolled_back: Option<Failure>,
     /// What the updater keeps failing at, or why it would refuse every release.
     pub obstacle: Option<Failure>,
+    /// A random id of the process that has read the status, so its restarts show.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reader: Option<u32>,
 }

@@ -298,6 +298,7 @@ impl Updater {
             outcome: self.record.outcome.clone(),
             rolled_back: self.record.rolled_back.clone(),
             obstacle: obstacle.or_else(|| keys::read(&self.settings.keys).err()),
+            reader: None,
         };
         if self.published.as_ref() != Some(&status) {
             let (path, content) = (self.mailbox.path(STATUS), serde_json::to_vec(&status)?);

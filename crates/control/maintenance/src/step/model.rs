@@ -116,6 +116,12 @@ impl Cluster {
 
     /// Gives a command, and waits for the run's end.
     pub(super) fn command(&mut self, verb: Verb) -> Result<State, ControlError> {
+        let replies = self.replies();
+        self.run.control(verb, &replies)?;
+        Ok(self.end())
+    }
+
+    fn replies(&self) -> Replies {
         let mut replies = Replies::new();
         for at in (0..self.hosts.len()).filter(|at| self.is_up(*at)) {
             for endpoint in endpoints(&self.run.machines[at]) {
@@ -129,8 +135,7 @@ impl Cluster {
                 );
             }
         }
-        self.run.control(verb, &replies)?;
-        Ok(self.end())
+        replies
     }
 
     pub(super) fn batches(&self) -> Vec<Vec<usize>> {
@@ -159,6 +164,8 @@ impl Cluster {
             self.change_leader();
             return;
         }
+        let replies = self.replies();
+        self.run.note_restarts(&replies);
         let (seen, before) = (self.observe(), self.run.clone());
         let effects = step(&mut self.run, &mut self.timers, &seen);
         for (old, new) in before.machines.iter().zip(&self.run.machines) {
@@ -281,6 +288,9 @@ impl Cluster {
             size: 0,
             digest: "new".to_owned(),
         });
+        if self.hosts[at].down_until > self.now {
+            status.reader = Some(self.now as u32);
+        }
         status.outcome = Some(Outcome { id, failure });
         self.hosts[at].status = status;
     }

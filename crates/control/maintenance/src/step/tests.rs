@@ -190,6 +190,29 @@ fn a_second_finish_or_undo_closes_the_upgrade_on_a_restored_machine() {
     }
 }
 
+#[test]
+fn a_crash_of_a_confirmed_machine_stops_the_run_and_resume_accepts_it() {
+    let mut cluster = Cluster::new(Goal::Upgrade, 5);
+    cluster.until(|run| run.machines[1].stage == Stage::Done);
+    cluster.hosts[1].status.reader = Some(0);
+    assert!(matches!(cluster.end(), State::Stopped(Cause::Restarted(name, _)) if name == "m1"));
+    assert_eq!(cluster.batches(), [[1]]);
+    assert_eq!(cluster.command(Verb::Resume), Ok(State::Done));
+}
+
+#[test]
+fn a_crash_stops_the_finish_and_a_reboot_does_not() {
+    let mut cluster = upgraded();
+    cluster.hosts[4].status.reader = Some(0);
+    let stopped = State::Stopped(Cause::Restarted("m4".to_owned(), "agent".to_owned()));
+    assert_eq!(cluster.command(Verb::Finish), Ok(stopped));
+    assert!(cluster.run.holds_formats());
+    assert_eq!(cluster.command(Verb::Resume), Ok(State::Done));
+    cluster.hosts[4].status.reader = Some(1);
+    cluster.hosts[4].status.boot_id.push('+');
+    assert_eq!(cluster.command(Verb::Finish), Ok(State::Done));
+}
+
 proptest! {
     #[test]
     fn any_faults_and_commands_keep_the_rules_and_leave_a_way_to_the_end(
