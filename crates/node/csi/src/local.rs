@@ -20,6 +20,7 @@ pub struct Names {
     /// The namespace of its claim. Empty without a claim.
     pub namespace: String,
     /// The uid of that namespace. Empty if it is not known.
+    #[doc(hidden)]
     pub namespace_uid: String,
     /// The name of its claim.
     pub claim: String,

@@ -146,8 +146,10 @@ pub struct Drain {
     /// Whether the node's local volumes move too.
     pub move_volumes: bool,
     /// Whether pods are evicted before their replacements start.
+    #[doc(hidden)]
     pub no_spares: bool,
     /// Whether pods are evicted before other nodes have their images.
+    #[doc(hidden)]
     pub no_prefetch: bool,
 }
 

@@ -37,8 +37,10 @@ pub enum Backup {
     /// Free the room of removed and failed backups now.
     Prune,
     /// End the backup that runs, and those that were asked for.
+    #[doc(hidden)]
     Cancel,
     /// Restore the latest backup of a namespace into an isolated one, test it, and remove it.
+    #[doc(hidden)]
     Rehearse(rehearse::RehearseArgs),
 }
 

@@ -339,6 +339,7 @@ pub async fn images_are_listed_and_removed<S: Subject>(case: Case<S>) {
 }
 
 /// An export gives the same digest again, and takes no name from another image.
+#[doc(hidden)]
 pub async fn a_loaded_image_comes_back_from_its_export<S: Subject>(case: Case<S>) {
     let runtime = case.runtime();
     if let Some(images) = runtime.loaded_images() {
