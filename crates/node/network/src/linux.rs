@@ -35,11 +35,13 @@ mod nfnetlink;
 mod openings;
 mod other_nodes;
 pub(crate) mod plumbing;
+mod pods;
 mod predecessor;
 mod prober;
 mod programs;
 mod remote;
 mod rules;
+mod startup;
 mod sysctls;
 mod table;
 mod trial;
@@ -59,21 +61,23 @@ use pontoon_types::name::PodUid;
 
 use self::encryption::{Encryption, Outcome};
 use self::filter::Filter;
-use self::guard::{Guard, Rules};
-use self::journal::{Journal, Part};
+use self::guard::Guard;
+use self::journal::Journal;
 use self::keeper::{Depth, Keeper};
+use self::names::Names;
 pub(crate) use self::names::hash;
-use self::names::{Names, TABLE_PREFIX};
-use self::netlink::{Netlink, Notices};
+use self::netlink::Netlink;
 use self::openings::{Firewall, Opened, Openings};
 use self::plumbing::{LOOPBACK, Plan, failed, refused};
+pub(crate) use self::pods::attached_earlier;
+use self::pods::{attached_of, host_ports};
 use self::programs::Nft;
 pub(crate) use self::programs::find as find_program;
 use self::remote::{Here, Remotes};
-use self::rules::{Fragment, Layout, Owner, RANGES, Wanted};
+use self::rules::{Fragment, Layout, Owner, Wanted};
 use self::sysctls::Sysctl;
 use self::table::Table;
-use self::turns::{Turn, Turns};
+use self::turns::Turns;
 use crate::dataplane::{
     Attached, Bandwidth, Dataplane, DataplaneError, Description, PodAttachment, RemoteNode,
     ServiceDelta, ServiceKey, ServiceRule, check_limits, within,
@@ -81,11 +85,11 @@ use crate::dataplane::{
 use crate::dataplane::{Enforced, PolicyDelta};
 use crate::encryption::Mesh;
 use crate::exposure::{BoundPort, ServiceChange};
-use crate::floating::{Announcer, Claims, Tenure};
-use crate::ledger::{Lease, Ledger};
-use crate::limits::{ETHERNET_MTU_BYTES, NODES_COUNT, PORTS_PER_OBJECT_COUNT, SERVICES_COUNT};
+use crate::floating::{Announcer, Claims};
+use crate::ledger::Ledger;
+use crate::limits::{NODES_COUNT, PORTS_PER_OBJECT_COUNT, SERVICES_COUNT};
 use crate::metrics;
-use crate::ranges::{first_host, overlap};
+use crate::ranges::first_host;
 use crate::rootless::{Inside, ports::LocalPorts};
 use crate::upkeep::{Faults, Upkeep};
 use ipnet::Ipv4Net;
@@ -146,89 +150,8 @@ pub struct LinuxDataplane {
 }
 
 const LEDGER: &str = "addresses.json";
-const IPV6: &str = "/proc/sys/net/ipv6";
 
 impl LinuxDataplane {
-    /// Takes hold of the namespace it is called in: finds what an earlier process left, sweeps what
-    /// the ledger does not know, and prepares addresses, routes and the rules' table. A table that
-    /// is there already goes on serving until the first change.
-    ///
-    /// # Errors
-    /// [`DataplaneError::NotPermitted`] without the right to change the network,
-    /// [`DataplaneError::ProgramMissing`] without `nft`, [`DataplaneError::Config`] for a
-    /// configuration that cannot work, otherwise what the kernel said.
-    pub async fn start(config: Config) -> Result<Self, DataplaneError> {
-        let names = Names::new(&config.instance, &config.state_dir)?;
-        check(&config)?;
-        // Without `nft` a node still runs pods with `hostNetwork`.
-        let nft = Nft::find()
-            .or_else(|missing| predecessor::refuse(&config, &names, false).and(Err(missing)))?;
-        let listen = |error| failed("listen for changes of the machine's network", error);
-        let journal = Arc::new(Mutex::new(Journal::open(names.clone()).map_err(listen)?));
-        let keeper = Keeper::new(Notices::open().map_err(listen)?);
-        let ledger = Ledger::open(config.state_dir.join(LEDGER), config.pods)?;
-        let node = Arc::new(Mutex::new(
-            Netlink::open().map_err(|error| failed("open the routing socket", error))?,
-        ));
-        let layout = Layout {
-            table: names.table(),
-            pods: config.pods,
-            cluster: config.cluster,
-            services: config.services,
-            dns_address: config.dns_address,
-            dns_port: None,
-            neighbours: BTreeSet::new(),
-        };
-        let here = Here {
-            address: config.node_address,
-            pods: config.pods,
-            cluster: config.cluster,
-            names: names.clone(),
-        };
-        let remotes = Mutex::new(Remotes::new(here.clone(), Arc::clone(&node)));
-        let mtu = match config.mtu {
-            Some(mtu) => mtu,
-            None => uplink_mtu(&mut node.lock(), config.node_address)
-                .map_err(|error| failed("find the largest packet of the node's link", error))?,
-        };
-        let openings = Openings::new(names.table(), config.cluster, config.dns_address);
-        let wanted = ledger
-            .iter()
-            .filter_map(|(uid, lease)| host_ports(&names, uid, lease))
-            .collect();
-        let table = Table::new(layout.clone(), nft.writing(Part::Services, &journal));
-        let policies = nft.writing(Part::Policies, &journal);
-        let rules = Rules::new(here.clone(), std::path::Path::new(IPV6).exists());
-        let plane = Self {
-            guard: Guard::new(rules, nft.writing(Part::Guard, &journal)).into(),
-            here,
-            filter: Filter::new(config.clone(), names.clone(), policies).into(),
-            announcer: Announcer::new(Tenure::Machine, config.node_address.map(IpAddr::V4)),
-            config,
-            names,
-            layout,
-            node,
-            ledger: Mutex::new(ledger),
-            turns: Turns::new(),
-            table: table.into(),
-            journal,
-            nft,
-            openings,
-            remotes,
-            encryption: tokio::sync::Mutex::default(),
-            outcome: Mutex::default(),
-            mtu,
-            opened: Mutex::default(),
-            built: Arc::default(),
-            shaped: Mutex::default(),
-            keeper: keeper.into(),
-            faults: Mutex::default(),
-            local_ports: None,
-        };
-        plane.take_over(wanted).await?;
-        Ok(plane)
-    }
-
     /// For a node without root: has node ports, host ports and load balancers answer at 127.0.0.1 of the
     /// machine, for as long as this lives.
     pub fn open_local_ports(&mut self, inside: &Inside) {
@@ -243,153 +166,12 @@ impl LinuxDataplane {
         }
     }
 
-    async fn take_over(&self, host_ports: Wanted) -> Result<(), DataplaneError> {
-        self.meet_others().await?;
-        std::fs::create_dir_all(self.names.netns_dir())
-            .map_err(|error| failed("make the state directory", error))?;
-        self.recall_encryption().await?;
-        self.post_guard().await?;
-        self.prepare_node()?;
-        self.turn_forwarding_on()?;
-        self.sweep()?;
-        self.table.lock().await.prepare(host_ports).await?;
-        // What fails from here on keeps nothing else from working. The keeper tries again and tells.
-        let _ = keeper::keep_tracking();
-        let _ = self.keep_encryption().await;
-        self.open(Firewall::Nftables).await;
-        self.open(Firewall::Legacy).await;
-        let (ledger, links) = (self.ledger.lock(), self.own_links()?);
-        for link in &links {
-            let _ = Sysctl::no_arp(link).raise();
-        }
-        // After a restart of the machine there are leases and nothing else.
-        let is_there = |uid: &&str| {
-            links.contains(&self.names.link(uid)) || plumbing::is_namespace(&self.names.netns(uid))
-        };
-        let built = ledger.iter().map(|(uid, _)| uid).filter(is_there);
-        self.built.lock().extend(built.map(str::to_owned));
-        metrics::pods_count(ledger.iter().count());
-        self.find_shaped()
-    }
-
-    /// Refuses to serve what another data plane on this machine serves. Both would answer for the
-    /// same addresses, and the first to end would take them from the other. Networks that
-    /// only our own earlier table has are given up.
-    async fn meet_others(&self) -> Result<(), DataplaneError> {
-        let own = self.names.table();
-        let tables = self.nft.tables().await?;
-        let has_table = tables.contains(&own);
-        for table in tables {
-            if !table.starts_with(TABLE_PREFIX) {
-                continue;
-            }
-            let present = self.nft.present(&table).await?.unwrap_or_default();
-            if !present.sets.contains(RANGES) {
-                continue;
-            }
-            for range in self.nft.networks(&table, RANGES).await? {
-                if table == own {
-                    self.give_up(range)?;
-                } else if overlap(range, self.config.pods) || overlap(range, self.config.services) {
-                    let range = range.to_string();
-                    return Err(DataplaneError::RangeTaken { range, table });
-                }
-            }
-        }
-        predecessor::refuse(&self.config, &self.names, has_table)
-    }
-
-    /// Takes away the node's addresses in a pod range that it had before. Another node may have it.
-    fn give_up(&self, range: Ipv4Net) -> Result<(), DataplaneError> {
-        if range == self.config.pods.trunc() || !self.config.cluster.contains(&range) {
-            return Ok(());
-        }
-        let steps = vec![
-            netlink::delete_link(&self.names.tunnel()),
-            netlink::delete_link(&self.names.wireguard()),
-            netlink::delete_address(LOOPBACK, first_host(range)),
-            netlink::delete_address(LOOPBACK, range.network()),
-        ];
-        self.change_network(steps)
-    }
-
     fn change_network(&self, requests: Vec<netlink::Request>) -> Result<(), DataplaneError> {
         self.node.lock().change(requests).map_err(refused)
     }
 
     fn node_end(&self) -> Ipv4Addr {
         first_host(self.config.pods)
-    }
-
-    /// The node's address for pods, and the service network's route.
-    fn prepare_node(&self) -> Result<(), DataplaneError> {
-        let mut node = self.node.lock();
-        let links = node
-            .links()
-            .map_err(|error| failed("list interfaces", error))?;
-        let mut steps = Vec::new();
-        if links.iter().any(|link| link.index == LOOPBACK && !link.up) {
-            steps.push(netlink::set_up(LOOPBACK));
-        }
-        steps.push(netlink::add_address(LOOPBACK, self.node_end()));
-        steps.push(netlink::add_local_route(
-            self.config.services,
-            LOOPBACK,
-            self.node_end(),
-        ));
-        node.change(steps).map_err(refused)
-    }
-
-    /// Removes links and namespaces of ours that no lease explains.
-    fn sweep(&self) -> Result<(), DataplaneError> {
-        let (links, files) = {
-            let ledger = self.ledger.lock();
-            let links: Vec<String> = ledger.iter().map(|(uid, _)| self.names.link(uid)).collect();
-            let files: Vec<PathBuf> = ledger
-                .iter()
-                .map(|(uid, _)| self.names.netns(uid))
-                .collect();
-            (links, files)
-        };
-        for name in self
-            .own_links()?
-            .into_iter()
-            .filter(|name| !links.contains(name))
-        {
-            tracing::info!(link = %name, "a pod link that no lease explains is removed");
-            self.change_network(vec![netlink::delete_link(&name)])?;
-        }
-        for file in self
-            .own_namespaces()?
-            .into_iter()
-            .filter(|file| !files.contains(file))
-        {
-            tracing::info!(namespace = %file.display(), "a pod namespace that no lease explains is removed");
-            plumbing::unname(&file)?;
-        }
-        Ok(())
-    }
-
-    fn own_links(&self) -> Result<Vec<String>, DataplaneError> {
-        let links = self
-            .node
-            .lock()
-            .links()
-            .map_err(|error| failed("list interfaces", error))?;
-        let own = |name: &String| name.starts_with(self.names.link_prefix());
-        Ok(links
-            .into_iter()
-            .map(|link| link.name)
-            .filter(own)
-            .collect())
-    }
-
-    fn own_namespaces(&self) -> Result<Vec<PathBuf>, DataplaneError> {
-        let listed: std::io::Result<_> = match std::fs::read_dir(self.names.netns_dir()) {
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
-            listed => listed.and_then(|all| all.map(|entry| Ok(entry?.path())).collect()),
-        };
-        listed.map_err(|error| failed("list pods' namespaces", error))
     }
 
     async fn change_rules(&self, wanted: Wanted) -> Result<(), DataplaneError> {
@@ -399,209 +181,12 @@ impl LinuxDataplane {
         metrics::rules(started.elapsed(), table.services().count());
         Ok(())
     }
-
-    fn plan_of(&self, uid: &str, ip: Ipv4Addr) -> Plan {
-        Plan {
-            netns: self.names.netns(uid),
-            given: None,
-            link: self.names.link(uid),
-            group: self.names.link_group(),
-            ip,
-            node_end: self.node_end(),
-            mtu: self.mtu,
-        }
-    }
-
-    /// Runs the plumbing in a thread of its own, which the new namespace keeps until it ends.
-    async fn build(
-        &self,
-        uid: &str,
-        plan: Plan,
-        turn: Turn,
-    ) -> (Result<(), DataplaneError>, Option<Turn>) {
-        let (answer, done) = tokio::sync::oneshot::channel();
-        let no_arp = Sysctl::no_arp(&plan.link);
-        let (node, built, uid) = (
-            Arc::clone(&self.node),
-            Arc::clone(&self.built),
-            uid.to_owned(),
-        );
-        let started = std::thread::Builder::new()
-            .name("pod-network".to_owned())
-            .spawn(move || {
-                let result = if plumbing::is_built(&plan) {
-                    Ok(())
-                } else {
-                    plumbing::build(&plan, &node)
-                };
-                match result {
-                    Ok(()) => built.lock().insert(uid),
-                    Err(_) => built.lock().remove(&uid),
-                };
-                // A caller that stopped waiting finds the pod attached when it asks again.
-                let _ = answer.send((result, turn));
-            });
-        if let Err(error) = started {
-            return (Err(failed("start a thread", error)), None);
-        }
-        match done.await {
-            Ok((result, turn)) => (result.and_then(|()| no_arp.raise().map(drop)), Some(turn)),
-            Err(_) => {
-                let ended = std::io::Error::other("the thread ended early");
-                (Err(failed("plumb a pod", ended)), None)
-            }
-        }
-    }
-
-    /// Takes a pod's link and namespace away without holding up the runtime's threads or other
-    /// pods.
-    async fn demolish(
-        &self,
-        netns: PathBuf,
-        link: String,
-        turn: Turn,
-    ) -> Result<Turn, DataplaneError> {
-        let work = move || {
-            // A socket of its own: the kernel answers only when no packet holds on to the link,
-            // some 30 ms later.
-            let node = Netlink::open().map_err(|error| failed("open the routing socket", error))?;
-            plumbing::demolish(&netns, &link, &Mutex::new(node)).map(|()| turn)
-        };
-        tokio::task::spawn_blocking(work)
-            .await
-            .map_err(|error| DataplaneError::Kernel {
-                operation: "take a pod's network away".to_owned(),
-                detail: error.to_string(),
-            })?
-    }
-
-    /// [`Dataplane::detach`], by one who has the pod's turn.
-    async fn release(&self, uid: &str, turn: Turn) -> Result<(), DataplaneError> {
-        let Some(lease) = self.ledger.lock().get(uid).cloned() else {
-            return Ok(());
-        };
-        self.built.lock().remove(uid);
-        self.shaped.lock().remove(&self.names.link(uid));
-        if host_ports(&self.names, uid, &lease).is_some() {
-            self.change_rules(Wanted::from([(Owner::Pod(uid.to_owned()), None)]))
-                .await?;
-        }
-        let _turn = self
-            .demolish(self.names.netns(uid), self.names.link(uid), turn)
-            .await?;
-        let mut ledger = self.ledger.lock();
-        ledger.release(uid)?;
-        self.follow_host_ports(&ledger);
-        metrics::pods_count(ledger.iter().count());
-        Ok(())
-    }
-}
-
-fn attached_of(names: &Names, uid: &str, lease: &Lease) -> Attached {
-    Attached {
-        uid: PodUid::new(uid),
-        namespace: lease.namespace.clone(),
-        name: lease.name.clone(),
-        ip: IpAddr::V4(lease.ip),
-        netns_path: Some(names.netns(uid)),
-    }
-}
-
-/// The pods that an earlier process has attached. The kernel is not asked.
-pub(crate) fn attached_earlier(config: &Config) -> Result<Vec<Attached>, DataplaneError> {
-    let names = Names::new(&config.instance, &config.state_dir)?;
-    let ledger = Ledger::open(config.state_dir.join(LEDGER), config.pods)?;
-    let pods = ledger
-        .iter()
-        .map(|(uid, lease)| attached_of(&names, uid, lease));
-    Ok(pods.collect())
-}
-
-/// The largest packet of the interface with the node's address, or Ethernet's.
-fn uplink_mtu(netlink: &mut Netlink, address: Option<Ipv4Addr>) -> std::io::Result<u32> {
-    let index = match address {
-        Some(address) => netlink.index_of(address)?,
-        None => None,
-    };
-    let links = netlink.links()?;
-    let uplink = links.iter().find(|link| Some(link.index) == index);
-    Ok(uplink.map_or(ETHERNET_MTU_BYTES, |link| link.mtu))
-}
-
-fn check(config: &Config) -> Result<(), DataplaneError> {
-    let refuse = |detail: String| Err(DataplaneError::Config { detail });
-    if config.pods.prefix_len() > 30 {
-        return refuse(format!("the pod network {} is too small", config.pods));
-    }
-    if !config.services.contains(&config.dns_address) {
-        return refuse(format!(
-            "the DNS address {} is not in {}",
-            config.dns_address, config.services
-        ));
-    }
-    if overlap(config.services, config.pods) {
-        return refuse(format!(
-            "pods ({}) and services ({}) overlap",
-            config.pods, config.services
-        ));
-    }
-    // The least that IPv4 asks of a link is 68 bytes (RFC 791); loopback's 65,536 is the most.
-    if let Some(mtu) = config.mtu
-        && !(68..=65_536).contains(&mtu)
-    {
-        return refuse(format!("an MTU of {mtu} bytes cannot work"));
-    }
-    Ok(())
-}
-
-fn host_ports(names: &Names, uid: &str, lease: &Lease) -> Option<(Owner, Option<Fragment>)> {
-    if lease.host_ports.is_empty() && lease.bound_ports.is_empty() {
-        return None;
-    }
-    let fragment = Fragment::of_host_ports(lease.ip, &lease.host_ports).with_bound_ports(
-        lease.ip,
-        &names.link(uid),
-        &lease.bound_ports,
-    );
-    Some((Owner::Pod(uid.to_owned()), Some(fragment)))
 }
 
 #[async_trait]
 impl Dataplane for LinuxDataplane {
     async fn attach(&self, pod: &PodAttachment) -> Result<Attached, DataplaneError> {
-        pod.check_limits()?;
-        let started = Instant::now();
-        let uid = pod.uid.as_str();
-        let turn = self.turns.of(uid).await;
-        let (lease, fresh, pods) = {
-            let mut ledger = self.ledger.lock();
-            let fresh = ledger.get(uid).is_none();
-            if let Some(detail) = self.outcome.lock().refusal().filter(|_| fresh) {
-                let operation = "attach the pod".to_owned();
-                return Err(DataplaneError::Kernel { operation, detail });
-            }
-            ledger.lease(uid, &pod.namespace, &pod.name, &pod.host_ports)?;
-            (
-                ledger.get(uid).cloned().expect("the lease was made above"),
-                fresh,
-                ledger.iter().count(),
-            )
-        };
-        let (mut result, turn) = self.build(uid, self.plan_of(uid, lease.ip), turn).await;
-        if result.is_ok()
-            && let Some(wanted) = host_ports(&self.names, uid, &lease)
-        {
-            result = self.change_rules(Wanted::from([wanted])).await;
-        }
-        if let Err(error) = result {
-            if let (true, Some(turn)) = (fresh, turn) {
-                self.release(uid, turn).await?;
-            }
-            return Err(error);
-        }
-        self.follow_host_ports(&self.ledger.lock());
-        metrics::attached(started.elapsed(), pods);
-        Ok(attached_of(&self.names, uid, &lease))
+        self.attach_pod(pod).await
     }
 
     async fn move_into(&self, uid: &PodUid, namespace: PathBuf) -> Result<(), DataplaneError> {
