@@ -43,7 +43,7 @@ groups() {
         need faketime xfsprogs:xfs_io ;; # wrong clocks, and a disk that is cut
       cluster) # what tests and benchmarks of clusters call
         groups demo chaos
-        need iptables openssl nghttp2-client:h2load btrfs-progs:btrfs wireguard-tools:wg restic procps:ps ;;
+        need iptables ipset openssl nghttp2-client:h2load btrfs-progs:btrfs wireguard-tools:wg restic procps:ps ;;
       databases) need 'postgresql:/usr/lib/postgresql/*/bin/initdb' python3 ;; # Python has SQLite
       registry) need docker-registry apache2-utils:htpasswd skopeo umoci ;;
       engines) # Debian's packages would replace those that came from Docker's repository.

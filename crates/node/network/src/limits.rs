@@ -33,6 +33,10 @@ pub const RULES_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest session affinity that Kubernetes allows (one day).
 pub const AFFINITY_MAX: Duration = Duration::from_secs(86_400);
 
+/// How often a table with ipsets is read while its rules change. A reading takes milliseconds, and
+/// the next round tries again.
+pub(crate) const FIREWALL_READS_COUNT: usize = 3;
+
 /// The largest message read back from the `nft` program. A listing of 2,000 services
 /// takes 1.1 MB.
 pub const TOOL_OUTPUT_BYTES: usize = 64 << 20;

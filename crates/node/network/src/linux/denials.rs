@@ -3,12 +3,15 @@
 //! A connection to a published port is translated and forwarded. No input rule sees it, and
 //! `openings.rs` accepts it ahead of all forward rules. So the guard gets a copy of those rules.
 
+mod ipset;
 mod listing;
 mod mirror;
+mod reader;
 mod rule;
+mod set_match;
 
-use self::listing::Listing;
 use self::mirror::Mirror;
+use self::reader::Reader;
 use super::LinuxDataplane;
 use super::openings::{self, Firewall, Legacy};
 use crate::dataplane::DataplaneError;
@@ -16,7 +19,7 @@ use crate::dataplane::DataplaneError;
 /// The outcome of reading a firewall.
 #[derive(Debug)]
 pub(super) struct Copied {
-    /// Its rules use named sets. The journal does not follow their elements.
+    /// Its rules use named sets or ipsets. The journal does not follow their elements.
     pub(super) has_sets: bool,
     /// Which denial or exception does not hold, and what to do about it.
     pub(super) failure: Option<String>,
@@ -32,32 +35,32 @@ impl LinuxDataplane {
 
     /// Reads them for the guard's next change. After an error it keeps those that it has.
     pub(super) async fn stage_denials(&self, firewall: Firewall) -> Result<Copied, DataplaneError> {
-        let mut listings = Vec::new();
         let prefix = match firewall {
-            Firewall::Nftables => {
-                for table in openings::tables(&self.nft).await? {
-                    listings.push(Listing::of_nft(&self.nft.table_text(&table).await?));
-                }
-                "nftables"
-            }
-            Firewall::Legacy => {
-                if let Some(legacy) = Legacy::in_use()? {
-                    listings.push(Listing::of_translation(&legacy.translation().await?));
-                }
-                "legacy"
-            }
+            Firewall::Nftables => "nftables",
+            Firewall::Legacy => "legacy",
         };
-        let mut mirror = Mirror::default();
-        for listing in &listings {
-            mirror.add(prefix, listing);
+        let (mut reader, mut mirror) = (Reader::new(prefix), Mirror::default());
+        if firewall == Firewall::Nftables {
+            for table in openings::tables(&self.nft).await? {
+                mirror.add(prefix, &Box::pin(reader.table(&self.nft, &table)).await?);
+            }
+        } else if let Some(legacy) = Legacy::in_use()? {
+            let saved = legacy.saved().await?;
+            mirror.add(prefix, &Box::pin(reader.legacy(&saved)).await?);
         }
+        let sets = reader.declarations(&mirror.denials.chains);
+        mirror.denials.chains.insert_str(0, &sets);
         let mut guard = self.guard.lock().await;
         guard.stage(firewall, mirror.denials).await?;
+        let cause = reader
+            .error
+            .map(|it| format!(" An ipset cannot be read: {it}."));
+        let cause = cause.unwrap_or_default();
         Ok(Copied {
-            has_sets: mirror.has_sets,
+            has_sets: mirror.has_sets || reader.has_ipsets,
             failure: mirror.unsupported.first().map(|rule| {
                 format!(
-                    "The firewall's rule {rule} is not applied to published ports. \
+                    "The firewall's rule {rule} is not applied to published ports.{cause} \
                      Next: write it with plain addresses and ports, or move it to a prerouting chain."
                 )
             }),

@@ -1,13 +1,13 @@
 //! The table that says who may send what, with or without network policies.
 //!
-//! It is small, so each change replaces all of it in one transaction.
+//! Each change replaces all of it in one transaction.
 
 mod outsiders;
 mod rules;
 mod sealed;
 
 pub(super) use self::outsiders::{CLOSED_CHAIN, Denials, mark_as_denied};
-pub(super) use self::rules::Rules;
+pub(super) use self::rules::{Rules, elements};
 pub(super) use self::sealed::{ENCRYPT_MARK, Sealed};
 use super::journal::Changed;
 use super::openings::Firewall;

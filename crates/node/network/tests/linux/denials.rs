@@ -102,6 +102,49 @@ fn explicit_denials_hold_for_published_ports_and_defaults_do_not() {
 }
 
 #[test]
+fn ipsets_allow_and_deny_and_their_changes_are_followed() {
+    isolated(test_name!(), |dir| async move {
+        switch();
+        let node = Node::start(1, &dir);
+        publish(&node, serve_tcp(&node.pod("a")));
+        node.run("ipset", "create cdn hash:net");
+        node.run("ipset", "create drop hash:ip timeout 600");
+        node.run("ipset", "create pairs hash:ip,port");
+        node.run("ipset", "add cdn 192.168.77.0/24");
+        node.run("ipset", "add cdn 192.168.77.192/27 nomatch");
+        for iptables in ["iptables-nft", "iptables-legacy"] {
+            for rule in [
+                "-m set --match-set drop src -j DROP",
+                "-p tcp --dport 5432 -m set --match-set cdn src -j ACCEPT",
+                "-p tcp --dport 5432 -j DROP",
+                "-p tcp --dport 445 -m set ! --match-set cdn src -m set --match-set cdn dst -j DROP",
+            ] {
+                node.run(iptables, &format!("-A INPUT {rule}"));
+            }
+            node.tend();
+            assert_eq!(drift(&node), None, "{iptables}");
+            for port in [445, 5_432] {
+                assert_reach(FRIEND, at(1, port), true);
+                assert_reach(VISITOR, at(1, port), false);
+            }
+            for (verb, is_open) in [("add", false), ("del", true)] {
+                node.run("ipset", &format!("{verb} drop 192.168.77.{BANNED}"));
+                node.tend();
+                assert_reach(BANNED, at(1, 5_432), is_open);
+            }
+            node.run(
+                iptables,
+                "-I INPUT -m set --match-set pairs src,dst -j ACCEPT",
+            );
+            node.tend();
+            assert!(drift(&node).unwrap().contains("@ipset:pairs"));
+            assert_reach(VISITOR, at(1, 5_432), false);
+            node.run(iptables, "-F INPUT");
+        }
+    });
+}
+
+#[test]
 fn a_denial_that_cannot_be_copied_is_named() {
     isolated(test_name!(), |dir| async move {
         switch();

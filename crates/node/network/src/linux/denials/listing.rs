@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 pub(super) struct Listing {
     /// The lines of each chain, with the one that names its hook.
     pub(super) chains: BTreeMap<String, Vec<String>>,
-    /// The elements of each named set or map, between commas.
+    /// The elements of each named set or map, between commas. For an ipset, `@` and the name of its copy.
     pub(super) sets: BTreeMap<String, String>,
 }
 

@@ -49,7 +49,7 @@ pub(super) fn parse(line: &str, sets: &Sets) -> Vec<Rule> {
 }
 
 /// Text in quotes or brackets is one word.
-fn words(line: &str) -> Vec<&str> {
+pub(super) fn words(line: &str) -> Vec<&str> {
     let (mut is_quoted, mut depth) = (false, 0);
     let parts = line.split(|letter: char| {
         match letter {
@@ -182,6 +182,7 @@ fn compare<'a, 'b>(
     let value = match value.strip_prefix('@').map(|name| sets.get(name)) {
         None => value.to_owned(),
         Some(None) => return Err(Skip::Unknown),
+        Some(Some(copy)) if copy.starts_with('@') => copy.clone(),
         Some(Some(set)) if set.is_empty() && operator.is_empty() => return Err(Skip::NeverMatches),
         Some(Some(set)) if set.is_empty() => return Ok(rest),
         Some(Some(set)) => {

@@ -146,7 +146,7 @@ fn no_ipv6(names: &Names) -> String {
 }
 
 /// The end of a set's declaration. `nft` takes no empty list.
-pub(super) fn elements(all: impl IntoIterator<Item = impl ToString>) -> String {
+pub(in crate::linux) fn elements(all: impl IntoIterator<Item = impl ToString>) -> String {
     let all: Vec<String> = all.into_iter().map(|it| it.to_string()).collect();
     match all.is_empty() {
         true => String::new(),

@@ -52,24 +52,16 @@ impl Legacy {
     /// # Errors
     /// What the program said.
     pub(super) async fn gates(&self) -> Result<Vec<Gate>, DataplaneError> {
-        let listing = run(&self.save, &["-t", "filter"], b"").await?;
-        Ok(gates(&String::from_utf8_lossy(&listing)))
+        Ok(gates(&self.saved().await?))
     }
 
-    /// The rules in the words of `nft`, or nothing if none of them denies.
+    /// The output of `iptables-save`.
     ///
     /// # Errors
-    /// What a program said, or that it is missing.
-    pub(in crate::linux) async fn translation(&self) -> Result<String, DataplaneError> {
+    /// What the program said.
+    pub(in crate::linux) async fn saved(&self) -> Result<String, DataplaneError> {
         let listing = run(&self.save, &["-t", "filter"], b"").await?;
-        let text = String::from_utf8_lossy(&listing);
-        if !text.contains("-j DROP") && !text.contains("-j REJECT") {
-            return Ok(String::new());
-        }
-        let (program, package) = ("iptables-restore-translate", "iptables");
-        let path = find(program).ok_or(DataplaneError::ProgramMissing { program, package })?;
-        let translated = run(&path, &["-f", "/dev/stdin"], &listing).await?;
-        Ok(String::from_utf8_lossy(&translated).into_owned())
+        Ok(String::from_utf8_lossy(&listing).into_owned())
     }
 
     /// Takes the chains to where `targets`, and no others, have the rules of `openings`.
