@@ -11,11 +11,16 @@ use crate::{
     limits::SPARE_PLACEMENT_WAIT,
     session::{Found, Session},
     subjects::Subject,
-    verbs::rebalance::{snapshot, successor},
+    verbs::rebalance::successor::{self, Failure, Outcome},
     watching,
 };
 use futures::future::join_all;
-use k8s_openapi::api::core::v1::{Pod, PodSpec};
+use k8s_openapi::Resource;
+use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
+use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
+use pontoon_api::decode;
+use pontoon_api::internal::surge;
 use pontoon_diagnosis::wait::obstacle;
 use serde_json::Value;
 use std::time::Duration;
@@ -35,7 +40,7 @@ pub(super) async fn replace(
         let created = match manifest(session, pod).await {
             Ok(None) => continue,
             Ok(Some(spare)) => successor::create(session, &spare).await?,
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(Failure::from(error)),
         };
         wanting.push(pod);
         placements.push(placed(session, fields::namespace(&pod.value), created));
@@ -73,7 +78,9 @@ pub(super) async fn replace(
         }
         // A rollout, or the spare of an interrupted drain, may have replaced it.
         let present = session.find_in(&pod.resource, namespace, name).await?;
-        if present.is_some_and(|it| serves(&it.value)) {
+        if let Some(present) = present
+            && serves(&present.typed()?)
+        {
             staying.push(format!("\n  {namespace}/{name}: {why}"));
         }
     }
@@ -93,76 +100,86 @@ pub(super) async fn replace(
 }
 
 /// The name of a spare once it has a node, or why there is none. One without a node is deleted.
-async fn placed(
-    session: &Session,
-    namespace: &str,
-    created: Result<String, String>,
-) -> Result<String, String> {
+async fn placed(session: &Session, namespace: &str, created: Outcome) -> Outcome {
     let name = created?;
     let watched = Subject::new(&session.builtin("pods"), namespace, &name);
-    let decide = |spare: Option<&Value>| Ok(spare.map_or(Some(false), has_node));
+    let decide = |spare: Option<&Value>| {
+        let spare = spare.and_then(|it| decode::typed::<Pod>(it).ok());
+        Ok(spare.as_ref().map_or(Some(false), has_node))
+    };
     let answer = watching::until(session, &watched, Some(SPARE_PLACEMENT_WAIT), decide).await;
     if matches!(answer, Ok(Some(true))) {
         return Ok(name);
     }
     // If this user may not delete it, the server does when the old pod goes.
-    let deleted = successor::finish(session, namespace, &name, Some(Duration::ZERO), |_| {}).await;
-    deleted.map_err(|error| error.to_string())?
+    successor::finish(session, namespace, &name, Some(Duration::ZERO), |_| {}).await?
 }
 
 /// `None` until the scheduler has decided.
-fn has_node(pod: &Value) -> Option<bool> {
-    let is_bound = !fields::text(pod, "/spec/nodeName").is_empty();
-    let is_refused =
-        fields::condition(pod, "PodScheduled").is_some_and(|it| it["status"] == "False");
+fn has_node(pod: &Pod) -> Option<bool> {
+    let is_bound = pod.spec.as_ref().is_some_and(names_node);
+    let is_refused = conditions(pod).any(|it| it.type_ == "PodScheduled" && it.status == "False");
     (is_bound || is_refused).then_some(is_bound)
 }
 
-fn serves(pod: &Value) -> bool {
-    fields::pod_ready(pod).is_some() && pod.pointer("/metadata/deletionTimestamp").is_none()
+fn names_node(spec: &PodSpec) -> bool {
+    spec.node_name.as_ref().is_some_and(|it| !it.is_empty())
 }
 
-/// The spare of a pod, if it needs and may have one.
+fn serves(pod: &Pod) -> bool {
+    pontoon_types::pod::is_ready(conditions(pod)) && pod.metadata.deletion_timestamp.is_none()
+}
+
+fn conditions(pod: &Pod) -> impl Iterator<Item = &PodCondition> {
+    pod.status
+        .iter()
+        .flat_map(|it| it.conditions.iter().flatten())
+}
+
+/// The spare of a pod, if it needs and may have one. The drain has checked already whether the data
+/// of emptyDirs may go.
 async fn manifest(session: &Session, found: &Found) -> Result<Option<Value>, CliError> {
-    if !serves(&found.value) || !may_run_twice(&found.value["spec"]) {
+    // Boxed, because they would make every caller's future large.
+    let pod = Box::new(found.typed::<Pod>()?);
+    if !serves(&pod) || !pod.spec.as_ref().is_some_and(surge::may_run_twice) {
         return Ok(None);
     }
-    let Some(set) = controller(session, &found.value, ("ReplicaSet", "replicasets")).await? else {
+    let Some(owner) = controller::<ReplicaSet>(session, &pod.metadata).await? else {
         return Ok(None);
     };
-    if fields::controller(&set).is_some() {
-        let deployment = controller(session, &set, ("Deployment", "deployments")).await?;
-        if !deployment.as_ref().is_some_and(snapshot::surges) {
+    let set = Box::new(owner.typed::<ReplicaSet>()?);
+    if controller_reference(&set.metadata).is_some() {
+        let Some(deployment) = controller::<Deployment>(session, &set.metadata).await? else {
+            return Ok(None);
+        };
+        let spec = deployment.typed::<Deployment>()?.spec;
+        if spec
+            .and_then(|it| it.strategy)
+            .is_some_and(|it| !surge::is_allowed(&it))
+        {
             return Ok(None);
         }
     }
-    let template = &set["spec"]["template"]["spec"];
-    if !fields::text(template, "/nodeName").is_empty() || !may_run_twice(template) {
-        return Ok(None);
-    }
-    Ok(Some(successor::manifest(&set, &found.typed::<Pod>()?)))
+    let template = set.spec.and_then(|it| it.template?.spec);
+    let may_move = template.is_some_and(|it| !names_node(&it) && surge::may_run_twice(&it));
+    Ok(may_move.then(|| successor::manifest(&owner.value, &pod)))
 }
 
-/// The drain has checked already whether the data of emptyDirs may go.
-fn may_run_twice(spec: &Value) -> bool {
-    serde_json::from_value::<PodSpec>(spec.clone())
-        .is_ok_and(|spec| snapshot::judge_spec(&spec, true).is_ok())
+fn controller_reference(object: &ObjectMeta) -> Option<&OwnerReference> {
+    let mut owners = object.owner_references.iter().flatten();
+    owners.find(|it| it.controller == Some(true))
 }
 
-/// An object's controller, if that is of this kind.
-async fn controller(
+/// An object's controller, if that is a `K`.
+async fn controller<K: Resource>(
     session: &Session,
-    object: &Value,
-    (kind, resource): (&str, &str),
-) -> Result<Option<Value>, CliError> {
-    let Some(owner) = fields::controller(object).filter(|it| it["kind"] == kind) else {
+    object: &ObjectMeta,
+) -> Result<Option<Found>, CliError> {
+    let Some(owner) = controller_reference(object).filter(|it| it.kind == K::KIND) else {
         return Ok(None);
     };
-    let (namespace, name) = (fields::namespace(object), fields::text(owner, "/name"));
-    let found = session
-        .find_in(&session.builtin(resource), namespace, name)
-        .await?;
-    Ok(found
-        .map(|it| it.value)
-        .filter(|it| it["metadata"]["uid"] == owner["uid"]))
+    let resource = session.builtin(K::URL_PATH_SEGMENT);
+    let namespace = object.namespace.as_deref().unwrap_or_default();
+    let found = session.find_in(&resource, namespace, &owner.name).await?;
+    Ok(found.filter(|it| fields::text(&it.value, "/metadata/uid") == owner.uid))
 }

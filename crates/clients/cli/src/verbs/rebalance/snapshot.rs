@@ -215,7 +215,7 @@ fn is_settled(workload: &Value, count: &str) -> bool {
 }
 
 /// Whether a Deployment allows more pods than replicas.
-pub(crate) fn surges(deployment: &Value) -> bool {
+fn surges(deployment: &Value) -> bool {
     let strategy = &deployment["spec"]["strategy"];
     Option::<DeploymentStrategy>::deserialize(strategy)
         .is_ok_and(|it| it.as_ref().is_none_or(surge::is_allowed))
@@ -232,7 +232,7 @@ fn judge_deployment(deployment: &Value) -> Result<(), &'static str> {
 }
 
 /// Why no second pod of this spec may take the place of the first.
-pub(crate) fn judge_spec(spec: &PodSpec, drops_data: bool) -> Result<(), &'static str> {
+fn judge_spec(spec: &PodSpec, drops_data: bool) -> Result<(), &'static str> {
     let volumes = spec.volumes.as_deref().unwrap_or_default();
     if surge::has_claim(spec) {
         Err("with a claim")

@@ -17,7 +17,30 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 /// The name of the new pod, or why the old one stays.
-type Outcome = Result<String, String>;
+pub(crate) type Outcome = Result<String, Failure>;
+
+/// Why a pod has no successor.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Failure {
+    #[error(transparent)]
+    Request(Box<CliError>),
+    #[error("its successor was deleted")]
+    Deleted,
+    #[error("{name} was not placed ({message}), and was deleted")]
+    Unschedulable { name: String, message: String },
+    #[error(
+        "{0} was ready, but minReadySeconds, a disruption budget or a server of an older version held it, and was deleted"
+    )]
+    Held(String),
+    #[error("{0} was not ready in time, and was deleted")]
+    NotReady(String),
+}
+
+impl From<CliError> for Failure {
+    fn from(error: CliError) -> Self {
+        Self::Request(Box::new(error))
+    }
+}
 
 pub(super) async fn replace(
     session: &Session,
@@ -47,7 +70,7 @@ pub(crate) async fn create(session: &Session, manifest: &Value) -> Result<Outcom
     let created = match creating.await {
         Ok(created) => created.object.unwrap_or_default(),
         // A quota or a policy of one namespace must not hold up the others.
-        Err(error @ ClientError::Status(_)) => return Ok(Err(error.to_string())),
+        Err(error @ ClientError::Status(_)) => return Ok(Err(CliError::Server(error).into())),
         Err(error) => return Err(error.into()),
     };
     Ok(Ok(fields::name(&found(&pods, &created)?.value).to_owned()))
@@ -94,7 +117,7 @@ pub(crate) async fn finish(
             .delete(pods.target(namespace, name), options)
             .await
         {
-            Ok(_) => return Ok(Err(format!("{name} {}, and was deleted", obstacle(&pod)))),
+            Ok(_) => return Ok(Err(obstacle(&pod))),
             Err(error) if error.is_conflict() || error.is_not_found() => {}
             Err(error) => return Err(error.into()),
         }
@@ -104,23 +127,22 @@ pub(crate) async fn finish(
 /// `None` while the move goes on.
 fn outcome(pod: Option<&Value>) -> Option<Outcome> {
     let Some(pod) = pod.filter(|pod| pod.pointer("/metadata/deletionTimestamp").is_none()) else {
-        return Some(Err("its successor was deleted".to_owned()));
+        return Some(Err(Failure::Deleted));
     };
     let is_done = pod["metadata"]["labels"].get(SUCCESSOR).is_none();
     is_done.then(|| Ok(fields::name(pod).to_owned()))
 }
 
-fn obstacle(pod: &Value) -> String {
+fn obstacle(pod: &Value) -> Failure {
+    let name = fields::name(pod).to_owned();
     let condition = |kind| fields::condition(pod, kind).unwrap_or(&Value::Null);
     if condition("PodScheduled")["status"] == "False" {
-        format!(
-            "was not placed ({})",
-            fields::text(condition("PodScheduled"), "/message")
-        )
+        let message = fields::text(condition("PodScheduled"), "/message").to_owned();
+        Failure::Unschedulable { name, message }
     } else if fields::pod_ready(pod).is_some() {
-        "was ready, but minReadySeconds, a disruption budget or a server of an older version held it".to_owned()
+        Failure::Held(name)
     } else {
-        "was not ready in time".to_owned()
+        Failure::NotReady(name)
     }
 }
 
