@@ -33,6 +33,8 @@ pub enum Failure {
     WrongArchitecture { release: String, machine: String },
     #[error("the release is {release}, which is older than the installed {installed}")]
     Older { release: String, installed: String },
+    #[error("the release states version {release}, but its program reports {program}")]
+    WrongVersion { release: String, program: String },
     #[error("the release has not been delivered to this machine")]
     NotDelivered,
     #[error("the release is not staged on this machine")]

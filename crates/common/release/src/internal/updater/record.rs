@@ -130,14 +130,20 @@ impl Build {
             settings.check_timeout,
         )
         .map_err(|error| failure(error.to_string()))?;
-        let version = output
-            .split_whitespace()
-            .rfind(|it| semver::Version::parse(it).is_ok());
+        let version = reported_version(&output);
         let version = version.ok_or_else(|| failure("--version prints no version".to_owned()))?;
         Ok(Self {
-            version: version.to_owned(),
+            version: version.to_string(),
             hash,
             release: None,
         })
     }
+}
+
+/// The version in the output of `--version`.
+pub(super) fn reported_version(output: &str) -> Option<semver::Version> {
+    output
+        .split_whitespace()
+        .rev()
+        .find_map(|it| it.parse().ok())
 }

@@ -1,7 +1,7 @@
 //! From an untrusted file in the inbox to a verified and checked program.
 
 use super::commands::{self, CommandError};
-use super::record::Upgrade;
+use super::record::{Upgrade, reported_version};
 use super::{ARCHIVE, Updater};
 use crate::internal::limits::{ABANDONED_AFTER, UNPACKED_BYTES};
 use crate::internal::mailbox::{INBOX, ORDER, RELEASE, open_untrusted, sync_parent};
@@ -15,7 +15,7 @@ impl Updater {
     pub(super) fn prepare_upgrade(&self, digest: &str) -> Result<Upgrade, Failure> {
         let manifest = self.verify(digest)?;
         let hash = self.extract_program()?;
-        self.check()?;
+        compare_versions(&manifest.version, &self.check()?)?;
         Ok(Upgrade {
             phase: Phase::Staged,
             manifest,
@@ -26,23 +26,24 @@ impl Updater {
     }
 
     /// Has the staged program show that it starts here, and accepts this machine's settings.
-    pub(super) fn check(&self) -> Result<(), Failure> {
+    /// Returns its output for `--version`.
+    pub(super) fn check(&self) -> Result<String, Failure> {
         let variable = Some(("NEW_PROGRAM", self.programs.staged.as_path()));
-        let scripts = [
-            Some(r#"exec "$NEW_PROGRAM" --version"#),
-            self.settings.check_command.as_deref(),
-        ];
-        for script in scripts.into_iter().flatten() {
-            commands::run(script, variable, self.settings.check_timeout).map_err(|error| {
-                match error {
+        let run = |script: &str| {
+            commands::run(script, variable, self.settings.check_timeout).map_err(
+                |error| match error {
                     CommandError::TimedOut(seconds) => Failure::CheckTimedOut { seconds },
                     other => Failure::CheckFailed {
                         detail: other.to_string(),
                     },
-                }
-            })?;
+                },
+            )
+        };
+        let output = run(r#"exec "$NEW_PROGRAM" --version"#)?;
+        if let Some(script) = self.settings.check_command.as_deref() {
+            run(script)?;
         }
-        Ok(())
+        Ok(output)
     }
 
     /// Removes the delivered release and abandoned uploads. What cannot be removed stops nothing.
@@ -107,4 +108,18 @@ impl Updater {
         }
         Err(Failure::NotARelease)
     }
+}
+
+/// An older program must not pass under a newer number. Build metadata orders nothing, and may differ.
+fn compare_versions(stated: &str, output: &str) -> Result<(), Failure> {
+    let reported = reported_version(output).ok_or_else(|| Failure::CheckFailed {
+        detail: "--version prints no version".to_owned(),
+    })?;
+    if semver::Version::parse(stated).is_ok_and(|it| it.cmp_precedence(&reported).is_eq()) {
+        return Ok(());
+    }
+    Err(Failure::WrongVersion {
+        release: stated.to_owned(),
+        program: reported.to_string(),
+    })
 }

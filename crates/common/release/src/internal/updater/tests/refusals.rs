@@ -60,6 +60,20 @@ fn an_older_release_or_one_for_another_architecture_is_refused() {
 }
 
 #[test]
+fn a_program_must_report_the_stated_version_but_not_its_build() {
+    let mut machine = Machine::new();
+    for version in ["0.9.0", "1.1.0-rc.1", "1.2.0"] {
+        let failure = machine.refusal_of(architecture(), "1.1.0", &program(version));
+        assert!(matches!(failure, Failure::WrongVersion { .. }), "{failure}");
+    }
+    let failure = machine.refusal_of(architecture(), "1.1.0", &program(""));
+    assert!(matches!(failure, Failure::CheckFailed { .. }));
+    let release = machine.publisher.release("1.1.0+b", &program("1.1.0"));
+    machine.upload(&release);
+    machine.order(stage(&digest_of(&release))).unwrap();
+}
+
+#[test]
 fn a_program_that_crashes_hangs_or_rejects_the_settings_restarts_nothing() {
     let mut machine = Machine::new();
     let failure = machine.refusal_of(architecture(), "1.1.0", b"#!/bin/sh\nkill -KILL $$");
