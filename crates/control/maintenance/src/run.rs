@@ -210,6 +210,18 @@ impl Run {
         Ok(())
     }
 
+    /// A cancel holds when its last machine stays away, or returns too late to be confirmed.
+    pub(crate) fn stop(&mut self, cause: Cause) {
+        let is_late = matches!(
+            cause,
+            Cause::TimedOut(_) | Cause::RolledBack(_, Failure::NotConfirmed { .. })
+        );
+        self.state = match self.state {
+            State::Cancelling if is_late => State::Cancelled,
+            _ => State::Stopped(cause),
+        };
+    }
+
     pub(crate) fn undo(&mut self) -> Result<(), ControlError> {
         match self.goal {
             Goal::Reboot => return Err(ControlError::NotAnUpgrade),

@@ -119,7 +119,7 @@ pub(crate) fn step(run: &mut Run, timers: &mut Timers, seen: &Observation) -> Ve
         waiting_for: None,
     };
     if let Err(cause) = step.advance() {
-        step.run.state = State::Stopped(cause);
+        step.run.stop(cause);
     }
     step.release_nodes();
     if *step.run != before {
@@ -132,7 +132,7 @@ pub(crate) fn step(run: &mut Run, timers: &mut Timers, seen: &Observation) -> Ve
         waiting_for = format!("{waiting_for} ({error})");
     }
     if step.run.is_active() && step.waited() > step.timeout() + REPORT_TIME {
-        step.run.state = State::Stopped(Cause::TimedOut(waiting_for));
+        step.run.stop(Cause::TimedOut(waiting_for));
         step.release_nodes();
         return Vec::new();
     }

@@ -97,6 +97,19 @@ fn cancel_completes_the_machine_that_restarts() {
 }
 
 #[test]
+fn one_cancel_is_enough_while_a_machine_stays_away() {
+    for goal in [Goal::Upgrade, Goal::Reboot] {
+        let mut cluster = Cluster::new(goal, 5);
+        cluster.until(|run| run.machines[1].stage == Stage::Restarting);
+        cluster.tick();
+        cluster.hosts[1].down_until = u64::MAX;
+        cluster.run.cancel().unwrap();
+        assert_eq!(cluster.end(), State::Cancelled);
+        assert!(cluster.cordoned.is_empty());
+    }
+}
+
+#[test]
 fn a_reboot_stops_for_a_budget_and_for_a_machine_that_stays_away() {
     let mut cluster = Cluster::new(Goal::Reboot, 5);
     cluster.holdups.push("a budget".to_owned());
