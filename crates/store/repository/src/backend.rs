@@ -46,6 +46,13 @@ pub(crate) struct Window {
     pub(crate) bytes: Bytes,
 }
 
+impl Window {
+    /// The bytes at `range` of the pack, if it has them all.
+    pub(crate) fn part(&self, range: &Range<u64>) -> Option<Bytes> {
+        part(&self.bytes, self.start, range)
+    }
+}
+
 pub(crate) fn hash(bytes: &[u8]) -> Id {
     Id::new(Sha256::digest(bytes).into())
 }
@@ -251,7 +258,7 @@ impl State {
         let windows = self.windows.iter().filter_map(std::sync::Weak::upgrade);
         windows
             .filter(|window| window.pack == *pack)
-            .find_map(|window| part(&window.bytes, window.start, range))
+            .find_map(|window| window.part(range))
     }
 }
 

@@ -38,7 +38,12 @@ pub struct DirectoryBackup {
     turn: Turn,
     /// The versions of the files that [`Self::archive_settled`] stored last.
     copied: HashSet<Version>,
+    /// Its snapshot, and the digest of all entries in that.
+    settled: Option<(SnapshotFile, EntriesDigest)>,
 }
+
+#[derive(Default)]
+struct EntriesDigest(Sha256);
 
 /// What [`DirectoryBackup::capture`] would have to do.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -86,6 +91,7 @@ impl Repository {
             root,
             turn: Turn::default(),
             copied: HashSet::new(),
+            settled: None,
         })
     }
 }
@@ -114,17 +120,26 @@ impl DirectoryBackup {
 
     fn archive_settled(&mut self, cutoff: &Cutoff) -> Result<(), Error> {
         let copied = Arc::new(Mutex::new(HashSet::new()));
+        let digest = Arc::new(Mutex::new(EntriesDigest::default()));
+        self.settled = None;
         let items = || -> Result<Items, Error> {
             copied.lock().clear();
+            *digest.lock() = EntriesDigest::default();
+            let digest = Arc::clone(&digest);
             let (copied, turn, cutoff) = (Arc::clone(&copied), self.turn.clone(), cutoff.clone());
             let stays = move |(entry, _): &(Entry, Handle)| {
                 !entry.is_file() || cutoff.covers(entry) && copied.lock().insert(version(entry))
             };
             let walk = Walk::new(&self.root).filter(move |it| it.as_ref().map_or(true, &stays));
-            Ok(Box::new(walk.map(move |it| Ok(live(it?, true, &turn)))))
+            Ok(Box::new(walk.map(move |visited| {
+                let visited = visited?;
+                digest.lock().add(&visited.0);
+                Ok(live(visited, true, &turn))
+            })))
         };
         let draft = NewSnapshot::new(Timestamp::now(), "", Vec::new());
-        self.archiver.archive(Path::new(ROOT), &draft, items)?;
+        let snapshot = self.archiver.archive(Path::new(ROOT), &draft, items)?;
+        self.settled = Some((snapshot, std::mem::take(&mut *digest.lock())));
         self.copied = std::mem::take(&mut *copied.lock());
         Ok(())
     }
@@ -147,6 +162,15 @@ impl DirectoryBackup {
         listing: &Listing,
         new: &NewSnapshot,
     ) -> Result<SnapshotFile, Error> {
+        // Most directories stand still, and need no second pass.
+        if let Some((draft, digest)) = self.settled.take()
+            && digest.is_of(listing)
+        {
+            match self.archiver.reuse(draft, new) {
+                Err(Error::Damaged(_)) => {}
+                outcome => return outcome,
+            }
+        }
         let items = || -> Result<Items, Error> {
             let (listing, turn) = (Arc::clone(listing), self.turn.clone());
             Ok(Box::new((0..listing.len()).map(move |place| {
@@ -167,6 +191,24 @@ impl DirectoryBackup {
 
     fn lacks(&self, entry: &Entry) -> bool {
         entry.is_file() && !self.copied.contains(&version(entry))
+    }
+}
+
+impl EntriesDigest {
+    fn add(&mut self, entry: &Entry) {
+        self.0.update(version(entry));
+        (self.0).update(serde_json::to_vec(&entry.node()).expect("its keys are strings"));
+    }
+
+    fn is_of(&self, listing: &Listing) -> bool {
+        let mut other = Self::default();
+        for (entry, copy) in listing.iter() {
+            if copy.is_some() {
+                return false;
+            }
+            other.add(entry);
+        }
+        other.0.finalize() == self.0.clone().finalize()
     }
 }
 

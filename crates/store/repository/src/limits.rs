@@ -93,8 +93,8 @@ pub(crate) const DATA_PER_HOLE_BLOB_BYTES: u64 = 256 << 10;
 /// after a failed one repeats at most 2 GiB.
 pub(crate) const INDEX_BLOBS_COUNT: usize = 2048;
 
-/// The threads of a restore. They hide the round trips to the target.
-pub const RESTORE_THREADS_COUNT: usize = 4;
+/// The threads of a restore. They hide the round trips to the target, and the waits for the disk.
+pub const RESTORE_THREADS_COUNT: usize = 8;
 
 /// A restore asks for the blobs of this many files together. Each file is open meanwhile.
 pub const RESTORE_BATCH_FILES_COUNT: usize = 64;

@@ -63,7 +63,7 @@ impl Repository {
         let runs = Mutex::new(runs);
         std::thread::scope(|scope| {
             for _ in 0..RESTORE_THREADS_COUNT {
-                scope.spawn(|| contents::work(session, indexed, &runs, is_tight));
+                scope.spawn(|| contents::work(session, &runs, is_tight));
             }
             let mut restore = Restore {
                 session,

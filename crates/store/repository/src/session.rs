@@ -14,6 +14,7 @@ use rustic_core::{
 };
 use serde::Serialize;
 use std::fmt::Display;
+use std::num::NonZeroU32;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -160,6 +161,29 @@ impl Session {
         Ok(bytes)
     }
 
+    /// A blob from its bytes in a pack, or `None` if those are damaged. `length` is that of a
+    /// compressed blob's contents. [`Self::blob`] is slower, because it decompresses in small steps.
+    pub(crate) fn unpack(
+        &self,
+        id: &Id,
+        packed: &[u8],
+        length: Option<NonZeroU32>,
+    ) -> Option<Vec<u8>> {
+        let mut bytes = self.decrypt(packed)?;
+        if let Some(length) = length.map(|it| it.get() as usize) {
+            let mut plain = Vec::new();
+            plain.try_reserve_exact(length).ok()?;
+            let count = zstd::zstd_safe::decompress(&mut plain, &bytes).ok()?;
+            bytes = (count == length).then_some(plain)?;
+        }
+        (hash(&bytes) == *id).then_some(bytes)
+    }
+
+    fn decrypt(&self, encrypted: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, rest) = encrypted.split_first_chunk::<16>()?;
+        self.cipher().decrypt(&Nonce::from(*nonce), rest).ok()
+    }
+
     fn cipher(&self) -> Aes256CtrPoly1305Aes {
         let key = [
             &self.key.encrypt[..],
@@ -172,8 +196,7 @@ impl Session {
 
     /// Whether a file was encrypted with this key.
     pub(crate) fn can_decrypt(&self, file: &[u8]) -> bool {
-        file.split_first_chunk::<16>()
-            .is_some_and(|(nonce, rest)| self.cipher().decrypt(&Nonce::from(*nonce), rest).is_ok())
+        self.decrypt(file).is_some()
     }
 
     /// restic's form of encrypted bytes: a random nonce, the ciphertext and its MAC.

@@ -108,6 +108,19 @@ impl Archiver {
         }
     }
 
+    /// Gives the tree of an earlier [`Self::archive`] another snapshot, and sees that the store
+    /// still has all its blobs.
+    pub(crate) fn reuse(
+        &mut self,
+        mut draft: SnapshotFile,
+        new: &NewSnapshot,
+    ) -> Result<SnapshotFile, Error> {
+        describe(&mut draft, new);
+        self.session.hold_snapshot(&mut draft)?;
+        self.indexed = Arc::new(self.session.indexed()?);
+        self.verified(draft)
+    }
+
     /// Makes a snapshot that [`Self::archive`] gave a part of the repository.
     pub(crate) fn publish(self, snapshot: &SnapshotFile) -> Result<Snapshot, Error> {
         let backend = &self.session.backend;
@@ -129,15 +142,11 @@ impl Archiver {
         let mut summary = SnapshotSummary::default();
         summary.data_added_packed = self.added_bytes;
         let mut snapshot = SnapshotFile {
-            time: new.time.to_zoned(TimeZone::UTC),
             program_version: concat!("pontoon ", env!("CARGO_PKG_VERSION")).to_owned(),
-            hostname: new.host.clone(),
             summary: Some(summary),
             ..SnapshotFile::default()
         };
-        for tag in &new.tags {
-            snapshot.tags.add(tag.clone());
-        }
+        describe(&mut snapshot, new);
         let pass = Arc::new(Pass {
             backend: Arc::clone(&self.session.backend),
             sparse: SparseFiles::new(&self.session, &self.indexed),
@@ -250,6 +259,14 @@ impl Drop for Contents {
         {
             self.pass.backend.progress.add(unchanged.data_bytes());
         }
+    }
+}
+
+fn describe(snapshot: &mut SnapshotFile, new: &NewSnapshot) {
+    snapshot.time = new.time.to_zoned(TimeZone::UTC);
+    snapshot.hostname.clone_from(&new.host);
+    for tag in &new.tags {
+        snapshot.tags.add(tag.clone());
     }
 }
 

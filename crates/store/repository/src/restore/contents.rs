@@ -7,12 +7,12 @@ use crate::limits::{RESTORE_BATCH_BYTES, RESTORE_BATCH_FILES_COUNT, RESTORE_GAP_
 use crate::node::holes::{FileSize, WRITTEN_ZEROS, is_hole};
 use crate::session::{Indexed, Session};
 use parking_lot::Mutex;
-use rustic_core::repofile::{BlobType, Node};
+use rustic_core::repofile::Node;
 use rustic_core::{DataId, Id};
 use rustix::fs::Advice;
 use std::fs::File;
 use std::io;
-use std::num::NonZeroU64;
+use std::num::{NonZeroU32, NonZeroU64};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
@@ -40,6 +40,7 @@ pub(super) struct Piece {
     blob: Id,
     pack: Id,
     range: Range<u64>,
+    uncompressed_length: Option<NonZeroU32>,
 }
 
 /// Collects pieces, and hands them to the workers in runs from one pack each.
@@ -110,6 +111,7 @@ impl<'a> Batch<'a> {
                 blob: *blob,
                 pack: *entry.pack,
                 range: start..start + u64::from(entry.location.length),
+                uncompressed_length: entry.location.uncompressed_length,
             });
             self.bytes += length;
             if self.bytes >= RESTORE_BATCH_BYTES {
@@ -148,39 +150,29 @@ impl<'a> Batch<'a> {
 
 /// Takes runs until there are no more. After a failure it drops them. With `is_tight`, every block
 /// of zeros becomes a hole.
-pub(super) fn work(
-    session: &Session,
-    indexed: &Indexed,
-    runs: &Mutex<Receiver<Vec<Piece>>>,
-    is_tight: bool,
-) {
+pub(super) fn work(session: &Session, runs: &Mutex<Receiver<Vec<Piece>>>, is_tight: bool) {
     let hole = if is_tight { BLOCK } else { LONG_HOLE };
     let next = || runs.lock().recv().ok();
     while let Some(run) = next() {
-        if let Err(error) = write_run(session, indexed, run, hole) {
+        if let Err(error) = write_run(session, run, hole) {
             session.backend.fail(error);
         }
     }
 }
 
-fn write_run(
-    session: &Session,
-    indexed: &Indexed,
-    run: Vec<Piece>,
-    hole: usize,
-) -> Result<(), Error> {
+fn write_run(session: &Session, run: Vec<Piece>, hole: usize) -> Result<(), Error> {
     let end = run.iter().map(|it| it.range.end).max().unwrap_or(0);
-    let _window = (session.backend).window(run[0].pack, Some(run[0].range.start..end))?;
+    let window = (session.backend).window(run[0].pack, Some(run[0].range.start..end))?;
     for piece in run {
         let Output { file, path, .. } = &*piece.output;
-        let bytes = session.blob(indexed, BlobType::Data, &piece.blob);
-        let bytes = bytes.map_err(|error| match error {
-            Error::Damaged(_) => session.damaged(format_args!(
-                "a part of {path:?} in pack {:?} cannot be read",
-                piece.pack
-            )),
-            other => other,
-        })?;
+        let bytes = (window.part(&piece.range))
+            .and_then(|packed| session.unpack(&piece.blob, &packed, piece.uncompressed_length))
+            .ok_or_else(|| {
+                session.damaged(format_args!(
+                    "a part of {path:?} in pack {:?} cannot be read",
+                    piece.pack
+                ))
+            })?;
         write_sparse(file, piece.at, &bytes, hole).map_err(|error| Error::writing(path, error))?;
         // This starts the writeback. A flood of dirty pages would delay the syncs of other programs.
         if bytes.len() >= WRITTEN_ZEROS {

@@ -195,3 +195,23 @@ fn a_file_that_outgrows_the_disk_moves_to_memory_if_that_has_space() {
     }
     assert!(backup.store_staged(&now()).is_err());
 }
+
+#[test]
+fn a_change_that_stages_no_file_is_captured_too() {
+    use std::os::unix::fs::{PermissionsExt, symlink};
+    let changes: [fn(&std::path::Path) -> std::io::Result<()>; 5] = [
+        |_| Ok(()),
+        |data| fs::remove_file(data.join("a/b")),
+        |data| fs::create_dir(data.join("a/c")),
+        |data| symlink("a", data.join("link")),
+        |data| fs::set_permissions(data.join("a"), fs::Permissions::from_mode(0o700)),
+    ];
+    for change in changes {
+        let rig = Rig::new();
+        rig.write("a/b", "1");
+        let mut backup = begin(&rig);
+        backup.store_settled(&Cutoff::at(settle())).unwrap();
+        change(&rig.data).unwrap();
+        assert_captures(&rig, backup, &Space::new(0, 0));
+    }
+}
