@@ -85,7 +85,7 @@ impl Repository {
     ) -> Result<DirectoryBackup, Error> {
         let root = Handle::directory(directory).map_err(|it| Error::reading(directory, it))?;
         let session = self.session(progress);
-        let parent = session.snapshots()?.0.last().map(|newest| newest.id);
+        let parent = session.snapshots()?.0.pop();
         Ok(DirectoryBackup {
             archiver: Archiver::new(session, parent)?,
             root,

@@ -76,6 +76,15 @@ pub(crate) const HOLE_MIN_BYTES: u64 = 64 << 10;
 /// A file with a smaller share of holes is read whole, and keeps restic's content-defined chunks.
 pub(crate) const SPARSE_FILE_PERCENT: u64 = 25;
 
+/// The largest chunk that restic makes.
+pub(crate) const CHUNK_MAX_BYTES: u64 = 8 << 20;
+
+/// A smaller file has too few chunks to gain from those of its last version.
+pub(crate) const IN_PLACE_MIN_BYTES: u64 = 4 << 20;
+
+/// A restore starts the writeback of a blob of this size at once. Smaller ones are cheaper together.
+pub(crate) const RESTORE_WRITEBACK_BYTES: usize = 16 << 10;
+
 /// The data of a sparse file is cut at multiples of this: the mean size of restic's chunks.
 pub(crate) const SPARSE_CHUNK_BYTES: u64 = 1 << 20;
 

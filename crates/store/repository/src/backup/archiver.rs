@@ -1,5 +1,6 @@
 //! Turns entries into a snapshot, which is held back until it is published.
 
+mod in_place;
 mod packer;
 mod sparse;
 
@@ -10,9 +11,10 @@ use crate::limits::READ_BYTES;
 use crate::node::holes::Budget;
 use crate::session::{Indexed, Session};
 use crate::{Error, FileKind, NewSnapshot, Snapshot};
+use in_place::ParentChunks;
 use jiff::tz::TimeZone;
 use parking_lot::Mutex;
-use rustic_core::repofile::{Node, SnapshotFile, SnapshotId, SnapshotSummary};
+use rustic_core::repofile::{Node, SnapshotFile, SnapshotSummary};
 use rustic_core::{BackupOptions, ReadSource, ReadSourceEntry, RusticResult};
 use sparse::SparseFiles;
 use std::io::{self, BufReader, Read};
@@ -40,7 +42,7 @@ pub(crate) type Items = Box<dyn Iterator<Item = Result<Item, Error>> + Send>;
 pub(crate) struct Archiver {
     pub(crate) session: Session,
     pub(crate) indexed: Arc<Indexed>,
-    parent: Option<SnapshotId>,
+    parent: Option<SnapshotFile>,
     added_bytes: u64,
     is_first_pass: bool,
 }
@@ -49,6 +51,7 @@ pub(crate) struct Archiver {
 struct Pass {
     backend: Arc<Backend>,
     sparse: SparseFiles,
+    parent: ParentChunks,
     files: AtomicU64,
     /// Only the first pass counts unchanged files as progress. Later ones add what they read.
     is_first: bool,
@@ -64,12 +67,13 @@ struct Contents {
     unread: Option<Data>,
     reader: Box<dyn Read + Send>,
     size: u64,
+    inode: u64,
     path: PathBuf,
     pass: Arc<Pass>,
 }
 
 impl Archiver {
-    pub(crate) fn new(session: Session, parent: Option<SnapshotId>) -> Result<Self, Error> {
+    pub(crate) fn new(session: Session, parent: Option<SnapshotFile>) -> Result<Self, Error> {
         // `rustic_core` would count the holes of unchanged files.
         let session = session.without_bars();
         Ok(Self {
@@ -136,7 +140,7 @@ impl Archiver {
     ) -> Result<SnapshotFile, Error> {
         let mut options = BackupOptions::default().no_scan(true);
         options.parent_opts.force = self.parent.is_none();
-        options.parent_opts.parents = self.parent.iter().map(|id| hex(id)).collect();
+        options.parent_opts.parents = self.parent.iter().map(|it| hex(&it.id)).collect();
         // `rustic_core` 0.13 compares inodes only if it is told to ignore them.
         options.parent_opts.ignore_inode = true;
         let mut summary = SnapshotSummary::default();
@@ -150,6 +154,11 @@ impl Archiver {
         let pass = Arc::new(Pass {
             backend: Arc::clone(&self.session.backend),
             sparse: SparseFiles::new(&self.session, &self.indexed),
+            parent: ParentChunks::new(
+                &self.session,
+                &self.indexed,
+                self.parent.as_ref().map(|it| it.tree),
+            ),
             files: AtomicU64::new(0),
             is_first: std::mem::take(&mut self.is_first_pass),
         });
@@ -164,7 +173,8 @@ impl Archiver {
         if !pass.sparse.is_empty() {
             (pass.sparse).complete(&self.session.indexed()?, &mut snapshot)?;
         }
-        (self.parent, self.added_bytes) = (Some(snapshot.id), Snapshot::of(&snapshot).added_bytes);
+        (self.parent, self.added_bytes) =
+            (Some(snapshot.clone()), Snapshot::of(&snapshot).added_bytes);
         self.indexed = Arc::new(self.session.indexed()?);
         Ok(snapshot)
     }
@@ -197,6 +207,7 @@ impl Source {
                 unread: Some(data),
                 reader: Box::new(io::empty()),
                 size: item.node.meta.size,
+                inode: item.node.meta.inode,
                 path: item.path.clone(),
                 pass: Arc::clone(&pass),
             });
@@ -226,7 +237,9 @@ impl Contents {
         if let Some(data) = self.unread.take() {
             let reader: Box<dyn Read + Send> = match data {
                 Data::File(mut file) => {
-                    if self.pass.sparse.store(&self.path, &mut file)? {
+                    let Pass { sparse, parent, .. } = &*self.pass;
+                    let lengths = || parent.lengths(&self.path, self.inode, self.size);
+                    if sparse.store(&self.path, &mut file, lengths)? {
                         return Ok(0);
                     }
                     Box::new(file)

@@ -3,7 +3,9 @@
 use super::attributes;
 use crate::Error;
 use crate::backend::hash;
-use crate::limits::{RESTORE_BATCH_BYTES, RESTORE_BATCH_FILES_COUNT, RESTORE_GAP_BYTES};
+use crate::limits::{
+    RESTORE_BATCH_BYTES, RESTORE_BATCH_FILES_COUNT, RESTORE_GAP_BYTES, RESTORE_WRITEBACK_BYTES,
+};
 use crate::node::holes::{FileSize, WRITTEN_ZEROS, is_hole};
 use crate::session::{Indexed, Session};
 use parking_lot::Mutex;
@@ -175,7 +177,7 @@ fn write_run(session: &Session, run: Vec<Piece>, hole: usize) -> Result<(), Erro
             })?;
         write_sparse(file, piece.at, &bytes, hole).map_err(|error| Error::writing(path, error))?;
         // This starts the writeback. A flood of dirty pages would delay the syncs of other programs.
-        if bytes.len() >= WRITTEN_ZEROS {
+        if bytes.len() >= RESTORE_WRITEBACK_BYTES {
             let length = NonZeroU64::new(bytes.len() as u64);
             let _ = rustix::fs::fadvise(file, piece.at, length, Advice::DontNeed);
         }

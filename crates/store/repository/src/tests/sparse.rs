@@ -153,3 +153,26 @@ fn a_hard_link_needs_no_disk_space_of_its_own() {
     let bytes = crate::internal::verify_snapshot(&rig.repository, &id, 0, &Progress::default());
     assert_eq!(bytes.unwrap(), 4096);
 }
+
+#[test]
+fn a_change_in_place_adds_only_its_own_chunks() {
+    let rig = Rig::with(|store| Repository::open_or_create(store, PASSPHRASE));
+    let mut pages = noise(1, 12 << 20);
+    pages.chunks_mut(8192).for_each(|it| it[4096..].fill(0));
+    rig.write("base/table", pages);
+    let first = rig.back_up().unwrap();
+    let table = fs::File::options()
+        .write(true)
+        .open(rig.data.join("base/table"));
+    (table
+        .unwrap()
+        .write_all_at(&noise(2, 100_000), MIB - 30_000))
+    .unwrap();
+    let second = rig.back_up().unwrap();
+    assert!((100_000..MIB).contains(&second.added_bytes), "{second:?}");
+    assert_eq!(second.bytes, first.bytes);
+    rig.repository.remove_snapshots(&[first.id]).unwrap();
+    rig.prune().unwrap();
+    assert_eq!(rig.restore(&second).unwrap(), describe(&rig.data));
+    restic(&rig, &["check", "--read-data"]);
+}

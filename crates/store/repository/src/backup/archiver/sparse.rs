@@ -4,7 +4,8 @@
 //! the real content list is written into its trees afterwards. The snapshot with the empty files is
 //! never published and never a parent.
 //!
-//! Programs change sparse files in place, so their data is cut at fixed offsets.
+//! Programs change sparse files in place, so their data is cut at fixed offsets. Other files that
+//! were changed in place take the same way, with the cuts of their last version (`in_place`).
 
 use super::packer::{Packer, unpackable};
 use crate::Error;
@@ -54,8 +55,14 @@ impl SparseFiles {
         }
     }
 
-    /// Stores a file if it is sparse. Otherwise it reads nothing and gives false.
-    pub(super) fn store(&self, path: &Path, reader: &mut Reader) -> Result<bool, Error> {
+    /// Stores a file if it is sparse, or if `chunks` gives the lengths of its chunks. Otherwise it
+    /// reads nothing and gives false.
+    pub(super) fn store(
+        &self,
+        path: &Path,
+        reader: &mut Reader,
+        chunks: impl FnOnce() -> Option<Vec<u64>>,
+    ) -> Result<bool, Error> {
         let size = reader.range.end - reader.range.start;
         if size < HOLE_MIN_BYTES || !self.is_enabled {
             return Ok(false);
@@ -67,7 +74,9 @@ impl SparseFiles {
         let lengths = found.iter().map(|hole| hole.end - hole.start);
         let hole_bytes: u64 = lengths.clone().sum();
         if hole_bytes < size / 100 * SPARSE_FILE_PERCENT {
-            return Ok(false);
+            return chunks().map_or(Ok(false), |it| {
+                self.store_chunks(path, reader, &it).map(|()| true)
+            });
         }
         let blobs = lengths.flat_map(holes::split).map(|(_, count)| count);
         let cost = FileSize {
@@ -116,19 +125,43 @@ impl SparseFiles {
         reader: &mut Reader,
     ) -> Result<(), Error> {
         while list.bytes < end {
-            self.session.backend.go_on()?;
             let cut = end.min((list.bytes + 1).next_multiple_of(SPARSE_CHUNK_BYTES));
-            let mut chunk = vec![0; (cut - list.bytes) as usize];
-            let count = super::fill(reader, &mut chunk).map_err(|it| Error::reading(path, it))?;
-            if count == 0 {
+            if !self.add_chunk(list, cut - list.bytes, path, reader)? {
                 break;
             }
-            let id = self.add_blob(BlobType::Data, &chunk[..count])?;
-            list.blobs.push(id.into());
+        }
+        Ok(())
+    }
+
+    fn store_chunks(&self, path: &Path, reader: &mut Reader, lengths: &[u64]) -> Result<(), Error> {
+        let mut list = ContentList::default();
+        for length in lengths {
+            if !self.add_chunk(&mut list, *length, path, reader)? {
+                break;
+            }
+        }
+        self.lists.lock().insert(path.to_owned(), list);
+        Ok(())
+    }
+
+    /// Gives false at the end of the file.
+    fn add_chunk(
+        &self,
+        list: &mut ContentList,
+        length: u64,
+        path: &Path,
+        reader: &mut Reader,
+    ) -> Result<bool, Error> {
+        self.session.backend.go_on()?;
+        let mut chunk = vec![0; length as usize];
+        let count = super::fill(reader, &mut chunk).map_err(|it| Error::reading(path, it))?;
+        if count > 0 {
+            list.blobs
+                .push(self.add_blob(BlobType::Data, &chunk[..count])?.into());
             list.bytes += count as u64;
             self.session.backend.progress.add(count as u64);
         }
-        Ok(())
+        Ok(count > 0)
     }
 
     fn add_hole(&self, list: &mut ContentList, bytes: u64) -> Result<(), Error> {
