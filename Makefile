@@ -50,8 +50,12 @@ stories: clients $(NEXTEST) ## Builds only the program and runs the end-to-end t
 image-sharing: ## Checks that ten nodes take each layer from a registry once, as root
 	PONTOON_NODES=10 $(MAKE) stories TESTS=image_sharing::
 
+.PHONY: test-crashes
+test-crashes: ## Kills `pontoon dev` KILLS=50 times under writes, as root
+	PONTOON_KILLS=$(or $(KILLS),50) $(MAKE) stories TESTS=crash::
+
 .PHONY: test-all
-test-all: test test-emulated compat upgrades sim ## Also runs the suites in emulated machines, compat, upgrades and the simulation
+test-all: test test-crashes test-emulated compat upgrades sim ## Also runs the suites in emulated machines, compat, upgrades and the simulation
 
 .PHONY: test-emulated
 test-emulated: needs-build needs-cluster needs-registry needs-engines guest $(NEXTEST) ## Runs the runtimes with control groups v2, in emulated machines

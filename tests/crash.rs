@@ -17,8 +17,8 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-/// How often the cluster is killed.
-const KILLS: u32 = 50;
+/// How often the cluster is killed, unless `PONTOON_KILLS` says it.
+const KILLS: u32 = 15;
 
 /// Programs that write at once, and the objects that each counts in.
 const WRITERS: usize = 4;
@@ -200,7 +200,8 @@ fn pods(cluster: &Cluster) -> String {
 
 /// Kills the cluster again and again, at moments that `random` chooses.
 fn kill_and_check(cluster: &mut Cluster, random: &mut StdRng, ledger: &Ledger, steady: &[i32]) {
-    for kill in 0..KILLS {
+    let kills = std::env::var("PONTOON_KILLS").map_or(KILLS, |it| it.parse().unwrap());
+    for kill in 0..kills {
         // A quarter of the kills hits a start; the others hit the work.
         if random.random_ratio(1, 4) {
             cluster.launch();
@@ -273,7 +274,7 @@ fn converges(cluster: &Cluster, containers: &str, steady: &[i32]) {
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_and_no_pod_notices_when_dev_is_killed_fifty_times() {
+fn nothing_acknowledged_is_lost_and_no_pod_notices_when_dev_is_killed_again_and_again() {
     let seed = std::env::var("PONTOON_SEED")
         .ok()
         .and_then(|seed| seed.parse().ok())
