@@ -82,6 +82,10 @@ pub(crate) const CHUNK_MAX_BYTES: u64 = 8 << 20;
 /// A smaller file has too few chunks to gain from those of its last version.
 pub(crate) const IN_PLACE_MIN_BYTES: u64 = 4 << 20;
 
+/// A file with this share of holes is cut anew. With the cuts of its last version, new holes would
+/// count as disk space that a restore needs.
+pub(crate) const IN_PLACE_HOLE_PERCENT: u64 = 1;
+
 /// A restore starts the writeback of a blob of this size at once. Smaller ones are cheaper together.
 pub(crate) const RESTORE_WRITEBACK_BYTES: usize = 16 << 10;
 

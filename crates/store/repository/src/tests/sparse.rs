@@ -176,3 +176,20 @@ fn a_change_in_place_adds_only_its_own_chunks() {
     assert_eq!(rig.restore(&second).unwrap(), describe(&rig.data));
     restic(&rig, &["check", "--read-data"]);
 }
+
+#[test]
+fn a_new_hole_in_a_dense_file_needs_no_disk_space() {
+    let rig = Rig::new();
+    let mut pages = noise(1, 20 << 20);
+    // These zeros keep the chunks short, and off the lengths of hole blobs.
+    pages.chunks_mut(600_001).for_each(|it| it[..128].fill(0));
+    rig.write("image", pages);
+    rig.back_up().unwrap();
+    let image = fs::File::options().write(true).open(rig.data.join("image"));
+    let image = image.unwrap();
+    image.set_len(16 * MIB).unwrap();
+    image.set_len(20 * MIB).unwrap();
+    let id = rig.back_up().unwrap().id;
+    let bytes = crate::internal::verify_snapshot(&rig.repository, &id, 0, &Progress::default());
+    assert!(bytes.unwrap() < 18 * MIB);
+}

@@ -10,7 +10,9 @@
 use super::packer::{Packer, unpackable};
 use crate::Error;
 use crate::backup::reader::Reader;
-use crate::limits::{HOLE_MIN_BYTES, SPARSE_CHUNK_BYTES, SPARSE_FILE_PERCENT};
+use crate::limits::{
+    HOLE_MIN_BYTES, IN_PLACE_HOLE_PERCENT, SPARSE_CHUNK_BYTES, SPARSE_FILE_PERCENT,
+};
 use crate::node::holes::{self, BLOCK, Budget, FileSize};
 use crate::session::{Indexed, Session};
 use parking_lot::Mutex;
@@ -55,8 +57,8 @@ impl SparseFiles {
         }
     }
 
-    /// Stores a file if it is sparse, or if `chunks` gives the lengths of its chunks. Otherwise it
-    /// reads nothing and gives false.
+    /// Stores a file if it is sparse, or if it has hardly any holes and `chunks` gives the lengths of
+    /// its chunks. Otherwise it reads nothing and gives false.
     pub(super) fn store(
         &self,
         path: &Path,
@@ -73,10 +75,13 @@ impl SparseFiles {
         let found = found.map_err(|error| Error::reading(path, error))?;
         let lengths = found.iter().map(|hole| hole.end - hole.start);
         let hole_bytes: u64 = lengths.clone().sum();
+        if hole_bytes < size / 100 * IN_PLACE_HOLE_PERCENT
+            && let Some(chunks) = chunks()
+        {
+            return self.store_chunks(path, reader, &chunks).map(|()| true);
+        }
         if hole_bytes < size / 100 * SPARSE_FILE_PERCENT {
-            return chunks().map_or(Ok(false), |it| {
-                self.store_chunks(path, reader, &it).map(|()| true)
-            });
+            return Ok(false);
         }
         let blobs = lengths.flat_map(holes::split).map(|(_, count)| count);
         let cost = FileSize {
