@@ -51,6 +51,12 @@ impl LinuxDataplane {
         let sets = reader.declarations(&mirror.denials.chains);
         mirror.denials.chains.insert_str(0, &sets);
         let mut guard = self.guard.lock().await;
+        // One failed read must not lift a ban, or shut the clients of an allowlist out.
+        let has_copies =
+            (guard.denials(firewall)).is_some_and(|it| reader.has_copies_in(&it.chains));
+        if let Some(error) = reader.error.take_if(|_| has_copies) {
+            return Err(error);
+        }
         guard.stage(firewall, mirror.denials).await?;
         let cause = reader
             .error

@@ -68,6 +68,10 @@ impl Guard {
         Ok(())
     }
 
+    pub(super) fn denials(&self, firewall: Firewall) -> Option<&Denials> {
+        self.rules.denials.get(&firewall)
+    }
+
     /// Writes the table anew if it is missing or may have been changed. Returns whether that was
     /// certainly needed.
     pub(super) async fn repair(&mut self, changed: Changed) -> Result<bool, DataplaneError> {

@@ -15,7 +15,7 @@ pub(super) struct Reader {
     /// The name and the ranges of each ipset's copy. `None` if it cannot be copied.
     copies: BTreeMap<String, Option<(String, Vec<String>)>>,
     pub(super) has_ipsets: bool,
-    /// Why an ipset could not be read. The rules without it are still copied.
+    /// Why an ipset could not be read.
     pub(super) error: Option<DataplaneError>,
 }
 
@@ -81,6 +81,11 @@ impl Reader {
             }
         }
         script
+    }
+
+    /// Whether an earlier reading has declared a copy in `script`.
+    pub(super) fn has_copies_in(&self, script: &str) -> bool {
+        script.contains(&format!("set {}_ipset", self.prefix))
     }
 
     async fn add_ipsets(&mut self, listing: &mut Listing, saved: &str) {
