@@ -7,6 +7,7 @@
 
 mod rejections;
 mod spares;
+mod stopping;
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError, Requeue};
 use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS, HEAD_START};
@@ -71,6 +72,7 @@ impl Controller for ReplicaSetController {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         KIND.wakes(&[PODS], change, view, wake);
         spares::wakes(KIND, change, view, wake);
+        stopping::wakes(change, view, wake);
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
@@ -207,7 +209,8 @@ fn plan(
             failure = refusal(view, &pod);
             backoff = rejections::backoff(view, object, context.now)?;
             if failure.is_none() && backoff.is_none() {
-                let count = missing.min(workload::allowance(view, object, context));
+                let free = missing.saturating_sub(stopping::count(view, object, &pods));
+                let count = free.min(workload::allowance(view, object, context));
                 std::iter::repeat_n(serde_json::to_value(pod)?, count)
                     .for_each(|it| workload::create(&mut plan, object, it));
             }

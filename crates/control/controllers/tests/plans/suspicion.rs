@@ -400,6 +400,32 @@ fn what_must_be_one_gets_no_spare() {
 }
 
 #[test]
+fn recreate_replaces_a_deleted_pod_only_when_it_has_stopped_or_its_node_is_lost() {
+    for (strategy, phase, ready, created) in [
+        ("Recreate", "Running", "True", 0),
+        ("Recreate", "Running", "False", 0),
+        ("Recreate", "Failed", "True", 1),
+        ("Recreate", "Running", "Unknown", 1),
+        ("RollingUpdate", "Running", "True", 1),
+    ] {
+        let (mut objects, mut node) = (set(json!({})), node("a"));
+        node["status"]["conditions"][1]["status"] = ready.into();
+        objects[0]["metadata"]["ownerReferences"] = json!([owner("Deployment", "w", true)]);
+        objects[0]["metadata"]["ownerReferences"][0]["uid"] = "d".into();
+        objects[1]["metadata"]["deletionTimestamp"] = json!(ago(0));
+        objects[1]["status"]["phase"] = phase.into();
+        let mut deployment = workload("Deployment", json!({"strategy": {"type": strategy}}));
+        deployment["metadata"]["uid"] = "d".into();
+        objects.push(deployment);
+        assert_eq!(
+            changes(&cluster(node, objects)),
+            (created, 0),
+            "{strategy} {phase} {ready}"
+        );
+    }
+}
+
+#[test]
 fn spares_that_land_on_the_suspected_node_do_not_multiply() {
     let mut objects = set(json!({}));
     objects.extend(["r", "s", "t", "u"].map(|name| pod(name, "a", &json!({}))));
