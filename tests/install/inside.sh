@@ -80,7 +80,8 @@ upgrade() {
   runs agent new-build
   systemctl restart pontoon-updater
   await runs updater old-build
-  pontoon cluster upgrade --finish
+  # It is refused until the updater has reported again.
+  await pontoon cluster upgrade --finish
   await runs updater new-build
   test -d "$1/share/pontoon/examples"
   site_answers
