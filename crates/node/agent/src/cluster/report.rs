@@ -86,6 +86,9 @@ impl Reporter {
         } else {
             now + REPORT_DELAY
         };
+        if removed {
+            self.events.lock().forget(&pod.uid);
+        }
         let mut pods = self.pods.lock();
         let mut gone = removed;
         if let Some(before) = pods.0.get(&pod.uid) {
@@ -115,6 +118,7 @@ impl Reporter {
     /// Forgets what waits for a pod whose object is gone.
     pub(crate) fn forget(&self, uid: &str) {
         self.pods.lock().0.remove(uid);
+        self.events.lock().forget(uid);
     }
 
     /// Notes that a report is committed, or was dropped for good.
@@ -302,6 +306,12 @@ impl Reporter {
 }
 
 impl Events {
+    /// A pod that is gone repeats no event.
+    fn forget(&mut self, uid: &str) {
+        self.remembered.retain(|key, _| key.uid != uid);
+        self.order.retain(|key| key.uid != uid);
+    }
+
     fn remember(&mut self, key: EventKey, now: &Time, name: impl FnOnce() -> String) -> Remembered {
         if let Some(known) = self.remembered.get_mut(&key) {
             known.count = known.count.saturating_add(1);
@@ -373,6 +383,20 @@ mod tests {
         reporter.report(pod("u1"), &PodStatus::default(), true, false);
         reporter.report(pod("u1"), &PodStatus::default(), false, false);
         assert!(reporter.take_statuses().unwrap().reports[0].removed);
+    }
+
+    #[test]
+    fn the_events_of_a_pod_that_is_gone_are_sent_but_not_remembered() {
+        let (reporter, _) = reporter();
+        for uid in ["removed", "forgotten", "running"] {
+            reporter.warning("Pod", &pod(uid), None, "BackOff", String::new());
+        }
+        reporter.report(pod("removed"), &PodStatus::default(), true, true);
+        reporter.forget("forgotten");
+        assert_eq!(reporter.take_events().unwrap().events.len(), 3);
+        let events = reporter.events.lock();
+        assert!(events.remembered.keys().eq(&events.order));
+        assert!(events.order.iter().map(|it| &it.uid).eq(["running"]));
     }
 
     #[test]
