@@ -199,7 +199,7 @@ fn a_file_that_outgrows_the_disk_moves_to_memory_if_that_has_space() {
 #[test]
 fn a_change_that_stages_no_file_is_captured_too() {
     use std::os::unix::fs::{PermissionsExt, symlink};
-    let changes: [fn(&std::path::Path) -> std::io::Result<()>; 5] = [
+    let changes: [fn(&Path) -> std::io::Result<()>; 5] = [
         |_| Ok(()),
         |data| fs::remove_file(data.join("a/b")),
         |data| fs::create_dir(data.join("a/c")),
