@@ -110,7 +110,8 @@ impl Node {
         self.on(|runtime, plane| runtime.block_on(plane.tend()));
     }
 
-    pub fn run(&self, program: &'static str, words: &'static str) -> String {
+    pub fn run(&self, program: &'static str, words: &str) -> String {
+        let words = words.to_owned();
         self.on(move |_, _| output_of(program, &words.split(' ').collect::<Vec<_>>()))
     }
 
