@@ -83,6 +83,7 @@ upgrade() {
   # It is refused until the updater has reported again.
   await pontoon cluster upgrade --finish
   await runs updater new-build
+  await pontoon cluster reboot --dry-run
   test -d "$1/share/pontoon/examples"
   site_answers
 }
