@@ -59,8 +59,8 @@ pub const REPORT_DELAY: Duration = Duration::from_millis(50);
 /// Pods remembered after their removal, so that a late assignment does not start them again.
 pub const TOMBSTONES_COUNT: usize = 4_096;
 
-/// How long a pod with a PVC waits for a session after a reboot. A server that is there answers
-/// sooner; without one, the pod must start anyway.
+/// How long a pod with an owner or a PVC waits for a session after a reboot. A server that is there
+/// answers sooner; without one, the pod must start anyway.
 pub(crate) const REBOOT_PATIENCE: Duration = Duration::from_secs(10);
 
 /// First wait before a lost session is dialled again; it doubles and is jittered.

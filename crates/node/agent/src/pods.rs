@@ -425,10 +425,17 @@ impl Pods {
         metrics::pods(state.driven.len());
     }
 
-    /// After a reboot, a pod with a PVC waits a moment for a server to name the node's pods. Its PVC
-    /// may have been restored elsewhere. Its removal is then queued before any container can start.
+    /// After a reboot, a pod waits a moment for a server to name the node's pods. Its owner may have
+    /// replaced it, or its PVC may have been restored elsewhere. Its removal is then queued before
+    /// any container can start.
     fn turn(&self, pod: &Pod, is_in_doubt: bool) -> impl Future<Output = ()> + use<> {
-        let waits = is_in_doubt && pontoon_types::volume::claims_of(pod).next().is_some();
+        let has_owner = pod
+            .metadata
+            .owner_references
+            .iter()
+            .any(|it| !it.is_empty());
+        let has_claim = pontoon_types::volume::claims_of(pod).next().is_some();
+        let waits = is_in_doubt && (has_owner || has_claim);
         let synced = waits.then(|| self.node.cluster.synced.clone());
         async move {
             if let Some(mut synced) = synced {

@@ -68,9 +68,6 @@ async fn after_an_outage_it_waits_only_if_the_other_was_deleted() {
 
 #[tokio::test(start_paused = true)]
 async fn after_a_reboot_a_pod_with_a_pvc_does_not_start_if_it_was_deleted() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
     let references = [
         json!({
             "apiVersion": "v1", "kind": "PersistentVolumeClaim", "status": {"phase": "Bound"},
@@ -82,9 +79,23 @@ async fn after_a_reboot_a_pod_with_a_pvc_does_not_start_if_it_was_deleted() {
         }),
     ];
     let volume = json!({"name": "data", "persistentVolumeClaim": {"claimName": "data"}});
-    session
-        .assign(&pod("db", json!({"volumes": [volume]})), &references)
-        .await;
+    assert_stays_down(&pod("db", json!({"volumes": [volume]})), &references).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_reboot_a_pod_does_not_start_if_its_owner_has_replaced_it() {
+    let mut owned = pod("db", json!({}));
+    owned["metadata"]["ownerReferences"] =
+        json!([{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "db", "uid": "s"}]);
+    assert_stays_down(&owned, &[]).await;
+}
+
+/// The pod `db` is deleted while its machine is off.
+async fn assert_stays_down(pod: &Value, references: &[Value]) {
+    let mut stage = Stage::new();
+    let agent = stage.agent().await;
+    let mut session = stage.session().await;
+    session.assign(pod, references).await;
     session.until("db", is_ready).await;
     agent.leave().await;
 
