@@ -48,7 +48,7 @@ stories: clients $(NEXTEST) ## Builds only the program and runs the end-to-end t
 
 .PHONY: image-sharing
 image-sharing: ## Checks that ten nodes take each layer from a registry once, as root
-	PONTOON_NODES=10 $(MAKE) stories TESTS=image_sharing::
+	PONTOON_SHARING_NODES=10 $(MAKE) stories TESTS=image_sharing::
 
 .PHONY: test-crashes
 test-crashes: ## Kills `pontoon dev` KILLS=50 times under writes, as root

@@ -1,4 +1,4 @@
-//! Nodes get images from each other. `PONTOON_NODES` sets how many pull at once.
+//! Nodes get images from each other. `PONTOON_SHARING_NODES` sets how many pull at once.
 
 use crate::backups::site::Site;
 use pontoon_tests::{eventually, root};
@@ -83,7 +83,7 @@ fn run_pods(site: &Site, image: &str, nodes: &[String]) {
 
 #[test]
 fn nodes_take_each_layer_from_the_registry_once_and_go_on_without_it() {
-    let count: usize = std::env::var("PONTOON_NODES").map_or(3, |it| it.parse().unwrap());
+    let count: usize = std::env::var("PONTOON_SHARING_NODES").map_or(3, |it| it.parse().unwrap());
     let mut site = Site::new();
     let (registry, image) = (Registry::start(&site), format!("{REGISTRY}/hello:latest"));
     let push = format!(
