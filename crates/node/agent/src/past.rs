@@ -56,11 +56,9 @@ impl Past {
     }
 
     pub(crate) fn index(&self) -> Index {
-        let mut keys = self.history.keys();
-        for origin in self.logs.origins().values() {
-            keys.extend(origin.keys());
-        }
-        Index::of(&keys)
+        let mut keys = self.logs.key_hashes();
+        keys.extend(self.history.key_hashes());
+        Index::of_hashes(&keys)
     }
 
     /// Call it before a pod is driven.

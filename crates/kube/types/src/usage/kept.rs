@@ -90,9 +90,25 @@ impl Index {
     /// The index of these keys.
     #[must_use]
     pub fn of(keys: &BTreeSet<String>) -> Self {
+        Self::of_hashes(&keys.iter().map(|key| Self::hash(key)).collect())
+    }
+
+    /// All that an index needs of a key: its FNV-1a. All releases must compute the same.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn hash(key: &str) -> u64 {
+        key.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+            (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
+        })
+    }
+
+    /// The index of the keys with these hashes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_hashes(keys: &BTreeSet<u64>) -> Self {
         let count = keys.len().div_ceil(KEYS_PER_WORD).min(INDEX_WORDS);
         let mut words = vec![0; count];
-        for (word, bit) in keys.iter().flat_map(|key| probes(key, count)) {
+        for (word, bit) in keys.iter().flat_map(|key| probes(*key, count)) {
             words[word] |= bit;
         }
         Self(words)
@@ -101,15 +117,13 @@ impl Index {
     /// True for each of its keys, and for a few others.
     #[must_use]
     pub fn may_have(&self, key: &str) -> bool {
-        !self.0.is_empty() && probes(key, self.0.len()).all(|(word, bit)| self.0[word] & bit != 0)
+        !self.0.is_empty()
+            && probes(Self::hash(key), self.0.len()).all(|(word, bit)| self.0[word] & bit != 0)
     }
 }
 
-/// FNV-1a seeds SplitMix64. All releases must compute the same.
-fn probes(key: &str, words: usize) -> impl Iterator<Item = (usize, u64)> + use<> {
-    let seed = key.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
-        (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
-    });
+/// A key's hash seeds SplitMix64. All releases must compute the same.
+fn probes(seed: u64, words: usize) -> impl Iterator<Item = (usize, u64)> {
     (1..=PROBES).map(move |probe| {
         let mut hash = seed.wrapping_add(probe.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

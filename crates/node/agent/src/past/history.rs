@@ -3,7 +3,7 @@
 use crate::limits::HISTORY_SERIES_COUNT;
 use parking_lot::Mutex;
 use pontoon_files::{Durability, PRIVATE};
-use pontoon_types::usage::kept::{DAY, HOUR, NODE_SERIES, Resolution};
+use pontoon_types::usage::kept::{DAY, HOUR, Index, NODE_SERIES, Resolution};
 use pontoon_wire::node::v1::UsageQuestion;
 use pontoon_wire::pontoon::v1::UsagePoint;
 use prost::Message;
@@ -85,8 +85,9 @@ impl History {
         self.stored.lock().encoded_len() as u64
     }
 
-    pub(super) fn keys(&self) -> BTreeSet<String> {
-        self.stored.lock().series.keys().cloned().collect()
+    pub(super) fn key_hashes(&self) -> BTreeSet<u64> {
+        let stored = self.stored.lock();
+        stored.series.keys().map(|key| Index::hash(key)).collect()
     }
 
     pub(crate) fn add(&self, now: i64, round: BTreeMap<String, Amounts>) {
@@ -233,10 +234,10 @@ mod tests {
         history.save().unwrap();
         let history = History::new(home.path().join("usage"));
         history.load().unwrap();
-        assert_eq!(history.keys().len(), HISTORY_SERIES_COUNT);
+        assert_eq!(history.key_hashes().len(), HISTORY_SERIES_COUNT);
         assert_eq!(memory(&history, HOUR, false), [100; 180]);
         assert_eq!(memory(&history, DAY, false), [100; 288]);
         history.add(200_000, round(&[]));
-        assert!(history.keys().is_empty());
+        assert!(history.key_hashes().is_empty());
     }
 }

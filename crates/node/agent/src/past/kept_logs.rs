@@ -6,7 +6,7 @@
 use crate::limits::{KEPT_LOG_FILES_COUNT, KEPT_LOG_LEAST_BYTES};
 use parking_lot::Mutex;
 use pontoon_files::{Durability, PRIVATE};
-use pontoon_types::usage::kept::Origin;
+use pontoon_types::usage::kept::{Index, Origin};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind};
@@ -21,9 +21,16 @@ pub(crate) struct KeptLogs {
     directory: PathBuf,
     limit_bytes: u64,
     /// By uid, also of pods that run. It is never held while a file is touched.
-    origins: Mutex<BTreeMap<String, Arc<Origin>>>,
+    pods: Mutex<BTreeMap<String, KnownPod>>,
     /// Held while the directory changes.
     files: Mutex<Vec<KeptFile>>,
+}
+
+struct KnownPod {
+    /// That of a pod that is gone is only on disk.
+    origin: Option<Arc<Origin>>,
+    /// The hashes of the keys by which a search finds it.
+    keys: Box<[u64]>,
 }
 
 struct KeptFile {
@@ -39,17 +46,35 @@ impl KeptLogs {
         Self {
             directory,
             limit_bytes,
-            origins: Mutex::default(),
+            pods: Mutex::default(),
             files: Mutex::default(),
         }
     }
 
+    /// The origin of a pod that is on the node.
     pub(crate) fn origin(&self, uid: &str) -> Option<Arc<Origin>> {
-        self.origins.lock().get(uid).cloned()
+        self.pods.lock().get(uid)?.origin.clone()
     }
 
-    pub(super) fn origins(&self) -> BTreeMap<String, Arc<Origin>> {
-        self.origins.lock().clone()
+    /// Also of a pod that is gone.
+    pub(super) fn read_origin(&self, uid: &str) -> io::Result<Option<Arc<Origin>>> {
+        if let Some(origin) = self.origin(uid) {
+            return Ok(Some(origin));
+        }
+        let json = present(fs::read(self.directory_of(uid).join(ORIGIN)))?.unwrap_or_default();
+        Ok(serde_json::from_slice(&json).ok().map(Arc::new))
+    }
+
+    /// The uids of the pods that may have a key.
+    pub(super) fn pods_with(&self, key: &str) -> Vec<String> {
+        let (hash, pods) = (Index::hash(key), self.pods.lock());
+        let found = pods.iter().filter(|(_, pod)| pod.keys.contains(&hash));
+        found.map(|(uid, _)| uid.clone()).collect()
+    }
+
+    pub(super) fn key_hashes(&self) -> BTreeSet<u64> {
+        let pods = self.pods.lock();
+        pods.values().flat_map(|it| &it.keys).copied().collect()
     }
 
     pub(super) fn directory_of(&self, uid: &str) -> PathBuf {
@@ -60,8 +85,7 @@ impl KeptLogs {
     pub(super) fn load(&self) -> io::Result<()> {
         let mut files = self.files.lock();
         for (uid, directory) in children(&self.directory, fs::FileType::is_dir)? {
-            let json = present(fs::read(directory.join(ORIGIN)))?.unwrap_or_default();
-            let Ok(origin) = serde_json::from_slice::<Origin>(&json) else {
+            let Some(origin) = self.read_origin(&uid)? else {
                 tracing::warn!(uid, "kept logs are removed: their owner is unknown");
                 fs::remove_dir_all(directory)?;
                 continue;
@@ -70,7 +94,7 @@ impl KeptLogs {
                 let metadata = path.metadata()?;
                 files.push(KeptFile::new(path, &uid, &origin, &metadata)?);
             }
-            self.origins.lock().insert(uid, Arc::new(origin));
+            self.pods.lock().insert(uid, KnownPod::new(origin));
         }
         self.trim(&mut files)
     }
@@ -78,8 +102,9 @@ impl KeptLogs {
     /// The origins go to the disk at once, since a pod may be deleted while no agent runs.
     pub(crate) fn register(&self, origins: BTreeMap<String, Origin>) -> io::Result<()> {
         let shared = origins.iter();
-        let shared = shared.map(|(uid, origin)| (uid.clone(), Arc::new(origin.clone())));
-        self.origins.lock().extend(shared);
+        let shared =
+            shared.map(|(uid, origin)| (uid.clone(), KnownPod::new(Arc::new(origin.clone()))));
+        self.pods.lock().extend(shared);
         if self.limit_bytes > 0 {
             let _turn = self.files.lock();
             for (uid, origin) in &origins {
@@ -109,7 +134,7 @@ impl KeptLogs {
         let mut files = self.files.lock();
         let metadata = present(file.symlink_metadata())?;
         let fits = |it: &Metadata| it.is_file() && (1..=self.limit_bytes).contains(&it.len());
-        let (Some(origin), Some(metadata)) = (self.origin(uid), metadata.filter(fits)) else {
+        let (Some(origin), Some(metadata)) = (self.read_origin(uid)?, metadata.filter(fits)) else {
             return Ok(());
         };
         // The disk may have been full when the pod came.
@@ -169,13 +194,26 @@ impl KeptLogs {
     pub(crate) fn tidy(&self, is_on_node: impl Fn(&str) -> bool) -> io::Result<()> {
         let files = self.files.lock();
         let with_files: BTreeSet<&str> = files.iter().map(|it| it.uid.as_str()).collect();
-        for uid in self.origins().into_keys() {
-            if !with_files.contains(uid.as_str()) && !is_on_node(&uid) {
-                self.origins.lock().remove(&uid);
-                present(fs::remove_dir_all(self.directory_of(&uid)))?;
+        let uids = Vec::from_iter(self.pods.lock().keys().cloned());
+        for uid in uids.iter().filter(|uid| !is_on_node(uid)) {
+            if !with_files.contains(uid.as_str()) {
+                self.pods.lock().remove(uid);
+                present(fs::remove_dir_all(self.directory_of(uid)))?;
+            } else if let Some(pod) = self.pods.lock().get_mut(uid) {
+                pod.origin = None;
             }
         }
         Ok(())
+    }
+}
+
+impl KnownPod {
+    fn new(origin: Arc<Origin>) -> Self {
+        let keys = origin.keys().map(|key| Index::hash(&key)).collect();
+        Self {
+            origin: Some(origin),
+            keys,
+        }
     }
 }
 

@@ -46,8 +46,9 @@ impl Search {
                 lines => lines.into(),
             },
         };
-        for (uid, origin) in kept.origins() {
-            if origin.namespace_uid == question.namespace_uid
+        for uid in kept.pods_with(&question.namespace_uid) {
+            if let Some(origin) = kept.read_origin(&uid)?
+                && origin.namespace_uid == question.namespace_uid
                 && (asked.pod.is_empty() || asked.pod == origin.name)
                 && (asked.owner.is_empty() || origin.owners.contains(&asked.owner))
                 && selector.matches_map(&origin.labels)

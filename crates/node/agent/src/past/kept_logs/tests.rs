@@ -46,3 +46,16 @@ fn a_full_disk_takes_only_what_it_needs() {
     logs.make_room(|| files("a1") + files("a2") > 2).unwrap();
     assert_eq!([files("a1"), files("a2")], [0, 2]);
 }
+
+#[test]
+fn the_origin_of_a_gone_pod_leaves_memory_and_is_still_found() {
+    let home = tempfile::tempdir().unwrap();
+    let logs = open(home.path(), 1 << 20);
+    end_pod(&logs, home.path(), "a1");
+    end_pod(&logs, home.path(), "b1");
+    logs.tidy(|uid| uid == "b1").unwrap();
+    assert!(logs.origin("a1").is_none() && logs.origin("b1").is_some());
+    assert!(Index::of_hashes(&logs.key_hashes()).may_have("a"));
+    assert_eq!(logs.pods_with("a"), ["a1"]);
+    assert_eq!(logs.read_origin("a1").unwrap().unwrap().namespace_uid, "a");
+}
