@@ -8,6 +8,8 @@
 
 mod agent;
 mod alerts;
+#[cfg(target_env = "gnu")]
+mod c_heap;
 mod certificates;
 mod command;
 mod config;

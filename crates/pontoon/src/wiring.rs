@@ -66,6 +66,8 @@ const VERSION: &str = crate::VERSION;
 /// Starts the threads that everything runs on.
 pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     crate::huge_pages::allow(false);
+    #[cfg(target_env = "gnu")]
+    crate::c_heap::release_large_blocks();
     threads::builder().build().context("cannot start threads")
 }
 

@@ -4,7 +4,9 @@ mod wal;
 
 use crate::damage;
 use crate::error::StorageError;
-use crate::limits::{STATE_CACHE_BYTES, STATE_FRESH_TABLES, STATE_WRITE_BUFFER_BYTES};
+use crate::limits::{
+    STATE_CACHE_BYTES, STATE_FRESH_TABLES, STATE_TABLE_AGE, STATE_WRITE_BUFFER_BYTES,
+};
 use pontoon_state::Family;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DB, DBCompressionType, DBRecoveryMode,
@@ -76,6 +78,7 @@ pub(crate) fn open_state(path: &Path) -> Result<DB, StorageError> {
         options.set_level_zero_file_num_compaction_trigger(STATE_FRESH_TABLES);
         options.set_level_zero_slowdown_writes_trigger(4 * STATE_FRESH_TABLES);
         options.set_level_zero_stop_writes_trigger(6 * STATE_FRESH_TABLES);
+        options.set_ttl(STATE_TABLE_AGE.as_secs());
         ColumnFamilyDescriptor::new(family.name(), options)
     });
     DB::open_cf_descriptors(&options, path, families).map_err(|error| {

@@ -53,6 +53,10 @@ pub const STATE_WRITE_BUFFER_BYTES: usize = 16 << 20;
 /// rewrites the whole level below. Only reads of the past pay for more tables.
 pub(crate) const STATE_FRESH_TABLES: i32 = 12;
 
+/// Tables with writes of this age are merged after the next flush, however few they are. A quiet
+/// server would keep deleted objects for days, on disk and in the snapshots that it sends.
+pub(crate) const STATE_TABLE_AGE: Duration = Duration::from_mins(20);
+
 /// RocksDB's block cache for the state, in bytes. The present is in memory as a view; only reads
 /// of the past come here.
 pub const STATE_CACHE_BYTES: usize = 8 << 20;
