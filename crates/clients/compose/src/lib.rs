@@ -19,6 +19,7 @@
 
 mod budget;
 mod dotenv;
+mod image;
 mod limits;
 mod long_form;
 mod machine;
@@ -38,6 +39,7 @@ mod yaml;
 /// What the command needs, and no release promises.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::image::{ImageConfig, ImageHealthcheck};
     pub use crate::secret_versions::SecretVersions;
 }
 

@@ -18,6 +18,7 @@ mod workload;
 mod writers;
 
 use crate::budget::{Budget, MAP_BYTES};
+use crate::image::ImageConfig;
 use crate::limits::RENDERED_PER_BYTE;
 use crate::node::{Node, Place, Remark, Result};
 use crate::secret_versions::SecretVersions;
@@ -52,6 +53,9 @@ pub struct Target {
     /// Without it, pod templates have a plain digest of their Secrets.
     #[doc(hidden)]
     pub secrets: Option<SecretVersions>,
+    /// The image of each service whose image is known, by the service's DNS label.
+    #[doc(hidden)]
+    pub image_configs: BTreeMap<String, ImageConfig>,
 }
 
 /// A project as objects.
@@ -93,6 +97,7 @@ struct Draft<'a> {
     key: &'a str,
     service: &'a Node,
     name: String,
+    image: Option<&'a ImageConfig>,
     labels: Value,
     annotations: Value,
     pod: Value,
@@ -166,6 +171,7 @@ impl<'a> Renderer<'a> {
         Draft {
             key,
             service,
+            image: self.target.image_configs.get(&name),
             labels: self.selector(&name),
             annotations: json!({}),
             pod: json!({"enableServiceLinks": false, "automountServiceAccountToken": false}),
