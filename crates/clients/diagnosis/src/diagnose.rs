@@ -72,7 +72,7 @@ fn verdict(look: &Lookup<'_>, object: &Object) -> Verdict {
         _ if object.head().is_deleted() => deleted(look, object),
         Body::Node(it) => node::rules::verdict(look, it),
         Body::Pod(it) => pod::verdict(look, it),
-        Body::Deployment(it) => workload::deployment(look, it),
+        Body::Deployment(it) => crate::recreate::overlap(look, workload::deployment(look, it), it),
         Body::StatefulSet(_) | Body::DaemonSet(_) => workload::set(look, object),
         Body::ReplicaSet(it) => workload::replica_set(look, it),
         Body::Job(it) => batch::job(look, it),

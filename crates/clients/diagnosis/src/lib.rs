@@ -26,7 +26,8 @@ pub mod decode;
 pub mod events;
 pub mod fields;
 pub mod node;
-pub mod rights;
+pub mod recreate;
+mod rights;
 pub mod rollout;
 pub mod wait;
 

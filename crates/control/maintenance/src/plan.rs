@@ -21,7 +21,9 @@ pub(crate) enum Obstacle {
     Call(CallError),
     #[error(transparent)]
     Updater(Failure),
-    #[error("no updater runs there: run `systemctl enable --now pontoon-updater` on it")]
+    #[error(
+        "no updater runs there: run `systemctl enable --now pontoon-updater` on it, or wait if it has just started"
+    )]
     NoUpdater,
     #[error("it is not healthy: see `pontoon why`")]
     Unhealthy,

@@ -101,6 +101,8 @@ codes! {
         "A rollback does not restore ConfigMaps and Secrets. If their data was the cause, a new pod fails too.";
     AcknowledgeRollback = "Apply a mended version, or acknowledge the rollback.";
     OrderedStart = "Its pods start in order, each when those before it are ready.";
+    FenceNode = "Switch that machine off, and start it only where it reaches a server. A pod that tolerates \
+        node.kubernetes.io/unreachable without a time limit waits for its node.";
     PodTerminating(pod) = "Pod {pod} is being deleted, and is replaced only when it is gone.";
     Idle(period) = "No request came for {period} ({SLEEP_AFTER}).";
     SleepsWhenIdle(period) = "It sleeps after {period} without a request ({SLEEP_AFTER}).";

@@ -102,6 +102,8 @@ codes! {
     RolledBack(pods: i32) = "runs its last good revision, and {} available.", count_is(pods, "pod");
     RollingOut(rollout: Rollout) = "is rolling out: {rollout}.";
     RolloutPaused = "waits: its rollout is paused.";
+    MayRunTwice(pod, node) = "may run twice: pod {pod} is replaced when its toleration ends, though it may \
+        still run on the unreachable node {node}.";
     RolloutNotBegun = "has not begun its first rollout.";
     RolloutStuck = "is stuck: its rollout made no progress within its deadline.";
     PodsUnavailable(available: i32, desired: i32) = "lacks pods: {available} of {desired} are available.";
