@@ -117,7 +117,11 @@ fn let_go_first(old: &Value, new: &mut Value) {
     const RECREATED: &str = "compose.pontoon/recreated";
     let version = digest(&new["spec"]["template"].to_string());
     let marked = old["metadata"]["annotations"][RECREATED].as_str();
-    if text(old, "/spec/strategy/type") == "Recreate" && marked.is_none_or(|it| it == version) {
+    let ports = list(old, "/spec/template/spec/containers/0/ports");
+    let is_holder = writes(old).next().is_some()
+        || old["spec"]["template"]["spec"]["hostNetwork"] == true
+        || ports.iter().any(|it| it["hostPort"].is_number());
+    if marked.map_or(is_holder, |it| it == version) {
         new["spec"]["strategy"] = json!({"type": "Recreate"});
         new["metadata"]["annotations"][RECREATED] = json!(version);
     }

@@ -29,7 +29,11 @@ pub(crate) fn job(look: &Lookup<'_>, job: &Job) -> Verdict {
         return Verdict::healthy(State::job_complete(counts)).next(logs);
     } else if let Some(failure) = job.holds("FailureTarget").or(job.holds("Failed")) {
         let verdict = Verdict::unhealthy(State::job_failed(counts));
-        verdict.quoting(failure.explanation()).next(logs)
+        let cure = job.is_from_compose().then_some(Evidence::ApplyAgain);
+        verdict
+            .quoting(failure.explanation())
+            .because(cure)
+            .next(logs)
     } else if job.holds("SuccessCriteriaMet").is_some() {
         return Verdict::healthy(State::JobFinishing);
     } else if job.spec.suspend == Some(true) {

@@ -203,6 +203,10 @@ impl Head {
         self.condition(kind).map_or("", |it| it.reason.text())
     }
 
+    pub(crate) fn is_from_compose(&self) -> bool {
+        self.label("compose.pontoon/service").is_some()
+    }
+
     pub(crate) fn is_deleted(&self) -> bool {
         self.deleted.is_some()
     }

@@ -47,7 +47,7 @@ pub(crate) fn serves(look: &Lookup<'_>, pod: &Pod) -> bool {
 }
 
 fn with_node(look: &Lookup<'_>, verdict: Verdict, pod: &Pod) -> Verdict {
-    if pod.has_ended() || pod.node().is_empty() {
+    if pod.has_ended() || pod.has_completed() || pod.node().is_empty() {
         return verdict;
     }
     node::under(look, verdict, pod)
@@ -57,6 +57,8 @@ fn own_state(look: &Lookup<'_>, pod: &Pod) -> Verdict {
     match pod.status.phase.text() {
         "Succeeded" => Verdict::healthy(State::PodSucceeded),
         "Failed" => failed(look, pod),
+        _ if pod.has_completed() => Verdict::healthy(State::PodSucceeded),
+        _ if pod.outcome().is_some() => failed(look, pod).because(cure(pod)),
         _ if let Some(held) = pod.holds(HELD_BACK) => {
             Verdict::unhealthy(State::HeldBack).quoting(held.explanation())
         }
@@ -133,6 +135,15 @@ fn failed(look: &Lookup<'_>, pod: &Pod) -> Verdict {
     verdict
 }
 
+/// What starts a container again that has failed for good.
+pub(crate) fn cure(pod: &Pod) -> Option<Evidence> {
+    let has_failed = pod.outcome().is_some() && !pod.has_completed();
+    has_failed.then(|| match pod.is_from_compose() {
+        true => Evidence::ApplyAgain,
+        false => Evidence::ReplaceExitedPod,
+    })
+}
+
 /// Bound, and not yet running.
 fn starting(pod: &Pod) -> Verdict {
     if pod.statuses().next().is_none() {
@@ -168,6 +179,9 @@ fn running(look: &Lookup<'_>, pod: &Pod) -> Verdict {
     let failure = failure.map(|it| Evidence::message(it.message()));
     Verdict::unhealthy(State::probe_failing(name, probe))
         .because(failure.unwrap_or(Evidence::NoProbeResult))
-        .because(Evidence::NoTrafficUntilReady)
+        .because(match pod.is_from_compose() {
+            true => Evidence::DependentsAwaitHealth,
+            false => Evidence::NoTrafficUntilReady,
+        })
         .next(pod.logs(name))
 }

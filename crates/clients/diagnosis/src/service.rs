@@ -52,6 +52,9 @@ pub(crate) fn verdict(look: &Lookup<'_>, service: &Service) -> Verdict {
         return Verdict::open();
     };
     let pods = workload::pods_of(look, service);
+    if pods.as_deref().is_some_and(workload::have_completed) {
+        return Verdict::healthy(State::PodSucceeded);
+    }
     let mut verdict = match ready.len() {
         0 => return without_endpoints(look, service, pods),
         ready if service.selector.is_empty() => Verdict::unknown(State::ManualEndpoints { ready }),

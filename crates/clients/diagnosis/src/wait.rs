@@ -29,8 +29,9 @@ pub struct Obstacle {
 /// What holds a pod up, as far as its own status tells.
 pub fn obstacle(pod: &Value, now: Timestamp) -> Option<Obstacle> {
     let object = Object::decode_value(Pod::NAME, pod);
-    let pod =
-        Pod::of(&object).filter(|it| !it.is_deleted() && !it.has_ended() && !it.is_ready())?;
+    let pod = Pod::of(&object).filter(|it| {
+        !it.is_deleted() && !it.has_ended() && !it.is_ready() && !it.has_completed()
+    })?;
     let pull = pod.statuses().find_map(|it| match it.pull() {
         Some((image, progress)) => Some(Wait::pulling(&pod.name, image, progress)),
         None => Some(Wait::pull_failed(&pod.name, it.pull_error()?)),
@@ -39,7 +40,7 @@ pub fn obstacle(pod: &Value, now: Timestamp) -> Option<Obstacle> {
         Some(pull) => (pull, pod.statuses().any(|it| it.pull_error().is_some())),
         None => {
             let (own, _) = Pass::run(&Snapshot::default(), now, None, |it| pod::state(it, pod));
-            let has_crashed = pod.crashed().is_some();
+            let has_crashed = pod.crashed().is_some() || pod.outcome().is_some();
             // The evidence of a crash tells its age.
             let reason = own.evidence.into_iter().next().filter(|_| !has_crashed);
             let scheduled = pod.condition("PodScheduled");

@@ -154,6 +154,9 @@ pub(crate) fn with_pods(look: &Lookup<'_>, verdict: Verdict, pods: Option<Vec<&P
 /// A workload that has all its pods is as healthy as they are.
 fn with_ready_pods(look: &Lookup<'_>, verdict: Verdict, pods: Option<Vec<&Pod>>) -> Verdict {
     let mut pods = pods.unwrap_or_default();
+    if !verdict.is_unhealthy() && have_completed(&pods) {
+        return Verdict::healthy(State::PodSucceeded);
+    }
     pods.retain(|it| it.is_ready() && !it.is_deleted());
     let mut faults = unhealthy(look, &pods);
     // Its pods have one template, so one stands for all.
@@ -167,6 +170,11 @@ fn with_ready_pods(look: &Lookup<'_>, verdict: Verdict, pods: Option<Vec<&Pod>>)
         true => verdict,
         false => cite(look, verdict.but(State::PodsUnhealthy), &faults),
     }
+}
+
+/// Whether there are pods, and all have done their work.
+pub(crate) fn have_completed(pods: &[&Pod]) -> bool {
+    !pods.is_empty() && pods.iter().all(|it| it.has_completed())
 }
 
 pub(crate) fn unhealthy<'a>(look: &Lookup<'_>, pods: &[&'a Pod]) -> Vec<(&'a Pod, Verdict)> {
@@ -184,7 +192,7 @@ pub(crate) fn cite(look: &Lookup<'_>, mut verdict: Verdict, pods: &[(&Pod, Verdi
         verdict = verdict.citing(pod, own);
         if index == 0 {
             verdict = pod::last_log_line(look, verdict.see(pod).caused_by(pod), pod);
-            verdict = rootless::restrictions(look, verdict, pod);
+            verdict = rootless::restrictions(look, verdict, pod).because(pod::cure(pod));
         }
     }
     let more = pods.len().saturating_sub(NAMED_COUNT);

@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::{ContainerStatus, Node, Pod, PodCondition, PodSp
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{DecodeError, Object, Stored, View};
+use pontoon_types::internal::restart::Outcome;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -50,6 +51,9 @@ impl<'a> Summarized<'a> {
 
     /// As [`availability`].
     pub(crate) fn availability(&self, min_ready: i32, now: Timestamp) -> Availability {
+        if self.summary.has_completed() {
+            return Availability::Available;
+        }
         available(self.is_ready, self.summary.ready_since, min_ready, now)
     }
 }
@@ -125,8 +129,13 @@ pub(crate) fn is_ready(pod: &Pod) -> bool {
 }
 
 /// Whether the pod has been Ready for `min_ready` seconds at `now`; if not yet, how long it takes.
+/// A pod that has completed under `pontoon/restart` lacks nothing, and so is available.
 pub(crate) fn availability(pod: &Pod, min_ready: i32, now: Timestamp) -> Availability {
-    let since = condition(pod, "Ready").and_then(|it| it.last_transition_time.as_ref());
+    let ready = condition(pod, "Ready");
+    if ready.and_then(|it| it.reason.as_deref()) == Some(Outcome::Completed.reason()) {
+        return Availability::Available;
+    }
+    let since = ready.and_then(|it| it.last_transition_time.as_ref());
     available(is_ready(pod), since.map(|time| time.0), min_ready, now)
 }
 

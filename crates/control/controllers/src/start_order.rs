@@ -179,7 +179,7 @@ fn is_news(change: &Change, view: &View) -> bool {
         {
             may(view, before, |was: &PodSummary| {
                 may(view, after, |is: &PodSummary| {
-                    (was.phase, was.is_ready) != (is.phase, is.is_ready)
+                    (was.phase, was.is_ready, was.outcome) != (is.phase, is.is_ready, is.outcome)
                 })
             })
         }

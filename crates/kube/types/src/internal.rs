@@ -2,6 +2,7 @@
 
 pub mod duration;
 pub mod reports;
+pub mod restart;
 pub mod scratch;
 pub mod version;
 

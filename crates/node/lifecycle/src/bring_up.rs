@@ -123,7 +123,7 @@ impl Machine {
             let restarts = self
                 .spec_of(&name)
                 .is_some_and(|spec| slot.restarts(spec, self.policy, code));
-            if !again && !restarts {
+            if slot.stays_exited() || (!again && !restarts) {
                 let slot = &mut self.slots[index];
                 (slot.waiting, slot.not_before) = (None, None);
                 return true;

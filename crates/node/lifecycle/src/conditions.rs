@@ -1,5 +1,6 @@
 //! The pod's conditions, with kubelet's reasons and messages.
 
+use crate::exits::annotation;
 use crate::phase::Phase;
 use crate::resize::{IN_PROGRESS, PENDING, Resize};
 use crate::slot::{Role, Slot};
@@ -7,6 +8,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_types::internal::reports::NODE_SHUTDOWN;
+use pontoon_types::internal::restart::{Outcome, START_PERIOD, UNHEALTHY};
 
 /// The conditions that are the node's to write, in kubelet's order. Others' are kept as they are.
 const OWNED: [&str; 5] = [
@@ -32,6 +34,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) resize: Option<&'a Resize>,
     pub(crate) restarts_all: bool,
     pub(crate) is_suspended: bool,
+    pub(crate) outcome: Option<Outcome>,
     /// Why the node ends the pod.
     pub(crate) disruption: Option<&'a String>,
 }
@@ -95,11 +98,17 @@ fn containers_ready(facts: &Facts<'_>) -> Verdict {
     }
     let lasts = |slot: &&Slot| matches!(slot.role, Role::Main | Role::Sidecar);
     let unready = facts.slots.iter().filter(lasts).filter(|it| !it.is_ready());
-    unless(unready, "ContainersNotReady", "unready")
+    let has_health = annotation(facts.pod, START_PERIOD).is_some();
+    let reason = match facts.outcome {
+        Some(outcome) => outcome.reason(),
+        None if has_health && facts.slots.iter().any(Slot::is_unhealthy) => UNHEALTHY,
+        None => "ContainersNotReady",
+    };
+    unless(unready, reason, "unready")
 }
 
 fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
-    if !containers.status && facts.is_suspended {
+    if !containers.status && facts.is_suspended && facts.outcome.is_none() {
         return Verdict::no(NODE_SHUTDOWN, containers.message.clone());
     }
     if !containers.status {

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{
     Container, EnvFromSource, EnvVarSource, ObjectFieldSelector, Pod, ResourceFieldSelector,
     Service,
 };
+use pontoon_types::internal::restart::SERVICE_VARIABLES;
 use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -65,8 +66,10 @@ pub fn build(
         .and_then(|spec| spec.enable_service_links)
         .unwrap_or(true);
     let namespace = facts.namespace();
-    for (name, value) in links::of(facts.services, namespace, all) {
-        variables.set(name, value);
+    if crate::exits::annotation(facts.pod, SERVICE_VARIABLES) != Some("false") {
+        for (name, value) in links::of(facts.services, namespace, all) {
+            variables.set(name, value);
+        }
     }
     for source in container.env_from.iter().flatten() {
         facts.env_from(source, &mut variables)?;

@@ -32,6 +32,7 @@ mod conditions;
 mod environment;
 pub mod ephemeral;
 pub mod eviction;
+mod exits;
 pub mod fit;
 pub mod input;
 pub mod invariant;

@@ -12,6 +12,20 @@ pub const RESTART_BACKOFF_MAX: Duration = Duration::from_secs(300);
 /// client-go's `flowcontrol.Backoff`.
 pub const RESTART_BACKOFF_RESET: Duration = Duration::from_secs(600);
 
+/// Docker's wait before the second restart, its longest wait, and the run after which it begins anew.
+pub(crate) const DOCKER_BACKOFF: [Duration; 3] = [
+    Duration::from_millis(200),
+    Duration::from_mins(1),
+    Duration::from_secs(10),
+];
+
+/// How often a container that a reboot interrupted may fail early, whatever its `pontoon/restart`.
+/// At Docker's pace that gives its database more than two minutes.
+pub(crate) const COMEBACK_RESTARTS_COUNT: u8 = 12;
+
+/// A failure is early within this time, which covers the usual timeouts for a connection.
+pub(crate) const COMEBACK_RUN: Duration = Duration::from_mins(1);
+
 /// How long `ErrImagePull` is shown before it turns into `ImagePullBackOff`. A kubelet turns at its next sync.
 pub const PULL_ERROR_SHOWN: Duration = Duration::from_secs(1);
 

@@ -191,6 +191,22 @@ impl Prober {
         Some(verdict)
     }
 
+    /// Counts an answer as Docker does. A check that cannot run has failed, and no failure counts
+    /// in the start period before the first success.
+    pub(crate) fn answered_as_health_check(
+        &mut self,
+        outcome: &ProbeOutcome,
+        is_early: bool,
+        now: Timestamp,
+    ) -> Option<Verdict> {
+        let counted = match outcome {
+            ProbeOutcome::Success => ProbeOutcome::Success,
+            _ if is_early && self.verdict.is_none() => ProbeOutcome::Unknown(String::new()),
+            _ => ProbeOutcome::Failure(String::new()),
+        };
+        self.answered(&counted, now)
+    }
+
     /// Treats it as passed, for a container that was ready before the agent restarted.
     pub(crate) fn assume_passed(&mut self) {
         self.end_extras();

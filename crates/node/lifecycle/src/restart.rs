@@ -1,6 +1,8 @@
 //! How long a container is held back before it runs again.
 
-use crate::limits::{RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, RESTART_BACKOFF_RESET};
+use crate::limits::{
+    DOCKER_BACKOFF, RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, RESTART_BACKOFF_RESET,
+};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod};
 use pontoon_types::pod_metadata::{MAX_RESTART_PERIOD, max_restart_period};
@@ -30,14 +32,28 @@ pub(crate) fn since(at: Timestamp, earlier: Timestamp) -> Duration {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Backoff {
     entry: Option<(Duration, Timestamp)>,
+    pub(crate) has_dockers_pace: bool,
 }
 
 impl Backoff {
+    /// The first wait, the longest one, and the run after which they begin anew.
+    fn pace(&self) -> [Duration; 3] {
+        if self.has_dockers_pace {
+            return DOCKER_BACKOFF;
+        }
+        [
+            RESTART_BACKOFF_FIRST,
+            RESTART_BACKOFF_MAX,
+            RESTART_BACKOFF_RESET,
+        ]
+    }
+
     /// Until when a container that ended at `exited` is held back, if it is.
     #[must_use]
     pub fn held_until(&self, exited: Timestamp) -> Option<Timestamp> {
         let (wait, updated) = self.entry?;
-        if since(exited, updated) > RESTART_BACKOFF_RESET {
+        let [_, _, reset] = self.pace();
+        if since(exited, updated) > reset {
             return None;
         }
         Some(later(exited, wait))
@@ -58,11 +74,10 @@ impl Backoff {
 
     /// Notes a restart at `now` of a container that ended at `exited`.
     pub fn restarted(&mut self, exited: Timestamp, now: Timestamp) {
+        let [first, longest, reset] = self.pace();
         let wait = match self.entry {
-            Some((wait, updated)) if since(exited, updated) <= RESTART_BACKOFF_RESET => {
-                (wait * 2).min(RESTART_BACKOFF_MAX)
-            }
-            _ => RESTART_BACKOFF_FIRST,
+            Some((wait, updated)) if since(exited, updated) <= reset => (wait * 2).min(longest),
+            _ => first,
         };
         self.entry = Some((wait, now));
     }

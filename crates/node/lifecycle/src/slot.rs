@@ -1,10 +1,11 @@
 //! One container of the pod: what is known of its attempts, and what holds the next one back.
 
+use crate::exits::Exits;
 use crate::input::{Exit, ProbeKind};
 use crate::limits::{
     RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, UNAVAILABLE_RETRY_FIRST, UNAVAILABLE_RETRY_MAX,
 };
-use crate::probe::Prober;
+use crate::probe::{Prober, Verdict};
 use crate::pull::Fetch;
 use crate::restart::{Backoff, Doubling, Policy};
 use jiff::Timestamp;
@@ -111,6 +112,7 @@ pub(crate) struct Slot {
     pub(crate) stopping: Option<Stopping>,
     /// It was stopped to be run again, whatever the restart policy says.
     pub(crate) must_restart: bool,
+    pub(crate) exits: Exits,
     pub(crate) post_start_due: bool,
     pub(crate) probers: Vec<Prober>,
     pub(crate) backoff: Backoff,
@@ -147,6 +149,7 @@ impl Slot {
             pull_turns_at: None,
             stopping: None,
             must_restart: false,
+            exits: Exits::default(),
             post_start_due: false,
             probers: Vec::new(),
             backoff: Backoff::default(),
@@ -217,6 +220,12 @@ impl Slot {
         }
     }
 
+    /// Whether its readiness probe has reached its failure threshold.
+    pub(crate) fn is_unhealthy(&self) -> bool {
+        let mut probers = self.probers.iter();
+        probers.any(|it| it.kind == ProbeKind::Readiness && it.verdict == Some(Verdict::Failed))
+    }
+
     /// Whether it has ended well and nothing of it runs.
     pub(crate) fn succeeded(&self) -> bool {
         self.exit_code() == Some(0)
@@ -276,6 +285,7 @@ impl Slot {
         self.not_before = None;
         self.stopping = None;
         self.must_restart = false;
+        self.exits.is_final = false;
         self.retry.succeeded();
     }
 

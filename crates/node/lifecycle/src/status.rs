@@ -145,6 +145,7 @@ impl Machine {
             resize: Some(&self.resize).filter(|_| self.end.is_none()),
             restarts_all: self.end.is_none() && self.restart_trigger().is_some(),
             is_suspended: self.is_suspended(),
+            outcome: self.outcome(),
             disruption: self
                 .reason
                 .as_ref()

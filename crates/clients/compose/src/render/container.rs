@@ -1,4 +1,4 @@
-//! The program of a service: command, variables, health check and limits.
+//! The program of a service: command, variables, stop signal and limits.
 
 use super::{Draft, Renderer, push};
 use crate::node::{Node, Result};
@@ -32,9 +32,12 @@ impl<'a> Renderer<'a> {
                 container[field] = json!(true);
             }
         }
-        if let Some(probe) = probe(service)? {
-            container["readinessProbe"] = probe;
-            self.probed.insert(draft.key);
+        if let Some(signal) = service
+            .get("stop_signal")
+            .filter(|it| it.scalar() != Some(""))
+        {
+            container["lifecycle"]["stopSignal"] = json!(signal_name(signal)?);
+            draft.pod["os"] = json!({"name": "linux"});
         }
         hooks(service, container, &self.budget)?;
         resources(service, container)?;
@@ -52,6 +55,7 @@ impl<'a> Renderer<'a> {
                 "labels are ignored; for a host name with HTTPS, use x-pontoon: {host: NAME}",
             );
         }
+        self.health_check(draft)?;
         self.environment(draft)
     }
 
@@ -100,7 +104,7 @@ fn looks_secret(name: &str, value: &str) -> bool {
 }
 
 /// Keeps `$(NAME)` and `$$` from being expanded by the node.
-fn literal(text: &str) -> String {
+pub(super) fn literal(text: &str) -> String {
     if text.contains("$(") || text.contains("$$") {
         text.replace('$', "$$")
     } else {
@@ -108,38 +112,29 @@ fn literal(text: &str) -> String {
     }
 }
 
-/// Docker restarts no unhealthy container, so a health check decides only readiness. A pod that
-/// starts is probed often and may fail for any time, which covers `start_period`.
-fn probe(service: &Node) -> Result<Option<Value>> {
-    let Some(check) = service.get("healthcheck") else {
-        return Ok(None);
-    };
-    let Some(test) = check.get("test") else {
-        return Ok(None);
-    };
-    let shell = |script: &str| json!(["/bin/sh", "-c", literal(script)]);
-    let command = match (test.scalar(), &check.words("test")?[..]) {
-        _ if check.flag("disable")? => return Ok(None),
-        (Some(script), _) => shell(script),
-        (_, [] | ["NONE", ..]) => return Ok(None),
-        (_, ["CMD-SHELL", script, rest @ ..]) => ["/bin/sh", "-c", script]
-            .iter()
-            .chain(rest)
-            .map(|it| literal(it))
-            .collect(),
-        (_, ["CMD", words @ ..]) if !words.is_empty() => {
-            words.iter().map(|it| literal(it)).collect()
-        }
-        _ => return test.refuse("test is NONE, or CMD or CMD-SHELL with a command"),
-    };
-    let or = |value: i32, usual| if value > 0 { value } else { usual };
-    let seconds = |key| check.get(key).map_or(Ok(0), units::seconds);
-    Ok(Some(json!({
-        "exec": {"command": command},
-        "periodSeconds": or(seconds("interval")?, 30),
-        "timeoutSeconds": or(seconds("timeout")?, 30),
-        "failureThreshold": or(check.get("retries").map_or(Ok(0), Node::number)?, 3),
-    })))
+/// Kubernetes' name of a signal that is written as `SIGQUIT`, `quit` or `3`.
+fn signal_name(node: &Node) -> Result<String> {
+    const FROM_1: &str = "HUP INT QUIT ILL TRAP ABRT BUS FPE KILL USR1 SEGV USR2 PIPE ALRM TERM \
+        STKFLT CHLD CONT STOP TSTP TTIN TTOU URG XCPU XFSZ VTALRM PROF WINCH IO PWR SYS";
+    let real_time = (34..=64_u8).map(|number| match number {
+        34 => (number, "RTMIN".to_owned()),
+        35..=49 => (number, format!("RTMIN+{}", number - 34)),
+        64 => (number, "RTMAX".to_owned()),
+        _ => (number, format!("RTMAX-{}", 64 - number)),
+    });
+    let named = (1..=31_u8)
+        .zip(FROM_1.split(' '))
+        .chain([(6, "IOT"), (17, "CLD"), (29, "POLL")]);
+    let mut all = named.map(|it| (it.0, it.1.to_owned())).chain(real_time);
+    let written = node.text()?.to_ascii_uppercase();
+    let (number, name) = (
+        written.parse::<u8>().ok(),
+        written.strip_prefix("SIG").unwrap_or(&written),
+    );
+    match all.find(|it| Some(it.0) == number || it.1 == name) {
+        Some((_, name)) => Ok(format!("SIG{name}")),
+        None => node.refuse(format!("{written:?} is not a signal such as SIGTERM")),
+    }
 }
 
 fn hooks(service: &Node, container: &mut Value, budget: &Budget) -> Result<()> {

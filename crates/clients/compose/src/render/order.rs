@@ -2,7 +2,8 @@
 
 use super::{Draft, Renderer};
 use crate::node::{Node, Result};
-use serde_json::json;
+use crate::resume::START_AFTER;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 pub(super) const COMPLETED: &str = "service_completed_successfully";
@@ -17,6 +18,11 @@ impl<'a> Renderer<'a> {
             .chain(service.items("volumes_from"))
         {
             all.insert(link.text()?.split(':').next().unwrap_or_default(), link);
+        }
+        if let Some(mode) = service.get("network_mode")
+            && let Some(name) = mode.text()?.strip_prefix("service:")
+        {
+            all.insert(name, mode);
         }
         for (name, node) in service.entries("depends_on") {
             if node.is_required()? || self.defined("services", name, node).is_ok() {
@@ -70,7 +76,12 @@ impl<'a> Renderer<'a> {
         }
     }
 
-    pub(super) fn start_after(&mut self, draft: &mut Draft<'a>) -> Result<()> {
+    /// The order is in the workload's own `metadata`, so a task that runs again replaces no pod.
+    pub(super) fn start_after(
+        &mut self,
+        draft: &mut Draft<'a>,
+        metadata: &mut Value,
+    ) -> Result<()> {
         let mut waits = Vec::new();
         for (name, node) in self.dependencies(draft.service)? {
             let other = self.defined("services", name, node)?;
@@ -85,7 +96,7 @@ impl<'a> Renderer<'a> {
                 }
             };
             if condition == "ready" && !self.probed.contains(name) {
-                self.warn(node, format!("{name} has no healthcheck.test, and that of its image is not run: it counts as healthy once it has started"));
+                self.warn(node, format!("{name} has no healthcheck.test, and no HEALTHCHECK of its image is known: it counts as healthy once it has started"));
             }
             if other.get("x-pontoon.sleep-after").is_some() {
                 return node.refuse(format!("{name} has sleep-after, and only requests to its host wake it; no service can depend on it"));
@@ -94,12 +105,13 @@ impl<'a> Renderer<'a> {
                 continue;
             };
             waits.push(format!("{workload}={condition}"));
-            if node.flag("restart")? {
+            // A task runs again after a new version of the task before it.
+            if node.flag("restart")? || (condition == "completed" && self.must_end(draft)) {
                 draft.inputs += digest;
             }
         }
         if !waits.is_empty() {
-            draft.annotations["pontoon/start-after"] = json!(waits.join(","));
+            metadata["annotations"][START_AFTER] = json!(waits.join(","));
         }
         Ok(())
     }

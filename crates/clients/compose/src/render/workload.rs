@@ -3,26 +3,42 @@
 use super::{Draft, Renderer, deduplicate, draft_bytes};
 use crate::node::{Node, Result};
 use crate::units::{digest, own_seconds};
+use pontoon_types::internal::restart::{RESTART, Restart, SERVICE_VARIABLES};
 use serde_json::{Value, json};
 
-fn restart(service: &Node) -> Option<&Node> {
-    service
+/// A Job's usual `backoffLimit`, for a task whose file sets no count.
+const JOB_RETRIES: u16 = 6;
+
+/// As in Docker Compose, `deploy.restart_policy` overrides `restart`.
+fn restart(service: &Node) -> Result<Restart> {
+    let Some(node) = service
         .get("deploy.restart_policy.condition")
         .or(service.get("restart"))
-}
-
-/// How often a program that fails is started again. Without a count it is a Job's usual six times.
-fn retries(service: &Node) -> Result<u16> {
-    let Some(node) = restart(service) else {
-        return Ok(0);
+    else {
+        // Only Swarm gives these keys a meaning, and its default is to restart.
+        let is_for_swarm = service.get("deploy.restart_policy").is_some()
+            || service.word("deploy.mode")? == "global";
+        return Ok(if is_for_swarm {
+            Restart::Always
+        } else {
+            Restart::No
+        });
     };
-    match (node.text()?, node.text()?.strip_prefix("on-failure:")) {
-        ("" | "no" | "none" | "false", _) => Ok(0),
-        ("always" | "unless-stopped" | "any" | "on-failure", _) => Ok(6),
-        (_, Some(count)) => node.at.text(count).number(),
-        (other, _) => node.refuse(format!(
-            "restart is no, always, on-failure or unless-stopped, not {other:?}"
-        )),
+    match (
+        node.text()?,
+        service.get("deploy.restart_policy.max_attempts"),
+    ) {
+        ("" | "none" | "false", _) => Ok(Restart::No),
+        ("unless-stopped" | "any", _) => Ok(Restart::Always),
+        ("on-failure", Some(most)) => {
+            let most: u16 = most.number()?;
+            Ok(Restart::OnFailure((most > 0).then_some(most)))
+        }
+        (other, _) => Restart::parse(other).ok_or_else(|| {
+            node.at.says(format!(
+                "restart is no, always, on-failure or unless-stopped, not {other:?}"
+            ))
+        }),
     }
 }
 
@@ -31,18 +47,16 @@ impl Draft<'_> {
         self.service.word("deploy.mode") == Ok("global")
     }
 
-    fn replicas(&self) -> Result<u16> {
-        let Some(node) = self
-            .service
-            .get("deploy.replicas")
+    /// Whether the file asks that a new pod is healthy before the old one stops.
+    pub(super) fn starts_first(&self) -> bool {
+        self.service.word("deploy.update_config.order") == Ok("start-first")
+    }
+
+    pub(super) fn replicas(&self) -> Result<u16> {
+        let count = self.service.get("deploy.replicas");
+        count
             .or(self.service.get("scale"))
-        else {
-            return Ok(1);
-        };
-        match (node.number()?, self.writes.values().next()) {
-            (2.., Some(mount)) => node.refuse(format!("{} writes to the volume of line {}, so it cannot run twice; use one replica, or mount it with :ro", self.key, mount.at.line)),
-            (count, _) => Ok(count),
-        }
+            .map_or(Ok(1), Node::number)
     }
 
     fn template(&mut self) -> Value {
@@ -61,70 +75,78 @@ impl<'a> Renderer<'a> {
             || draft.service.word("deploy.mode") == Ok("replicated-job")
     }
 
-    fn runs_once(&mut self, draft: &Draft<'_>) -> Result<bool> {
-        let service = draft.service;
-        let must_end = self.must_end(draft);
+    fn kind(&self, draft: &Draft<'_>) -> Result<&'static str> {
+        let (service, must_end) = (draft.service, self.must_end(draft));
         match service.word("deploy.mode")? {
-            "" | "replicated" | "replicated-job" if must_end => return Ok(true),
-            "" | "replicated" => {}
-            "global" if !must_end && draft.claims.is_empty() => return Ok(false),
-            other => {
-                return service.need("deploy.mode")?.refuse(format!(
-                    "deploy.mode {other} is not supported for this service"
-                ));
-            }
+            "" | "replicated" | "replicated-job" if must_end => Ok("Job"),
+            "" | "replicated" => Ok("Deployment"),
+            "global" if !must_end && draft.claims.is_empty() => Ok("DaemonSet"),
+            other => service.need("deploy.mode")?.refuse(format!(
+                "deploy.mode {other} is not supported for this service"
+            )),
         }
-        let Some(policy) = restart(service) else {
-            return Ok(false);
+    }
+
+    /// The bounds of a rolling update. `None` if all old pods stop before a new one starts.
+    fn rolling_update(&mut self, draft: &Draft<'_>) -> Result<Option<Value>> {
+        let Some(config) = draft.service.get("deploy.update_config") else {
+            return Ok(None);
         };
-        let is_never = retries(service)? == 0;
-        if is_never
-            && ["ports", "expose", "healthcheck", "x-pontoon"]
-                .iter()
-                .all(|it| service.get(it).is_none())
-        {
-            return Ok(true);
+        let step = match config.get("parallelism").map_or(Ok(1_u16), Node::number)? {
+            0 => json!("100%"),
+            count => json!(count),
+        };
+        let is_exclusive = !draft.writes.is_empty() || draft.holds_node_ports;
+        if draft.starts_first() {
+            if is_exclusive {
+                self.warn(config, "start-first is ignored: two versions cannot share a writable volume or a port of the node");
+            }
+            return Ok((!is_exclusive).then(|| json!({"maxSurge": step, "maxUnavailable": 0})));
         }
-        if is_never || policy.text()?.starts_with("on-failure") {
-            self.warn(policy, "restart: the service starts again whenever it ends; to run it once, set deploy.mode: replicated-job");
+        match config.word("order")? {
+            "" | "stop-first" if is_exclusive || draft.replicas()? < 2 => Ok(None),
+            "" | "stop-first" => Ok(Some(json!({"maxSurge": 0, "maxUnavailable": step}))),
+            other => config
+                .need("order")?
+                .refuse(format!("order is stop-first or start-first, not {other:?}")),
         }
-        Ok(false)
     }
 
     pub(super) fn workload(&mut self, mut draft: Draft<'a>) -> Result<()> {
-        self.start_after(&mut draft)?;
         let (service, replicas) = (draft.service, draft.replicas()?);
-        let selector = json!({"matchLabels": self.selector(&draft.name)});
-        let mut template = draft.template();
-        let version = digest(&template.to_string());
+        let (kind, restart) = (self.kind(&draft)?, restart(service)?);
+        let rolling = self.rolling_update(&draft)?;
         let (mut name, mut metadata) = (
             draft.name.clone(),
             json!({"labels": self.selector(&draft.name)}),
         );
-        let (kind, spec) = if self.runs_once(&draft)? {
-            template["spec"]["restartPolicy"] = json!("Never");
-            let spec = json!({
-                "template": template, "backoffLimit": retries(service)?, "suspend": false,
-                "completions": replicas, "parallelism": replicas,
-            });
-            // A Job cannot be changed, so each version has its own.
-            name = format!("{name}-{}", digest(&spec.to_string()));
-            ("Job", spec)
-        } else if draft.is_global() {
-            (
-                "DaemonSet",
-                json!({"selector": selector, "template": template}),
-            )
-        } else {
-            let mut spec = json!({"selector": selector, "template": template});
-            // The file names all of the strategy, so that a later apply can take it back.
-            spec["strategy"] = if !draft.writes.is_empty() || draft.holds_node_ports {
-                json!({"type": "Recreate"})
-            } else {
-                json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "25%", "maxUnavailable": "25%"}})
-            };
-            spec["replicas"] = json!(replicas);
-            ("Deployment", spec)
+        self.start_after(&mut draft, &mut metadata)?;
+        let is_single = kind == "Deployment" && replicas < 2 && rolling.is_none();
+        self.host_name(&mut draft, &mut metadata, is_single)?;
+        draft.annotations[SERVICE_VARIABLES] = json!("false");
+        if kind != "Job" {
+            draft.annotations[RESTART] = json!(restart.to_string());
+        }
+        let selector = json!({"matchLabels": self.selector(&draft.name)});
+        let template = draft.template();
+        let version = digest(&template.to_string());
+        // The file names all of the strategy, so that a later apply can take it back.
+        let strategy = rolling.map(|it| json!({"type": "RollingUpdate", "rollingUpdate": it}));
+        let spec = match (kind, strategy) {
+            ("Job", _) => {
+                let spec = job(template, restart, replicas);
+                // A Job cannot be changed, so each version has its own.
+                name = format!("{name}-{}", digest(&spec.to_string()));
+                spec
+            }
+            ("DaemonSet", None) => json!({"selector": selector, "template": template}),
+            ("DaemonSet", Some(strategy)) => {
+                json!({"selector": selector, "template": template, "updateStrategy": strategy})
+            }
+            (_, strategy) => json!({
+                "selector": selector, "template": template, "replicas": replicas,
+                "strategy": strategy.unwrap_or_else(|| json!({"type": "Recreate"})),
+            }),
         };
         if let Some(after) = service.get("x-pontoon.sleep-after") {
             if kind != "Deployment" || service.get("x-pontoon.host").is_none() {
@@ -132,8 +154,8 @@ impl<'a> Renderer<'a> {
                     "sleep-after needs a replicated service with a host, whose requests wake it",
                 );
             }
-            metadata["annotations"] =
-                json!({"pontoon/sleep-after": format!("{}s", own_seconds(after)?)});
+            metadata["annotations"]["pontoon/sleep-after"] =
+                json!(format!("{}s", own_seconds(after)?));
         }
         // Nobody waits for a service that has no pods.
         if replicas > 0 {
@@ -151,4 +173,17 @@ impl<'a> Renderer<'a> {
             json!({"metadata": metadata, "spec": spec}),
         )
     }
+}
+
+fn job(mut template: Value, restart: Restart, replicas: u16) -> Value {
+    template["spec"]["restartPolicy"] = json!("Never");
+    let retries = match restart {
+        Restart::No => 0,
+        Restart::OnFailure(Some(most)) => most,
+        Restart::OnFailure(None) | Restart::Always => JOB_RETRIES,
+    };
+    json!({
+        "template": template, "backoffLimit": retries, "suspend": false,
+        "completions": replicas, "parallelism": replicas,
+    })
 }

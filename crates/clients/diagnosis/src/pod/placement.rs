@@ -11,7 +11,7 @@ use crate::{
     verdict::Verdict,
     wording::{Demand, Evidence, State},
 };
-use pontoon_api::start_order::{self, GATE, START_AFTER};
+use pontoon_api::start_order::{self, Dependency, GATE, START_AFTER};
 
 /// A pod with a start order, which is its own or that of its owners.
 fn awaiting_turn(look: &Lookup<'_>, pod: &Pod) -> Verdict {
@@ -22,7 +22,16 @@ fn awaiting_turn(look: &Lookup<'_>, pod: &Pod) -> Verdict {
     let owners = look.owners(pod).into_iter().map(Object::head);
     let heads = owners.chain([&pod.head]);
     let orders = heads.filter_map(|it| start_order::parse(it.annotation(START_AFTER)?).ok());
-    let existing = orders.flatten().filter_map(|it| {
+    let mut awaited = Vec::from_iter(orders.flatten());
+    // The controller's message names only those that are not met.
+    let is_named = |it: &Dependency| {
+        let name = it.to_string();
+        why.split(' ').any(|word| word == name)
+    };
+    if awaited.iter().any(is_named) {
+        awaited.retain(is_named);
+    }
+    let existing = awaited.into_iter().filter_map(|it| {
         let kind = match it.resource {
             "deployments.apps" => ("apps/v1", "Deployment"),
             "statefulsets.apps" => ("apps/v1", "StatefulSet"),
@@ -33,7 +42,12 @@ fn awaiting_turn(look: &Lookup<'_>, pod: &Pod) -> Verdict {
         look.separate().object(kind, &pod.namespace, &it.name)?
     });
     let verdict = Verdict::unhealthy(State::start_order_waiting(why)).because(Evidence::StartOrder);
-    existing.fold(verdict, |verdict, it| verdict.see(it.head()))
+    existing.fold(verdict, |verdict, it| {
+        let has_failed = it.head().is_from_compose() && it.head().holds("Failed").is_some();
+        verdict
+            .because(has_failed.then_some(Evidence::ApplyAgain))
+            .see(it.head())
+    })
 }
 
 /// Whether a pod waits or has waited at the gate of its start order, and nobody needs to act.

@@ -9,6 +9,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
     Container, ContainerStateTerminated, ContainerStateWaiting, ContainerStatus,
 };
+use pontoon_types::internal::restart::Outcome;
 
 impl Pod {
     /// Empty while it has none.
@@ -24,6 +25,15 @@ impl Pod {
         matches!(self.status.phase.text(), "Succeeded" | "Failed")
     }
 
+    /// How its containers have exited for good, in a pod that stays in their place.
+    pub(crate) fn outcome(&self) -> Option<Outcome> {
+        Outcome::from_reason(self.reason("Ready"))
+    }
+
+    pub(crate) fn has_completed(&self) -> bool {
+        self.outcome() == Some(Outcome::Completed)
+    }
+
     /// Those of init containers come first.
     pub(crate) fn statuses(&self) -> impl Iterator<Item = &ContainerStatus> {
         let init = self.status.init_container_statuses.items();
@@ -37,7 +47,7 @@ impl Pod {
 
     /// A container that has stopped and will be started again.
     pub(crate) fn crashed(&self) -> Option<&ContainerStatus> {
-        let restarts = self.spec.restart_policy.text() != "Never";
+        let restarts = self.spec.restart_policy.text() != "Never" && self.outcome().is_none();
         self.statuses()
             .find(|it| it.is_backing_off() || (restarts && it.failure().is_some()))
     }

@@ -3,12 +3,14 @@
 use crate::{
     claim,
     lookup::Lookup,
-    object::{Body, Object, Text as _},
+    object::{Body, Object, Pod, Text as _},
+    pod::{self, Status as _},
     rollout::config,
     routing::ingress,
     wording::{Rollout, State, Wait},
 };
 use Progress::{Done, Failed, Waiting};
+use pontoon_types::internal::restart::RESTART;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -36,6 +38,9 @@ pub(crate) fn of(look: &Lookup<'_>, applied: &Value, present: &Value) -> Progres
             }
         }
         Body::Job(job) => match job.holds("Failed") {
+            Some(failure) if job.is_from_compose() => {
+                Failed(Wait::task_failed(failure.explanation()))
+            }
             Some(failure) => Failed(Wait::job_failed(failure.explanation())),
             None if job.holds("Complete").is_some() => Done,
             None if job.holds("Suspended").is_some() && job.spec.suspend == Some(true) => Done,
@@ -50,7 +55,8 @@ pub(crate) fn of(look: &Lookup<'_>, applied: &Value, present: &Value) -> Progres
             "Failed" => Failed(Wait::PodFailed),
             "Succeeded" => Done,
             _ if pod.is_ahead_of(pod.status.observed_generation) => Waiting(Wait::NodeBehind),
-            _ if pod.is_ready() => Done,
+            _ if pod.is_ready() || pod.has_completed() => Done,
+            _ if let Some(exit) = final_failure(pod) => Failed(exit),
             _ => Waiting(Wait::PodNotReady),
         },
         Body::PersistentVolumeClaim(it) if it.status.phase.text() != "Bound" => {
@@ -66,10 +72,33 @@ pub(crate) fn of(look: &Lookup<'_>, applied: &Value, present: &Value) -> Progres
 fn rollout(look: &Lookup<'_>, workload: &Object) -> Progress {
     match (config::pending(look, workload), Rollout::of(workload)) {
         (Some(source), _) => Waiting(Wait::config_rollout_pending(source)),
+        // In this state all pods are of the present template.
+        (_, Rollout::Unavailable { .. }) if let Some(exit) = failed_pod(look, workload) => {
+            Failed(exit)
+        }
         (_, rollout) if rollout.is_done() => Done,
         (_, rollout) if rollout.is_waiting() => Waiting(Wait::Rollout { rollout }),
         (_, rollout) => Failed(Wait::Rollout { rollout }),
     }
+}
+
+fn failed_pod(look: &Lookup<'_>, workload: &Object) -> Option<Wait> {
+    let annotations = workload
+        .template()?
+        .metadata
+        .as_ref()?
+        .annotations
+        .as_ref()?;
+    if annotations.get(RESTART)? == "always" {
+        return None;
+    }
+    let pods = look.selected::<Pod>(workload.head())?.into_iter();
+    pods.filter(|it| !it.is_deleted()).find_map(final_failure)
+}
+
+fn final_failure(pod: &Pod) -> Option<Wait> {
+    let exit = pod.statuses().find_map(|it| it.failure())?;
+    Some(Wait::exited(&pod.name, exit.exit_code, pod::cure(pod)?))
 }
 
 /// The spec of a workload's pods as JSON, because all its fields are compared alike.

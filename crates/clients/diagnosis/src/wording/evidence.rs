@@ -78,6 +78,9 @@ codes! {
     ApiRefusal(pod, account, advice) = "The log of pod {pod} (service account {account}) shows a refusal: {advice}.";
     NoProbeResult = "The probe fails, or has not run yet.";
     NoTrafficUntilReady = "Services send it nothing until it passes.";
+    DependentsAwaitHealth = "Services that depend on it with service_healthy wait until it passes.";
+    ApplyAgain = "Fix the cause, and apply the compose file again: that runs it again.";
+    ReplaceExitedPod = "Its annotation pontoon/restart allows no further start. Fix the cause, and replace the pod.";
     ProbeChecksNothing = "A probe that cannot run neither passes nor fails, so nothing checks the container.";
     ContainersLost(node) = "Node {node} has lost its containers too. \
         If that machine was replaced, the data of a local volume is still on the old one.";

@@ -34,6 +34,8 @@ codes! {
     ConfigSource(kind, name) = "{kind} {name}";
     AnyConfig = "its configuration";
     JobFailed(message) = "the job failed: {message}";
+    TaskFailed(message) = "the job failed: {}. {}", clause(message), Evidence::ApplyAgain;
+    Exited(pod, status: i32, cure: Evidence) = "pod {pod} has exited with status {status}. {cure}";
     JobIncomplete = "not complete";
     ControllerBehind = "its controller has not seen the change";
     Replicas(ready: i32, desired: i32) = "{ready} of {desired} replicas are ready";

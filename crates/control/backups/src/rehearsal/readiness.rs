@@ -202,7 +202,7 @@ fn pods(view: &View, namespace: &str) -> Result<Vec<ScratchPod>, DecodeError> {
     let mut pods = Vec::new();
     for object in view.list(Pod::RESOURCE, Some(namespace)) {
         let summary = view.summary::<PodSummary>(object)?;
-        if matches!(summary.phase, Phase::Succeeded) {
+        if matches!(summary.phase, Phase::Succeeded) || summary.has_completed() {
             continue;
         }
         let pod: Pod = object.content()?;

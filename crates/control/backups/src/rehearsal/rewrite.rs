@@ -242,6 +242,11 @@ fn rewrite_workload(item: &mut Item, names: &BTreeSet<String>) -> Changes {
     });
     // A client that crashes until its database is restored must not back off for minutes.
     pod["metadata"]["annotations"][MAX_RESTART_PERIOD] = "10s".into();
+    // Nor must it give up.
+    let restart = pod["metadata"]["annotations"].get_mut("pontoon/restart");
+    if let Some(restart) = restart.filter(|it| **it != "always") {
+        *restart = "on-failure".into();
+    }
     retain(pod, "/spec", |it| !PLACEMENT.contains(&it));
     retain(pod, "/spec/affinity", |it| it == "nodeAffinity");
     confine(&mut pod["spec"], &|claim| {

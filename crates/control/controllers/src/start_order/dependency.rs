@@ -129,13 +129,17 @@ fn service(
 
 fn by_pods(view: &View, object: &Object, condition: Condition) -> Result<Option<Unmet>, PlanError> {
     let (mut has_started, mut is_ready) = (false, false);
-    for pod in present_pods(view, object)? {
+    let pods = present_pods(view, object)?;
+    let mut have_all_exited = !pods.is_empty();
+    for pod in pods {
         let summary = pod.summary::<PodSummary>()?;
         has_started |=
             summary.phase == Phase::Running || (summary.is_terminal() && object.key.is::<Job>());
-        is_ready |= summary.is_ready && !summary.is_terminal();
+        is_ready |= (summary.is_ready || summary.has_completed()) && !summary.is_terminal();
+        have_all_exited &= summary.outcome.is_some();
     }
     Ok(match condition {
+        Condition::Ready if have_all_exited && !is_ready => Some(Unmet::Failed),
         Condition::Ready => (!is_ready).then_some(Unmet::NotReady),
         _ if !has_started => Some(Unmet::NotStarted),
         Condition::Started => None,

@@ -4,6 +4,7 @@ use crate::json::config_sources;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_state::{DecodeError, Object, RawJson, Summary};
+use pontoon_types::internal::restart::Outcome;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::borrow::Cow;
@@ -50,6 +51,9 @@ pub struct PodSummary {
     pub is_ready: bool,
     /// When that condition last changed.
     pub ready_since: Option<Timestamp>,
+    /// How its containers have exited for good, in a pod that stays `Running`.
+    #[doc(hidden)]
+    pub outcome: Option<Outcome>,
     /// `status.podIP`.
     pub address: Option<Box<str>>,
     /// `spec.hostname` and `spec.subdomain`, if it has both.
@@ -78,6 +82,13 @@ pub struct PodSummary {
 }
 
 impl PodSummary {
+    /// Whether its containers have done their work, and the pod stays in their place.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn has_completed(&self) -> bool {
+        matches!(self.outcome, Some(Outcome::Completed))
+    }
+
     /// Whether the pod has ended for good.
     #[must_use]
     pub const fn is_terminal(&self) -> bool {
@@ -197,6 +208,7 @@ struct Condition<'a> {
     r#type: Cow<'a, str>,
     #[serde(borrow)]
     status: Cow<'a, str>,
+    reason: Option<Box<str>>,
     last_transition_time: Option<RawJson<'a>>,
 }
 
@@ -256,6 +268,7 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         phase: status.phase.unwrap_or_default(),
         is_ready: ready.is_some_and(|it| pontoon_api::pod::says_ready(&it.r#type, &it.status)),
         ready_since: since.map(RawJson::decode).transpose()?.map(|Time(it)| it),
+        outcome: ready.and_then(|it| Outcome::from_reason(it.reason.as_deref()?)),
         host: hostname.zip(spec.subdomain).map(Box::new),
         named_ports: named_ports.collect(),
         assignment: assignment.finish(),

@@ -257,6 +257,8 @@ impl PodTask {
             Message::ShutDown { grace, stays, done } => {
                 self.shutdown = Some(done);
                 let now = self.read_clocks();
+                // A replacement would run again what has exited for good.
+                let stays = stays || self.machine.outcome().is_some();
                 if stays && let Some(actions) = self.machine.suspend(now, grace) {
                     self.driver.is_suspended.store(true, Ordering::SeqCst);
                     self.act_on(actions, now);
@@ -515,7 +517,9 @@ impl PodTask {
         let pod = &self.driver.view.pod;
         let ready = self.machine.is_ready();
         let phase = self.machine.phase();
-        let urgent = ready != self.was_ready || phase != self.phase;
+        // After a power cut, only the ledger tells a final exit from an interruption.
+        let has_exited = self.machine.outcome().is_some();
+        let urgent = ready != self.was_ready || phase != self.phase || has_exited;
         if ready && let Some(assigned_at) = self.assigned_at.take() {
             let now = self.node.host.monotonic();
             metrics::pod_started(now.saturating_sub(assigned_at));
@@ -527,7 +531,7 @@ impl PodTask {
         self.phase = phase;
         let reporter = &self.node.cluster.reporter;
         reporter.report(pod.clone(), status, false, urgent);
-        self.save(self.machine.pod(), Some(status), false);
+        self.save(self.machine.pod(), Some(status), has_exited);
     }
 
     fn removed(&mut self) {

@@ -3,6 +3,7 @@
 
 use super::{Machine, Provision, Teardown, Why, cut, seconds};
 use crate::action::{Action, EventType};
+use crate::exits::annotation;
 use crate::input::{Exit, Input, ProbeKind, ProbeOutcome, StartFailure};
 use crate::limits::{CONFIG_RETRY, PULL_ERROR_SHOWN, STOP_RETRY};
 use crate::probe::Verdict;
@@ -11,6 +12,7 @@ use crate::restart::{later, longest_wait};
 use crate::slot::{Run, Slot, Stopping};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod};
+use pontoon_types::internal::{duration, restart::START_PERIOD};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -371,6 +373,7 @@ impl Machine {
                 slot.ended_unstarted(attempt, id, exit);
                 slot.changed_at = now;
                 slot.wait("RunContainerError", Some(message.clone()), now);
+                self.note_exit(name);
                 message
             }
         };
@@ -385,6 +388,7 @@ impl Machine {
             let is_out_of_memory = exit.reason == OOM_KILLED;
             slot.exited(exit);
             slot.changed_at = now;
+            self.note_exit(name);
             if is_out_of_memory {
                 self.tell_out_of_memory(name);
             }
@@ -448,17 +452,22 @@ impl Machine {
         outcome: &ProbeOutcome,
         now: Timestamp,
     ) {
+        let start_period = annotation(&self.pod, START_PERIOD).and_then(duration::parse);
         let Some(slot) = self.slot(name) else { return };
         if !slot.runs_attempt(attempt) {
             return;
         }
         let stopping = slot.stopping.is_some();
+        let is_early = start_period.map(|it| now < later(slot.changed_at, it));
         let Some(prober) = slot.prober(kind) else {
             return;
         };
         let grace = prober.grace_seconds.map(seconds);
         let is_quiet = stopping || prober.is_extra();
-        let verdict = prober.answered(outcome, now);
+        let verdict = match is_early.filter(|_| kind == ProbeKind::Readiness) {
+            Some(is_early) => prober.answered_as_health_check(outcome, is_early, now),
+            None => prober.answered(outcome, now),
+        };
         let trouble = match outcome {
             ProbeOutcome::Success => None,
             ProbeOutcome::Failure(message) => Some(("failed", message)),

@@ -2,10 +2,13 @@
 
 use super::note::{OOM_KILLED, unwitnessed};
 use super::{Machine, Provision};
+use crate::exits::annotation;
 use crate::input::{Exit, ProbeKind, Recovered, RecoveredContainer, RecoveredState};
 use crate::slot::{Ended, Role, Run, Slot};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, ContainerStateTerminated, ContainerStatus};
+use pontoon_types::internal::restart::Outcome;
+use pontoon_types::pod_metadata::MAX_RESTART_PERIOD;
 
 fn ended(terminated: &ContainerStateTerminated, now: Timestamp) -> Ended {
     Ended {
@@ -116,7 +119,7 @@ impl Machine {
             .chain(status.container_statuses.iter().flatten())
             .chain(status.ephemeral_container_statuses.iter().flatten())
             .collect();
-        let mut out_of_memory = Vec::new();
+        let (mut out_of_memory, mut reported_exits) = (Vec::new(), Vec::new());
         let specs = crate::spec::containers(&self.pod).chain(&self.ephemeral);
         for (slot, spec) in self.slots.iter_mut().zip(specs) {
             slot.changed_at = now;
@@ -124,6 +127,7 @@ impl Machine {
             if let Some(said) = said {
                 from_status(slot, said, now);
             }
+            reported_exits.push(slot.attempt.filter(|_| slot.has_own_exit()));
             let found = recovered
                 .containers
                 .iter()
@@ -148,7 +152,28 @@ impl Machine {
         for name in out_of_memory {
             self.tell_out_of_memory(&name);
         }
+        self.recover_exits(&reported_exits, usable);
         self.recover_initialized(usable);
+    }
+
+    /// `reported` has, for each slot, the attempt whose own exit is in the status.
+    fn recover_exits(&mut self, reported: &[Option<u32>], usable: bool) {
+        let Some(restart) = self.annotated_restart() else {
+            return;
+        };
+        let ready = self.conditions.iter().find(|it| it.type_ == "Ready");
+        let outcome = ready.and_then(|it| Outcome::from_reason(it.reason.as_deref()?));
+        let has_dockers_pace = annotation(&self.pod, MAX_RESTART_PERIOD).is_none();
+        let slots = self.slots.iter_mut().zip(reported);
+        for (slot, reported) in slots.filter(|it| it.0.role == Role::Main) {
+            slot.backoff.has_dockers_pace = has_dockers_pace;
+            // The machine may have stopped it after the agent.
+            if !usable && slot.attempt != *reported {
+                slot.blame_shutdown();
+            }
+            slot.judge_exit(restart);
+            slot.exits.is_final |= outcome.is_some() && slot.has_own_exit();
+        }
     }
 
     fn recover_initialized(&mut self, usable: bool) {

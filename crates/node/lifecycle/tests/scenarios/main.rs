@@ -4,6 +4,7 @@
 //! A case is a command line (`pod` and `update` are followed by the pod as JSON), `----`, and the answer up to an empty line.
 #![allow(clippy::unwrap_used, missing_docs)]
 
+mod exits;
 mod random;
 mod script;
 

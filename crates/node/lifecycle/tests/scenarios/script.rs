@@ -71,6 +71,12 @@ impl Stage {
                 let pod = serde_json::from_str(body).unwrap();
                 self.feed(Input::Updated(Box::new(pod)));
             }
+            "suspend" => {
+                let machine = self.machine.as_mut().unwrap();
+                for action in machine.suspend(self.now, Duration::from_secs(5)).unwrap() {
+                    self.write(&action);
+                }
+            }
             "pull" => self.pull(&words),
             "messages" => {
                 let statuses = self.status.iter().flat_map(|s| &s.container_statuses);

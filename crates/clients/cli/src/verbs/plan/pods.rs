@@ -4,6 +4,10 @@ use crate::output::sheet::align;
 use pontoon_client::messages::{PlannedPod, planned_pod::Change};
 use std::collections::BTreeMap;
 
+/// How servers begin the reasons of pods that no node has refused.
+const AWAITS_TURN: &str = "it waits for its turn to start";
+const NOT_TRIED: &str = "it was not tried";
+
 /// The table, pods of the same fate in one row, and one line that counts. Empty when nothing would become of any.
 pub fn table(pods: &[PlannedPod], namespace: &str) -> (String, String) {
     if pods.is_empty() {
@@ -44,13 +48,24 @@ fn summary(pods: &[PlannedPod]) -> String {
     let new = count(&|pod| pod.change() == Change::Made);
     let placed = count(&|pod| pod.change() == Change::Placed);
     let removed = count(&|pod| pod.change() == Change::Removed);
-    let waiting = count(&|pod| pod.change() == Change::Made && pod.node.is_empty());
+    let unplaced = |why: &str| {
+        count(&|pod| {
+            pod.change() == Change::Made && pod.node.is_empty() && pod.reason.starts_with(why)
+        })
+    };
+    let (gated, untried) = (unplaced(AWAITS_TURN), unplaced(NOT_TRIED));
     let mut text = format!("Pods: {new} new, {removed} removed");
     if placed > 0 {
         text.push_str(&format!(", {placed} that wait today placed"));
     }
-    if waiting > 0 {
-        text.push_str(&format!("; {waiting} would fit nowhere"));
+    for (number, fate) in [
+        (unplaced("") - gated - untried, "would fit nowhere"),
+        (gated, "would wait for others to start"),
+        (untried, "not reached by the forecast"),
+    ] {
+        if number > 0 {
+            text.push_str(&format!("; {number} {fate}"));
+        }
     }
     text.push('.');
     text
@@ -87,6 +102,15 @@ mod tests {
              web-1-x   1       removed   n2\n"
         );
         assert_eq!(summary, "Pods: 3 new, 1 removed; 1 would fit nowhere.");
+    }
+
+    #[test]
+    fn only_a_pod_that_nodes_refused_fits_nowhere() {
+        let pods = [AWAITS_TURN, NOT_TRIED].map(|it| pod("web-*", Change::Made, "", it));
+        assert_eq!(
+            summary(&pods),
+            "Pods: 2 new, 0 removed; 1 would wait for others to start; 1 not reached by the forecast."
+        );
     }
 
     #[test]

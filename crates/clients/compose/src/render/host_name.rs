@@ -1,0 +1,35 @@
+//! The host name of a service. Programs such as RabbitMQ name their data after it.
+
+use super::{Draft, Renderer};
+use crate::budget::NODE_BYTES;
+use crate::node::Result;
+use crate::resume::HOST_NAME;
+use crate::units::label;
+use serde_json::{Value, json};
+
+impl Renderer<'_> {
+    /// Pods that run side by side keep their own names, because programs tell peers apart by them.
+    pub(super) fn host_name(
+        &self,
+        draft: &mut Draft<'_>,
+        metadata: &mut Value,
+        is_single: bool,
+    ) -> Result<()> {
+        let service = draft.service;
+        match service.word("hostname")? {
+            _ if service.word("network_mode")? == "host" => {}
+            "" if is_single => {
+                draft.pod["hostname"] = json!(draft.name);
+                metadata["annotations"][HOST_NAME] = json!(draft.name);
+            }
+            "" => {}
+            name if name == label(name) => draft.pod["hostname"] = json!(name),
+            name => {
+                self.budget.pay(&service.at, name.len() * NODE_BYTES)?;
+                let labels = Vec::from_iter(name.split('.').map(label));
+                draft.pod["hostnameOverride"] = json!(labels.join("."));
+            }
+        }
+        Ok(())
+    }
+}

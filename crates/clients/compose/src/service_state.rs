@@ -1,0 +1,187 @@
+//! The state of a service in Docker's terms, and the merge patches that stop and start it.
+
+use crate::render::SERVICE_LABEL;
+use crate::running::{list, service, text};
+use pontoon_types::internal::restart::{Outcome, UNHEALTHY};
+use serde_json::{Value, json};
+use std::fmt;
+
+/// On a Deployment, its replicas before the stop. In a DaemonSet, a selector that no node matches.
+const STOPPED: &str = "compose.pontoon/stopped";
+
+/// The state of one pod of a service.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ServiceState {
+    /// It has not run yet.
+    Created,
+    /// With its health, if it has a check.
+    Running(Option<Health>),
+    /// It has exited with this status, and will run again.
+    Restarting(i64),
+    /// It has exited with this status for good.
+    Exited(i64),
+    /// It is being deleted.
+    Removing,
+}
+
+/// What a health check says.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Health {
+    /// It has neither passed nor used up its retries.
+    Starting,
+    /// It passes.
+    Healthy,
+    /// It has used up its retries.
+    Unhealthy,
+}
+
+impl ServiceState {
+    /// Reads a pod's status.
+    #[must_use]
+    pub fn of(pod: &Value) -> Self {
+        let status = &pod["status"]["containerStatuses"][0];
+        let code = |state: &str| status[state]["terminated"]["exitCode"].as_i64();
+        let code = code("state").or_else(|| code("lastState"));
+        if pod["metadata"]["deletionTimestamp"].is_string() {
+            Self::Removing
+        } else if !is_active(pod) || has_exited(pod) {
+            // Docker gives 128 to a container that could not start.
+            Self::Exited(code.unwrap_or(128))
+        } else if status["state"]["running"].is_null() {
+            code.map_or(Self::Created, Self::Restarting)
+        } else if pod["spec"]["containers"][0]["readinessProbe"].is_null() {
+            Self::Running(None)
+        } else if status["ready"] == true {
+            Self::Running(Some(Health::Healthy))
+        } else if ready_reason(pod) == UNHEALTHY {
+            Self::Running(Some(Health::Unhealthy))
+        } else {
+            Self::Running(Some(Health::Starting))
+        }
+    }
+
+    /// The word of `docker ps --filter status=`.
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Created => "created",
+            Self::Running(_) => "running",
+            Self::Restarting(_) => "restarting",
+            Self::Exited(_) => "exited",
+            Self::Removing => "removing",
+        }
+    }
+}
+
+impl Health {
+    /// Docker's word.
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Starting => "starting",
+            Self::Healthy => "healthy",
+            Self::Unhealthy => "unhealthy",
+        }
+    }
+}
+
+impl fmt::Display for ServiceState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.word())?;
+        match self {
+            Self::Running(Some(health)) => write!(f, " ({})", health.word()),
+            Self::Restarting(code) | Self::Exited(code) => write!(f, " ({code})"),
+            Self::Created | Self::Running(None) | Self::Removing => Ok(()),
+        }
+    }
+}
+
+/// Ends a workload's pods. `None` if it is stopped, or a Job that has ended.
+#[must_use]
+pub fn stop_patch(workload: &Value) -> Option<Value> {
+    let spec = &workload["spec"];
+    match text(workload, "/kind") {
+        _ if is_stopped(workload) => None,
+        "Job" if holds(workload, "Complete") || holds(workload, "Failed") => None,
+        "Job" => Some(json!({"spec": {"suspend": true}})),
+        "DaemonSet" => {
+            Some(json!({"spec": {"template": {"spec": {"nodeSelector": {STOPPED: "true"}}}}}))
+        }
+        _ => Some(json!({
+            "metadata": {"annotations": {STOPPED: spec["replicas"].to_string()}},
+            "spec": {"replicas": 0},
+        })),
+    }
+}
+
+/// Takes a stop back, or replaces the pods if one of them has exited. `now` is a time in RFC 3339.
+#[must_use]
+pub fn start_patch(workload: &Value, pods: &[Value], now: &str) -> Option<Value> {
+    let mut own = pods
+        .iter()
+        .filter(|it| service_of_pod(it) == service(workload));
+    if is_stopped(workload) || own.any(|it| is_active(it) && has_exited(it)) {
+        return restart_patch(workload, now);
+    }
+    None
+}
+
+/// Takes a stop back, or else replaces the pods. `None` for a Job that is not stopped, and for a
+/// service that is scaled to zero.
+#[must_use]
+pub fn restart_patch(workload: &Value, now: &str) -> Option<Value> {
+    Some(match (text(workload, "/kind"), is_stopped(workload)) {
+        ("Job", false) => return None,
+        ("Job", true) => json!({"spec": {"suspend": false}}),
+        ("DaemonSet", true) => {
+            json!({"spec": {"template": {"spec": {"nodeSelector": {STOPPED: null}}}}})
+        }
+        (_, true) => {
+            let replicas: u32 = workload["metadata"]["annotations"][STOPPED]
+                .as_str()?
+                .parse()
+                .ok()?;
+            json!({"metadata": {"annotations": {STOPPED: null}}, "spec": {"replicas": replicas}})
+        }
+        (_, false) => {
+            let annotations = json!({"kubectl.kubernetes.io/restartedAt": now});
+            json!({"spec": {"template": {"metadata": {"annotations": annotations}}}})
+        }
+    })
+}
+
+pub(crate) fn service_of_pod(pod: &Value) -> Option<&str> {
+    pod["metadata"]["labels"][SERVICE_LABEL].as_str()
+}
+
+/// Whether an object is neither being deleted nor a pod that has ended.
+pub(crate) fn is_active(object: &Value) -> bool {
+    object["metadata"]["deletionTimestamp"].is_null()
+        && !matches!(text(object, "/status/phase"), "Succeeded" | "Failed")
+}
+
+/// Whether a pod stays in the place of a container that has exited for good.
+pub(crate) fn has_exited(pod: &Value) -> bool {
+    Outcome::from_reason(ready_reason(pod)).is_some()
+}
+
+pub(crate) fn holds(object: &Value, kind: &str) -> bool {
+    condition(object, kind).is_some_and(|it| it["status"] == "True")
+}
+
+fn is_stopped(workload: &Value) -> bool {
+    let spec = &workload["spec"];
+    spec["replicas"] == 0
+        || spec["suspend"] == true
+        || spec["template"]["spec"]["nodeSelector"][STOPPED].is_string()
+}
+
+fn ready_reason(pod: &Value) -> &str {
+    condition(pod, "Ready").map_or("", |it| text(it, "/reason"))
+}
+
+fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
+    list(object, "/status/conditions")
+        .iter()
+        .find(|it| it["type"] == kind)
+}

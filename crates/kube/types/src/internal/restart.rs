@@ -1,0 +1,108 @@
+//! The annotations that give a pod the life cycle of a Docker container, and what its node reports.
+//!
+//! A container that has exited for good stays in its pod, whose phase stays `Running`. So no
+//! controller replaces the pod, and its log stays.
+
+use super::duration;
+use std::fmt;
+
+/// A [`Restart`] for the regular containers of a pod whose `restartPolicy` is `Always`.
+pub const RESTART: &str = "pontoon/restart";
+
+/// How long after a container's start failed readiness probes do not make it [`UNHEALTHY`].
+pub const START_PERIOD: &str = "pontoon/start-period";
+
+/// With `false`, containers get no variables about Services, not even about the API server.
+pub const SERVICE_VARIABLES: &str = "pontoon/service-variables";
+
+/// The reason of Ready for a pod with a [`START_PERIOD`] whose readiness probe has failed.
+pub const UNHEALTHY: &str = "ContainersUnhealthy";
+
+/// Docker's restart policy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Restart {
+    /// An exit is final.
+    No,
+    /// A failure restarts the container, at most so often if there is a number.
+    OnFailure(Option<u16>),
+    /// Every exit restarts it.
+    Always,
+}
+
+/// How the containers of a pod have exited for good under [`RESTART`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Outcome {
+    /// All with status 0.
+    Completed,
+    /// At least one with another status.
+    Failed,
+}
+
+impl Restart {
+    /// Reads `no`, `always` or `on-failure[:N]`. As in Docker, a limit of 0 is no limit.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        match text {
+            "no" => Some(Self::No),
+            "always" => Some(Self::Always),
+            "on-failure" => Some(Self::OnFailure(None)),
+            _ => {
+                let most: u16 = text.strip_prefix("on-failure:")?.parse().ok()?;
+                Some(Self::OnFailure((most > 0).then_some(most)))
+            }
+        }
+    }
+
+    /// Whether a container runs again that has been restarted `restarts` times.
+    #[must_use]
+    pub fn allows(self, exit_code: i32, restarts: u16) -> bool {
+        match self {
+            Self::No => false,
+            Self::OnFailure(most) => exit_code != 0 && most.is_none_or(|it| restarts < it),
+            Self::Always => true,
+        }
+    }
+}
+
+impl fmt::Display for Restart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::No => f.write_str("no"),
+            Self::OnFailure(None) => f.write_str("on-failure"),
+            Self::OnFailure(Some(most)) => write!(f, "on-failure:{most}"),
+            Self::Always => f.write_str("always"),
+        }
+    }
+}
+
+impl Outcome {
+    /// The reason of the pod's condition Ready.
+    #[must_use]
+    pub const fn reason(self) -> &'static str {
+        match self {
+            Self::Completed => "ContainersCompleted",
+            Self::Failed => "ContainersFailed",
+        }
+    }
+
+    /// Reads the reason of the condition Ready.
+    #[must_use]
+    pub fn from_reason(reason: &str) -> Option<Self> {
+        [Self::Completed, Self::Failed]
+            .into_iter()
+            .find(|it| it.reason() == reason)
+    }
+}
+
+/// Why the value of one of these annotations is wrong. `None` for all other annotations.
+#[must_use]
+pub fn mistake(name: &str, text: &str) -> Option<&'static str> {
+    match name {
+        RESTART if Restart::parse(text).is_none() => {
+            Some("must be no, always, on-failure or on-failure:COUNT")
+        }
+        START_PERIOD if duration::parse(text).is_none() => Some("must be a duration such as 30s"),
+        SERVICE_VARIABLES if !matches!(text, "true" | "false") => Some("must be true or false"),
+        _ => None,
+    }
+}

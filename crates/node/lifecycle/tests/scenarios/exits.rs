@@ -1,0 +1,80 @@
+//! Pods with the life cycle of a Docker container.
+
+use crate::script::Stage;
+use serde_json::{Value, json};
+
+/// The reason of Ready after these commands, which follow the start of the container `c`.
+fn reason_after(restart: &str, commands: &str) -> String {
+    let probe = json!({"exec": {"command": ["x"]}, "failureThreshold": 1, "periodSeconds": 10});
+    let annotations = json!({"pontoon/restart": restart, "pontoon/start-period": "5s"});
+    let pod = json!({
+        "metadata": {"name": "p", "namespace": "n", "uid": "u", "annotations": annotations},
+        "spec": {"containers": [{"name": "c", "image": "i", "readinessProbe": probe}]},
+    });
+    let mut stage = Stage::new();
+    stage.run(&format!("pod\n{pod}"));
+    for command in
+        format!("sandbox 0 ok; volumes ok; image c ok; started c 0; {commands}").split("; ")
+    {
+        stage.run(command);
+    }
+    let status: Value = stage.run("status").parse().unwrap();
+    assert_eq!(status["phase"], "Running", "{commands}");
+    let reason = status["conditions"][2]["reason"].as_str().unwrap();
+    format!(
+        "{reason} {}",
+        status["containerStatuses"][0]["restartCount"]
+    )
+}
+
+const REBOOT: &str = "restart-agent; sandbox 0 ok; volumes ok; image c ok";
+
+#[test]
+fn a_final_exit_outlasts_a_power_cut_and_a_shutdown() {
+    let thrice = "exited c 0 1; image c ok; started c 1; exited c 1 1; advance 1; image c ok; started c 2; exited c 2 1";
+    for (restart, life, expected) in [
+        ("no", "exited c 0 0", "ContainersCompleted 0"),
+        ("no", "exited c 0 137", "ContainersFailed 0"),
+        ("on-failure", "exited c 0 0", "ContainersCompleted 0"),
+        ("on-failure:2", thrice, "ContainersFailed 2"),
+    ] {
+        for then in [
+            "advance 900; image c ok",
+            REBOOT,
+            &format!("suspend; {REBOOT}"),
+        ] {
+            let commands = format!("{life}; {then}; started c 1; started c 3");
+            assert_eq!(reason_after(restart, &commands), expected, "{commands}");
+        }
+    }
+}
+
+#[test]
+fn an_interrupted_container_comes_back_also_if_it_fails_at_first() {
+    for end in [
+        "tick",
+        "found c 0 255",
+        "suspend; exited c 0 0; found c 0 0",
+    ] {
+        let back = format!(
+            "{end}; {REBOOT}; started c 1; exited c 1 1; advance 1; image c ok; started c 2"
+        );
+        assert_eq!(reason_after("no", &back), "ContainersNotReady 2", "{end}");
+        let later = format!("{back}; advance 90; exited c 2 1");
+        assert_eq!(reason_after("no", &later), "ContainersFailed 2", "{end}");
+    }
+}
+
+#[test]
+fn an_exit_while_only_the_agent_was_down_is_final() {
+    let commands = "found-sandbox 0 ready; found c 0 0; restart-agent";
+    assert_eq!(reason_after("no", commands), "ContainersCompleted 0");
+}
+
+#[test]
+fn a_container_is_unhealthy_only_after_its_start_period() {
+    let fails = "probed c 0 readiness no";
+    assert_eq!(reason_after("always", fails), "ContainersNotReady 0");
+    let later = format!("{fails}; advance 10; {fails}; {fails}");
+    assert_eq!(reason_after("always", &later), "ContainersUnhealthy 0");
+}
