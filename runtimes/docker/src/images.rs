@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use bollard::auth::DockerCredentials;
 use bollard::models::ImageSummary;
 use bollard::query_parameters::{
-    CreateImageOptions, ImportImageOptions, ListImagesOptions, RemoveImageOptions,
+    CreateImageOptions, ImportImageOptions, ListImagesOptions, RemoveImageOptions, TagImageOptions,
 };
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt};
 use http_body_util::BodyDataStream;
 use pontoon_images::logins::Login;
 use pontoon_images::reference::Version;
-use pontoon_images::{Engine, ImageConfig, Kept, Reference};
+use pontoon_images::{Digest, Engine, ImageConfig, Kept, Reference};
 use pontoon_runtime::progress::{self, Progress};
 use pontoon_runtime::{RuntimeError, StoredImage};
 use std::io;
@@ -91,6 +91,26 @@ fn url_safe_login<B>(mut request: hyper::Request<B>) -> hyper::Request<B> {
     request
 }
 
+fn credentials_of(name: &Reference, login: Option<&Login>) -> Option<DockerCredentials> {
+    login.map(|login| DockerCredentials {
+        username: Some(login.user.clone()),
+        password: Some(login.password.clone()),
+        identitytoken: login.identity_token.clone(),
+        serveraddress: Some(name.registry().to_owned()),
+        ..Default::default()
+    })
+}
+
+fn refusal(name: &Reference, error: CallError) -> RuntimeError {
+    match error {
+        CallError::Gone(_) => error.into(),
+        _ => RuntimeError::ImageNotFound {
+            image: name.to_string(),
+            message: format!("Docker: {error}"),
+        },
+    }
+}
+
 #[async_trait]
 impl Engine for Daemon {
     async fn find(&self, name: &Reference) -> Result<Option<Kept>, RuntimeError> {
@@ -131,22 +151,10 @@ impl Engine for Daemon {
             from_image: Some(name.to_string()),
             ..Default::default()
         };
-        let credentials = login.map(|login| DockerCredentials {
-            username: Some(login.user.clone()),
-            password: Some(login.password.clone()),
-            identitytoken: login.identity_token.clone(),
-            serveraddress: Some(name.registry().to_owned()),
-            ..Default::default()
-        });
+        let credentials = credentials_of(name, login);
         let client = self.ready().await?.with_request_modifier(url_safe_login);
         let image = name.to_string();
-        let refused = |error| match error {
-            CallError::Gone(_) => error.into(),
-            _ => RuntimeError::ImageNotFound {
-                image: image.clone(),
-                message: format!("Docker: {error}"),
-            },
-        };
+        let refused = |error| refusal(name, error);
         // For a digest that it has, Docker's pull succeeds with any login.
         if matches!(name.version(), Version::Digest(_)) && self.find(name).await?.is_some() {
             let asked = client.inspect_registry_image(&image, credentials);
@@ -169,6 +177,39 @@ impl Engine for Daemon {
         {
             progress::report(Progress::Pulled { size_bytes });
         }
+        Ok(())
+    }
+
+    async fn config(&self, id: &Digest) -> Result<serde_json::Value, RuntimeError> {
+        let client = self.ready().await?;
+        let image = self.call(client.inspect_image(id.as_str())).await?;
+        Ok(serde_json::to_value(image.config).map_err(CallError::gone)?)
+    }
+
+    async fn resolve(
+        &self,
+        name: &Reference,
+        login: Option<&Login>,
+    ) -> Result<Digest, RuntimeError> {
+        let client = self.ready().await?.with_request_modifier(url_safe_login);
+        let image = name.to_string();
+        let asked = client.inspect_registry_image(&image, credentials_of(name, login));
+        let found = self
+            .call(asked)
+            .await
+            .map_err(|error| refusal(name, error))?;
+        let digest = found.descriptor.digest.unwrap_or_default();
+        Ok(digest.parse::<Digest>().map_err(CallError::gone)?)
+    }
+
+    async fn tag(&self, id: &Digest, place: &str, tag: &str) -> Result<(), RuntimeError> {
+        let client = self.ready().await?;
+        let options = TagImageOptions {
+            repo: Some(place.to_owned()),
+            tag: Some(tag.to_owned()),
+        };
+        self.call(client.tag_image(id.as_str(), Some(options)))
+            .await?;
         Ok(())
     }
 

@@ -3,6 +3,9 @@
 use crate::{Client, ClientError, failover::Call, streams::begin};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
+use pontoon_wire::internal::pontoon::v1::{
+    ImageQuery, InspectedImage, image_lookups_client::ImageLookupsClient,
+};
 use pontoon_wire::pontoon::v1::{
     Image, ImagesOrder, ImagesRequest, PullProgress, image_transfers_client::ImageTransfersClient,
     images_client::ImagesClient, images_request::Part, images_update::Update,
@@ -114,4 +117,20 @@ impl Client {
         };
         feeding(sender, Some(archive), answer).await
     }
+}
+
+/// Asks which image a workload would run. The deadline is only for the start of the answer.
+///
+/// # Errors
+/// See [`ClientError`]. An older server gives the reason `MethodNotAllowed`.
+pub async fn inspect_image(
+    client: &Client,
+    query: ImageQuery,
+) -> Result<InspectedImage, ClientError> {
+    let send = |connection, request: Request<ImageQuery>| async move {
+        ImageLookupsClient::new(connection).inspect(request).await
+    };
+    let mut answers = client.call(Call::ReadStream, query, send).await?;
+    let answer = answers.message().await?;
+    answer.ok_or_else(|| ClientError::Malformed("it has no result".to_owned()))
 }

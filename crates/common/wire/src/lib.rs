@@ -17,6 +17,7 @@ mod compat;
 #[doc(hidden)]
 pub mod internal;
 mod outage;
+mod pinned;
 #[cfg(test)]
 mod tests;
 

@@ -12,6 +12,7 @@ mod drains;
 mod exchange;
 mod front;
 mod history;
+mod image_lookups;
 mod images;
 mod join;
 mod listeners;
@@ -143,6 +144,7 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     .add_service(
         ImageTransfersServer::new(Front::of(server)).max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
+    .add_service(image_lookups::service(Front::of(server)))
     .add_service(PastServer::new(Front::of(server)))
     .add_service(VolumeMovesServer::new(Front::of(server)))
     .add_service(drains::service(Front::of(server)))

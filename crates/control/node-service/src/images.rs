@@ -1,5 +1,6 @@
 //! `node.v1.ImageSharing`: who has an image, and who may get it (ADR 50). No layer passes here.
 
+pub(crate) mod inspect;
 mod loaded;
 mod pulled;
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! What other crates of Pontoon need, and no release promises.
 
 pub use crate::front::{AccessReviewer, NodesFront};
+pub use crate::images::inspect::inspect_image;
 pub use crate::images::{ImagesFront, share_loaded, withdraw_loaded};
 pub use crate::moves::{Counters, MoveError, Nodes, Transfer, begin_moves, run_moves};
 pub use crate::prefetch::{Holdup, drive_prefetches, prefetch_for_drain};

@@ -272,3 +272,6 @@ pub(crate) const DIFFERENCES_KEPT: usize = 16;
 
 /// Slices of a driver that one transaction deletes. Most drivers have one or two on a node.
 pub const SLICES_PER_TRANSACTION: usize = 64;
+
+/// Of an image's volumes, ports and health check. They become an annotation of each pod.
+pub(crate) const IMAGE_CONFIG_BYTES: usize = 32 << 10;

@@ -8,7 +8,7 @@
 //! - a node that cannot prefetch, or is not Ready, holds nothing up.
 
 mod driver;
-mod order;
+pub(crate) mod order;
 #[cfg(test)]
 mod tests;
 

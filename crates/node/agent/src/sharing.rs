@@ -2,6 +2,7 @@
 
 mod loaded;
 mod offers;
+pub(crate) mod pins;
 pub(crate) mod pulls;
 mod retries;
 mod serving;

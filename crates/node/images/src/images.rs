@@ -245,6 +245,24 @@ impl<L: Library> Images<L> {
     }
 }
 
+/// What an inspection tells of the section `config`. Its variables may hold secrets.
+fn declarations(config: &serde_json::Value) -> Bytes {
+    let kept = ["ExposedPorts", "Healthcheck", "Volumes"].map(|key| (key, config[key].clone()));
+    serde_json::Value::from_iter(kept).to_string().into()
+}
+
+/// Reads a further name for an image. Grants are by repository, so it must be of the same one.
+fn second_name(first: &Reference, name: &str) -> Result<Reference, RuntimeError> {
+    let second = read(name)?;
+    if second.place() != first.place() {
+        return Err(absent(
+            name,
+            format!("it is not a name in {}", first.place()),
+        ));
+    }
+    Ok(second)
+}
+
 fn status(reference: &Reference, image: &Image) -> ImageStatus {
     ImageStatus {
         id: reference.at(&image.target),

@@ -249,20 +249,48 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
         Err(BadDocument("its indexes are nested too deeply".to_owned()).into())
     }
 
+    /// What the name leads to, and its configuration. No layer is fetched.
+    ///
+    /// # Errors
+    /// [`PullError`].
+    pub async fn describe(&self, node: &Platform) -> Result<(Digest, Bytes), PullError> {
+        let target = self.resolve().await?.target;
+        let mut digest = target.clone();
+        for _ in 0..=INDEX_DEPTH {
+            match Document::parse(&self.document(&digest).await?)? {
+                Document::Index(entries) => digest = stored::chosen(node, &entries)?.digest.clone(),
+                Document::Manifest { config, .. } => {
+                    self.blob(&config).await?;
+                    self.login_for(&config.digest).await?;
+                    let config = self.library.read(&config.digest).await?;
+                    stored::fitting(node, &config)?;
+                    return Ok((target, config));
+                }
+            }
+        }
+        Err(BadDocument("its indexes are nested too deeply".to_owned()).into())
+    }
+
     /// Asks for one blob if the pull needed none, because a registry may protect only its blobs.
     ///
     /// # Errors
     /// [`PullError::Registries`].
     pub async fn check_access(&self, pulled: &mut Pulled) -> Result<(), PullError> {
+        let login = self.login_for(&pulled.image.config_digest).await?;
+        pulled.login = login.or(pulled.login.take());
+        Ok(())
+    }
+
+    /// The login with which a registry gives the blob. Nobody is asked after a download.
+    async fn login_for(&self, blob: &Digest) -> Result<Option<Login>, PullError> {
         if self.lacked_blob.load(Ordering::Relaxed) {
-            return Ok(());
+            return Ok(None);
         }
-        let (blob, mut failures) = (&pulled.image.config_digest, Failures::default());
+        let mut failures = Failures::default();
         for registry in self.registries.iter().filter(|it| it.endpoint.pulls) {
             let refusal = registry.blob(blob, 0).await.err();
             let Some(error) = refusal else {
-                pulled.login = registry.login().await.or(pulled.login.take());
-                return Ok(());
+                return Ok(registry.login().await);
             };
             failures.add(registry, error);
         }

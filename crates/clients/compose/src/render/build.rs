@@ -1,6 +1,7 @@
 //! A service's image, and how Docker builds it.
 
 use super::{Draft, Renderer};
+use crate::image::{IMAGE, IMAGE_UNKNOWN, ImageUse};
 use crate::node::{Node, Place, Result};
 use crate::{machine::join, running::BUILT, units::label};
 use serde_json::json;
@@ -61,10 +62,9 @@ impl Renderer<'_> {
                 .need("image")?
                 .refuse(format!("{image:?} is not the name of an image"));
         }
-        let image = builder
-            .and_then(|it| self.target.images.get(&label(it)))
-            .unwrap_or(&image);
-        draft.container["imagePullPolicy"] = json!(match service.word("pull_policy")? {
+        let built = builder.and_then(|it| self.target.images.get(&label(it)));
+        let image = built.unwrap_or(&image);
+        let policy = match service.word("pull_policy")? {
             _ if image.starts_with(BUILT) => "Never",
             "never" => "Never",
             "always" => "Always",
@@ -76,10 +76,39 @@ impl Renderer<'_> {
                 );
                 "Always"
             }
-        });
-        draft.container["image"] = json!(image);
+        };
+        let image = ImageUse {
+            name: image.clone(),
+            policy,
+            awaits_build: builder.is_some() && built.is_none(),
+            at: service.get("image").unwrap_or(service).at.clone(),
+        };
+        pin(draft, &image);
+        self.out.images.insert(draft.name.clone(), image);
         Ok(())
     }
+}
+
+/// Names the image so that only an apply changes it.
+fn pin(draft: &mut Draft<'_>, image: &ImageUse) {
+    let (mut name, mut policy) = (&image.name, image.policy);
+    match draft.image {
+        Some(known) if known.is_of(name) => {
+            name = &known.reference;
+            // A registry may have a stranger's image under the name of a loaded one.
+            let may_pull = name.contains('@') && policy != "Never";
+            policy = if may_pull { "IfNotPresent" } else { "Never" };
+            draft.annotations[IMAGE] = json!(known.record());
+        }
+        earlier => {
+            if let Some(earlier) = earlier {
+                draft.annotations[IMAGE] = json!(earlier.clone().inherited().record());
+            }
+            draft.annotations[IMAGE_UNKNOWN] = json!("true");
+        }
+    }
+    draft.container["imagePullPolicy"] = json!(policy);
+    draft.container["image"] = json!(name);
 }
 
 fn arguments(service: &Node, build: &Node) -> Result<Vec<String>> {

@@ -114,6 +114,24 @@ fn address(fleet: &impl Fleet, node: &str, architecture: &str) -> Option<String>
         .address
 }
 
+/// Each node that has a loaded image of the name, with its digest.
+pub(super) fn copies(view: &View, name: &str) -> Vec<(String, String)> {
+    let (record, inventory): (LoadedName, Inventory) = (stored(view, name), stored(view, name));
+    let mut copies = Vec::new();
+    for version in &inventory.versions {
+        let nodes = version.nodes.difference(&record.removed);
+        copies.extend(nodes.map(|it| (it.clone(), version.digest.clone())));
+    }
+    copies
+}
+
+/// The digests that an administrator's load has given the name.
+pub(super) fn shared_digests(view: &View, name: &str) -> BTreeSet<String> {
+    let (record, inventory): (LoadedName, Inventory) = (stored(view, name), stored(view, name));
+    let digests = inventory.versions.into_iter().map(|it| it.digest);
+    digests.filter(|it| record.has(it)).collect()
+}
+
 pub(super) fn locate(view: &View, node: &str, name: &str) -> Option<wire::ImageLocation> {
     let (record, inventory): (LoadedName, Inventory) = (stored(view, name), stored(view, name));
     let architecture = view.machine(node)?.architecture;

@@ -223,6 +223,11 @@ impl<'a> Planner<'a> {
     }
 }
 
+/// Some nodes that would take a pod, the best first.
+pub(crate) fn candidates(view: &View, pod: &Pod, is_allowed: &dyn Fn(&str) -> bool) -> Vec<String> {
+    Planner::new(view).place(pod, None, is_allowed)
+}
+
 fn active_pods<'v>(view: &'v View, deployment: Stored<'v, Deployment>) -> Vec<Stored<'v, Pod>> {
     let sets = view.of::<ReplicaSet>().owned_by(&deployment.meta().uid);
     sets.flat_map(|set| view.of::<Pod>().owned_by(&set.meta().uid))
@@ -260,7 +265,7 @@ fn updated(view: &View, stored: Stored<'_, Pod>, old: &Pod) -> Option<Pod> {
 }
 
 /// A pod with its pull secrets and its RuntimeClass.
-pub(super) fn message(view: &View, pod: &Pod) -> Option<Assign> {
+pub(crate) fn message(view: &View, pod: &Pod) -> Option<Assign> {
     let (namespace, spec) = (pod.metadata.namespace.as_deref()?, pod.spec.as_ref()?);
     let names = BTreeSet::from_iter(spec.image_pull_secrets.iter().flatten().map(|it| &it.name));
     let secrets = names

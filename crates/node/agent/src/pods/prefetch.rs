@@ -72,7 +72,7 @@ impl Pods {
     }
 }
 
-fn images(pod: &Pod) -> Vec<(&str, PullPolicy)> {
+pub(super) fn images(pod: &Pod) -> Vec<(&str, PullPolicy)> {
     let own = containers(pod).map(|it| (&it.image, &it.image_pull_policy));
     let mounted = volumes(pod).filter_map(|it| it.image.as_ref());
     own.chain(mounted.map(|it| (&it.reference, &it.pull_policy)))

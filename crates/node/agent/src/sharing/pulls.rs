@@ -19,6 +19,7 @@ pub(crate) async fn pull(
     let Some(store) = runtime.loaded_images().filter(|_| request.image != "host") else {
         return runtime.pull_image(request).await;
     };
+    super::pins::name_locally(store, &request.image).await;
     let needs_copy = request.policy == PullPolicy::IfNotPresent
         && !store.has(&request.image).await.unwrap_or(false)
         && is_loaded(cluster, &request.image).await?;

@@ -26,6 +26,7 @@ use crate::platform::Platform;
 use crate::reference::Reference;
 use crate::sharing::Sharing;
 
+mod inspect;
 mod loaded;
 
 /// An image that an engine has.
@@ -68,6 +69,28 @@ pub trait Engine: Send + Sync + 'static {
         _name: &Reference,
     ) -> Result<BoxStream<'static, io::Result<Bytes>>, RuntimeError> {
         Err(unavailable("this runtime cannot export images"))
+    }
+
+    /// The section `config` of an image's configuration.
+    #[doc(hidden)]
+    async fn config(&self, _id: &Digest) -> Result<serde_json::Value, RuntimeError> {
+        Err(unavailable("this runtime cannot inspect images"))
+    }
+
+    /// Asks the registry what a name means. Errors are those of [`Engine::pull`].
+    #[doc(hidden)]
+    async fn resolve(
+        &self,
+        _name: &Reference,
+        _login: Option<&Login>,
+    ) -> Result<Digest, RuntimeError> {
+        Err(unavailable("this runtime cannot inspect images"))
+    }
+
+    /// Gives an image a further name.
+    #[doc(hidden)]
+    async fn tag(&self, _id: &Digest, _place: &str, _tag: &str) -> Result<(), RuntimeError> {
+        Err(unavailable("this runtime cannot name images"))
     }
 
     /// Takes a name away, or fails with [`RuntimeError::NotFound`].

@@ -26,6 +26,7 @@ use crate::reference::{Reference, Version};
 use crate::sharing::Sharing;
 use crate::stored::{self, ImageError};
 
+mod inspect;
 mod loaded;
 mod shared;
 

@@ -8,6 +8,7 @@ use crate::sample::{self, Sample, Tar};
 
 mod habits;
 mod hostile;
+mod inspect;
 mod logins;
 mod mock;
 mod peers;

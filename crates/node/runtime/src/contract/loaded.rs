@@ -6,6 +6,7 @@ use futures::stream::BoxStream;
 use std::io;
 use std::sync::Weak;
 
+use super::image::ImageRequest;
 use super::sharing::{ImagePeers, PulledImage};
 use crate::error::RuntimeError;
 
@@ -19,6 +20,19 @@ pub struct LoadedImage {
     pub name: String,
     /// As [`Runtime::images`](crate::Runtime::images) lists it.
     pub digest: String,
+}
+
+/// What an inspection finds.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ImageDetails {
+    /// That of its registry, or as in [`LoadedImage`].
+    pub digest: String,
+    /// The same for all names of one image in one runtime.
+    pub id: String,
+    /// Whether it came from no registry.
+    pub is_loaded: bool,
+    /// `Volumes`, `ExposedPorts` and `Healthcheck` of its configuration, as a JSON object.
+    pub config: Bytes,
 }
 
 /// What becomes of an image whose name an arriving one has.
@@ -55,6 +69,14 @@ pub trait LoadedImages: Send + Sync {
         archive: ImageArchive,
         conflict: NameConflict,
     ) -> Result<(), RuntimeError>;
+
+    /// Describes the image that a pull with this request would give, with the same errors. It moves
+    /// no tag, asks no other node, and fetches as little as the runtime allows.
+    async fn inspect(&self, request: &ImageRequest) -> Result<ImageDetails, RuntimeError>;
+
+    /// Gives an image a further name in its repository, if it still has this digest. The name is a
+    /// tag for a loaded image, and the digest for a pulled one.
+    async fn add_name(&self, image: &LoadedImage, name: &str) -> Result<(), RuntimeError>;
 
     /// Lets all later pulls ask other nodes.
     fn attach(&self, peers: Weak<dyn ImagePeers>);

@@ -4,6 +4,8 @@
 //! short pull has none. The pause between reports grows with the age of the pull, and with the
 //! number of pulls on the node.
 
+mod compose;
+
 use super::{Answer, Driver, options};
 use crate::limits::{PULL_PAUSE_AGE_DIVISOR, PULL_PAUSE_FIRST, PULL_PAUSE_MAX};
 use crate::metrics::Operation;
@@ -93,8 +95,13 @@ impl Driver {
         let request = request(&spec.image, &spec.image_pull_policy);
         match self.pull(&container, &request, answers).await {
             Ok(status) => {
-                let mut users = self.image_users.lock();
-                users.insert(container.clone(), status.user);
+                let earlier = self
+                    .image_users
+                    .lock()
+                    .insert(container.clone(), status.user);
+                if earlier.is_none() {
+                    self.follow_tag(&pod, request);
+                }
                 Input::ImageReady {
                     container,
                     image_id: status.id,

@@ -2,9 +2,11 @@
 
 use async_trait::async_trait;
 use futures::{StreamExt, TryStreamExt, stream};
-use pontoon_runtime::RuntimeError;
 use pontoon_runtime::internal::sharing::ImagePeers;
-use pontoon_runtime::internal::{ImageArchive, LoadedImage, LoadedImages, NameConflict};
+use pontoon_runtime::internal::{
+    ImageArchive, ImageDetails, LoadedImage, LoadedImages, NameConflict,
+};
+use pontoon_runtime::{ImageRequest, RuntimeError};
 use std::io;
 use std::sync::{Arc, Weak};
 
@@ -12,11 +14,11 @@ use super::{Delegated, Engine, grant};
 use crate::archive::single::SingleImage;
 use crate::image::Digest;
 use crate::images::refusal::{absent, refuse_archive, unavailable};
-use crate::images::{NOT_LOADED, read};
-use crate::reference::Reference;
+use crate::images::{NOT_LOADED, read, second_name};
+use crate::reference::{Reference, Version};
 
 impl<E: Engine> Delegated<E> {
-    async fn loaded_id(&self, name: &Reference) -> Result<Option<Digest>, RuntimeError> {
+    pub(super) async fn loaded_id(&self, name: &Reference) -> Result<Option<Digest>, RuntimeError> {
         let Some(kept) = self.engine.find(name).await? else {
             return Ok(None);
         };
@@ -59,6 +61,24 @@ impl<E: Engine> LoadedImages for Delegated<E> {
             }
         });
         Ok(ending_in_zeros(archive).chain(unchanged).boxed())
+    }
+
+    async fn inspect(&self, request: &ImageRequest) -> Result<ImageDetails, RuntimeError> {
+        Box::pin(self.describe(request)).await
+    }
+
+    async fn add_name(&self, image: &LoadedImage, name: &str) -> Result<(), RuntimeError> {
+        let first = read(&image.name)?;
+        let second = second_name(&first, name)?;
+        let digest = image.digest.parse::<Digest>().map_err(unavailable)?;
+        // An engine remembers the digests of pulled images by itself.
+        let Version::Tag(tag) = second.version() else {
+            return Ok(());
+        };
+        if self.loaded_id(&first).await?.as_ref() != Some(&digest) {
+            return Err(absent(&image.name, NOT_LOADED));
+        }
+        self.engine.tag(&digest, &second.place(), tag).await
     }
 
     fn attach(&self, peers: Weak<dyn ImagePeers>) {

@@ -1,16 +1,18 @@
 //! The images of a library, for backups and other nodes.
 
 use async_trait::async_trait;
-use pontoon_runtime::RuntimeError;
 use pontoon_runtime::internal::sharing::{ImagePeers, PulledImage};
-use pontoon_runtime::internal::{ImageArchive, LoadedImage, LoadedImages, NameConflict};
+use pontoon_runtime::internal::{
+    ImageArchive, ImageDetails, LoadedImage, LoadedImages, NameConflict,
+};
+use pontoon_runtime::{ImageRequest, RuntimeError};
 use std::sync::Weak;
 
 use crate::archive::export::export;
 use crate::archive::single::SingleImage;
 use crate::image::Digest;
 use crate::images::refusal::{absent, refuse, refuse_archive, unavailable};
-use crate::images::{Images, NOT_LOADED, read};
+use crate::images::{Images, NOT_LOADED, read, second_name};
 use crate::library::Library;
 
 #[async_trait]
@@ -64,6 +66,17 @@ impl<L: Library> LoadedImages for Images<L> {
         let target = digest.parse::<Digest>().map_err(unavailable)?;
         let blob = blob.parse::<Digest>().map_err(unavailable)?;
         self.store.read_blob(name, &target, blob, offset).await
+    }
+
+    async fn inspect(&self, request: &ImageRequest) -> Result<ImageDetails, RuntimeError> {
+        Box::pin(self.store.inspect(request)).await
+    }
+
+    async fn add_name(&self, image: &LoadedImage, name: &str) -> Result<(), RuntimeError> {
+        let first = read(&image.name)?;
+        let second = second_name(&first, name)?;
+        let digest = image.digest.parse::<Digest>().map_err(unavailable)?;
+        self.store.add_name(&first, &digest, &second).await
     }
 
     fn attach(&self, peers: Weak<dyn ImagePeers>) {

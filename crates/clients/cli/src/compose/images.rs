@@ -1,0 +1,354 @@
+//! Asks the cluster for the images of a project. A service keeps what is known of its image until an
+//! answer replaces that, so an outage changes no pod.
+
+use super::{Here, Project, refused};
+use crate::{console::Console, error::CliError, limits, session::Session};
+use futures::{StreamExt as _, stream};
+use pontoon_client::ClientError;
+use pontoon_client::internal::inspect_image;
+use pontoon_client::internal::messages::{ImageQuery, InspectedImage, RegistryUse};
+use pontoon_compose::internal::{
+    ImageConfig, ImageUse, image_uses, recorded_images, unchecked_services,
+};
+use pontoon_compose::{PROJECT_LABEL, Remark};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+const SERVICE_LABEL: &str = "compose.pontoon/service";
+
+/// Where a command learns of images.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) enum ImageLookup {
+    /// From the running workloads alone.
+    #[default]
+    Recorded,
+    /// As each service's `pull_policy` says.
+    AsWritten,
+    /// From the registry.
+    Always,
+    /// From the registry only if the node lacks the image.
+    Missing,
+    /// From the nodes alone.
+    Never,
+}
+
+/// A service, its image and its pod template.
+type Use = (String, ImageUse, Value);
+
+/// One query, and the services that share it.
+struct Lookup {
+    query: ImageQuery,
+    services: Vec<(String, ImageUse)>,
+}
+
+/// An error may come with the image that the node has.
+struct Outcome {
+    image: Option<InspectedImage>,
+    error: Option<ClientError>,
+}
+
+impl ImageLookup {
+    fn registry(self, image: &ImageUse) -> RegistryUse {
+        match (self, image.policy) {
+            (Self::Never, _) | (_, "Never") => RegistryUse::Never,
+            (Self::Missing, _) => RegistryUse::Missing,
+            (_, "Always") => RegistryUse::Always,
+            (Self::Always, _) => RegistryUse::Refresh,
+            _ => RegistryUse::Missing,
+        }
+    }
+}
+
+impl Project {
+    /// Fills the target with the images that need no build first. It changes nothing in the cluster.
+    pub(crate) async fn inspect_images(
+        &mut self,
+        session: &Session,
+        warnings: &mut BTreeSet<Remark>,
+    ) -> Result<(), CliError> {
+        let recorded = recorded_images(&self.running);
+        if self.image_lookup == ImageLookup::Recorded {
+            self.target.image_configs = recorded;
+            return Ok(());
+        }
+        // A file may be refused with its former images, and be right with its next ones.
+        let without_images = self.uses(session);
+        self.target.image_configs = recorded;
+        let mut uses = without_images.or_else(|_| self.uses(session))?;
+        uses.retain(|(service, image, _)| {
+            let is_settled = image.is_exact() && self.known(service, image).is_some();
+            !image.awaits_build && !is_settled
+        });
+        let lookups = self.lookups(uses, |image| self.image_lookup.registry(image));
+        self.look_up(session, lookups, warnings).await
+    }
+
+    /// Comes last before an apply. Looks up the images that were built or loaded since the files were
+    /// read, has the nodes keep new loaded images, and renders again.
+    pub(crate) async fn settle_images(
+        &mut self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<(), CliError> {
+        let recorded = recorded_images(&self.running);
+        let mut uses = self.uses(session)?;
+        uses.retain(|(service, image, _)| {
+            self.known(service, image)
+                .is_none_or(|it| !image.is_exact() && recorded.get(service) != Some(it))
+        });
+        let (unread, mut read): (Vec<Use>, Vec<Use>) =
+            uses.into_iter().partition(|it| it.1.awaits_build);
+        // The registry has had its turn, but a load may have come since.
+        read.retain(|(service, image, _)| {
+            image.policy != "Always"
+                || self
+                    .known(service, image)
+                    .is_none_or(|it| !it.reference.contains('@'))
+        });
+        let mut lookups = self.lookups(read, |_| RegistryUse::Never);
+        lookups.extend(self.lookups(unread, |image| self.image_lookup.registry(image)));
+        for Lookup { query, services } in &mut lookups {
+            query.keeps = services.iter().all(|it| !it.1.is_exact());
+            // A node may have the pinned name already, without the servers' knowledge.
+            if !query.current.contains('@') {
+                query.current.clear();
+            }
+        }
+        let mut warnings = BTreeSet::new();
+        self.look_up(session, lookups, &mut warnings).await?;
+        for warning in warnings {
+            console.note(&format!("Warning: {warning}"));
+        }
+        self.render(session, &mut BTreeSet::new())
+    }
+
+    /// Downloads the newest images of these services, or of all. The next apply moves to them.
+    pub(crate) async fn pull(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        services: &[String],
+    ) -> Result<(), CliError> {
+        let mut uses = image_uses(&self.manifests);
+        uses.retain(|it| services.is_empty() || services.contains(&it.0));
+        let (skipped, uses): (Vec<Use>, Vec<Use>) = uses
+            .into_iter()
+            .partition(|it| it.1.awaits_build || it.1.policy == "Never");
+        for (service, ..) in skipped {
+            console.note(&format!(
+                "{service} is skipped: its image is built, or is never pulled."
+            ));
+        }
+        let (lookups, mut failures) = (self.lookups(uses, |_| RegistryUse::Download), Vec::new());
+        for Lookup { query, services } in lookups {
+            let image = &services[0].1;
+            let name = &image.name;
+            console.note(&format!("Pulling {name}."));
+            match Box::pin(inspect_image(&session.client, query)).await {
+                Ok(found) if found.is_loaded => {
+                    console.note(&format!("Warning: {}", stays_loaded(image)))
+                }
+                Ok(found) if found.is_current => console.note(&format!("{name} is up to date.")),
+                Ok(found) => console.note(&format!(
+                    "{name} is {}. The next apply runs it.",
+                    found.digest
+                )),
+                Err(error) => failures.push(
+                    image
+                        .at
+                        .says(format!("{name} was not pulled: {}", reason(&error)))
+                        .to_string(),
+                ),
+            }
+        }
+        if failures.is_empty() {
+            return Ok(());
+        }
+        Err(CliError::hinted(
+            failures.join("\n"),
+            "running services keep their images",
+        ))
+    }
+
+    fn uses(&self, session: &Session) -> Result<Vec<Use>, CliError> {
+        let rendered = pontoon_compose::render(
+            &Here(session),
+            &self.model,
+            &self.target,
+            &mut BTreeSet::new(),
+        );
+        Ok(image_uses(&rendered.map_err(refused)?))
+    }
+
+    fn known(&self, service: &str, image: &ImageUse) -> Option<&ImageConfig> {
+        self.target
+            .image_configs
+            .get(service)
+            .filter(|it| it.is_of(&image.name))
+    }
+
+    /// Services of one image share a query, so that they get the same digest.
+    fn lookups(&self, uses: Vec<Use>, registry: impl Fn(&ImageUse) -> RegistryUse) -> Vec<Lookup> {
+        let unchecked = unchecked_services(&self.running);
+        let siblings: BTreeMap<&str, &str> = (self.target.image_configs.values())
+            .map(|it| (it.name.as_str(), it.reference.as_str()))
+            .collect();
+        let mut lookups = BTreeMap::new();
+        for (service, image, template) in uses {
+            let is_unchecked = unchecked.contains(service.as_str());
+            let current = match self.known(&service, &image) {
+                Some(known) => known.reference.as_str(),
+                None if is_unchecked => "",
+                None => siblings
+                    .get(image.name.as_str())
+                    .copied()
+                    .unwrap_or_default(),
+            };
+            let spec = &template["spec"];
+            let key = json!([
+                image.name,
+                image.policy,
+                current,
+                spec["runtimeClassName"],
+                is_unchecked.then_some(&service)
+            ]);
+            let lookup = lookups.entry(key.to_string()).or_insert_with(|| Lookup {
+                query: ImageQuery {
+                    namespace: self.namespace.clone(),
+                    template: template.to_string().into(),
+                    selector: BTreeMap::from([
+                        (PROJECT_LABEL.to_owned(), self.name.clone()),
+                        (SERVICE_LABEL.to_owned(), service.clone()),
+                    ]),
+                    registry: registry(&image).into(),
+                    current: current.to_owned(),
+                    keeps: false,
+                },
+                services: Vec::new(),
+            });
+            lookup.services.push((service, image));
+        }
+        lookups.into_values().collect()
+    }
+
+    async fn look_up(
+        &mut self,
+        session: &Session,
+        lookups: Vec<Lookup>,
+        warnings: &mut BTreeSet<Remark>,
+    ) -> Result<(), CliError> {
+        let calls = Vec::from_iter(
+            lookups
+                .iter()
+                .map(|it| Box::pin(ask(session, it.query.clone()))),
+        );
+        let outcomes: Vec<Outcome> = stream::iter(calls)
+            .buffered(limits::IMAGE_LOOKUPS)
+            .collect()
+            .await;
+        let unchecked = unchecked_services(&self.running);
+        let earlier: BTreeMap<String, ImageConfig> = (self.target.image_configs.values())
+            .filter(|it| !it.reference.is_empty())
+            .map(|it| (it.reference.clone(), it.clone()))
+            .collect();
+        for (Lookup { query, services }, outcome) in lookups.into_iter().zip(outcomes) {
+            for (service, image) in services {
+                let config = match outcome.image.as_ref().filter(|it| !it.is_current) {
+                    Some(found) => Some(config_of(&image, found)?),
+                    None => earlier.get(&query.current).cloned(),
+                };
+                if let Some(config) = config {
+                    let name = image.name.clone();
+                    self.target
+                        .image_configs
+                        .insert(service.clone(), ImageConfig { name, ..config });
+                }
+                if query.registry() == RegistryUse::Refresh
+                    && outcome.image.as_ref().is_some_and(|it| it.is_loaded)
+                {
+                    warnings.insert(stays_loaded(&image));
+                }
+                let Some(error) = &outcome.error else {
+                    continue;
+                };
+                let (name, why) = (&image.name, reason(error));
+                let message = if self.known(&service, &image).is_some() {
+                    format!(
+                        "{service} uses the image that the cluster has, because {name} was not checked: {why}"
+                    )
+                } else if unchecked.contains(service.as_str()) && !is_older_server(error) {
+                    return Err(refused(image.at.says(format!(
+                        "the image {name} is unknown, so a restart of {service} could lose the data of its VOLUME; apply again when this is fixed: {why}"
+                    ))));
+                } else {
+                    format!(
+                        "the image {name} is unknown, so its VOLUME, HEALTHCHECK and EXPOSE do not count; apply again when this is fixed: {why}"
+                    )
+                };
+                if self.unread_images.insert(service) {
+                    warnings.insert(image.at.says(message));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Without its registry, a service that has no image from there takes the node's.
+async fn ask(session: &Session, mut query: ImageQuery) -> Outcome {
+    let error = match Box::pin(inspect_image(&session.client, query.clone())).await {
+        Ok(image) => {
+            return Outcome {
+                image: Some(image),
+                error: None,
+            };
+        }
+        Err(error) => Some(error),
+    };
+    if !matches!(query.registry(), RegistryUse::Always | RegistryUse::Refresh)
+        || query.current.contains('@')
+    {
+        return Outcome { image: None, error };
+    }
+    query.set_registry(RegistryUse::Never);
+    let image = Box::pin(inspect_image(&session.client, query)).await.ok();
+    Outcome { image, error }
+}
+
+fn config_of(image: &ImageUse, found: &InspectedImage) -> Result<ImageConfig, CliError> {
+    let config: Value = serde_json::from_slice(&found.config).map_err(|error| {
+        refused(image.at.says(format!(
+            "the configuration of {} is malformed: {error}",
+            image.name
+        )))
+    })?;
+    let reference = if image.is_exact() {
+        &image.name
+    } else {
+        &found.reference
+    };
+    Ok(ImageConfig {
+        reference: reference.clone(),
+        digest: found.digest.clone(),
+        ..ImageConfig::declared(&config)
+    })
+}
+
+fn stays_loaded(image: &ImageUse) -> Remark {
+    let name = &image.name;
+    image.at.says(format!(
+        "{name} is a loaded image, so no registry is asked; to follow its registry, run: pontoon image rm {name}"
+    ))
+}
+
+fn is_older_server(error: &ClientError) -> bool {
+    error.reason() == Some("MethodNotAllowed")
+}
+
+fn reason(error: &ClientError) -> String {
+    match error {
+        _ if is_older_server(error) => "the server needs an upgrade".to_owned(),
+        ClientError::Status(status) => status.message.clone().unwrap_or_default(),
+        _ => error.to_string(),
+    }
+}

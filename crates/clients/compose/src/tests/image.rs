@@ -1,0 +1,61 @@
+//! A service stays on its image.
+
+use super::{Files, all, template};
+use crate::image::{IMAGE_UNKNOWN, ImageConfig, recorded_images};
+use crate::{Manifests, Target, render};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+
+fn known(reference: &str) -> BTreeMap<String, ImageConfig> {
+    let config = ImageConfig {
+        name: "db:1".to_owned(),
+        reference: reference.to_owned(),
+        digest: "sha256:a".to_owned(),
+        ..ImageConfig::declared(&json!({
+            "Volumes": {"data/": {}, "/": {}}, "ExposedPorts": {"53/udp": {}, "80": {}, "x": {}},
+            "Healthcheck": {"Test": ["CMD", "true"], "Interval": 2_000_000_000},
+        }))
+    };
+    assert_eq!(Vec::from_iter(&config.volumes), ["/data"]);
+    assert_eq!(config.exposed_ports.len(), 2);
+    BTreeMap::from([("a".to_owned(), config)])
+}
+
+fn rendered(image: &str, image_configs: BTreeMap<String, ImageConfig>) -> Manifests {
+    let text = format!("services: {{a: {{image: '{image}', pull_policy: always}}}}");
+    let target = Target {
+        image_configs,
+        ..Target::default()
+    };
+    let model = Files(&[]).model(&[&text]).unwrap();
+    render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap()
+}
+
+#[test]
+fn pods_name_the_exact_image_and_record_it_for_an_outage() {
+    for (reference, policy) in [
+        ("db:1@sha256:a", "IfNotPresent"),
+        ("db:1-pinned-a", "Never"),
+    ] {
+        let manifests = rendered("db:1", known(reference));
+        let pod = template(&manifests, "a");
+        assert_eq!(pod["spec"]["containers"][0]["image"], reference);
+        assert_eq!(pod["spec"]["containers"][0]["imagePullPolicy"], policy);
+        assert!(pod["metadata"]["annotations"][IMAGE_UNKNOWN].is_null());
+        assert_eq!(
+            recorded_images(&all(&manifests, "Deployment")),
+            known(reference)
+        );
+    }
+}
+
+#[test]
+fn an_unknown_image_keeps_the_volumes_of_its_predecessor() {
+    let first = rendered("db:2", known("db:1@sha256:a"));
+    let pod = template(&first, "a");
+    assert_eq!(pod["spec"]["containers"][0]["image"], "db:2");
+    assert_eq!(pod["metadata"]["annotations"][IMAGE_UNKNOWN], "true");
+    let recorded = recorded_images(&all(&first, "Deployment"));
+    assert!(recorded["a"].volumes.contains("/data"));
+    assert_eq!(template(&rendered("db:2", recorded), "a"), pod);
+}

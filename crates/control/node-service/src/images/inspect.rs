@@ -1,0 +1,319 @@
+//! Asks a node which image a workload would run.
+//!
+//! Invariants:
+//! - pull secrets go only to nodes that run the workload's pods, or that would take one;
+//! - no registry is asked for a pod that admission refuses;
+//! - a pinned name is shared only with a digest that an administrator has loaded.
+
+use super::{check, loaded, share_loaded};
+use crate::limits::{IMAGE_CONFIG_BYTES, PREFETCH_CANDIDATES, PREFETCH_ERROR_CHARS};
+use crate::prefetch::order;
+use crate::spares::{controller_request, is_transient};
+use crate::unreadable::readable;
+use crate::{Inner, NodeService, core_target};
+use futures::future::join_all;
+use k8s_openapi::api::core::v1::{Affinity, Container, Namespace, Pod, PodSpec, PodTemplateSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use pontoon_api::Resource as _;
+use pontoon_objects::internal::image_name::{normal, repository};
+use pontoon_objects::internal::prefetch::{admit, is_possible_on};
+use pontoon_objects::{Draft, Start, VerbError};
+use pontoon_state::View;
+use pontoon_wire::internal::node::v1::{InspectTunnel, open_tunnel, tunnel_frame::Frame};
+use pontoon_wire::internal::pinned_name;
+use pontoon_wire::internal::pontoon::v1::{ImageQuery, InspectedImage, RegistryUse};
+use prost::Message as _;
+use serde_json::json;
+use std::collections::BTreeSet;
+
+/// The name and uid of the pod in an order.
+const POD: &str = "image-inspection";
+
+/// Answers a query whose caller may deploy in its namespace.
+///
+/// # Errors
+/// 400 for a malformed query, and 503 with the reason if no node can tell.
+pub async fn inspect_image(
+    service: &NodeService,
+    query: ImageQuery,
+) -> Result<InspectedImage, VerbError> {
+    let mut pod = pod_of(&query)?;
+    let name = image_of(&pod).to_owned();
+    check(&name, None, &[])?;
+    let (mut registry, mut failures) = (query.registry(), Vec::new());
+    match Box::pin(service.inner.admit_for_inspection(&pod)).await {
+        Ok(Some(admitted)) => pod = admitted,
+        Ok(None) => {}
+        Err(error)
+            if is_transient(&error)
+                || !matches!(registry, RegistryUse::Missing | RegistryUse::Never) =>
+        {
+            return Err(error);
+        }
+        Err(error) => {
+            registry = RegistryUse::Never;
+            pod.spec.get_or_insert_default().image_pull_secrets = None;
+            failures.push(format!("no registry is asked for a refused pod: {error}"));
+        }
+    }
+    let pod = reduced(&pod);
+    let (nodes, order) = plan(&service.inner.replica.view(), &query, &pod, registry)?;
+    for node in &nodes {
+        let mut image = match ask(service, node, order.clone()).await {
+            Ok(image) if image.is_current => return Ok(image),
+            Ok(image) if is_well_formed(&image) => image,
+            Ok(_) => {
+                failures.push(format!("node {node}: its answer is malformed or too large"));
+                continue;
+            }
+            Err(why) => {
+                failures.push(format!("node {node}: {why}"));
+                continue;
+            }
+        };
+        if name.contains('@') {
+            image.reference = name;
+        } else if image.is_loaded {
+            image.reference = pinned_name(&name, &image.digest);
+            if query.keeps {
+                Box::pin(keep(service, &pod, node, &image.digest)).await?;
+            }
+        } else {
+            image.reference = format!("{name}@{}", image.digest);
+        }
+        return Ok(image);
+    }
+    Err(VerbError::Unavailable(failures.join("; ")))
+}
+
+impl Inner {
+    /// Admission adds pull secrets, and may confine the pod. `None` while the namespace is missing.
+    async fn admit_for_inspection(&self, pod: &Pod) -> Result<Option<Box<Pod>>, VerbError> {
+        let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
+        let view = self.replica.read().await?;
+        if view.of::<Namespace>().find("", namespace).is_none() {
+            return Ok(None);
+        }
+        let mut request = controller_request(&self.world);
+        request.dry_run = true;
+        let writer = self.host.writer();
+        let written = writer.write(request, Start::Newest, |draft: &mut Draft<'_>| {
+            let target = core_target(Pod::RESOURCE, namespace, "");
+            let admitted = serde_json::from_value::<Pod>(admit(draft, &target, json!(pod))?);
+            Ok(admitted.ok().map(Box::new))
+        });
+        Ok(Box::pin(written).await?.result)
+    }
+}
+
+fn pod_of(query: &ImageQuery) -> Result<Box<Pod>, VerbError> {
+    let template: PodTemplateSpec = serde_json::from_slice(&query.template).map_err(|error| {
+        VerbError::BadRequest(format!("the pod template is malformed: {error}"))
+    })?;
+    let metadata = template.metadata.unwrap_or_default();
+    Ok(Box::new(Pod {
+        metadata: ObjectMeta {
+            generate_name: Some(format!("{POD}-")),
+            namespace: Some(query.namespace.clone()),
+            labels: metadata.labels,
+            annotations: metadata.annotations,
+            ..ObjectMeta::default()
+        },
+        spec: template.spec,
+        status: None,
+    }))
+}
+
+fn image_of(pod: &Pod) -> &str {
+    let first = pod.spec.as_ref().and_then(|it| it.containers.first());
+    first.and_then(|it| it.image.as_deref()).unwrap_or_default()
+}
+
+/// Only what decides about the image and its nodes. So it also fits beside its predecessor.
+fn reduced(pod: &Pod) -> Box<Pod> {
+    let spec = pod.spec.clone().unwrap_or_default();
+    let containers = spec.containers.into_iter().take(1).map(|it| Container {
+        name: it.name,
+        image: it.image,
+        image_pull_policy: it.image_pull_policy,
+        ..Container::default()
+    });
+    Box::new(Pod {
+        metadata: ObjectMeta {
+            name: Some(POD.to_owned()),
+            uid: Some(POD.to_owned()),
+            namespace: pod.metadata.namespace.clone(),
+            ..ObjectMeta::default()
+        },
+        spec: Some(PodSpec {
+            containers: containers.collect(),
+            image_pull_secrets: spec.image_pull_secrets,
+            runtime_class_name: spec.runtime_class_name,
+            node_selector: spec.node_selector,
+            tolerations: spec.tolerations,
+            affinity: spec.affinity.map(|it| Affinity {
+                node_affinity: it.node_affinity,
+                ..Affinity::default()
+            }),
+            ..PodSpec::default()
+        }),
+        status: None,
+    })
+}
+
+/// An order about a loaded image. Any node may hold one, so it has no pull secrets.
+fn local_order(view: &View, pod: &Pod) -> InspectTunnel {
+    let mut pod = pod.clone();
+    pod.spec.get_or_insert_default().image_pull_secrets = None;
+    InspectTunnel {
+        pod: order::message(view, &pod),
+        registry: RegistryUse::Never.into(),
+        ..InspectTunnel::default()
+    }
+}
+
+/// The nodes to ask in turn, and their order.
+fn plan(
+    view: &View,
+    query: &ImageQuery,
+    pod: &Pod,
+    registry: RegistryUse,
+) -> Result<(Vec<String>, InspectTunnel), VerbError> {
+    let name = normal(image_of(pod));
+    let (copies, shared) = (
+        loaded::copies(view, &name),
+        loaded::shared_digests(view, &name),
+    );
+    let (own, running) = present_pods(view, query, &name);
+    let mut order = local_order(view, pod);
+    order.current.clone_from(&query.current);
+    let is_ready = |node: &str| is_possible_on(view, node);
+    let (mut nodes, lack) = if shared.is_empty() || registry == RegistryUse::Always {
+        order.pod = order::message(view, pod);
+        order.registry = registry.into();
+        order.running = running;
+        let mut nodes = Vec::from_iter(own.iter().filter(|it| is_ready(it)).cloned());
+        if nodes.is_empty() && !copies.is_empty() {
+            nodes = order::candidates(view, pod, &|node| {
+                copies.iter().any(|it| it.0 == node) && is_ready(node)
+            });
+        }
+        if nodes.is_empty() {
+            nodes = order::candidates(view, pod, &is_ready);
+        }
+        (nodes, "no ready node would run it")
+    } else {
+        let holders = copies
+            .into_iter()
+            .filter(|it| shared.contains(&it.1) && is_ready(&it.0));
+        (
+            holders.map(|it| it.0).collect(),
+            "it is a loaded image that no ready node has",
+        )
+    };
+    if nodes.is_empty() {
+        return Err(VerbError::Unavailable(lack.to_owned()));
+    }
+    // The next query comes to the node that has downloaded the image.
+    nodes.sort_by_cached_key(|it| (!own.contains(it), it.clone()));
+    nodes.truncate(PREFETCH_CANDIDATES);
+    Ok((nodes, order))
+}
+
+/// The nodes of the workload's pods, and the exact name of what one of them runs under `name`.
+fn present_pods(view: &View, query: &ImageQuery, name: &str) -> (BTreeSet<String>, String) {
+    let (mut nodes, mut running) = (BTreeSet::new(), None);
+    for stored in view.of::<Pod>().list(Some(&query.namespace)) {
+        let meta = stored.meta();
+        let mut selector = query.selector.iter();
+        if !selector.all(|(key, value)| {
+            meta.labels
+                .get(key.as_str())
+                .is_some_and(|it| **it == **value)
+        }) {
+            continue;
+        }
+        nodes.extend(meta.node.as_deref().map(str::to_owned));
+        running = running.or_else(|| {
+            let pod: Pod = readable(stored.content())?;
+            let status = pod.status.as_ref()?.container_statuses.as_ref()?.first()?;
+            let digest = status.image_id.split_once('@')?.1;
+            (normal(image_of(&pod)) == name).then(|| format!("{}@{digest}", repository(name)))
+        });
+    }
+    (nodes, running.unwrap_or_default())
+}
+
+fn is_well_formed(image: &InspectedImage) -> bool {
+    let hex = image.digest.strip_prefix("sha256:").unwrap_or_default();
+    hex.len() == 64
+        && hex.bytes().all(|it| it.is_ascii_hexdigit())
+        && image.config.len() <= IMAGE_CONFIG_BYTES
+}
+
+async fn ask(
+    service: &NodeService,
+    node: &str,
+    order: InspectTunnel,
+) -> Result<InspectedImage, String> {
+    let request = open_tunnel::Request::Inspect(order);
+    let opened = Box::pin(service.inner.open_tunnel(node, request, service.holder)).await;
+    let mut tunnel = opened.map_err(|error| error.to_string())?;
+    match tunnel.receive.recv().await.and_then(|it| it.frame) {
+        Some(Frame::Stdout(bytes)) => {
+            InspectedImage::decode(bytes).map_err(|error| error.to_string())
+        }
+        Some(Frame::Error(why) | Frame::Lost(why)) => Err(why
+            .chars()
+            .filter(|it| !it.is_control())
+            .take(PREFETCH_ERROR_CHARS)
+            .collect()),
+        _ => Err("it gave no answer".to_owned()),
+    }
+}
+
+/// Gives a loaded image its pinned name on its holders, on each architecture. Only `first` must
+/// succeed: the others can copy it.
+async fn keep(
+    service: &NodeService,
+    pod: &Pod,
+    first: &str,
+    digest: &str,
+) -> Result<(), VerbError> {
+    let (name, view) = (normal(image_of(pod)), service.inner.replica.view());
+    let (pinned, shared) = (
+        pinned_name(&name, digest),
+        loaded::shared_digests(&view, &name),
+    );
+    let mut copies = loaded::copies(&view, &name);
+    // A node that lies about the digest must not choose the name of a shared image.
+    let is_shared = shared.contains(digest);
+    copies.retain(|(node, own)| {
+        node != first
+            && (own == digest || (is_shared && shared.contains(own)))
+            && is_possible_on(&view, node)
+    });
+    copies.push((first.to_owned(), digest.to_owned()));
+    let mut orders = Vec::new();
+    for (node, digest) in &copies {
+        let order = InspectTunnel {
+            keep_as: pinned.clone(),
+            keep_digest: digest.clone(),
+            ..local_order(&view, pod)
+        };
+        orders.push(ask(service, node, order));
+    }
+    drop(view);
+    let answers = join_all(orders).await;
+    for ((node, digest), answer) in copies.into_iter().zip(answers) {
+        match answer {
+            Ok(_) if is_shared => share_loaded(service, &node, &pinned, digest).await?,
+            Ok(_) => {}
+            Err(why) if node == first => {
+                return Err(VerbError::Unavailable(format!("node {node}: {why}")));
+            }
+            Err(why) => tracing::warn!(node, image = pinned, why, "a node lacks a pinned name"),
+        }
+    }
+    Ok(())
+}

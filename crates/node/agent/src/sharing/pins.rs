@@ -1,0 +1,81 @@
+//! Images that a pod names exactly: `NAME@DIGEST`, or the pinned name of a loaded image.
+
+use pontoon_runtime::internal::sharing::with_registry;
+use pontoon_runtime::internal::{ImageDetails, LoadedImage, LoadedImages};
+use pontoon_runtime::{ImageRequest, PullPolicy, Runtime, RuntimeError};
+use pontoon_wire::internal::{PINNED, pinned_name};
+
+/// A request with the same logins.
+pub(crate) fn like(request: &ImageRequest, image: &str, policy: PullPolicy) -> ImageRequest {
+    ImageRequest {
+        image: image.to_owned(),
+        policy,
+        logins: request.logins.clone(),
+    }
+}
+
+/// An image that is on the node, and that the logins of the request open.
+pub(crate) async fn held(
+    store: &dyn LoadedImages,
+    request: &ImageRequest,
+    image: &str,
+) -> Result<Option<ImageDetails>, RuntimeError> {
+    match store
+        .inspect(&like(request, image, PullPolicy::Never))
+        .await
+    {
+        Err(RuntimeError::ImageNotFound { .. }) => Ok(None),
+        answer => answer.map(Some),
+    }
+}
+
+/// Gives a missing pinned name to the loaded image that it stands for, which saves a copy. The pull
+/// that follows reports what is wrong.
+pub(super) async fn name_locally(store: &dyn LoadedImages, name: &str) {
+    if !name.contains(PINNED) || store.has(name).await.unwrap_or(true) {
+        return;
+    }
+    for image in store.loaded().await.unwrap_or_default() {
+        // The runtime compares the repositories, in their normal form.
+        let pinned = pinned_name(&image.name, &image.digest);
+        let is_meant = pinned.rsplit(':').next() == name.rsplit(':').next();
+        if is_meant && store.add_name(&image, name).await.is_ok() {
+            return;
+        }
+    }
+}
+
+/// After a pull of `NAME@DIGEST`: keeps the image under its digest, and moves the node's tag to it
+/// if the registry agrees. So a project that is deleted and applied again gets the same image.
+pub(crate) async fn follow_tag(
+    runtime: &dyn Runtime,
+    request: &ImageRequest,
+) -> Result<(), RuntimeError> {
+    let (Some((name, digest)), Some(store)) =
+        (request.image.split_once('@'), runtime.loaded_images())
+    else {
+        return Ok(());
+    };
+    match held(store, request, name).await? {
+        Some(own) if own.is_loaded => {}
+        Some(own) if own.digest == digest => {
+            let image = LoadedImage {
+                name: name.to_owned(),
+                digest: own.digest,
+            };
+            store.add_name(&image, &request.image).await?;
+            // This offers it to other nodes under its digest.
+            runtime
+                .pull_image(&like(request, &request.image, PullPolicy::Never))
+                .await?;
+        }
+        _ if request.policy == PullPolicy::Never => {}
+        _ => {
+            let tag = like(request, name, PullPolicy::Always);
+            if store.inspect(&tag).await?.digest == digest {
+                with_registry(runtime.pull_image(&tag)).await?;
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,77 @@
+//! What an image of an engine declares. An engine reads a configuration only with the whole image,
+//! so a missing one is pulled. That is done by its digest, which moves no tag.
+
+use pontoon_runtime::internal::ImageDetails;
+use pontoon_runtime::{ImageRequest, PullPolicy, RuntimeError};
+
+use super::{Delegated, Engine, Kept};
+use crate::image::Digest;
+use crate::images::refusal::{absent, remark};
+use crate::images::{NEVER_ABSENT, declarations, read, store};
+use crate::keyring::Keyring;
+use crate::logins::Logins;
+use crate::reference::Reference;
+
+impl<E: Engine> Delegated<E> {
+    pub(super) async fn describe(
+        &self,
+        request: &ImageRequest,
+    ) -> Result<ImageDetails, RuntimeError> {
+        let name = read(&request.image)?;
+        let logins = store::logins(&request.logins, self.logins.as_deref()).await?;
+        if request.policy != PullPolicy::Always
+            && let Some(kept) = self.engine.find(&name).await?
+            && self.permits(&name.place(), &kept, &logins)?
+        {
+            return self.details(&name, kept).await;
+        }
+        if request.policy == PullPolicy::Never {
+            return Err(absent(&request.image, NEVER_ABSENT));
+        }
+        let digest = self.resolve(&name, logins).await?;
+        let exact = ImageRequest {
+            image: name.at(&digest),
+            policy: PullPolicy::IfNotPresent,
+            logins: request.logins.clone(),
+        };
+        Box::pin(self.ensure(&exact)).await?;
+        let kept = self.find(&exact.image).await?;
+        Ok(ImageDetails {
+            digest: digest.to_string(),
+            is_loaded: false,
+            ..self.details(&name, kept).await?
+        })
+    }
+
+    async fn details(&self, name: &Reference, kept: Kept) -> Result<ImageDetails, RuntimeError> {
+        let mut pulled = kept.target;
+        // A pull over the tag of another user of the engine is recorded only under its digest.
+        if let Some(target) = &pulled
+            && !self.cache.has(&read(&name.at(target))?, &kept.id)
+            && self.loaded_id(name).await?.is_some()
+        {
+            pulled = None;
+        }
+        let config = self.engine.config(&kept.id).await?;
+        Ok(ImageDetails {
+            digest: pulled.as_ref().unwrap_or(&kept.id).to_string(),
+            id: kept.id.to_string(),
+            is_loaded: pulled.is_none(),
+            config: declarations(&config),
+        })
+    }
+
+    /// Tries each login in turn, and then none.
+    async fn resolve(&self, name: &Reference, logins: Vec<Logins>) -> Result<Digest, RuntimeError> {
+        let mut keyring = Keyring::new(logins);
+        let logins = keyring.logins(&name.place()).await;
+        for login in &logins {
+            match self.engine.resolve(name, Some(login)).await {
+                Err(RuntimeError::ImageNotFound { .. }) => {}
+                answer => return answer,
+            }
+        }
+        let answer = self.engine.resolve(name, None).await;
+        answer.map_err(|error| remark(error, keyring.failures()))
+    }
+}
