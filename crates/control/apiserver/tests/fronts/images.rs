@@ -10,6 +10,7 @@ use pontoon_identity::{Authorities, Credentials};
 use pontoon_state::records::REVOCATIONS;
 use pontoon_state::{Key, Replica as _, Solo, Transaction};
 use pontoon_wire::internal::node::v1::{self as wire, image_sharing_client::ImageSharingClient};
+use pontoon_wire::internal::pontoon::v1::{ImageQuery, image_lookups_client::ImageLookupsClient};
 use pontoon_world::World;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -113,4 +114,23 @@ async fn an_overdue_only_copy_is_at_risk_until_a_second_node_has_it() {
         let risk = conditions.find(|it| it["type"] == "ImagesAtRisk");
         assert_eq!(risk.and_then(|it| it["status"].as_str()), status);
     }
+}
+
+#[tokio::test]
+async fn only_who_may_deploy_looks_an_image_up_also_before_the_namespace_exists() {
+    let server = server_on(Solo::new()).await;
+    let template = json!({"spec": {"containers": [{"name": "a", "image": NAME}]}});
+    let query = ImageQuery {
+        namespace: "shop".into(),
+        template: template.to_string().into(),
+        selector: [("app".to_owned(), "a".to_owned())].into(),
+        ..ImageQuery::default()
+    };
+    let mut node = ImageLookupsClient::new(channel(server.clone(), Some(agent("n1"))));
+    let refusal = node.inspect(query.clone()).await.err();
+    assert_eq!(refusal.map(|it| it.code()), Some(Code::PermissionDenied));
+    let mut deployer = ImageLookupsClient::new(channel(server, Some(admin())));
+    let mut answers = deployer.inspect(query).await.unwrap().into_inner();
+    let error = answers.message().await.unwrap_err();
+    assert!(error.message().contains("no ready node"), "{error}");
 }
