@@ -127,6 +127,12 @@ fn host(plan: &Plan<'_>) -> Value {
     let mounts: BTreeMap<_, _> = plan
         .volumes
         .iter()
+        .filter(|shown| {
+            !plan
+                .options
+                .tmpfs
+                .contains_key(&shown.volume.container_path)
+        })
         .map(|shown| (&shown.volume.container_path, mount(shown, plan.options)))
         .collect();
     json!({
@@ -135,6 +141,8 @@ fn host(plan: &Plan<'_>) -> Value {
         "PidMode": processes,
         "Init": false,
         "Mounts": mounts.values().collect::<Vec<_>>(),
+        "Tmpfs": tmpfs(plan.options),
+        "Ulimits": ulimits(plan.options),
         "GroupAdd": groups.map(u32::to_string).collect::<Vec<_>>(),
         "Privileged": privileges.privileged,
         "CapAdd": privileges.added,
@@ -155,6 +163,21 @@ fn host(plan: &Plan<'_>) -> Value {
             "Config": {"max-size": KEPT_LOG_BYTES.to_string(), "max-file": "2", "compress": "false"},
         },
     })
+}
+
+/// Docker begins with `noexec,nosuid`, and the last of two opposite options counts.
+fn tmpfs(options: &StartOptions) -> BTreeMap<String, String> {
+    let all = options.tmpfs.iter();
+    all.map(|(at, words)| (at.display().to_string(), format!("exec,suid,{words}")))
+        .collect()
+}
+
+fn ulimits(options: &StartOptions) -> Vec<Value> {
+    let all = options.ulimits.iter().map(|it| {
+        let name = it.typ().to_string().replace("RLIMIT_", "").to_lowercase();
+        json!({"Name": name, "Soft": it.soft().cast_signed(), "Hard": it.hard().cast_signed()})
+    });
+    all.collect()
 }
 
 fn mount(shown: &Shown<'_>, options: &StartOptions) -> Value {

@@ -7,6 +7,7 @@
 use jiff::Timestamp;
 use oci_spec::runtime::LinuxSeccomp;
 pub(crate) use pontoon_runtime::cgroup::CgroupPlan;
+use pontoon_runtime::internal::{ExecOverrides, KeptLayer};
 use pontoon_runtime::ipc::Ipc;
 use pontoon_runtime::{ContainerSpec, RuntimeError, StartOptions};
 use serde::{Deserialize, Serialize};
@@ -96,6 +97,9 @@ pub(crate) struct LaunchPlan {
     pub options: StartOptions,
     #[serde(default)]
     pub users: Option<Users>,
+    /// In place of a writable layer of the attempt.
+    #[serde(default)]
+    pub kept_layer: Option<KeptLayer>,
     /// A profile that is loaded.
     #[serde(default)]
     pub apparmor: Option<String>,
@@ -224,6 +228,8 @@ pub(crate) struct ExecRequest {
     /// The pid of the agent that asks. One of an earlier version does not say it.
     #[serde(default)]
     pub agent: Option<u32>,
+    #[serde(default)]
+    pub overrides: ExecOverrides,
 }
 
 impl LaunchPlan {

@@ -3,16 +3,17 @@
 use crate::{Client, ClientError, failover::Call, limits, sign_in::Signed};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
+use pontoon_wire::internal::pontoon::v1::{ExecOverrides, ExecWithInput, pods_client::PodsClient};
 use pontoon_wire::pontoon::v1::{
     ExecInput, ExecOutput, ExecStart, ForwardData, ForwardStart, LogsRequest, TerminalSize,
-    exec_input, exec_output, forward_data, pods_client::PodsClient,
+    exec_input, exec_output, forward_data,
 };
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     sync::mpsc,
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Streaming};
+use tonic::{Code, Request, Status, Streaming};
 
 /// A command that runs in a container. Split it, to write and read at once.
 #[derive(Debug)]
@@ -88,6 +89,38 @@ impl Client {
     /// See [`ClientError`].
     pub async fn exec(&self, start: ExecStart) -> Result<Exec, ClientError> {
         self.enter(start, false).await
+    }
+
+    /// As [`Client::exec`], with another user, directory or environment.
+    #[doc(hidden)]
+    pub async fn exec_with(
+        &self,
+        start: ExecStart,
+        overrides: ExecOverrides,
+    ) -> Result<Exec, ClientError> {
+        let send = |to: Signed, request: Request<(ExecStart, Option<ExecOverrides>)>| async move {
+            let (start, mut overrides) = request.into_inner();
+            let (sender, input) = begin(ExecInput {
+                input: Some(exec_input::Input::Start(start)),
+            });
+            let input = input.map(move |input| ExecWithInput {
+                input: Some(input),
+                overrides: overrides.take(),
+            });
+            let mut pods = PodsClient::new(to);
+            match pods.exec_with(input).await {
+                Ok(output) => Ok(output.map(|output| Exec {
+                    input: ExecStdin(sender),
+                    output: ExecStdout(output),
+                })),
+                Err(status) if status.code() == Code::Unimplemented => Err(Status::unimplemented(
+                    "the server is too old for --user, --workdir and --env; upgrade it",
+                )),
+                Err(status) => Err(status),
+            }
+        };
+        self.call(Call::WriteStream, (start, Some(overrides)), send)
+            .await
     }
 
     /// Connects to the streams of a container's own program. The command of `start` is not used.

@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_objects::VerbError;
 use pontoon_state::Object;
 use pontoon_wire::internal::node::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::ExecOverrides;
 use std::pin::Pin;
 use std::time::Duration;
 use wire::open_tunnel::Request;
@@ -161,12 +162,44 @@ impl NodeService {
     /// # Errors
     /// As [`NodeService::logs`]; an error of the command itself comes through the tunnel.
     pub async fn exec(&self, pod: &Object, options: ExecOptions) -> Result<Tunnel, VerbError> {
-        if options.command.is_empty() {
-            return Err(VerbError::BadRequest(
-                "you must specify at least one command for the container".into(),
-            ));
+        let (node, request) = exec_tunnel(pod, options, false)?;
+        self.open(&node, Request::Exec(request)).await
+    }
+
+    /// As [`NodeService::exec`], with another user, directory or environment.
+    #[doc(hidden)]
+    pub async fn exec_with(
+        &self,
+        pod: &Object,
+        options: ExecOptions,
+        overrides: ExecOverrides,
+    ) -> Result<Tunnel, VerbError> {
+        let ExecOverrides {
+            user,
+            working_dir,
+            env,
+        } = overrides;
+        if !working_dir.is_empty() && !working_dir.starts_with('/') {
+            return Err(VerbError::BadRequest(format!(
+                "working directory {working_dir:?} does not begin with /"
+            )));
         }
-        self.enter(pod, options, false).await
+        if let Some(name) = env
+            .keys()
+            .find(|it| it.is_empty() || it.contains(['=', '\0']))
+        {
+            return Err(VerbError::BadRequest(format!(
+                "{name:?} is not the name of a variable"
+            )));
+        }
+        let (node, exec) = exec_tunnel(pod, options, false)?;
+        let request = wire::ExecWithTunnel {
+            exec: Some(exec),
+            user,
+            working_dir,
+            env,
+        };
+        self.open(&node, Request::ExecWith(request)).await
     }
 
     /// Connects to the streams of a container's own command; `options.command` is not used.
@@ -174,25 +207,7 @@ impl NodeService {
     /// # Errors
     /// As [`NodeService::exec`].
     pub async fn attach(&self, pod: &Object, options: ExecOptions) -> Result<Tunnel, VerbError> {
-        self.enter(pod, options, true).await
-    }
-
-    async fn enter(
-        &self,
-        pod: &Object,
-        options: ExecOptions,
-        attach: bool,
-    ) -> Result<Tunnel, VerbError> {
-        let (node, typed) = placed(pod)?;
-        running(&typed, pod)?;
-        let request = wire::ExecTunnel {
-            pod_uid: pod.meta.uid.to_string(),
-            container: container(&typed, &options.container)?,
-            command: options.command,
-            stdin: options.stdin,
-            tty: options.tty,
-            attach,
-        };
+        let (node, request) = exec_tunnel(pod, options, true)?;
         self.open(&node, Request::Exec(request)).await
     }
 
@@ -247,6 +262,30 @@ impl NodeService {
         };
         self.open(&node, Request::Forward(request)).await
     }
+}
+
+/// The node of a pod, and what it is asked for.
+fn exec_tunnel(
+    pod: &Object,
+    options: ExecOptions,
+    attach: bool,
+) -> Result<(String, wire::ExecTunnel), VerbError> {
+    if !attach && options.command.is_empty() {
+        return Err(VerbError::BadRequest(
+            "you must specify at least one command for the container".into(),
+        ));
+    }
+    let (node, typed) = placed(pod)?;
+    running(&typed, pod)?;
+    let request = wire::ExecTunnel {
+        pod_uid: pod.meta.uid.to_string(),
+        container: container(&typed, &options.container)?,
+        command: options.command,
+        stdin: options.stdin,
+        tty: options.tty,
+        attach,
+    };
+    Ok((node, request))
 }
 
 /// The bytes of a frame, its error, or `None` when it ends the stream.

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use crate::cgroup::Group;
 use crate::error::RuntimeError;
+use crate::exec_user::ExecOverrides;
 
 pub mod capabilities;
 pub mod device;
@@ -305,6 +306,17 @@ pub trait Runtime: Send + Sync + 'static {
     /// # Errors
     /// [`RuntimeError::NotFound`], [`RuntimeError::NotRunning`], [`RuntimeError::CommandNotFound`].
     async fn exec(&self, id: &ContainerId, spec: &ExecSpec) -> Result<ExecSession, RuntimeError>;
+
+    /// As [`Runtime::exec`], with another user or directory.
+    #[doc(hidden)]
+    async fn exec_with(
+        &self,
+        _id: &ContainerId,
+        _spec: &ExecSpec,
+        _overrides: &ExecOverrides,
+    ) -> Result<ExecSession, RuntimeError> {
+        Err(ExecOverrides::unsupported(self.handler()))
+    }
 
     /// Connects to the program's own standard input and output.
     ///

@@ -24,9 +24,13 @@ pub mod conformance;
 pub mod contract;
 pub mod driver;
 pub mod error;
+#[doc(hidden)]
+mod exec_user;
 #[cfg(feature = "testing")]
 pub mod fake;
 pub mod ipc;
+#[doc(hidden)]
+mod kept_layer;
 pub mod limits;
 pub mod log;
 #[doc(hidden)]
@@ -40,6 +44,8 @@ pub mod seal;
 pub mod signals;
 pub mod sysctls;
 pub mod tree;
+#[doc(hidden)]
+mod ulimits;
 
 pub use contract::Runtime;
 pub use contract::capabilities::{Capabilities, Capability, Support};
@@ -65,6 +71,11 @@ pub mod internal {
     pub use crate::cgroup::freezer::Freezer;
     pub use crate::changes::Changes;
     pub use crate::contract::loaded::{ImageArchive, LoadedImage, LoadedImages, NameConflict};
+    pub use crate::exec_user::{AccountFiles, ExecOverrides, ExecUser};
+    pub use crate::kept_layer::KeptLayer;
+    pub mod ulimits {
+        pub use crate::ulimits::*;
+    }
     pub mod sharing {
         pub use crate::contract::sharing::*;
     }

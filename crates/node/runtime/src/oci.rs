@@ -115,13 +115,15 @@ pub fn describe(
     root.set_path(PathBuf::from(ROOTFS))
         .set_readonly(Some(spec.privileges.read_only_root));
     let makes_uts = around.namespaces.contains(&(LinuxNamespaceType::Uts, None));
+    let mut program = process(spec, account, around, held)?;
+    program.set_rlimits((!options.ulimits.is_empty()).then(|| options.ulimits.clone()));
     let mut description = Spec::default();
     description
         .set_version("1.0.2".to_owned())
         .set_root(Some(root))
         .set_hostname(makes_uts.then(|| around.hostname.clone()))
         .set_annotations(None)
-        .set_process(Some(process(spec, account, around, held)?))
+        .set_process(Some(program))
         .set_mounts(Some(mounts::all(spec, options, around)?))
         .set_linux(Some(linux(spec, options, around, held)?));
     edits::apply(&mut description, spec, &options.edits, account);
@@ -165,7 +167,6 @@ fn process(
         .set_env(Some(env))
         .set_cwd(directory.to_owned())
         .set_capabilities(Some(held.sets()))
-        .set_rlimits(None)
         .set_no_new_privileges(Some(spec.privileges.no_new_privileges))
         .set_apparmor_profile(around.apparmor.clone())
         // Without a value the program keeps that of its supervisor.

@@ -6,7 +6,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use pontoon_runtime::cgroup::Group;
 use pontoon_runtime::driver::{self, Backend, Services, Table, remove_directory, remove_group};
-use pontoon_runtime::internal::LoadedImages;
+use pontoon_runtime::internal::{ExecOverrides, LoadedImages};
 use pontoon_runtime::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStatus, ExecSession,
     ExecSpec, Exit, ImageRequest, ImageStatus, RuntimeError, RuntimeVersion, SandboxId,
@@ -241,7 +241,17 @@ impl Services for Inner {
         container: &Arc<Container>,
         spec: &ExecSpec,
     ) -> Result<ExecSession, RuntimeError> {
-        exec::exec(self, container, spec).await
+        self.exec_with(container, spec, &ExecOverrides::default())
+            .await
+    }
+
+    async fn exec_with(
+        self: &Arc<Self>,
+        container: &Arc<Container>,
+        spec: &ExecSpec,
+        overrides: &ExecOverrides,
+    ) -> Result<ExecSession, RuntimeError> {
+        exec::exec(self, container, spec, overrides).await
     }
 
     async fn attach(

@@ -1,6 +1,7 @@
 //! Commands beside a container's program.
 
 use oci_spec::runtime::{Process, Spec};
+use pontoon_runtime::internal::ExecOverrides;
 use pontoon_runtime::limits::EXEC_QUEUE_CHUNKS;
 use pontoon_runtime::{ExecExit, ExecOutput, ExecSession, ExecSpec, RuntimeError, oci};
 use std::fs;
@@ -84,11 +85,12 @@ pub(super) async fn exec(
     inner: &Arc<Inner>,
     container: &Arc<Container>,
     spec: &ExecSpec,
+    overrides: &ExecOverrides,
 ) -> Result<ExecSession, RuntimeError> {
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let id = format!("exec-{}-{number}", std::process::id());
     let marker = family::marker(&id);
-    let own = process_of(inner, container).await?;
+    let own = overrides.applied_to(&process_of(inner, container).await?);
     let process = oci::exec_process(&own, &spec.command, &spec.env, spec.terminal, &marker);
     let fifos = Fifos::make(container.directory.path().join(&id), spec);
     let fifos = fifos.map_err(|error| unavailable("exec", error))?;

@@ -9,6 +9,7 @@ use pontoon_runtime::{ContainerSpec, ContainerState, RuntimeError, StartOptions}
 use std::sync::Arc;
 
 mod failure;
+mod kept_layer;
 mod prepare;
 mod stdio;
 
@@ -47,7 +48,8 @@ pub(super) async fn start(
     let noted = blocking(move || ending::note(&own)).await?;
     noted.map_err(|error| unavailable(&container.id, error))?;
     let declared = image.volumes(&*inner.library).await?;
-    let mounts = snapshot(inner, container.id.as_str(), &image).await?;
+    let mut mounts = snapshot(inner, container.id.as_str(), &image).await?;
+    let warning = kept_layer::attach(&mut mounts, &image, spec.attempt, &options).await?;
     let prepared = {
         let (inner, sandbox, container) = (inner.clone(), sandbox.clone(), container.clone());
         let (spec, mounts) = (spec.clone(), mounts.clone());
@@ -57,7 +59,15 @@ pub(super) async fn start(
         };
         blocking(work).await??
     };
-    container.set_warnings(prepared.record.warnings.clone());
+    container.set_warnings(
+        prepared
+            .record
+            .warnings
+            .iter()
+            .cloned()
+            .chain(warning)
+            .collect(),
+    );
     describe(inner, sandbox, container, &spec, &prepared).await?;
     let stdio = stdio::open(inner, container, &prepared.record).await?;
     let request = tasks::CreateTaskRequest {

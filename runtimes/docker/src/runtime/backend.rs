@@ -8,7 +8,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use pontoon_runtime::cgroup::Group;
 use pontoon_runtime::driver::{self, Backend, Services, Table, remove_directory};
-use pontoon_runtime::internal::LoadedImages;
+use pontoon_runtime::internal::{ExecOverrides, LoadedImages};
 use pontoon_runtime::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStatus, ExecSession,
     ExecSpec, Exit, ImageRequest, ImageStatus, ResourceLimits, RuntimeError, RuntimeVersion,
@@ -219,9 +219,19 @@ impl Services for Inner {
         container: &Arc<Container>,
         spec: &ExecSpec,
     ) -> Result<ExecSession, RuntimeError> {
+        self.exec_with(container, spec, &ExecOverrides::default())
+            .await
+    }
+
+    async fn exec_with(
+        self: &Arc<Self>,
+        container: &Arc<Container>,
+        spec: &ExecSpec,
+        overrides: &ExecOverrides,
+    ) -> Result<ExecSession, RuntimeError> {
         let group = self.group(container);
         let group = group.ok_or_else(|| container.not_running())?;
-        sessions::exec(self, container, group, spec).await
+        sessions::exec(self, container, group, spec, overrides).await
     }
 
     async fn attach(

@@ -1,5 +1,6 @@
 //! The start of a container.
 
+use pontoon_runtime::internal::KeptLayer;
 use pontoon_runtime::runc::{refusal, volumes};
 use pontoon_runtime::{ContainerSpec, Mount, RuntimeError, Seccomp, StartOptions, oci, signals};
 use std::path::Path;
@@ -77,6 +78,13 @@ pub(super) async fn start(
         record.is_first &= options.target.is_none();
         record.stop_signal = stop_signal.unwrap_or(signals::TERM);
         record.status.warnings = made.warnings.iter().cloned().chain(warning).collect();
+        if options.kept_layer.is_some() {
+            let why = "the runtime docker makes a container for each start";
+            record
+                .status
+                .warnings
+                .extend(KeptLayer::warning(spec.attempt, why));
+        }
     });
     begun.await?;
     container.set_warnings(container.record().status.warnings);

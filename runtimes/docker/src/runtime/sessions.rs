@@ -5,6 +5,7 @@ use bollard::query_parameters::{ResizeContainerTTYOptions, ResizeExecOptions};
 use futures::StreamExt;
 use jiff::Timestamp;
 use pontoon_runtime::cgroup::Group;
+use pontoon_runtime::internal::ExecOverrides;
 use pontoon_runtime::limits::{EXEC_CHUNK_BYTES, EXEC_QUEUE_CHUNKS};
 use pontoon_runtime::log::LogStream;
 use pontoon_runtime::runc::{family, refusal};
@@ -60,6 +61,7 @@ pub(super) async fn exec(
     container: &Container,
     group: Group,
     spec: &ExecSpec,
+    overrides: &ExecOverrides,
 ) -> Result<ExecSession, RuntimeError> {
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let marker = family::marker(&format!("{}-{number}", Timestamp::now().as_millisecond()));
@@ -81,6 +83,15 @@ pub(super) async fn exec(
         detach_keys: Some(DETACH_KEYS.to_owned()),
         env: Some(env.chain([marker.clone()]).collect()),
         cmd: Some(spec.command.clone()),
+        // Docker adds the groups of /etc/group only if it is given no group.
+        user: overrides.user.as_ref().map(|it| match it.memberships[..] {
+            [] => format!("{}:{}", it.uid, it.gid),
+            _ => it.uid.to_string(),
+        }),
+        working_dir: overrides
+            .working_dir
+            .as_ref()
+            .map(|it| it.display().to_string()),
         ..Default::default()
     };
     let daemon = inner.daemon.clone();

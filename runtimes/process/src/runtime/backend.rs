@@ -6,7 +6,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
 use pontoon_runtime::driver::{Backend, Services, Table, remove_directory};
-use pontoon_runtime::internal::LoadedImages;
+use pontoon_runtime::internal::{ExecOverrides, LoadedImages};
 use pontoon_runtime::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStats, ContainerStatus,
     ExecSession, ExecSpec, Exit, ImageRequest, ImageStatus, RuntimeError, RuntimeVersion,
@@ -230,7 +230,17 @@ impl Services for Inner {
         container: &Arc<Container>,
         spec: &ExecSpec,
     ) -> Result<ExecSession, RuntimeError> {
-        exec::exec(self, container, spec).await
+        self.exec_with(container, spec, &ExecOverrides::default())
+            .await
+    }
+
+    async fn exec_with(
+        self: &Arc<Self>,
+        container: &Arc<Container>,
+        spec: &ExecSpec,
+        overrides: &ExecOverrides,
+    ) -> Result<ExecSession, RuntimeError> {
+        exec::exec(self, container, spec, overrides).await
     }
 
     async fn attach(
@@ -241,7 +251,7 @@ impl Services for Inner {
     }
 
     async fn writable_layer(&self, container: &Arc<Container>) -> Option<PathBuf> {
-        Some(container.directory.root().join("upper")).filter(|path| path.exists())
+        container.directory.root().join("upper").canonicalize().ok()
     }
 
     async fn stats(&self, container: &Arc<Container>) -> Result<ContainerStats, RuntimeError> {

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use pontoon_runtime::internal::ExecOverrides;
 use pontoon_runtime::limits::{EXEC_CHUNK_BYTES, EXEC_QUEUE_CHUNKS};
 use pontoon_runtime::{
     ContainerState, ExecExit, ExecInput, ExecOutput, ExecSession, ExecSpec, RuntimeError,
@@ -37,13 +38,15 @@ pub(super) async fn exec(
     inner: &Arc<Inner>,
     container: &Arc<Container>,
     spec: &ExecSpec,
+    overrides: &ExecOverrides,
 ) -> Result<ExecSession, RuntimeError> {
     if !matches!(container.status().state, ContainerState::Running { .. }) {
         return Err(RuntimeError::NotRunning {
             what: format!("container {}", container.id),
         });
     }
-    let request = leave_request(container, spec).map_err(|error| unavailable("exec", error))?;
+    let request =
+        leave_request(container, spec, overrides).map_err(|error| unavailable("exec", error))?;
     let mut command = watch::shim(inner, "exec");
     command
         .arg(container.directory.path())
@@ -76,7 +79,11 @@ pub(super) async fn exec(
 }
 
 /// Environment variables may be secret, so the request is a private file and not an argument.
-fn leave_request(container: &Container, spec: &ExecSpec) -> io::Result<PathBuf> {
+fn leave_request(
+    container: &Container,
+    spec: &ExecSpec,
+    overrides: &ExecOverrides,
+) -> io::Result<PathBuf> {
     let number = REQUEST.fetch_add(1, Ordering::Relaxed);
     let path = container
         .directory
@@ -87,6 +94,7 @@ fn leave_request(container: &Container, spec: &ExecSpec) -> io::Result<PathBuf> 
         env: spec.env.clone(),
         terminal: spec.terminal.map(|size| (size.columns, size.rows)),
         agent: Some(std::process::id()),
+        overrides: overrides.clone(),
     };
     layout::write_record(&path, &request, Durability::UntilReboot)?;
     Ok(path)

@@ -1,5 +1,6 @@
 //! What a shim needs before it starts: the plan of the container, and its control group.
 
+use pontoon_runtime::internal::KeptLayer;
 use pontoon_runtime::{
     ContainerSpec, ResourceLimits, RuntimeError, SandboxSpec, StartOptions, oci, sysctls,
 };
@@ -12,7 +13,7 @@ use super::protections::{self, Protections};
 use super::sandbox::Sandbox;
 use super::{Inner, blocking, unavailable};
 use crate::layout::{self, Durability};
-use crate::plan::{CgroupPlan, ImagePlan, Isolation, LaunchPlan};
+use crate::plan::{CgroupPlan, ImagePlan, Isolation, LaunchPlan, Scratch};
 
 /// Writes the plan of a container.
 pub(super) async fn plan(
@@ -82,8 +83,9 @@ fn prepare(
     inner: &Inner,
     sandbox: &Sandbox,
     container: &Container,
-    asked: Asked,
+    mut asked: Asked,
 ) -> io::Result<()> {
+    let kept_layer = kept_layer(&mut asked)?;
     let Asked {
         spec,
         image,
@@ -139,6 +141,7 @@ fn prepare(
         ipc,
         options,
         users: protections.users,
+        kept_layer,
         apparmor: protections.apparmor,
         seccomp: protections.seccomp,
         limits_devices,
@@ -147,6 +150,26 @@ fn prepare(
         spec,
     };
     layout::write_record(&directory.plan(), &plan, Durability::UntilReboot)
+}
+
+/// The writable layer of earlier attempts, if the container asks for it and can have it.
+fn kept_layer(asked: &mut Asked) -> io::Result<Option<KeptLayer>> {
+    let (Some(directory), Some(image)) = (&asked.options.kept_layer, &asked.image) else {
+        return Ok(None);
+    };
+    let why = if asked.protections.users.is_some() {
+        "the ids of a pod with hostUsers: false can change"
+    } else if image.scratch != Scratch::Memory
+        && let Some(layer) = KeptLayer::open(directory, &image.target)?
+    {
+        return Ok(Some(layer));
+    } else {
+        "overlayfs cannot use the data directory"
+    };
+    asked
+        .warnings
+        .extend(KeptLayer::warning(asked.spec.attempt, why));
+    Ok(None)
 }
 
 /// The words for volumes and files that need a mount namespace.

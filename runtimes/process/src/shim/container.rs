@@ -11,6 +11,7 @@ use nix::mount::MsFlags;
 use nix::sched::{CloneFlags, unshare};
 use oci_spec::runtime::{Process, Spec};
 use pontoon_runtime::Stage;
+use pontoon_runtime::internal::ExecOverrides;
 use pontoon_runtime::oci::mounts::{OF_KERNEL, make_declared};
 use pontoon_runtime::oci::{self, ROOTFS};
 use pontoon_runtime::runc::volumes::account;
@@ -82,7 +83,7 @@ pub(super) fn exec(
     directory: &ContainerDirectory,
     plan: &LaunchPlan,
     (program, joined): (&ProcessIdentity, Vec<File>),
-    (command, marker): (Command, &str),
+    (command, overrides, marker): (Command, &ExecOverrides, &str),
     has_reaper: bool,
     link: &Link,
 ) -> Result<(), StartFailure> {
@@ -90,8 +91,9 @@ pub(super) fn exec(
         Some(description) => description,
         None => description::of_running(directory, plan, program)?,
     };
-    let own = process_of(&description)?;
-    let mut process = oci::exec_process(own, &command.args, &command.env, command.terminal, marker);
+    let own = overrides.applied_to(process_of(&description)?);
+    let mut process =
+        oci::exec_process(&own, &command.args, &command.env, command.terminal, marker);
     begin(plan)?;
     execute::own_streams(plan.on_node(process.user().uid()));
     description::fit_user(&mut process, plan)?;
@@ -126,7 +128,7 @@ fn describe(
     let mut flags = MsFlags::empty();
     let has_guard = plan.limits_devices || plan.spec.privileges.privileged;
     flags.set(MsFlags::MS_NODEV, !has_guard);
-    let layers = (&image.layers[..], image.scratch);
+    let layers = (&image.layers[..], image.scratch, plan.kept_layer.as_ref());
     join_layers(&directory.root(), layers, plan.users.as_ref(), flags).step("the image's root")?;
     let root = Path::new(ROOTFS);
     for name in OF_KERNEL {

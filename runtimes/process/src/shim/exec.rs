@@ -12,6 +12,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, setsid};
 use pontoon_runtime::TerminalSize;
+use pontoon_runtime::internal::ExecOverrides;
 use pontoon_runtime::runc::family as marked;
 use pontoon_runtime::seal;
 use serde::de::DeserializeOwned;
@@ -118,6 +119,10 @@ fn start(
     marker: &str,
     has_reaper: bool,
 ) -> Result<Child, StartFailure> {
+    if plan.image.is_none() && wanted.overrides != ExecOverrides::default() {
+        let why = "a command cannot have another user or directory";
+        return Err(StartFailure::preparation("image: host", why));
+    }
     // A program without a mount namespace has no other, and may be another user's.
     let kinds = if plan.isolation.mount {
         &NAMESPACES[..]
@@ -137,7 +142,7 @@ fn start(
                 directory,
                 plan,
                 (program, joined),
-                (command, marker),
+                (command, &wanted.overrides, marker),
                 has_reaper,
                 link,
             );

@@ -7,6 +7,7 @@ use nix::sys::signal::{SigSet, SigmaskHow, Signal, sigprocmask};
 use nix::sys::stat::{Mode, SFlag, fstat};
 use nix::unistd::{AccessFlags, Uid, faccessat};
 use oci_spec::runtime::{LinuxSeccomp, Process};
+use pontoon_runtime::internal::ulimits;
 use pontoon_runtime::{TerminalSize, oci};
 use std::convert::Infallible;
 use std::ffi::CString;
@@ -26,7 +27,7 @@ pub(super) const UNSIZED: TerminalSize = TerminalSize {
     rows: 0,
 };
 
-/// Joins the container's control groups, and takes its OOM score and the usual umask.
+/// Joins the container's control groups, and takes its OOM score, its ulimits and the usual umask.
 pub(super) fn join_container(plan: &LaunchPlan) -> Result<(), StartFailure> {
     for procs in &plan.cgroups.procs {
         fs::write(procs, "0").step(procs.display())?;
@@ -37,7 +38,10 @@ pub(super) fn join_container(plan: &LaunchPlan) -> Result<(), StartFailure> {
     let _ = fs::write("/proc/self/oom_score_adj", score);
     // The agent's own may be tighter. Paths that are made for volumes get it too.
     nix::sys::stat::umask(Mode::from_bits_truncate(0o022));
-    Ok(())
+    match plan.image {
+        Some(_) => ulimits::prepare(&plan.options.ulimits).step("ulimits"),
+        None => ulimits::set(&plan.options.ulimits).step("ulimits"),
+    }
 }
 
 /// Makes a user the owner of the standard streams. A program that opens /dev/stdout opens the pipe

@@ -125,7 +125,7 @@ fn join_layers(place: &Path, scratch: Scratch) -> Result<(), Errno> {
     mounts::part()?;
     fs::create_dir_all(place.join("layer/old")).map_err(failed)?;
     let layer = place.join("layer").canonicalize().map_err(failed)?;
-    let layers = (&[layer][..], scratch);
+    let layers = (&[layer][..], scratch, None);
     container::join_layers(&place.join("root"), layers, None, MsFlags::empty()).map_err(failed)?;
     std::env::set_current_dir(pontoon_runtime::oci::ROOTFS).map_err(failed)?;
     fs::remove_dir("old").map_err(failed)?;

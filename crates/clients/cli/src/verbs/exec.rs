@@ -8,6 +8,7 @@ use crate::{
 };
 use bytes::Bytes;
 use pontoon_client::{
+    internal::messages::ExecOverrides,
     messages::ExecStart,
     streams::{Exec, ExecStdin, Said},
 };
@@ -43,18 +44,69 @@ pub struct ExecArgs {
     pub command: Vec<String>,
 }
 
-impl ExecArgs {
+/// `exec` with all its flags.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ExecOptions {
+    #[command(flatten)]
+    pub args: ExecArgs,
+    /// Run as this user of the container, by name or number.
+    #[arg(
+        id = "exec_user",
+        short = 'u',
+        long = "user",
+        value_name = "USER[:GROUP]"
+    )]
+    pub user: Option<String>,
+    /// Run in this directory.
+    #[arg(short, long, value_name = "PATH")]
+    pub workdir: Option<String>,
+    /// Set a variable. Without a value, it has yours. Can be repeated.
+    #[arg(short, long, value_name = "NAME[=VALUE]")]
+    pub env: Vec<String>,
+}
+
+impl From<ExecArgs> for ExecOptions {
+    fn from(args: ExecArgs) -> Self {
+        Self {
+            args,
+            user: None,
+            workdir: None,
+            env: Vec::new(),
+        }
+    }
+}
+
+impl ExecOptions {
     pub(crate) async fn run(
         self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let (start, _) = self.start(session, console).await?;
+        let overrides = self.overrides();
+        let (start, _) = self.args.start(session, console).await?;
         let tty = start.tty;
-        let exec = session.client.exec(start).await?;
-        self.carry(exec, tty, console).await
+        let exec = if overrides == ExecOverrides::default() {
+            session.client.exec(start).await?
+        } else {
+            session.client.exec_with(start, overrides).await?
+        };
+        self.args.carry(exec, tty, console).await
     }
 
+    fn overrides(&self) -> ExecOverrides {
+        let env = self.env.iter().filter_map(|it| match it.split_once('=') {
+            Some((name, value)) => Some((name.to_owned(), value.to_owned())),
+            None => Some((it.clone(), crate::command::variable(it)?)),
+        });
+        ExecOverrides {
+            user: self.user.clone().unwrap_or_default(),
+            working_dir: self.workdir.clone().unwrap_or_default(),
+            env: env.collect(),
+        }
+    }
+}
+
+impl ExecArgs {
     /// Connects the console to a program until it ends, and gives its exit code.
     pub(super) async fn carry(
         &self,

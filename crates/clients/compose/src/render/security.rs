@@ -1,8 +1,11 @@
-//! Users, rights and namespaces of the kernel.
+//! Users, rights, limits and namespaces of the kernel.
 
 use super::{Draft, Renderer, deduplicate, keys::unenforced, push};
 use crate::node::{Node, Result};
 use crate::units::label;
+use pontoon_types::internal::container_options::{
+    self, ALLOW_SYSCTLS, GROUPS, KEEP_WRITABLE_LAYER, PIDS_COUNT, PIDS_LIMIT, ULIMITS,
+};
 use serde_json::{Value, json};
 
 impl Renderer<'_> {
@@ -15,6 +18,8 @@ impl Renderer<'_> {
         };
         if service.flag("read_only")? {
             context["readOnlyRootFilesystem"] = json!(true);
+        } else {
+            draft.annotations[KEEP_WRITABLE_LAYER] = json!("true");
         }
         for (key, field) in [("cap_add", "add"), ("cap_drop", "drop")] {
             for name in service.words(key)? {
@@ -31,23 +36,10 @@ impl Renderer<'_> {
         }
         user(draft, &mut context)?;
         draft.container["securityContext"] = context;
-        for group in service.items("group_add") {
-            match id(group.text()?) {
-                Some(id) => push(
-                    &mut draft.pod["securityContext"]["supplementalGroups"],
-                    json!(id),
-                ),
-                None => self.warn(group, "group_add ignores a name; give the group's number"),
-            }
-        }
-        deduplicate(&mut draft.pod, "/securityContext/supplementalGroups");
-        for (name, value) in service.entries("sysctls") {
-            push(
-                &mut draft.pod["securityContext"]["sysctls"],
-                json!({"name": name, "value": value.text()?}),
-            );
-            self.warn(value, format!("sysctls: unless Kubernetes calls it safe, the node needs --allowed-unsafe-sysctls {name}"));
-        }
+        groups(draft)?;
+        sysctls(draft)?;
+        ulimits(draft)?;
+        pids_limit(draft)?;
         self.isolation(draft)
     }
 
@@ -106,6 +98,86 @@ impl Renderer<'_> {
     }
 }
 
+fn groups(draft: &mut Draft<'_>) -> Result<()> {
+    let mut names = Vec::new();
+    for group in draft.service.items("group_add") {
+        let text = group.text()?;
+        match id(text) {
+            Some(id) => push(
+                &mut draft.pod["securityContext"]["supplementalGroups"],
+                json!(id),
+            ),
+            None => names.push(container_options::group(text).map_err(|why| group.at.says(why))?),
+        }
+    }
+    deduplicate(&mut draft.pod, "/securityContext/supplementalGroups");
+    if !names.is_empty() {
+        draft.annotations[GROUPS] = json!(names.join(","));
+    }
+    Ok(())
+}
+
+/// Docker permits those of the network and ipc namespaces, unless the container has the node's.
+fn sysctls(draft: &mut Draft<'_>) -> Result<()> {
+    const OF_IPC: [&str; 4] = ["kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue."];
+    let service = draft.service;
+    for (name, value) in service.entries("sysctls") {
+        let (name, text) = (name.trim(), value.text()?.trim());
+        let dotted = name.replace('/', ".");
+        let is_own = if dotted.starts_with("net.") {
+            service.word("network_mode")? != "host"
+        } else {
+            OF_IPC.iter().any(|it| dotted.starts_with(it)) && service.word("ipc")? != "host"
+        };
+        if !is_own {
+            return value.refuse(format!(
+                "sysctls: {name} cannot be set for this service alone; set it on the node"
+            ));
+        }
+        push(
+            &mut draft.pod["securityContext"]["sysctls"],
+            json!({"name": name, "value": text}),
+        );
+        draft.annotations[ALLOW_SYSCTLS] = json!("true");
+    }
+    Ok(())
+}
+
+fn ulimits(draft: &mut Draft<'_>) -> Result<()> {
+    let Some(section) = draft.service.get("ulimits") else {
+        return Ok(());
+    };
+    let mut items = Vec::new();
+    for (name, limit) in section.map()? {
+        let item = match limit.scalar() {
+            Some(both) => format!("{name}={both}"),
+            None => format!(
+                "{name}={}:{}",
+                limit.need("soft")?.text()?,
+                limit.need("hard")?.text()?
+            ),
+        };
+        container_options::ulimit(&item).map_err(|why| limit.at.says(why))?;
+        items.push(item);
+    }
+    if !items.is_empty() {
+        draft.annotations[ULIMITS] = json!(items.join(","));
+    }
+    Ok(())
+}
+
+fn pids_limit(draft: &mut Draft<'_>) -> Result<()> {
+    let service = draft.service;
+    if let Some(limit) = service
+        .get("deploy.resources.limits.pids")
+        .or(service.get("pids_limit"))
+        && let Ok(most @ 1..) = u64::try_from(limit.number::<i64>()?)
+    {
+        draft.annotations[PIDS_LIMIT] = json!(most.min(PIDS_COUNT).to_string());
+    }
+    Ok(())
+}
+
 fn id(name: &str) -> Option<u32> {
     if matches!(name, "root" | "") {
         Some(0)
@@ -127,8 +199,14 @@ fn user(draft: &mut Draft<'_>, context: &mut Value) -> Result<()> {
         }
         (uid, _) => {
             draft.annotations["pontoon/user"] = json!(written);
-            // A node that does not know the annotation must not fall back to root.
-            context["runAsNonRoot"] = json!(uid != Some(0));
+            // The level `restricted` needs this beside the other two. For any other service it
+            // would only forbid `exec --user root`.
+            let dropped = context["capabilities"]["drop"].as_array();
+            if dropped.is_some_and(|all| all.contains(&json!("ALL")))
+                && context["allowPrivilegeEscalation"] == false
+            {
+                context["runAsNonRoot"] = json!(uid != Some(0));
+            }
         }
     }
     Ok(())

@@ -11,10 +11,10 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::{Resource as _, kinds};
 use pontoon_node_service::{ExecOptions, LogOptions, Tunnel};
 use pontoon_state::Object;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::pods_server::Pods;
 use pontoon_wire::node::v1 as node;
 use pontoon_wire::node::v1::tunnel_frame::Frame;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::pods_server::Pods;
 use std::pin::Pin;
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -26,17 +26,34 @@ use wire::forward_data::Data;
 
 type ExecStream = ReceiverStream<Result<wire::ExecOutput, Status>>;
 
+/// What the client of a command sends.
+trait ExecMessage: Send + Sync + 'static {
+    fn into_parts(self) -> (Option<Input>, Option<wire::ExecOverrides>);
+}
+
+impl ExecMessage for wire::ExecInput {
+    fn into_parts(self) -> (Option<Input>, Option<wire::ExecOverrides>) {
+        (self.input, None)
+    }
+}
+
+impl ExecMessage for wire::ExecWithInput {
+    fn into_parts(self) -> (Option<Input>, Option<wire::ExecOverrides>) {
+        (self.input.and_then(|it| it.input), self.overrides)
+    }
+}
+
 impl Front {
     /// Serves `exec` or `attach`.
-    async fn enter(
+    async fn enter<M: ExecMessage>(
         &self,
-        request: Request<Streaming<wire::ExecInput>>,
+        request: Request<Streaming<M>>,
         subresource: &str,
     ) -> Answer<ExecStream> {
         let caller = caller(&request)?;
         let permit = self.server.gates.watch(&caller.identity)?;
         let mut input = request.into_inner();
-        let Some(Input::Start(start)) = first(&mut input).await?.input else {
+        let (Some(Input::Start(start)), overrides) = first(&mut input).await?.into_parts() else {
             return Err(Status::invalid_argument(format!(
                 "the first message of {subresource} must be its start"
             )));
@@ -50,10 +67,14 @@ impl Front {
             stdin: start.stdin,
             tty: start.tty,
         };
-        let options = self.verbs.admit_exec(&caller, &target, options).await?;
+        let options = self
+            .verbs
+            .admit_exec(&caller, &target, options, overrides.as_ref())
+            .await?;
         let nodes = self.server.nodes.used_by(&caller.identity);
-        let tunnel = match subresource {
-            "attach" => nodes.attach(&pod, options).await?,
+        let tunnel = match (subresource, overrides) {
+            ("attach", _) => nodes.attach(&pod, options).await?,
+            (_, Some(overrides)) => nodes.exec_with(&pod, options, overrides).await?,
             _ => nodes.exec(&pod, options).await?,
         };
         let (sender, receiver) = mpsc::channel(TUNNEL_FRAMES);
@@ -107,6 +128,7 @@ fn stdin_of(input: Option<Input>) -> Option<Frame> {
 impl Pods for Front {
     type LogsStream = Pin<Box<dyn Stream<Item = Result<wire::LogChunk, Status>> + Send>>;
     type ExecStream = ExecStream;
+    type ExecWithStream = ExecStream;
     type AttachStream = ExecStream;
     type PortForwardStream = ReceiverStream<Result<wire::ForwardData, Status>>;
 
@@ -156,6 +178,13 @@ impl Pods for Front {
         self.enter(request, "exec").await
     }
 
+    async fn exec_with(
+        &self,
+        request: Request<Streaming<wire::ExecWithInput>>,
+    ) -> Answer<ExecStream> {
+        self.enter(request, "exec").await
+    }
+
     async fn attach(&self, request: Request<Streaming<wire::ExecInput>>) -> Answer<ExecStream> {
         self.enter(request, "attach").await
     }
@@ -190,14 +219,14 @@ impl Pods for Front {
 /// Carries one exec until its command ends, or either side goes.
 async fn exec(
     tunnel: Tunnel,
-    mut input: Streaming<wire::ExecInput>,
+    mut input: Streaming<impl ExecMessage>,
     output: mpsc::Sender<Result<wire::ExecOutput, Status>>,
     _permit: WatchPermit,
 ) {
     let (send, mut receive, _open) = tunnel.split();
     let up = async {
         while let Some(Ok(message)) = input.next().await {
-            let Some(next) = stdin_of(message.input) else {
+            let Some(next) = stdin_of(message.into_parts().0) else {
                 continue;
             };
             if send.send(frame(next)).await.is_err() {

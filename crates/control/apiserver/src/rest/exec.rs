@@ -148,7 +148,10 @@ pub(super) async fn answer(
         stdin: wanted.stdin,
         tty,
     };
-    let options = server.verbs.admit_exec(&caller, target, options).await?;
+    let options = server
+        .verbs
+        .admit_exec(&caller, target, options, None)
+        .await?;
     let nodes = server.nodes.used_by(&caller.identity);
     // Over SPDY the command starts after the switch, when an error can have no code of HTTP.
     if !matches!(handshake, Ok(Handshake::WebSocket(_))) {

@@ -5,6 +5,7 @@ use crate::error::VerbError;
 use crate::request::{Caller, Target, Verb};
 use pontoon_node_service::ExecOptions;
 use pontoon_objects::Operation;
+use pontoon_wire::internal::pontoon::v1::ExecOverrides;
 use serde_json::{Value, json};
 
 impl Verbs {
@@ -46,11 +47,21 @@ impl Verbs {
         caller: &Caller,
         target: &Target,
         asked: ExecOptions,
+        overrides: Option<&ExecOverrides>,
     ) -> Result<ExecOptions, VerbError> {
-        let options = json!({
+        let mut options = json!({
             "container": asked.container, "command": asked.command,
             "stdin": asked.stdin, "stdout": true, "stderr": !asked.tty, "tty": asked.tty,
         });
+        if let Some(overrides) = overrides {
+            // The right to exec alone must not give more than the pod's author has chosen.
+            let pods = Target::new(target.kind.clone(), &target.namespace, "");
+            self.permit_verb(caller, Verb::Create, &pods).await?;
+            options["user"] = json!(overrides.user);
+            options["workingDir"] = json!(overrides.working_dir);
+            // Values may be secret.
+            options["env"] = json!(Vec::from_iter(overrides.env.keys()));
+        }
         let options = self.admit_connection(caller, target, options).await?;
         Ok(ExecOptions {
             container: options["container"].as_str().unwrap_or("").to_owned(),

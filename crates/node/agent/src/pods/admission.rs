@@ -8,6 +8,8 @@ use pontoon_lifecycle::fit::{Refusal, Room};
 use pontoon_lifecycle::internal::{containers, security};
 use pontoon_lifecycle::resize::Pending;
 use pontoon_runtime::sysctls;
+use pontoon_types::internal::container_options::ALLOW_SYSCTLS;
+use pontoon_types::volume::annotation;
 use tokio::sync::watch;
 
 /// Kernel parameters by which a pod cannot harm others: kubelet's list.
@@ -61,7 +63,7 @@ impl Admission {
                 message: "the node is shutting down".to_owned(),
             });
         }
-        if let Some(Sysctl { name, .. }) = asked(pod).find(|sysctl| !self.allows(sysctl)) {
+        if let Some(Sysctl { name, .. }) = asked(pod).find(|sysctl| !self.allows(pod, sysctl)) {
             return Err(Refusal {
                 reason: "SysctlForbidden",
                 message: format!(
@@ -112,14 +114,19 @@ impl Admission {
 
     /// The parameters that a pod gets. An earlier agent may have taken one that asks for more.
     pub(crate) fn sysctls(&self, pod: &Pod) -> Vec<(String, String)> {
-        let allowed = asked(pod).filter(|sysctl| self.allows(sysctl));
+        let allowed = asked(pod).filter(|sysctl| self.allows(pod, sysctl));
         allowed
             .map(|sysctl| (sysctl.name.clone(), sysctl.value.clone()))
             .collect()
     }
 
-    fn allows(&self, sysctl: &Sysctl) -> bool {
+    fn allows(&self, pod: &Pod, sysctl: &Sysctl) -> bool {
         let name = sysctls::dotted(&sysctl.name);
+        // Pod Security judges the field itself. A pod that it exempts could also be privileged.
+        if annotation(&pod.metadata, ALLOW_SYSCTLS) == Some("true") && sysctls::is_namespaced(&name)
+        {
+            return true;
+        }
         let mut patterns = self
             .unsafe_sysctls
             .iter()

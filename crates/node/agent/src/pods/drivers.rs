@@ -5,6 +5,7 @@ use crate::pods::driver::Driver;
 use crate::pods::task::Message;
 use crate::pods::view::Stage;
 use futures::future::BoxFuture;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::Input;
 use pontoon_network::upkeep::Upkeep;
 use pontoon_runtime::cgroup::Group;
@@ -55,6 +56,11 @@ impl Pods {
         if let Some(objects) = objects {
             self.node.storage.pauses.wait(&objects).await;
         }
+    }
+
+    /// The object of a pod that the node drives.
+    pub(crate) fn pod_object(&self, uid: &str) -> Option<Arc<Pod>> {
+        Some(self.state.lock().driven.get(uid)?.driver.snapshot().pod)
     }
 
     /// Gives a pod's machine an input, unless the pod is gone.

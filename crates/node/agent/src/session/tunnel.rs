@@ -5,6 +5,7 @@
 //! heartbeat. Each tunnel ends with a frame that says how: an exit code, or an error. A server that
 //! gets neither knows that the stream broke.
 
+mod exec_with;
 mod listeners;
 mod node;
 mod past;
@@ -166,6 +167,12 @@ impl Tunnels {
             Some(open_tunnel::Request::Updater(order)) => {
                 let directory = self.updater_dir.as_deref();
                 return Box::pin(updater::serve(directory, order.clone(), tunnel)).await;
+            }
+            Some(open_tunnel::Request::ExecWith(order)) => {
+                return match Box::pin(exec_with::start(&self.pods, order.clone())).await {
+                    Ok(session) => carry_exec(session, tunnel).await,
+                    Err(message) => Ok(Frame::Error(message)),
+                };
             }
             Some(open_tunnel::Request::Move(_)) => {
                 let Tunnel { up, down } = tunnel;

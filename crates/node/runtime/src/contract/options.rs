@@ -1,5 +1,6 @@
 //! What few containers need at their start.
 
+use oci_spec::runtime::PosixRlimit;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -42,6 +43,17 @@ pub struct StartOptions {
     pub own_users: bool,
     /// Whether nothing of /proc and /sys is hidden: `procMount: Unmasked`.
     pub unmasked_proc: bool,
+    /// Limits of getrlimit(2), also for commands beside the program.
+    #[doc(hidden)]
+    pub ulimits: Vec<PosixRlimit>,
+    /// Volumes, by the path in the container, in whose place it gets an empty tmpfs with these
+    /// options of mount(8). Only a container of an image can have any.
+    #[doc(hidden)]
+    pub tmpfs: BTreeMap<PathBuf, String>,
+    /// A directory of the caller in which the writable layer lasts from one attempt to the next. A
+    /// runtime that cannot use it says so in the warnings of each restart.
+    #[doc(hidden)]
+    pub kept_layer: Option<PathBuf>,
     /// What its devices need. Only a container of an image can have any.
     pub edits: DeviceEdits,
 }

@@ -12,6 +12,7 @@ use std::time::Duration;
 use super::{ContainerOf, SandboxOf, Table, blocking, unavailable};
 use crate::cgroup::Group;
 use crate::contract::loaded::LoadedImages;
+use crate::exec_user::ExecOverrides;
 use crate::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStats, ContainerStatus,
     ExecSession, ExecSpec, Exit, ImageRequest, ImageStatus, ResourceLimits, RuntimeError,
@@ -207,6 +208,17 @@ pub trait Services: Backend {
         container: &ContainerOf<Self>,
         spec: &ExecSpec,
     ) -> Result<ExecSession, RuntimeError>;
+
+    /// The same with another user or directory.
+    #[doc(hidden)]
+    async fn exec_with(
+        self: &Arc<Self>,
+        _container: &ContainerOf<Self>,
+        _spec: &ExecSpec,
+        _overrides: &ExecOverrides,
+    ) -> Result<ExecSession, RuntimeError> {
+        Err(ExecOverrides::unsupported(Self::HANDLER))
+    }
 
     /// Connects to the streams of a running container.
     async fn attach(

@@ -12,6 +12,7 @@ use super::backend::resize_group;
 use super::{Backend, Driver, Services, Table, start, stop, synced};
 use crate::cgroup::Group;
 use crate::contract::loaded::LoadedImages;
+use crate::exec_user::ExecOverrides;
 use crate::{
     Capabilities, ContainerId, ContainerSpec, ContainerStats, ContainerStatus, ExecSession,
     ExecSpec, ImageRequest, ImageStatus, Inventory, PullPolicy, ResourceLimits, Runtime,
@@ -188,6 +189,16 @@ impl<D: Driven> Runtime for D {
     async fn exec(&self, id: &ContainerId, spec: &ExecSpec) -> Result<ExecSession, RuntimeError> {
         let container = table(self).await?.running(id)?;
         backend(self).exec(&container, spec).await
+    }
+
+    async fn exec_with(
+        &self,
+        id: &ContainerId,
+        spec: &ExecSpec,
+        overrides: &ExecOverrides,
+    ) -> Result<ExecSession, RuntimeError> {
+        let container = table(self).await?.running(id)?;
+        backend(self).exec_with(&container, spec, overrides).await
     }
 
     async fn attach(&self, id: &ContainerId) -> Result<ExecSession, RuntimeError> {

@@ -72,6 +72,9 @@ fn access(read_only: bool) -> &'static str {
 
 fn volume(shown: &Shown<'_>, options: &StartOptions) -> OciMount {
     let (volume, at) = (shown.volume, &shown.volume.container_path);
+    if let Some(words) = options.tmpfs.get(at) {
+        return file_system("tmpfs", at, words);
+    }
     if let Some(layers) = &shown.overlay {
         let mut mount = file_system("overlay", at, "ro");
         // The paths of layers may have commas.

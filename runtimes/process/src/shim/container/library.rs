@@ -16,6 +16,7 @@ use libcontainer::workload::{
     Executor, ExecutorError, ExecutorSetEnvsError, ExecutorValidationError,
 };
 use oci_spec::runtime::{Capability, Hooks, LinuxNamespaceType, Process, Spec};
+use pontoon_runtime::internal::ulimits;
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::mem::ManuallyDrop;
@@ -199,11 +200,16 @@ struct LastSteps {
 }
 
 impl Executor for LastSteps {
-    fn exec(&self, _: &Spec) -> Result<(), ExecutorError> {
+    fn exec(&self, description: &Spec) -> Result<(), ExecutorError> {
         let Self { program, link, .. } = self;
         if self.has_reaper
             && let Err(failure) = reaper::interpose(link)
         {
+            link.fail(failure)
+        }
+        let process = description.process().as_ref();
+        let limits = process.and_then(|it| it.rlimits().as_deref());
+        if let Err(failure) = ulimits::set(limits.unwrap_or_default()).step("ulimits") {
             link.fail(failure)
         }
         let Err(failure) = program.execute(link);

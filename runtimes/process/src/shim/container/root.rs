@@ -2,6 +2,7 @@
 
 use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
+use pontoon_runtime::internal::KeptLayer;
 use pontoon_runtime::oci::ROOTFS;
 use std::fs::{self, File};
 use std::io;
@@ -20,7 +21,7 @@ use crate::syscall::{self, Restriction};
 /// their own out of the kernel's syntax.
 pub(in crate::shim) fn join_layers(
     bundle: &Path,
-    (layers, scratch): (&[PathBuf], Scratch),
+    (layers, scratch, kept): (&[PathBuf], Scratch, Option<&KeptLayer>),
     users: Option<&Users>,
     flags: MsFlags,
 ) -> io::Result<()> {
@@ -30,13 +31,18 @@ pub(in crate::shim) fn join_layers(
         mount(Some("tmpfs"), bundle, Some("tmpfs"), none, None::<&str>)?;
     }
     std::env::set_current_dir(bundle)?;
-    for name in ["upper", "work", ROOTFS] {
-        fs::create_dir(name)?;
+    fs::create_dir(ROOTFS)?;
+    if let Some(kept) = kept {
+        symlink(&kept.upper, "upper")?;
+        symlink(&kept.work, "work")?;
+    } else {
+        fs::create_dir("upper")?;
+        fs::create_dir("work")?;
+        // The root of the upper part is the container's.
+        fs::set_permissions("upper", fs::Permissions::from_mode(0o755))?;
+        let owner = users.map(|users| users.first);
+        chown("upper", owner, owner)?;
     }
-    // The root of the upper part is the container's.
-    fs::set_permissions("upper", fs::Permissions::from_mode(0o755))?;
-    let owner = users.map(|users| users.first);
-    chown("upper", owner, owner)?;
     for (number, layer) in layers.iter().enumerate() {
         show_layer(layer, Path::new(&number.to_string()), users)?;
     }
@@ -48,6 +54,10 @@ pub(in crate::shim) fn join_layers(
     let mut options = format!("lowerdir={},upperdir=upper,workdir=work", names.join(":"));
     if !procfs::in_first_user_namespace() {
         options.push_str(",userxattr");
+    }
+    if kept.is_some() {
+        // An index would tie the layer to the inodes of the image, which may be pulled again.
+        options.push_str(",index=off");
     }
     let mounted = mount(
         Some("overlay"),

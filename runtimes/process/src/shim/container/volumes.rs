@@ -14,6 +14,7 @@ use nix::sys::statfs::{OVERLAYFS_SUPER_MAGIC, fstatfs};
 use oci_spec::runtime::{Mount, Process, Spec};
 use pathrs::flags::OpenFlags;
 use pathrs::{Handle, Root};
+use pontoon_runtime::oci::ROOTFS;
 use pontoon_runtime::oci::mounts::bind;
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -53,6 +54,10 @@ pub(super) fn take(
                 join(&mount, &place).step(what)?;
                 bind(place, &at, "ro")
             }
+            Some("tmpfs") if plan.options.tmpfs.contains_key(&at) && at != Path::new("/dev") => {
+                make_tmpfs(&mount, &place, plan).step(what)?;
+                bind(place, &at, &format!("rprivate,{}", plan.options.tmpfs[&at]))
+            }
             Some("cgroup") if !Path::new(groups::ROOT).is_dir() => continue,
             Some("cgroup") if !groups::is_unified() => {
                 groups::show(&place, &plan.cgroups).step(groups::ROOT)?;
@@ -76,6 +81,38 @@ pub(super) fn take(
 
 fn has(mount: &Mount, option: &str) -> bool {
     mount.options().iter().flatten().any(|one| one == option)
+}
+
+/// Mounts a tmpfs with the options that have values. As with runc, its default mode is that of the
+/// directory that it covers.
+fn make_tmpfs(tmpfs: &Mount, place: &Path, plan: &LaunchPlan) -> io::Result<()> {
+    fs::create_dir(place)?;
+    let covered = fs::symlink_metadata(safe_path::scoped_join(ROOTFS, tmpfs.destination())?);
+    let mode = covered.map_or(0o1777, |it| it.permissions().mode() & 0o7777);
+    let mut words = vec![format!("mode={mode:o}")];
+    words.extend(
+        plan.users
+            .iter()
+            .map(|it| format!("uid={0},gid={0}", it.first)),
+    );
+    for option in tmpfs.options().iter().flatten() {
+        match option.split_once('=') {
+            Some((name @ ("uid" | "gid"), id)) => {
+                let id = id.parse::<u32>().map_err(io::Error::other)?;
+                words.push(format!("{name}={}", plan.on_node(id)));
+            }
+            Some(_) => words.push(option.clone()),
+            None => {}
+        }
+    }
+    let (kind, words) = (Some("tmpfs"), words.join(","));
+    Ok(mount(
+        kind,
+        place,
+        kind,
+        MsFlags::MS_NODEV,
+        Some(words.as_str()),
+    )?)
 }
 
 /// Mounts a read-only overlay.

@@ -3,10 +3,12 @@
 //!
 //! Two rules differ. `image: host` shows the node's files, so it counts as a host path. And a pod
 //! gets no relief for `os.name: windows` or `hostUsers: false`, because neither confines it here.
+//! The rule about ulimits is Pontoon's own, as is their annotation.
 
 use super::{Level, Standard};
 use crate::admission::pod_view::{ContainerView, PodView};
 use k8s_openapi::api::core::v1::{SELinuxOptions, SecurityContext, Volume};
+use pontoon_types::internal::container_options::{ULIMITS, ulimit};
 
 const CAPABILITIES: [&str; 13] = [
     "AUDIT_WRITE",
@@ -38,6 +40,14 @@ const SYSCTLS: [(&str, u32); 12] = [
     ("net.ipv4.tcp_keepalive_probes", 29),
     ("net.ipv4.tcp_rmem", 32),
     ("net.ipv4.tcp_wmem", 32),
+];
+
+/// Linux's defaults. More stands in for a capability that `baseline` forbids.
+const ULIMIT_CEILINGS: [(&str, u64); 4] = [
+    ("memlock", 8 << 20),
+    ("msgqueue", 819_200),
+    ("nice", 0),
+    ("rtprio", 0),
 ];
 
 const SELINUX_TYPES: [(&str, u32); 4] = [
@@ -83,6 +93,7 @@ pub(super) fn violations(standard: Standard, pod: PodView<'_>) -> Vec<(&'static 
         checks.host();
         checks.privileges();
         checks.profiles();
+        checks.ulimits();
     }
     if standard.level == Level::Restricted {
         checks.restricted();
@@ -178,6 +189,17 @@ impl Checks<'_> {
             "must not be set",
             named("sysctl", forbidden),
         );
+    }
+
+    fn ulimits(&mut self) {
+        let text = self.pod.annotations().and_then(|all| all.get(ULIMITS));
+        let items = text.into_iter().flat_map(|it| it.split(','));
+        let raised = items.filter_map(|item| {
+            let (name, limit) = ulimit(item.trim()).ok()?;
+            let (_, most) = ULIMIT_CEILINGS.iter().find(|it| it.0 == name)?;
+            (limit.hard > *most).then(|| format!("{name} above {most}"))
+        });
+        self.note("forbidden ulimits", "must not be set", raised);
     }
 
     fn profiles(&mut self) {
@@ -457,6 +479,24 @@ mod tests {
                 assert_eq!(found(&pod).len(), 1, "{field}");
                 assert_eq!(found(&pod), found(&container));
             }
+        }
+    }
+
+    #[test]
+    fn baseline_forbids_ulimits_that_stand_in_for_capabilities() {
+        for (ulimits, count) in [
+            ("nofile=65536,nice=0", 0),
+            ("core=0, rtprio=0:9", 1),
+            ("memlock=-1", 1),
+        ] {
+            let pod = json!({"metadata": {"annotations": {ULIMITS: ulimits}}, "spec": {}});
+            let template = pontoon_api::decode::typed(&pod).unwrap();
+            let standard = Standard {
+                level: Level::Baseline,
+                minor: 36,
+            };
+            let found = violations(standard, PodView::of_template(&template).unwrap());
+            assert_eq!(found.len(), count, "{ulimits}");
         }
     }
 

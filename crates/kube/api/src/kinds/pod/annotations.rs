@@ -5,6 +5,7 @@ use crate::admission::MIRROR;
 use crate::internal::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{AppArmorProfile, Pod, PodSpec, SeccompProfile};
+use pontoon_types::internal::container_options::{self, ContainerOptions};
 use std::collections::{BTreeMap, BTreeSet};
 
 type Annotations = BTreeMap<String, String>;
@@ -46,6 +47,8 @@ pub(in crate::kinds) fn validate(
             errors.push(invalid("a mirror pod needs spec.nodeName"));
         } else if key == COST && !value.parse().is_ok_and(|it: i32| it.to_string() == *value) {
             errors.push(invalid("must be a 32bit integer"));
+        } else if let Err(why) = ContainerOptions::default().read(key, value) {
+            errors.push(FieldError::invalid(&path.key(key), value, why.as_str()));
         } else if key == POD_SECCOMP || key.starts_with(SECCOMP) {
             let field = path.child(key);
             match seccomp(value) {
@@ -115,7 +118,10 @@ pub(super) fn validate_update(new: &Pod, old: &Pod, errors: &mut Errors) {
     let [new, old] = [new, old].map(|it| it.metadata.annotations.as_ref().unwrap_or(&none));
     let added = new.keys().filter(|key| !old.contains_key(*key));
     for key in old.keys().chain(added) {
-        if (key == MIRROR || key.starts_with(APP_ARMOR)) && new.get(key) != old.get(key) {
+        let is_option = container_options::KEYS.contains(&key.as_str());
+        if (is_option || key == MIRROR || key.starts_with(APP_ARMOR))
+            && new.get(key) != old.get(key)
+        {
             let detail = "may not be added, changed or removed";
             errors.forbidden(&Path::new("metadata.annotations").key(key), detail);
         }

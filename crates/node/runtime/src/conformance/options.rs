@@ -1,0 +1,59 @@
+//! The options that compose files need.
+
+use std::path::Path;
+
+use super::attempts::{Attempts, volume};
+use super::case::{Case, Subject};
+use super::exec::collect;
+use crate::internal::{AccountFiles, ExecOverrides, ulimits};
+use crate::{Capability, ContainerState, ExecSpec};
+
+/// Ulimits, a tmpfs, and a command with another user and directory.
+pub async fn a_container_and_its_commands_get_dockers_options<S: Subject>(case: Case<S>) {
+    if case.subject.has_images() && case.runtime().capabilities().has(Capability::RunAsUser) {
+        let mut main = Attempts::of(&case, "main");
+        main.options.ulimits = vec![ulimits::within_node("nofile", 200, 200).expect("it exists")];
+        main.spec.mounts.push(volume(&main.shared, "/memory"));
+        main.options
+            .tmpfs
+            .insert("/memory".into(), "nodev,noexec,mode=750,uid=7".to_owned());
+        let script =
+            "ulimit -n; stat -c %u:%a /memory; grep -c ' /memory tmpfs .*noexec' /proc/mounts";
+        let (id, output) = main.stay(&case, script).await;
+        assert_eq!(output, "200\n7:750\n1\n");
+        let status = case.runtime().container_status(&id).await;
+        let Ok(ContainerState::Running { pid: Some(pid), .. }) = status.map(|it| it.state) else {
+            panic!("the program has no process");
+        };
+        let files = AccountFiles::read(Path::new(&format!("/proc/{pid}/root")));
+        let overrides = ExecOverrides {
+            user: files.expect("its root is open").user("7:8").ok(),
+            working_dir: Some("/memory".into()),
+        };
+        let script = "ulimit -n; pwd; : > file; stat -c %u:%g file";
+        let spec = ExecSpec {
+            command: ["/bin/sh", "-c", script].map(str::to_owned).to_vec(),
+            terminal: None,
+            stdin: false,
+            env: Vec::new(),
+        };
+        let session = case.runtime().exec_with(&id, &spec, &overrides).await;
+        let (_, output, errors) = collect(session.expect("it starts")).await.expect("it ends");
+        assert_eq!(output, "200\n/memory\n7:8\n", "{errors}");
+    }
+    case.finish().await;
+}
+
+/// Or else the runtime says that the files are lost.
+pub async fn a_kept_layer_outlives_its_attempt<S: Subject>(case: Case<S>) {
+    if case.subject.has_images() {
+        let mut main = Attempts::of(&case, "main");
+        main.options.kept_layer = Some(case.subject.directory().join("layer"));
+        main.output(&case, "echo kept > /file").await;
+        let (id, output) = main.stay(&case, "cat /file").await;
+        let status = case.runtime().container_status(&id).await.expect("it runs");
+        let is_lost = status.warnings.iter().any(|it| it.contains("are lost"));
+        assert_eq!(output != "kept\n", is_lost, "{output}");
+    }
+    case.finish().await;
+}
