@@ -32,6 +32,38 @@ pub trait Machine {
     fn bytes(&self, path: &Path) -> io::Result<Vec<u8>>;
     /// A file, decoded and without a byte order mark.
     fn text(&self, path: &Path) -> io::Result<String>;
+    /// Owner and mode of a file, after links. `None` where files have none.
+    #[doc(hidden)]
+    fn access(&self, _path: &Path) -> io::Result<Option<FileAccess>> {
+        Ok(None)
+    }
+}
+
+/// Who may use a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct FileAccess {
+    pub(crate) owner: (u32, u32),
+    pub(crate) mode: u32,
+}
+
+impl FileAccess {
+    /// From the answer of `std::fs::metadata`.
+    #[cfg(unix)]
+    #[must_use]
+    pub fn of(metadata: &std::fs::Metadata) -> Option<Self> {
+        use std::os::unix::fs::MetadataExt as _;
+        Some(Self {
+            owner: (metadata.uid(), metadata.gid()),
+            mode: metadata.mode() & 0o777,
+        })
+    }
+
+    /// Files have no such owner and mode here.
+    #[cfg(not(unix))]
+    #[must_use]
+    pub fn of(_: &std::fs::Metadata) -> Option<Self> {
+        None
+    }
 }
 
 /// Joins paths, and resolves `..` by name as Compose does.

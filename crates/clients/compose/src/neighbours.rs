@@ -1,8 +1,9 @@
 //! What stays in the cluster beside a project's next version, and holds its volumes or ports.
 
 use crate::node::{Place, Remark, Result};
-use crate::render::{HOSTNAME_LABEL, PART_LABEL, WRITES_PATH};
+use crate::render::{HOSTNAME_LABEL, PART_LABEL, WRITER_LABEL, WRITES_PATH};
 use crate::running::{list, service, text, writes};
+use crate::stored::{has_data_in_container, is_at_rest, named};
 use crate::{Manifests, Model, PROJECT_LABEL, units::label};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,8 @@ struct NextVersion<'a> {
     names: BTreeSet<String>,
     /// By the label of the place that they write to.
     writers: BTreeMap<&'a str, Vec<&'a (Value, Place)>>,
+    /// The services whose image is not known.
+    unknown_images: BTreeMap<&'a str, &'a Place>,
 }
 
 fn namespace(object: &Value) -> &str {
@@ -30,20 +33,8 @@ fn project(object: &Value) -> Option<(&str, &str)> {
     Some((namespace(object), labelled(object, PROJECT_LABEL)?))
 }
 
-/// The words for an object in a command.
-fn named(object: &Value) -> String {
-    format!(
-        "-n {} {}/{}",
-        namespace(object),
-        text(object, "/kind").to_lowercase(),
-        text(object, "/metadata/name")
-    )
-}
-
-fn is_at_rest(workload: &Value) -> bool {
-    let ends =
-        |it: &Value| it["status"] == "True" && matches!(text(it, "/type"), "Complete" | "Failed");
-    workload["spec"]["replicas"] == 0 || list(workload, "/status/conditions").iter().any(ends)
+fn writer(workload: &Value) -> Option<&str> {
+    workload["spec"]["template"]["metadata"]["labels"][WRITER_LABEL].as_str()
 }
 
 /// Whether a label that both have means the same data.
@@ -90,6 +81,7 @@ impl Manifests {
             .filter(|it| next.replaces(it) && !addresses(it).is_empty());
         let held = BTreeSet::from_iter(serving.flat_map(published));
         for old in cluster {
+            next.spare_container_data(old)?;
             let is_orphan = next.has_project_of(old);
             if next.replaces(old) || is_orphan && prunes {
                 continue;
@@ -116,6 +108,17 @@ impl Manifests {
                 && let Some((new, at)) = next.rival_of(old)
             {
                 let name = service(new).unwrap_or_default();
+                let cure = match writer(old) {
+                    _ if is_orphan => cure,
+                    Some(_) => format!(
+                        "Both have the same name and image, so they count as one service. To run both, rename one. To replace the other, first run: pontoon delete {}",
+                        named(old)
+                    ),
+                    None => format!(
+                        "An earlier release applied that one. To run both, apply its project again. To replace it, first run: pontoon delete {}",
+                        named(old)
+                    ),
+                };
                 return Err(at.says(format!(
                     "{name} cannot start while {who} writes to the same volume. {cure}"
                 )));
@@ -160,6 +163,11 @@ impl<'a> NextVersion<'a> {
             next.project = project(&new.0);
             next.parts.extend(labelled(&new.0, PART_LABEL));
             next.names.insert(named(&new.0));
+            let annotations = &new.0["spec"]["template"]["metadata"]["annotations"];
+            if annotations.get("compose.pontoon/image-unknown").is_some() {
+                next.unknown_images
+                    .extend(service(&new.0).map(|it| (it, &new.1)));
+            }
             for key in writes(&new.0) {
                 next.writers.entry(key.as_str()).or_default().push(new);
             }
@@ -177,11 +185,27 @@ impl<'a> NextVersion<'a> {
         self.has_project_of(old) && (has_part || self.names.contains(&named(old)))
     }
 
-    /// A new workload that writes where `old` does.
+    /// Only the image tells whether a container has the data of a VOLUME.
+    fn spare_container_data(&self, old: &Value) -> Result<()> {
+        let at = service(old).and_then(|it| self.unknown_images.get(it));
+        match at.filter(|_| self.has_project_of(old) && has_data_in_container(old)) {
+            Some(at) => Err(at.says(format!(
+                "the image is not known, and the running container may have the only copy of a VOLUME's data. \
+                 Apply when a node can read the image, or give that data up with: pontoon delete {}",
+                named(old)
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// A new workload that writes where `old` does, and may be its next generation.
     fn rival_of(&self, old: &Value) -> Option<&'a (Value, Place)> {
+        let succeeds = |new: &Value| {
+            self.has_project_of(old) || writer(old).is_none() || writer(old) == writer(new)
+        };
         writes(old).find_map(|key| {
             let mut writers = self.writers.get(key.as_str())?.iter().copied();
-            writers.find(|it| share_data(old, &it.0, key))
+            writers.find(|it| succeeds(&it.0) && share_data(old, &it.0, key))
         })
     }
 }

@@ -27,6 +27,7 @@ use std::path::{Path, PathBuf};
 mod atomic;
 pub(crate) mod memory;
 mod nested;
+mod owners;
 mod payload;
 
 /// Where a token belongs: the volume, and the path in it.
@@ -127,6 +128,7 @@ fn prepare_one(
     };
     let nested = nested::mount_points(facts.pod, &volume.name);
     atomic::write(&path, &payload, &nested, fs_group).map_err(failed())?;
+    owners::apply(&path.join(atomic::DATA), facts, volume)?;
     let name = &volume.name;
     Ok(on_disk.map(|why| format!("volume {name:?} lies on the node's disk: {why}")))
 }

@@ -12,6 +12,7 @@
 //! - only [`LocalVolumes::make`] makes one: a pod never gets an empty directory for lost data;
 //! - only [`LocalVolumes::delete`] deletes one, and not while a pod links to it.
 
+mod convert;
 mod device;
 pub(crate) mod fault;
 pub(crate) mod fit;

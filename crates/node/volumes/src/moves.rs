@@ -284,3 +284,11 @@ fn check_room(root: &Path, agent_directory: &Path, bytes: u64) -> io::Result<()>
     }
     Ok(())
 }
+
+/// Copies a directory that nobody writes to into an empty one of this node, and compares them.
+pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    let (mut index, progress) = (Index::default(), Progress::default());
+    let mut receiver = Receiver::new(to)?;
+    index.update(from, None, &progress, &mut |change| receiver.apply(change))?;
+    receiver.verify(&index.digest(), &progress)
+}

@@ -76,7 +76,8 @@ impl PodVolumes {
 
     /// Mounts local volumes, and brings all others up to date. It blocks, and calls must not overlap.
     pub fn set_up(&self, facts: &Facts<'_>, inputs: &Inputs) -> Result<(), VolumeError> {
-        attach::attach(&self.directory(), facts, &self.storage.local)?;
+        let not_enforced = |message: String| self.warn("SizeNotEnforced", message);
+        attach::attach(&self.directory(), facts, &self.storage.local, &not_enforced)?;
         let notes = ephemeral::prepare(&self.directory(), facts, inputs)?;
         if !self.is_set_up.swap(true, Ordering::Relaxed) {
             for note in notes {

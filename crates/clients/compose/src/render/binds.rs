@@ -52,7 +52,8 @@ impl<'a> Renderer<'a> {
             && !path.ancestors().any(is_written)
             && let Ok(files) = self.gather(node, path)
         {
-            return self.copy(draft, node, &self.volume_name(path), files);
+            let name = self.volume_name(path);
+            return self.copy(draft, node, &name, &name, files);
         }
         let mut kind = "";
         if source.ends_with("/docker.sock") {
@@ -69,13 +70,9 @@ impl<'a> Renderer<'a> {
                 format!("{source} is a path of the node, and not of this machine"),
             );
         }
-        let replicas = draft
-            .service
-            .get("deploy.replicas")
-            .or(draft.service.get("scale"));
-        // People leave `:ro` away from configuration, so replicas may share a single file.
+        // People leave `:ro` away from configuration, which must not keep replicas from rolling.
         let mut counted = mount;
-        counted.is_read_only |= is_file && replicas.is_some_and(|it| it.scalar() != Some("1"));
+        counted.is_read_only |= is_file && draft.has_several_replicas();
         let host_path = self.host_path(draft, counted, source, kind)?;
         let mut annotations = draft.service.entries("annotations");
         let has_chosen = annotations.any(|(key, _)| key == INCLUDE);
@@ -121,7 +118,7 @@ impl<'a> Renderer<'a> {
         Ok(json!({"path": path, "type": kind}))
     }
 
-    fn is_local(&self, draft: &Draft<'_>) -> bool {
+    pub(super) fn is_local(&self, draft: &Draft<'_>) -> bool {
         let local = self.target.local_node.as_deref();
         !draft.is_global() && local.is_some_and(|local| draft.node().is_none_or(|it| it == local))
     }
@@ -154,7 +151,8 @@ impl<'a> Renderer<'a> {
             if !mount.is_read_only {
                 self.warn(node, format!("{} is copied to the cluster, and is read-only there; add :ro, or use a named volume for data", path.display()));
             }
-            return self.copy(draft, node, &self.volume_name(path), files);
+            let name = self.volume_name(path);
+            return self.copy(draft, node, &name, &name, files);
         }
         // Mounts of a directory and of a part of it must show the same files.
         let around = path

@@ -1,17 +1,25 @@
 //! Files that travel in Secrets: `secrets`, `configs`, and copies of bind mounts. None goes into a
 //! ConfigMap, because configuration often holds passwords.
 
-use super::{Draft, Renderer, external, keys::unenforced};
+use super::{Draft, Renderer, external};
 use crate::Entry;
 use crate::limits::{COPIED_BYTES, COPIED_ENTRIES};
+use crate::machine::FileAccess;
 use crate::node::{Node, Result};
 use crate::units::{digest, label, unique_label};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use pontoon_types::internal::volume_annotations::FILE_OWNERS;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::Path};
 
-/// Contents and modes by their paths below a mount. A single file has the empty path.
-type Files = BTreeMap<String, (Vec<u8>, u32)>;
+/// Contents, owners and modes by their paths below a mount. A single file has the empty path.
+type Files = BTreeMap<String, (Vec<u8>, FileAccess)>;
+
+/// Of a file that has no owner and mode of its own.
+const PUBLIC: FileAccess = FileAccess {
+    owner: (0, 0),
+    mode: 0o444,
+};
 
 /// The key of a single file.
 const SINGLE: &str = "content";
@@ -72,12 +80,13 @@ impl Renderer<'_> {
                     } else {
                         0o444
                     };
+                    let access = self.machine.access(&path).map_err(unread)?;
                     files.insert(
                         path.strip_prefix(root)
                             .unwrap_or(&path)
                             .display()
                             .to_string(),
-                        (bytes, mode),
+                        (bytes, access.unwrap_or(FileAccess { mode, ..PUBLIC })),
                     );
                 }
             }
@@ -90,50 +99,78 @@ impl Renderer<'_> {
         Ok(files)
     }
 
-    /// The volume with these files, and the path within it.
+    /// The volume with these files in the Secret `name`, and the path within it.
     pub(super) fn copy(
         &mut self,
         draft: &mut Draft<'_>,
         from: &Node,
         name: &str,
+        volume: &str,
         files: Files,
     ) -> Result<(Value, String)> {
+        self.warn_of_closed_files(draft, from, name, &files);
+        let usual = files.values().next().map_or(PUBLIC.owner, |it| it.1.owner);
+        if usual != PUBLIC.owner {
+            set_owner(draft, volume, usual);
+        }
         let (mut data, mut items) = (BTreeMap::new(), Vec::new());
-        for (path, (bytes, mode)) in files {
+        for (path, (bytes, FileAccess { owner, mode })) in files {
             // Below a subPath, programs see plain files and not the links of a Secret's volume.
             let (key, path) = match &*path {
                 "" => (SINGLE.to_owned(), SINGLE.to_owned()),
                 _ => (unique_label(&path), format!("{SINGLE}/{path}")),
             };
+            if owner != usual {
+                set_owner(draft, &format!("{volume}/{key}"), owner);
+            }
             items.push(json!({"key": key, "path": path, "mode": mode}));
             data.insert(key, bytes);
         }
         self.secret(draft, from, name, &data)?;
         Ok((
-            json!({"name": name, "secret": {"secretName": name, "items": items}}),
+            json!({"name": volume, "secret": {"secretName": name, "items": items}}),
             SINGLE.to_owned(),
         ))
+    }
+
+    fn warn_of_closed_files(&mut self, draft: &Draft<'_>, from: &Node, name: &str, files: &Files) {
+        let stored = self.target.stored.services.get(&draft.name);
+        let was_public = stored.is_some_and(|it| it.public_copies.contains(name));
+        let closed = files
+            .values()
+            .map(|it| it.1)
+            .find(|it| it.mode & 0o004 == 0);
+        if let Some(FileAccess {
+            owner: (user, group),
+            mode,
+        }) = closed.filter(|_| was_public)
+        {
+            self.warn(from, format!("a file that all users in {} could read gets the owner {user}:{group} and the mode {mode:04o}; check that the service's user can read it", draft.key));
+        }
     }
 
     pub(super) fn grants(&mut self, draft: &mut Draft<'_>) -> Result<()> {
         for (section, word) in [("secrets", "secret"), ("configs", "config")] {
             for grant in draft.service.items(section) {
                 let (key, target) = (grant.word("source")?, grant.word("target")?);
-                let (definition, mode) = (self.used(section, key, grant)?, mode(grant)?);
-                let mut volume = if let Some(name) = external(key, definition)? {
+                let definition = self.used(section, key, grant)?;
+                let own = unique_label(&format!("{word}{target}"));
+                let volume = if let Some(name) = external(key, definition)? {
                     self.warn(definition, format!("the external {word} {key} needs: pontoon create secret generic {name} -n {} --from-file={SINGLE}=FILE", self.namespace));
-                    let item =
-                        json!({"key": SINGLE, "path": SINGLE, "mode": mode.unwrap_or(0o444)});
-                    json!({"secret": {"secretName": name, "items": [item]}})
+                    let FileAccess { owner, mode } = granted(grant, PUBLIC)?;
+                    if owner != PUBLIC.owner {
+                        set_owner(draft, &own, owner);
+                    }
+                    let item = json!({"key": SINGLE, "path": SINGLE, "mode": mode});
+                    json!({"name": own, "secret": {"secretName": name, "items": [item]}})
                 } else {
                     let mut files = self.contents(definition)?;
-                    files
-                        .values_mut()
-                        .for_each(|it| it.1 = mode.unwrap_or(it.1));
-                    self.copy(draft, definition, &format!("{}.{word}", label(key)), files)?
-                        .0
+                    for (_, access) in files.values_mut() {
+                        *access = granted(grant, *access)?;
+                    }
+                    let name = format!("{}.{word}", label(key));
+                    self.copy(draft, definition, &name, &own, files)?.0
                 };
-                volume["name"] = json!(unique_label(&format!("{word}{target}")));
                 draft.attach(
                     volume,
                     SINGLE,
@@ -148,7 +185,7 @@ impl Renderer<'_> {
         if let Some(content) = definition.get("content") {
             return Ok(Files::from([(
                 String::new(),
-                (content.text()?.into(), 0o444),
+                (content.text()?.into(), PUBLIC),
             )]));
         }
         if let Some(name) = definition.get("environment") {
@@ -163,18 +200,22 @@ impl Renderer<'_> {
     }
 }
 
-fn mode(grant: &Node) -> Result<Option<u32>> {
-    let Some(node) = grant.get("mode") else {
-        return Ok(None);
-    };
-    let has_owner = ["uid", "gid"]
-        .iter()
-        .any(|it| !matches!(grant.word(it), Ok("" | "0")));
+fn set_owner(draft: &mut Draft<'_>, files: &str, (user, group): (u32, u32)) {
+    draft.annotate_with(FILE_OWNERS, &format!("{files}={user}:{group}"));
+}
+
+/// A file's own access, with the `uid`, `gid` and `mode` that a service asks for.
+fn granted(grant: &Node, own: FileAccess) -> Result<FileAccess> {
+    let id = |key: &str, own: u32| grant.get(key).map_or(Ok(own), Node::number::<u32>);
+    Ok(FileAccess {
+        owner: (id("uid", own.owner.0)?, id("gid", own.owner.1)?),
+        mode: grant.get("mode").map_or(Ok(own.mode), octal_mode)?,
+    })
+}
+
+fn octal_mode(node: &Node) -> Result<u32> {
     match u32::from_str_radix(node.text()?.trim_start_matches("0o"), 8) {
-        Ok(mode) if has_owner && mode & 0o004 == 0 => {
-            unenforced(node, "a mode for an owner other than root")
-        }
-        Ok(mode @ ..=0o777) => Ok(Some(mode)),
+        Ok(mode @ ..=0o777) => Ok(mode),
         _ => node.refuse("mode is an octal number such as 0440"),
     }
 }

@@ -6,17 +6,9 @@ use crate::node::{Node, Result};
 use crate::units::{label, size, unique_label};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 
-/// `VOLUME` in the Dockerfiles of Docker's official images. Only nodes see an image itself.
-const DATA_PATHS: [(&str, &str); 6] = [
-    ("mariadb", "/var/lib/mysql"),
-    ("mongo", "/data/db"),
-    ("mysql", "/var/lib/mysql"),
-    ("postgres", "/var/lib/postgresql"),
-    ("rabbitmq", "/var/lib/rabbitmq"),
-    ("wordpress", "/var/www/html"),
-];
+/// Lists the volumes that get the image's files while they are empty.
+pub(super) const FILL: &str = "pontoon/fill-volumes";
 
 /// An entry of `volumes`, also one that `volumes_from` brings.
 #[derive(Clone, Copy)]
@@ -26,7 +18,24 @@ pub(super) struct Mount<'a> {
     pub is_read_only: bool,
 }
 
-impl Draft<'_> {
+impl<'a> Draft<'a> {
+    /// Adds to an annotation that is a list with commas.
+    pub(super) fn annotate_with(&mut self, key: &str, item: &str) {
+        match &mut self.annotations[key] {
+            Value::String(list) => list.extend([",", item]),
+            other => *other = json!(item),
+        }
+    }
+
+    /// The pod's volume for a claim.
+    pub(super) fn use_claim(&mut self, from: &'a Node, name: &str, is_read_only: bool) -> Value {
+        self.claims.insert(name.to_owned());
+        if !is_read_only {
+            self.writes.insert(format!("{WRITES_CLAIM}{name}"), from);
+        }
+        json!({"name": name, "persistentVolumeClaim": {"claimName": name}})
+    }
+
     /// Shows a volume, or the part of it at `sub_path`, as `mount` says.
     pub(super) fn attach(&mut self, volume: Value, sub_path: &str, mut mount: Value) {
         mount["name"] = volume["name"].clone();
@@ -87,7 +96,7 @@ impl<'a> Renderer<'a> {
             draft.attach(volume, &sub_path, entry);
         }
         if !filled.is_empty() {
-            draft.annotations["pontoon/fill-volumes"] = json!(Vec::from_iter(filled).join(","));
+            draft.annotations[FILL] = json!(Vec::from_iter(filled).join(","));
         }
         if let Some(limit) = draft
             .service
@@ -105,30 +114,6 @@ impl<'a> Renderer<'a> {
             .items("tmpfs")
             .iter()
             .try_for_each(|it| self.tmpfs(draft, it))?;
-        self.warn_of_lost_data(draft)
-    }
-
-    /// Docker keeps such data over restarts in an anonymous volume, so many files name none.
-    fn warn_of_lost_data(&mut self, draft: &Draft<'_>) -> Result<()> {
-        let Some(image) = draft.service.get("image") else {
-            return Ok(());
-        };
-        let last = image.text()?.rsplit('/').next().unwrap_or_default();
-        let name = last.split([':', '@']).next().unwrap_or_default();
-        let Some((_, data)) = DATA_PATHS.iter().find(|it| it.0 == name) else {
-            return Ok(());
-        };
-        let mounts = draft.container["volumeMounts"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        let is_mounted = mounts
-            .filter_map(|it| it["mountPath"].as_str())
-            .any(|it| Path::new(it).starts_with(data) || Path::new(data).starts_with(it));
-        // A setting may have moved the data into a volume at another path.
-        if !is_mounted && draft.claims.is_empty() {
-            self.warn(image, format!("{name} keeps its data below {data}, and {} has no volume there: unlike with Docker, each restart loses that data", draft.key));
-        }
         Ok(())
     }
 
@@ -186,17 +171,15 @@ impl<'a> Renderer<'a> {
     fn named(&mut self, draft: &mut Draft<'a>, mount: Mount<'a>) -> Result<Value> {
         let (node, key) = (mount.node, mount.node.word("source")?);
         if key.is_empty() {
-            // Compose keeps an anonymous volume when it replaces the container.
-            let name = unique_label(&format!("{}{}", mount.owner, node.word("target")?));
-            self.add_claim(node, &name)?;
-            return Ok(mount.claim(draft, &name));
+            let target = node.word("target")?;
+            return self.anonymous(draft, node, mount.owner, target, mount.is_read_only);
         }
         let volume = self.used("volumes", key, node)?;
         if let Some(name) = external(key, volume)? {
             self.warn(
                 volume,
                 format!(
-                    "the external volume {key} needs a claim named {name} in the namespace {}",
+                    "the external volume {key} needs a claim named {name} in the namespace {}; projects that share a volume need one namespace, given with -n",
                     self.namespace
                 ),
             );
@@ -217,36 +200,24 @@ impl<'a> Renderer<'a> {
         }
         let name = label(volume.get("name").map_or(Ok(key), Node::text)?);
         if volume.get("x-pontoon").is_none() && !self.target.claims.contains(&name) {
-            self.warn(self.model.root.need("volumes")?, "a volume without a size cannot be frozen for backups; give that of a database x-pontoon: {size: 10g} before it is made");
+            self.warn(self.model.root.need("volumes")?, "a volume without a size cannot be frozen for backups; give that of a database x-pontoon: {size: 10g}");
         }
-        self.add_claim(volume, &name)?;
+        if let Some(given) = volume
+            .get("name")
+            .filter(|_| !self.target.claims.contains(&name))
+        {
+            self.warn(given, format!("the volume {name} is new, and belongs to the namespace {0}; another project shares it only with -n {0} and external: true", self.namespace));
+        }
+        if let Some(size) = self.add_claim(volume, &name)? {
+            // The node needs all pods of the volume to stop.
+            draft.inputs += &size;
+        }
         Ok(mount.claim(draft, &name))
-    }
-
-    pub(super) fn add_claim(&mut self, volume: &Node, name: &str) -> Result<()> {
-        let limit = volume.get("x-pontoon.size").map(size).transpose()?;
-        let requests = json!({"storage": limit.as_deref().unwrap_or("1Gi")});
-        let mut spec =
-            json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": requests}});
-        match volume.get("x-pontoon.class") {
-            Some(class) => spec["storageClassName"] = json!(class.text()?),
-            // Like Docker's volumes, it reserves nothing and has no limit.
-            None if limit.is_none() => spec["storageClassName"] = json!("pontoon-directory"),
-            None => {}
-        }
-        self.add(volume, "PersistentVolumeClaim", name, json!({"spec": spec}))
     }
 }
 
 impl<'a> Mount<'a> {
-    /// The pod's volume for a claim.
     pub(super) fn claim(self, draft: &mut Draft<'a>, name: &str) -> Value {
-        draft.claims.insert(name.to_owned());
-        if !self.is_read_only {
-            draft
-                .writes
-                .insert(format!("{WRITES_CLAIM}{name}"), self.node);
-        }
-        json!({"name": name, "persistentVolumeClaim": {"claimName": name}})
+        draft.use_claim(self.node, name, self.is_read_only)
     }
 }

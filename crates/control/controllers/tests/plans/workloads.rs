@@ -192,3 +192,27 @@ fn a_refusal_that_differs_only_in_the_name_of_the_pod_is_not_written_again() {
     assert_eq!(writes("no label on default/web-1-hjklm"), 0);
     assert_ne!(writes("no limit on default/web-1-hjklm"), 0);
 }
+
+#[test]
+fn a_numbered_replica_has_its_own_claim_and_the_highest_goes_first() {
+    let world = |replicas: u32| {
+        let mut spec = plain();
+        spec["volumes"] = json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
+        let mut set = set(replicas, spec);
+        set["spec"]["template"]["metadata"]["annotations"] =
+            json!({"pontoon/replica-volumes": "v"});
+        let pods = [("1", "Pending"), ("3", "Running")].map(|(number, phase)| {
+            let owned = json!({"ownerReferences": [owner("ReplicaSet", "web-1", true)]});
+            let mut pod = pod(&format!("p{number}"), owned, phase);
+            pod["metadata"]["labels"]["pontoon/replica"] = json!(number);
+            pod
+        });
+        let claim = object("v1", "PersistentVolumeClaim", "data", json!({}));
+        World::of([set, claim].into_iter().chain(pods))
+    };
+    let plan = world(3).plan(&ReplicaSetController, SET);
+    assert_eq!(written(&plan, 0)["metadata"]["name"], "data-2");
+    let volume = &written(&plan, 1)["spec"]["volumes"][0];
+    assert_eq!(volume["persistentVolumeClaim"]["claimName"], "data-2");
+    assert!(world(1).writes(&ReplicaSetController, SET)[0].contains("pods/p3"));
+}

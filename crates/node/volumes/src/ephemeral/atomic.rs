@@ -13,7 +13,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown, symlink};
 use std::path::Path;
 
-const DATA: &str = "..data";
+pub(super) const DATA: &str = "..data";
 const DATA_NEXT: &str = "..data_tmp";
 
 /// Makes `directory` show exactly `payload`, and the places where other volumes are mounted in it.

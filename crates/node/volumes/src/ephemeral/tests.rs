@@ -375,3 +375,16 @@ fn a_deep_volume_with_a_link_that_leads_out_is_given_to_its_group_and_removed() 
     let kept = fs::metadata(outside.path()).unwrap();
     assert!(kept.gid() != 7 && kept.mode() & 0o7777 == 0o600);
 }
+
+#[test]
+fn the_files_of_a_secret_get_the_owners_of_the_annotation() {
+    let mut stage = Stage::new(json!([{"name": "v", "secret": {"secretName": "s"}}]));
+    let owners = ("pontoon/file-owners".to_owned(), "v=7:8,v/b=9:9".to_owned());
+    stage.pod.metadata.annotations = Some([owners].into());
+    stage.refer(&[
+        json!({"kind": "Secret", "metadata": {"name": "s"}, "data": {"a": "YQ==", "b": "Yg=="}}),
+    ]);
+    stage.prepare().unwrap();
+    let user = |name: &str| rustix::fs::stat(stage.path(name)).unwrap().st_uid;
+    assert_eq!(["v/a", "v/b"].map(user), [7, 9], "the test needs root");
+}

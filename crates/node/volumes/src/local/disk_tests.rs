@@ -289,3 +289,26 @@ fn only_a_whole_volume_that_nobody_dismissed_is_forgotten_and_it_has_its_names()
     volumes.rename(found).unwrap();
     assert!(volumes.has("found-a") && !volumes.has("a"));
 }
+
+#[test]
+fn a_directory_gets_a_size_with_its_data_or_stays_as_it_is() {
+    let node = Node::on("ext4", 256);
+    node.volumes.make("a", None).unwrap();
+    node.sh("cd volumes/a/data; echo 1 >row; ln row same; chown 7:8 . row; chmod 700 . row");
+    let enforce = |mebibytes: u64| {
+        let home = node.volumes.open("a").unwrap();
+        node.volumes.enforce_size("a", &home, mebibytes * MIB)
+    };
+    assert!(enforce(512).unwrap().is_some(), "the disk is too small");
+    node.sh("mkdir -p pods/p/volumes; ln -s $(pwd -P)/volumes/a/data pods/p/volumes/a");
+    assert!(enforce(32).is_err() && !node.volumes.has_image("a"));
+    node.sh("rm -r pods/p");
+    for _ in 0..2 {
+        assert_eq!(enforce(32).unwrap(), None);
+    }
+    assert!(node.volumes.has_image("a"));
+    node.volumes.mount("a").unwrap();
+    let seen = node.sh("cd volumes/a/data; echo $(cat same; stat -c %u:%g:%a:%h . row)");
+    assert_eq!(seen, "1 7:8:700:2 7:8:700:2");
+    node.volumes.delete("a").unwrap();
+}

@@ -6,8 +6,9 @@ use crate::error::{Problem, VolumeError, disk, of_volume};
 use crate::local::LocalVolumes;
 use crate::metrics::Operation;
 use crate::plugin;
-use k8s_openapi::api::core::v1::Volume;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Volume};
 use pontoon_lifecycle::internal::Facts;
+use pontoon_types::internal::volume_annotations::{self, ENFORCED_SIZE};
 use pontoon_types::volume::{self, local};
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -18,10 +19,11 @@ pub(super) fn attach(
     directory: &Path,
     facts: &Facts<'_>,
     own: &LocalVolumes,
+    not_enforced: &dyn Fn(String),
 ) -> Result<(), VolumeError> {
     volume::claims_of(facts.pod).try_for_each(|(source, claim)| {
         let operation = Operation::begin();
-        let attached = attach_one(directory, facts, own, source, &claim);
+        let attached = attach_one(directory, facts, own, not_enforced, source, &claim);
         match plugin::of(facts.pod, facts.references, source) {
             // These are counted where they are mounted.
             plugin::CSI | plugin::NFS => {}
@@ -35,6 +37,7 @@ fn attach_one(
     directory: &Path,
     facts: &Facts<'_>,
     own: &LocalVolumes,
+    not_enforced: &dyn Fn(String),
     source: &Volume,
     claim: &str,
 ) -> Result<(), Problem> {
@@ -62,6 +65,11 @@ fn attach_one(
     if let Some(home) = &home {
         own.admit(home, found).map_err(disk(name))?;
         own.reserve_again(home).map_err(disk(name))?;
+        if let Some(bytes) = enforced_size(found).filter(|_| !link.is_symlink())
+            && let Some(why) = own.enforce_size(name, home, bytes).map_err(disk(name))?
+        {
+            not_enforced(format!("the PVC {claim} did not get its size: {why}"));
+        }
     }
     let path = match (&home, &spec.host_path, &spec.local) {
         (Some(home), ..) => home.attach().map_err(disk(name))?,
@@ -101,4 +109,10 @@ fn attach_one(
     fs::create_dir_all(directory)
         .and_then(|()| symlink(&path, &link))
         .map_err(disk(name))
+}
+
+/// Quotas count the request, so the annotation cannot ask for more.
+fn enforced_size(claim: &PersistentVolumeClaim) -> Option<u64> {
+    let bytes = volume_annotations::bytes(volume::annotation(&claim.metadata, ENFORCED_SIZE)?)?;
+    Some(bytes.min(volume::requested(claim).units().unsigned_abs()))
 }

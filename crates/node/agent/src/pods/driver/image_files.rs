@@ -80,7 +80,7 @@ impl Driver {
         Ok(Some(changed))
     }
 
-    /// The named claims that the container may write to as a whole, and where it has them.
+    /// The named volumes that the pod may write to, and where the container has them as a whole.
     fn fillable(&self, pod: &Pod, container: &Container) -> Vec<(PathBuf, PathBuf)> {
         let (names, mut all) = (
             annotation(&pod.metadata, FILL).unwrap_or_default(),
@@ -88,9 +88,8 @@ impl Driver {
         );
         for (mount, volume) in mounts::mounted(pod, container) {
             if names.split(',').any(|it| it.trim() == volume.name)
-                && volume.persistent_volume_claim.is_some()
+                && (volume.persistent_volume_claim.is_some() || volume.empty_dir.is_some())
                 && !mounts::is_read_only(volume)
-                && mount.read_only != Some(true)
                 && mount.sub_path.is_none()
                 && mount.sub_path_expr.is_none()
             {

@@ -1,0 +1,61 @@
+//! The PVC of a volume. One that exists keeps its class and does not shrink.
+
+use super::Renderer;
+use crate::node::{Node, Result};
+use crate::units::size;
+use pontoon_types::internal::volume_annotations::{ENFORCED_SIZE, bytes};
+use serde_json::json;
+
+/// Like Docker's volumes, those of this class reserve nothing and have no limit.
+const DIRECTORY_CLASS: &str = "pontoon-directory";
+
+impl Renderer<'_> {
+    /// Gives the size that the node puts on a plain directory when no pod uses it.
+    pub(super) fn add_claim(&mut self, volume: &Node, name: &str) -> Result<Option<String>> {
+        let limit = volume.get("x-pontoon.size").map(size).transpose()?;
+        let chosen = volume.get("x-pontoon.class").map(Node::text).transpose()?;
+        let mut request = limit.as_deref().unwrap_or("1Gi");
+        let mut class = chosen.or(limit.is_none().then_some(DIRECTORY_CLASS));
+        let (target, mut enforced) = (self.target, None);
+        if let Some(stored) = target.stored.claims.get(name) {
+            if chosen.is_some_and(|it| it != stored.class) && !stored.class.is_empty() {
+                return volume.need("x-pontoon.class")?.refuse(format!(
+                    "the PVC {name} has the class {}, which cannot change; copy its data to a volume of another name",
+                    stored.class
+                ));
+            }
+            if chosen.is_none() {
+                class = (stored.class == DIRECTORY_CLASS).then_some(DIRECTORY_CLASS);
+                enforced = class.and(limit.clone());
+            }
+            let (new, old) = (bytes(request), bytes(&stored.request));
+            let is_too_early = new > old && !stored.is_bound;
+            if limit.is_some() && is_too_early {
+                enforced = None;
+                self.warn(volume, format!("the PVC {name} is not bound yet; apply again after that to give it its size"));
+            } else if limit.is_some() && new < old && enforced.is_none() {
+                self.warn(
+                    volume,
+                    format!(
+                        "the PVC {name} keeps its {}, because volumes do not shrink",
+                        stored.request
+                    ),
+                );
+            }
+            if limit.is_none() || new < old || is_too_early {
+                request = &stored.request;
+            }
+        }
+        let mut claim = json!({"spec": {
+            "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": request}},
+        }});
+        if let Some(class) = class {
+            claim["spec"]["storageClassName"] = json!(class);
+        }
+        if let Some(size) = &enforced {
+            claim["metadata"]["annotations"][ENFORCED_SIZE] = json!(size);
+        }
+        self.add(volume, "PersistentVolumeClaim", name, claim)?;
+        Ok(enforced)
+    }
+}

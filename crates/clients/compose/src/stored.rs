@@ -1,0 +1,103 @@
+//! Where a project in the cluster has its data.
+
+use crate::running::{list, service, text};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// On a pod template: the paths at which a VOLUME has a volume, in JSON. The containers of a
+/// template without it have that data in their writable layer.
+pub(crate) const IMAGE_VOLUMES: &str = "compose.pontoon/image-volumes";
+
+/// The workloads and PVCs that a project has.
+#[derive(Debug, Clone, Default)]
+pub struct StoredProject {
+    /// By their DNS labels.
+    pub(crate) services: BTreeMap<String, StoredService>,
+    pub(crate) claims: BTreeMap<String, StoredClaim>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct StoredService {
+    /// The words for its workload in a command.
+    pub workload: String,
+    pub has_data_in_container: bool,
+    pub mount_paths: BTreeSet<String>,
+    pub image_volumes: BTreeSet<String>,
+    /// The Secrets whose files every user of the container can read.
+    pub public_copies: BTreeSet<String>,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct StoredClaim {
+    pub class: String,
+    pub request: String,
+    pub is_bound: bool,
+}
+
+impl StoredProject {
+    /// From the project's objects in the cluster.
+    #[must_use]
+    pub fn new(workloads: &[Value], claims: &[Value]) -> Self {
+        let mut workloads = Vec::from_iter(workloads);
+        workloads.sort_by_key(|it| text(it, "/metadata/creationTimestamp"));
+        let services = workloads
+            .into_iter()
+            .filter_map(|it| Some((service(it)?.to_owned(), StoredService::of(it))));
+        let claims = claims.iter().map(|it| {
+            let claim = StoredClaim {
+                class: text(it, "/spec/storageClassName").to_owned(),
+                request: text(it, "/spec/resources/requests/storage").to_owned(),
+                is_bound: text(it, "/status/phase") == "Bound",
+            };
+            (text(it, "/metadata/name").to_owned(), claim)
+        });
+        Self {
+            services: services.collect(),
+            claims: claims.collect(),
+        }
+    }
+}
+
+impl StoredService {
+    fn of(workload: &Value) -> Self {
+        let template = &workload["spec"]["template"];
+        let recorded = template["metadata"]["annotations"][IMAGE_VOLUMES].as_str();
+        let mounts = list(template, "/spec/containers/0/volumeMounts").iter();
+        let is_public = |item: &Value| item["mode"].as_u64().is_none_or(|it| it & 0o004 != 0);
+        Self {
+            workload: named(workload),
+            has_data_in_container: has_data_in_container(workload),
+            mount_paths: mounts.map(|it| text(it, "/mountPath").to_owned()).collect(),
+            image_volumes: recorded
+                .and_then(|it| serde_json::from_str(it).ok())
+                .unwrap_or_default(),
+            public_copies: list(template, "/spec/volumes")
+                .iter()
+                .filter(|it| list(it, "/secret/items").iter().all(is_public))
+                .filter_map(|it| it["secret"]["secretName"].as_str().map(str::to_owned))
+                .collect(),
+        }
+    }
+}
+
+/// Whether the next pod would lack what a VOLUME of the workload's image has now.
+pub(crate) fn has_data_in_container(workload: &Value) -> bool {
+    let annotations = &workload["spec"]["template"]["metadata"]["annotations"];
+    annotations[IMAGE_VOLUMES].is_null() && !is_at_rest(workload)
+}
+
+/// The words for an object in a command.
+pub(crate) fn named(object: &Value) -> String {
+    format!(
+        "-n {} {}/{}",
+        text(object, "/metadata/namespace"),
+        text(object, "/kind").to_lowercase(),
+        text(object, "/metadata/name")
+    )
+}
+
+pub(crate) fn is_at_rest(workload: &Value) -> bool {
+    let ends =
+        |it: &Value| it["status"] == "True" && matches!(text(it, "/type"), "Complete" | "Failed");
+    workload["spec"]["replicas"] == 0 || list(workload, "/status/conditions").iter().any(ends)
+}

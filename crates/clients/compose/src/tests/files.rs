@@ -1,0 +1,204 @@
+//! Volumes of images, shared data, owners and sizes.
+
+use super::{Files, all, template};
+use crate::internal::{FileAccess, ImageConfig, StoredProject};
+use crate::running::{list, text};
+use crate::stored::IMAGE_VOLUMES;
+use crate::{Entry, Machine, Manifests, Remark, Target, render};
+use serde_json::{Value, json};
+use std::{collections::BTreeSet, io, path::Path};
+
+const CLAIM: &str = "PersistentVolumeClaim";
+const PLAIN: &str = "services: {a: {image: i}}";
+
+/// The image of the service `a` has these volumes.
+fn apply(file: &str, volumes: &[&str], stored: StoredProject) -> Result<Manifests, Remark> {
+    let image = ImageConfig {
+        volumes: volumes.iter().map(|it| (*it).to_owned()).collect(),
+        ..ImageConfig::default()
+    };
+    let target = Target {
+        local_node: Some("n1".into()),
+        image_configs: [("a".to_owned(), image)].into(),
+        stored,
+        ..Target::default()
+    };
+    let machine = Private(Files(&[("key", "k"), ("full/data/row", "1")]));
+    render(
+        &machine,
+        &machine.0.model(&[file])?,
+        &target,
+        &mut BTreeSet::new(),
+    )
+}
+
+fn first(file: &str, volumes: &[&str]) -> Manifests {
+    apply(file, volumes, StoredProject::default()).unwrap()
+}
+
+fn stored(made: &Manifests) -> StoredProject {
+    let mut claims = all(made, CLAIM);
+    for claim in &mut claims {
+        claim["status"]["phase"] = json!("Bound");
+    }
+    StoredProject::new(&all(made, "Deployment"), &claims)
+}
+
+fn mount(made: &Manifests, service: &str, path: &str) -> Option<Value> {
+    let pod = template(made, service);
+    let mounts = list(&pod, "/spec/containers/0/volumeMounts");
+    mounts.iter().find(|it| it["mountPath"] == path).cloned()
+}
+
+/// Only the user 999 may read its files.
+struct Private<'a>(Files<'a>);
+
+impl Machine for Private<'_> {
+    fn variable(&self, name: &str) -> Option<String> {
+        self.0.variable(name)
+    }
+
+    fn entry(&self, path: &Path) -> io::Result<Entry> {
+        self.0.entry(path)
+    }
+
+    fn names(&self, path: &Path) -> io::Result<Vec<String>> {
+        self.0.names(path)
+    }
+
+    fn bytes(&self, path: &Path) -> io::Result<Vec<u8>> {
+        self.0.bytes(path)
+    }
+
+    fn text(&self, path: &Path) -> io::Result<String> {
+        self.0.text(path)
+    }
+
+    fn access(&self, _: &Path) -> io::Result<Option<FileAccess>> {
+        Ok(Some(FileAccess {
+            owner: (999, 998),
+            mode: 0o600,
+        }))
+    }
+}
+
+#[test]
+fn a_volume_of_the_image_gets_a_claim_unless_its_path_has_a_mount_or_data() {
+    for (keys, claims) in [
+        ("", 1),
+        ("volumes: [/srv/data]", 1),
+        ("volumes: ['./x:/srv/data/inner']", 1),
+        ("volumes: ['./x:/srv']", 1),
+        ("volumes: ['./full:/srv']", 0),
+        ("volumes: ['./x:/srv/data/']", 0),
+        ("tmpfs: [/srv/data/]", 0),
+        ("deploy: {mode: global}", 0),
+    ] {
+        let made = first(
+            &format!("services: {{a: {{image: i, {keys}}}}}"),
+            &["/srv/data"],
+        );
+        assert_eq!(all(&made, CLAIM).len(), claims, "{keys}");
+    }
+}
+
+#[test]
+fn it_is_filled_passed_on_and_kept_when_the_image_drops_it() {
+    let file = "services: {a: {image: i, scale: 2}, b: {image: i, volumes_from: ['a:ro']}}";
+    let old = first(file, &["/data"]);
+    let name = mount(&old, "a", "/data").unwrap()["name"].clone();
+    for made in [apply(file, &[], stored(&old)).unwrap(), old] {
+        for key in ["pontoon/fill-volumes", "pontoon/replica-volumes"] {
+            assert_eq!(template(&made, "a")["metadata"]["annotations"][key], name);
+        }
+        let expected = json!({"name": name, "mountPath": "/data", "readOnly": true});
+        assert_eq!(mount(&made, "b", "/data"), Some(expected));
+    }
+}
+
+#[test]
+fn data_in_a_container_stops_the_apply_until_it_is_moved() {
+    let mut old = all(&first(PLAIN, &[]), "Deployment");
+    old[0]["spec"]["template"]["metadata"]["annotations"][IMAGE_VOLUMES] = Value::Null;
+    let next = |file: &str| apply(file, &["/data"], StoredProject::new(&old, &[]));
+    assert!(
+        next(PLAIN)
+            .unwrap_err()
+            .message
+            .contains("./a-data/data:/data")
+    );
+    next("services: {a: {image: i, volumes: ['./a-data/data:/data']}}").unwrap();
+}
+
+#[test]
+fn data_in_an_outer_volume_is_not_hidden() {
+    let file = "services: {a: {image: i, volumes: ['v:/srv']}}\nvolumes: {v: }";
+    for before in [&[][..], &["/srv/data"][..]] {
+        let old = first(file, before);
+        for state in [stored(&old), StoredProject::new(&[], &all(&old, CLAIM))] {
+            let new = apply(file, &["/srv/data"], state).unwrap();
+            assert_eq!(mount(&new, "a", "/srv/data"), mount(&old, "a", "/srv/data"));
+        }
+    }
+}
+
+#[test]
+fn a_copy_has_the_owner_and_mode_of_its_file() {
+    for (keys, owner, mode) in [
+        ("volumes: ['./key:/key:ro']", "999:998", 0o600),
+        ("secrets: [k]", "999:998", 0o600),
+        ("secrets: [{source: k, uid: 5, mode: 0400}]", "5:998", 0o400),
+    ] {
+        let file = format!("services: {{a: {{image: i, {keys}}}}}\nsecrets: {{k: {{file: key}}}}");
+        let pod = template(&first(&file, &[]), "a");
+        let volume = &pod["spec"]["volumes"][0];
+        assert_eq!(volume["secret"]["items"][0]["mode"], mode);
+        let expected = format!("{}={owner}", text(volume, "/name"));
+        assert_eq!(
+            pod["metadata"]["annotations"]["pontoon/file-owners"],
+            expected
+        );
+    }
+}
+
+#[test]
+fn projects_share_a_folder_unless_one_may_be_the_other_renamed() {
+    let file = |project: &str, service: &str, image: &str| {
+        format!(
+            "name: {project}\nservices: {{{service}: {{image: '{image}', volumes: ['/m:/m']}}}}"
+        )
+    };
+    let cluster = all(&first(&file("one", "a", "i:1"), &[]), "Deployment");
+    for (service, image, fits) in [("b", "i:1", true), ("a", "j", true), ("a", "i:2", false)] {
+        let new = file("two", service, image);
+        let model = Files(&[]).model(&[&new]).unwrap();
+        assert_eq!(
+            first(&new, &[]).fit_among(&model, &cluster, false).is_ok(),
+            fits
+        );
+    }
+}
+
+#[test]
+fn a_later_size_changes_no_immutable_field_and_replaces_the_pods() {
+    let file = |volume: &str| {
+        format!("services: {{a: {{image: i, volumes: ['v:/v']}}}}\nvolumes: {{v: {{{volume}}}}}")
+    };
+    let old = first(&file(""), &[]);
+    for (size, request) in [("10Gi", "10Gi"), ("100Mi", "1Gi")] {
+        let sized = file(&format!("x-pontoon: {{size: {size}}}"));
+        let new = apply(&sized, &[], stored(&old)).unwrap();
+        let claim = all(&new, CLAIM).remove(0);
+        assert_eq!(claim["spec"]["storageClassName"], "pontoon-directory");
+        assert_eq!(claim["spec"]["resources"]["requests"]["storage"], request);
+        assert_eq!(
+            claim["metadata"]["annotations"]["pontoon/enforced-size"],
+            size
+        );
+        assert_ne!(template(&new, "a"), template(&old, "a"));
+        assert_eq!(
+            apply(&sized, &[], stored(&new)).unwrap().objects,
+            new.objects
+        );
+    }
+}

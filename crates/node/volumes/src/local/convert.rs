@@ -1,0 +1,106 @@
+//! Gives a plain directory an enforced size, with its data.
+//!
+//! The files are copied into the volume's draft and compared. One rename then switches over, so a
+//! crash leaves the old or the new form whole. A link at the old place leads to the files.
+
+use super::image::Image;
+use super::subvolume::Subvolume;
+use super::{Home, LocalVolumes, remove};
+use crate::local::fit::Filled;
+use rustix::fs::{CWD, FlockOperation, RenameFlags, renameat_with, syncfs};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::symlink;
+
+const DATA: &str = "data";
+/// Has the size that could not be given. Pods do not wait for another attempt at it.
+const FAILED: &str = "size-failed";
+
+impl LocalVolumes {
+    /// Says why if the volume stays as it is.
+    ///
+    /// # Errors
+    /// While others use the directory.
+    pub(crate) fn enforce_size(
+        &self,
+        name: &str,
+        home: &Home,
+        bytes: u64,
+    ) -> io::Result<Option<String>> {
+        let (image, subvolume) = (Image(home), Subvolume(home));
+        let is_used = self.is_used(&home.path)? || home.is_lent();
+        if image.exists() {
+            home.drop_directory()?;
+            if image.file().metadata()?.len() >= bytes {
+                return Ok(None);
+            }
+            return Ok(image
+                .grow(bytes, is_used, &self.room)
+                .err()
+                .map(|it| it.to_string()));
+        }
+        if subvolume.exists() {
+            remove(&self.draft(name))?;
+            return Ok(subvolume.limit(bytes).err().map(|it| it.to_string()));
+        }
+        if !self.makes_images() && !subvolume.is_possible() {
+            return Ok(Some("this node can only make plain directories".to_owned()));
+        }
+        let failed = home.path.join(FAILED);
+        if is_used {
+            if fs::read_to_string(failed).is_ok_and(|it| it == bytes.to_string()) {
+                return Ok(None);
+            }
+            return Err(io::Error::other(
+                "it gets its size when the other pods and backups that use it have stopped",
+            ));
+        }
+        let converted = self.convert(name, home, bytes);
+        remove(&self.draft(name))?;
+        if converted.is_err() {
+            // A full disk must not keep the pod from starting.
+            let _ = fs::write(failed, bytes.to_string());
+        }
+        Ok(converted.err().map(|it| it.to_string()))
+    }
+
+    fn convert(&self, name: &str, home: &Home, bytes: u64) -> io::Result<()> {
+        let (path, old) = (self.draft(name), home.data());
+        if crate::files::measure(&old).bytes > bytes {
+            return Err(io::Error::other("its files take more than that"));
+        }
+        remove(&path)?;
+        crate::files::make_directory(&path, 0o700)?;
+        let draft = Home::lock(&path, FlockOperation::LockExclusive)?;
+        if Subvolume(&draft).is_possible() {
+            Subvolume(&draft).make()?;
+        } else if let Some(why) = Image(&draft).make(bytes, &self.room)? {
+            return Err(io::Error::other(why));
+        }
+        draft.fill(Some(bytes), &self.room, |data| {
+            crate::moves::copy(&old, data).map(|()| Filled::Whole)
+        })?;
+        syncfs(File::open(draft.data())?)?;
+        if Image(&draft).exists() {
+            Image(&draft).unmount()?;
+            File::open(Image(&draft).file())?.sync_all()?;
+            fs::rename(Image(&draft).file(), Image(home).file())?;
+            return home.drop_directory();
+        }
+        renameat_with(CWD, draft.data(), CWD, &old, RenameFlags::EXCHANGE)?;
+        Ok(syncfs(&home.lock)?)
+    }
+}
+
+impl Home {
+    /// Removes the directory that the image has replaced.
+    fn drop_directory(&self) -> io::Result<()> {
+        let old = self.path.join(DATA);
+        if old.is_symlink() {
+            return Ok(());
+        }
+        self.lock.sync_all()?;
+        pontoon_runtime::tree::remove(&old)?;
+        symlink("mount/data", old)
+    }
+}
