@@ -5,6 +5,7 @@ use bytes::Bytes;
 use k8s_openapi::api::core::v1 as api;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_types::decode;
+use pontoon_types::internal::traffic::{self, EVERY_NODE};
 use pontoon_wire::node::v1 as wire;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
@@ -69,8 +70,9 @@ impl Spec {
             annotations.is_empty()
         });
         let json = serde_json::to_vec(&object)?.into_boxed_slice().into();
+        let prefers_local = traffic::has(&object, EVERY_NODE);
         let spec = object.spec.unwrap_or_default();
-        let needs_nodes = spec.external_traffic_policy.as_deref() == Some("Local");
+        let needs_nodes = prefers_local || spec.external_traffic_policy.as_deref() == Some("Local");
         let given = object.status.and_then(|it| it.load_balancer?.ingress);
         let given = given.into_iter().flatten().filter_map(|it| it.ip);
         let addresses = given

@@ -17,11 +17,13 @@ use k8s_openapi::api::core::v1::{
     Service,
 };
 use pontoon_api::{Resource as _, pool};
+use pontoon_objects::internal::allows_host_ports;
 use pontoon_objects::json::{items, set_condition, timestamp};
 use pontoon_objects::traffic::ports::{self as gateway_ports, GIVEN};
 use pontoon_objects::{notes, pools};
 use pontoon_routes::{object::Kind, tenancy};
 use pontoon_state::{Change, Key, Object, Stored, View};
+use pontoon_types::internal::traffic::{self, EVERY_NODE, LOCALHOST};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -79,7 +81,12 @@ impl Controller for LoadBalancers {
             }
             Namespace::RESOURCE => {
                 let word = |it: &Arc<Object>| it.meta.labels.get(gateway_ports::LABEL).cloned();
-                before.and_then(word) != after.and_then(word)
+                let security = |it: Option<&Arc<Object>>| {
+                    let labels = it.into_iter().flat_map(|it| it.meta.labels.iter());
+                    let own = labels.filter(|it| it.0.contains("pod-security"));
+                    Vec::from_iter(own.map(|(key, value)| format!("{key}={value}")))
+                };
+                before.and_then(word) != after.and_then(word) || security(before) != security(after)
             }
             tenancy::RESOURCE => !key.name.starts_with("claim/"),
             resource => {
@@ -316,7 +323,14 @@ fn write(
     } else {
         (None, told)
     };
+    // Programs of a node trust localhost, so it takes the right to host ports.
+    let is_local = matches!(&given, Ok(Given::OfNodes(all)) if !all.is_empty())
+        && traffic::has(&service.typed, EVERY_NODE)
+        && !service.restricts_clients()
+        && allows_host_ports(view, &service.base.key.namespace);
+    let localhost = is_local.then_some("127.0.0.1");
     if service.ingress() == entries
+        && service.message(LOCALHOST) == localhost
         && service.message(pool::CONDITION) == own
         && service.annotation(GIVEN) == annotated
         && service.message(gateway_ports::CONDITION) == stated
@@ -326,6 +340,7 @@ fn write(
     let (base, mut service) = (service.base, service.json);
     service["status"]["loadBalancer"] = json!({"ingress": entries});
     state(&mut service, pool::CONDITION, own.map(Ok), now);
+    state(&mut service, LOCALHOST, localhost.map(Ok), now);
     let stated = stated.map(|it| if given.is_ok() { Ok(it) } else { Err(it) });
     state(&mut service, gateway_ports::CONDITION, stated, now);
     if let Some(note) = annotated {

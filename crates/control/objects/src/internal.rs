@@ -10,6 +10,7 @@ pub mod scratch;
 pub mod trial;
 
 pub use crate::admission::client_events::is_altered_event;
+pub use crate::admission::pod_security::allows_host_ports;
 pub use crate::history::runs::latest_runs;
 pub use crate::quota::rules::Quota;
 

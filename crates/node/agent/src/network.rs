@@ -48,7 +48,7 @@ impl Network {
         resolv_conf: &str,
         options: &Options,
     ) -> Arc<Self> {
-        let services = Services::new(cluster.node.clone(), names.clone());
+        let services = Services::new(cluster.node.clone(), names.clone()).served_by(&*dataplane);
         Arc::new(Self {
             services: Arc::new(services.hollow(options.hollow_tables.is_some())),
             nodes: Arc::default(),

@@ -165,6 +165,13 @@ pub struct ServicePort {
     pub endpoints: Vec<Endpoint>,
 }
 
+impl ServicePort {
+    /// As `port`, and as the port of its endpoints: every port and protocol that the service does
+    /// not name. Only the address is translated.
+    #[doc(hidden)]
+    pub const ALL: u16 = 0;
+}
+
 /// A service as the data plane sees it. Headless and ExternalName services have no rule: they are
 /// DNS's affair.
 #[derive(Debug, Clone, PartialEq, Eq)]

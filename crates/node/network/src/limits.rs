@@ -189,6 +189,10 @@ pub(crate) const LOCAL_PORTS_COUNT: usize = 128;
 /// Connections and UDP clients of all these ports. One more connection waits; a datagram is dropped.
 pub(crate) const LOCAL_FLOWS_COUNT: usize = 256;
 
+/// Both limits hold for each 1,024 descriptors that the process may open, up to so many times. The
+/// buffers of 8,192 connections take 128 MiB.
+pub(crate) const LOCAL_SCALE_MAX: usize = 32;
+
 /// UDP clients of one such port. A resolver is a new one with each query, so the idlest makes room.
 pub(crate) const LOCAL_UDP_FLOWS_COUNT: usize = 32;
 

@@ -28,6 +28,7 @@ mod forwarding;
 mod guard;
 mod journal;
 mod keeper;
+mod localhost;
 mod mtu;
 mod names;
 pub(crate) mod netlink;
@@ -147,6 +148,8 @@ pub struct LinuxDataplane {
     keeper: tokio::sync::Mutex<Keeper>,
     faults: Mutex<Option<Faults>>,
     local_ports: Option<LocalPorts>,
+    /// Unused without root, where `local_ports` has all ports.
+    localhost: LocalPorts,
 }
 
 const LEDGER: &str = "addresses.json";
@@ -156,7 +159,7 @@ impl LinuxDataplane {
     /// machine, for as long as this lives.
     pub fn open_local_ports(&mut self, inside: &Inside) {
         let machine = inside.machine_network.clone();
-        self.local_ports = Some(LocalPorts::start(self.node_end(), machine));
+        self.local_ports = Some(LocalPorts::start(self.node_end(), machine, |_, _| None));
         self.follow_host_ports(&self.ledger.lock());
     }
 
@@ -254,10 +257,15 @@ impl Dataplane for LinuxDataplane {
             .await
     }
 
-    async fn change_services(&self, change: ServiceChange) -> Result<(), DataplaneError> {
+    async fn change_services(&self, mut change: ServiceChange) -> Result<(), DataplaneError> {
         check_limits(change.upsert.iter().map(|(rule, _)| rule))?;
         if let Some(ports) = &self.local_ports {
+            for (_, exposure) in &mut change.upsert {
+                exposure.addresses.retain(|it| !it.is_loopback());
+            }
             ports.change_services(&change);
+        } else {
+            self.localhost.change_targets(&change, localhost::targets);
         }
         let (kept, gone): (usize, Vec<ServiceKey>) = match change.remove {
             Some(gone) => (self.table.lock().await.services().count(), gone),
@@ -416,6 +424,7 @@ impl Dataplane for LinuxDataplane {
     async fn teardown(&self) -> Result<(), DataplaneError> {
         let _turns = self.turns.all().await;
         self.openings.close(&self.nft).await?;
+        self.localhost.change_services(&ServiceChange::default());
         self.remotes.lock().clear()?;
         self.announce(Claims::new())?;
         let mut rules = self.table.lock().await;

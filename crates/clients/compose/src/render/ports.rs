@@ -4,6 +4,7 @@ use super::{Draft, Renderer, push};
 use crate::budget::{MAP_BYTES, NODE_BYTES};
 use crate::long_form::port_range;
 use crate::node::{Node, Result};
+use pontoon_types::internal::traffic::{EVERY_NODE, PREFER_READY};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -62,6 +63,7 @@ impl<'a> Renderer<'a> {
                     json!({"containerPort": target, "hostPort": published, "protocol": protocol});
                 let mut place = format!("port {published}");
                 if let Some(address) = address {
+                    self.tie_to_address(draft, node, address)?;
                     entry["hostIP"] = json!(address);
                     place = format!("{address}:{published}");
                 }
@@ -91,11 +93,46 @@ impl<'a> Renderer<'a> {
                 continue;
             };
             spec["ports"] = json!(ports);
-            // Programs that trust private addresses must see the client's own.
-            spec["externalTrafficPolicy"] = json!("Local");
+            spec["externalTrafficPolicy"] = json!("Cluster");
             let name = self.entrance(draft, suffix, spec)?;
             let service = format!("-n {} service/{name}", self.namespace);
             self.out.addresses.push(format!("{} is published. Its address: pontoon get {service}\n  If this machine does not reach that: pontoon port-forward {service} {first}", draft.key));
+        }
+        Ok(())
+    }
+
+    /// Keeps a service on the machine at whose address it answers.
+    fn tie_to_address(
+        &mut self,
+        draft: &mut Draft<'_>,
+        line: &Node,
+        address: IpAddr,
+    ) -> Result<()> {
+        let (service, target) = (draft.service, self.target);
+        let is_single = |key: &str| matches!(service.word(key), Ok("" | "0" | "1"));
+        if draft.node().is_some()
+            || service.word("deploy.mode")? == "global"
+            || !(is_single("deploy.replicas") && is_single("scale"))
+            || !service.items("deploy.placement.constraints").is_empty()
+        {
+            return Ok(());
+        }
+        // A volume that exists has chosen the node.
+        let may_move = draft.claims.is_empty() || target.claims.is_empty();
+        let choices = [
+            target.only_node.as_ref(),
+            target
+                .port_nodes
+                .by_address
+                .get(&address)
+                .filter(|_| may_move),
+            target.port_nodes.by_service.get(&draft.name),
+            target.local_node.as_ref().filter(|_| may_move),
+        ];
+        if let Some(node) = choices.into_iter().flatten().next() {
+            draft.pin(node);
+        } else if draft.claims.is_empty() && !target.port_nodes.by_address.is_empty() {
+            self.warn(line, format!("the port moves with {} between nodes; apply on its node, or name that in deploy.placement.constraints", draft.key));
         }
         Ok(())
     }
@@ -187,7 +224,12 @@ impl<'a> Renderer<'a> {
 
     /// A Service for clients outside. It selects by a label of its own, so it leads nowhere once the
     /// file stops asking for it, also when it is not pruned.
-    fn entrance(&mut self, draft: &mut Draft<'_>, suffix: &str, mut spec: Value) -> Result<String> {
+    pub(super) fn entrance(
+        &mut self,
+        draft: &mut Draft<'_>,
+        suffix: &str,
+        mut spec: Value,
+    ) -> Result<String> {
         let (name, mark) = (
             format!("{}-{suffix}", draft.name),
             format!("compose.pontoon/{suffix}"),
@@ -195,13 +237,16 @@ impl<'a> Renderer<'a> {
         spec["selector"] = self.selector(&draft.name);
         spec["selector"][&mark] = json!("true");
         draft.labels[&mark] = json!("true");
-        self.add_for(
-            draft.key,
-            draft.service,
-            "Service",
-            &name,
-            json!({"spec": spec}),
-        )?;
+        let mut object = json!({"spec": spec});
+        if spec.get("externalTrafficPolicy").is_some() {
+            object["metadata"]["annotations"][EVERY_NODE] = json!("true");
+        }
+        // The request that wakes a service must wait until it is ready.
+        if draft.service.get("x-pontoon.sleep-after").is_none() {
+            object["spec"]["publishNotReadyAddresses"] = json!(true);
+            object["metadata"]["annotations"][PREFER_READY] = json!("true");
+        }
+        self.add_for(draft.key, draft.service, "Service", &name, object)?;
         Ok(name)
     }
 
@@ -228,7 +273,7 @@ impl<'a> Renderer<'a> {
             }
         }
         self.budget.pay(&line.at, hosts.len() * 6 * MAP_BYTES)?;
-        let port = http_port(draft.service, own)?;
+        let port = http_port(draft, own)?;
         let name = self.entrance(
             draft,
             "http",
@@ -254,7 +299,9 @@ impl<'a> Renderer<'a> {
     }
 }
 
-fn http_port(service: &Node, own: &Node) -> Result<u16> {
+/// The file's ports count before those of the image's EXPOSE.
+pub(super) fn http_port(draft: &Draft<'_>, own: &Node) -> Result<u16> {
+    let service = draft.service;
     if let Some(port) = own.get("port") {
         return port.number().map(NonZeroU16::get);
     }
@@ -265,9 +312,13 @@ fn http_port(service: &Node, own: &Node) -> Result<u16> {
     let named = tcp
         .filter_map(|it| it.get("target"))
         .chain(service.items("expose"));
-    let ports: BTreeSet<u16> = named
+    let mut ports: BTreeSet<u16> = named
         .filter_map(|it| it.scalar()?.trim_end_matches("/tcp").parse().ok())
         .collect();
+    if let Some(image) = draft.image.filter(|_| ports.is_empty()) {
+        let exposed = image.exposed_ports.iter().filter(|it| it.1 == "TCP");
+        ports.extend(exposed.map(|it| it.0));
+    }
     match ports.first() {
         Some(only) if ports.len() == 1 => Ok(*only),
         Some(_) if !ports.contains(&80) => own

@@ -5,6 +5,7 @@ use super::without_effect::Patterns;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{Errors, format};
 use k8s_openapi::api::core::v1::{Service, ServiceSpec, ServiceStatus};
+use pontoon_types::internal::traffic::{self, ALL_PORTS};
 use serde_json::Value;
 
 mod defaults;
@@ -69,11 +70,16 @@ impl Definition for Services {
             return defaults::ingress(object);
         }
         let empty = ServiceSpec::default();
+        let has_all_ports = traffic::has(object, ALL_PORTS);
         let old_spec = old.spec.as_ref().unwrap_or(&empty);
         let spec = object.spec.get_or_insert_default();
         defaults::keep_allocated(spec, old_spec);
         defaults::cluster_ips(spec, Some(old_spec));
         defaults::drop_unused(spec, old_spec);
+        if has_all_ports && is_headless(old_spec) && is_headless(spec) {
+            // It gets an address in place, so its name never stops resolving.
+            (spec.cluster_ip, spec.cluster_ips) = (None, None);
+        }
         object.status = if is_balanced(spec) {
             old.status.clone()
         } else {
@@ -93,7 +99,7 @@ impl Definition for Services {
     fn validate(object: &Service, errors: &mut Errors) {
         if let Some(spec) = &object.spec {
             rules::annotations(object, errors);
-            rules::validate(spec, errors);
+            rules::validate(spec, traffic::has(object, ALL_PORTS), errors);
         }
     }
 
@@ -102,6 +108,9 @@ impl Definition for Services {
     }
 
     fn validate_update(new: &Service, old: &Service, part: Part, errors: &mut Errors) {
+        if converts(old, new) || converts(new, old) {
+            return;
+        }
         if let (Some(new), Some(old), Part::Main) = (&new.spec, &old.spec, part) {
             rules::validate_update(new, old, errors);
         }
@@ -122,6 +131,11 @@ impl Definition for Services {
             table::selector(spec).into(),
         ]
     }
+}
+
+/// A headless service may become one with all ports, and the reverse. Both reach every port.
+fn converts(headless: &Service, other: &Service) -> bool {
+    headless.spec.as_ref().is_some_and(is_headless) && traffic::has(other, ALL_PORTS)
 }
 
 fn empty_status() -> ServiceStatus {

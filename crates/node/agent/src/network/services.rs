@@ -13,6 +13,7 @@ use pontoon_dns::resolv::ResolvConf;
 use pontoon_network::dataplane::{Dataplane, DataplaneError, ServiceKey};
 use pontoon_network::exposure::ServiceChange;
 use pontoon_services::{LocalEndpoints, Name, PodId, Table};
+use pontoon_types::internal::traffic::{self, ALL_PORTS, PREFER_READY};
 use pontoon_types::name::NodeName;
 use pontoon_world::World;
 use std::collections::{BTreeMap, BTreeSet};
@@ -140,6 +141,8 @@ pub struct Services {
     names: Arc<dyn Names>,
     /// Nobody reads the rules, names and service links of a hollow node, so it makes none.
     is_hollow: bool,
+    /// Whether cluster IPs lead anywhere on this node.
+    has_cluster_ips: bool,
     state: Mutex<State>,
     work: Notify,
     /// The LoadBalancer services whose rules are in force.
@@ -176,6 +179,7 @@ impl Services {
             node,
             names,
             is_hollow: false,
+            has_cluster_ips: true,
             state: Mutex::default(),
             work: Notify::new(),
             balancers: watch::Sender::default(),
@@ -187,6 +191,23 @@ impl Services {
     pub(crate) const fn hollow(mut self, is_hollow: bool) -> Self {
         self.is_hollow = is_hollow;
         self
+    }
+
+    pub(crate) fn served_by(mut self, dataplane: &dyn Dataplane) -> Self {
+        self.has_cluster_ips = dataplane.describe().kind != "host";
+        self
+    }
+
+    /// A service for the DNS server. Without cluster IPs, only a pod's address has all its ports.
+    fn for_names(&self, mut service: Service) -> Service {
+        if !self.has_cluster_ips
+            && traffic::has(&service, ALL_PORTS)
+            && let Some(spec) = &mut service.spec
+        {
+            spec.cluster_ip = Some("None".to_owned());
+            spec.cluster_ips = Some(vec!["None".to_owned()]);
+        }
+        service
     }
 
     /// Counts a change, and has the rules follow it. `revision` is the server's, or 0.
@@ -233,9 +254,10 @@ impl Services {
     /// Tells the name server of a service that has changed, and has the rules follow.
     fn pass_on(&self, state: &mut State, name: &Name) {
         match state.table.get(name) {
-            Some(known) => self
-                .names
-                .upsert(&known.object(), &state.adjusted(&self.node, name, known)),
+            Some(known) => self.names.upsert(
+                &self.for_names(known.object()),
+                &state.adjusted(&self.node, name, known),
+            ),
             None => self.names.remove(name.namespace(), name.name()),
         }
         state.mark_dirty(key_of(name));
@@ -350,7 +372,7 @@ impl Services {
         for key in &keys {
             if let Some(known) = state.table.get(&name_of(key))
                 && let (service, slices) =
-                    (known.object(), state.adjusted(node, &name_of(key), known))
+                    (known.object(), state.routed(node, &name_of(key), known))
                 && let Some(rule) = rule::of(node, state.zone.as_deref(), key, &service, &slices)
             {
                 let exposure = balancer::exposure(node, &rule, &service, &slices);
@@ -377,6 +399,20 @@ impl State {
         for pod in self.removed.extract_if(.., is_unnamed) {
             self.local.remove(&pod);
         }
+    }
+
+    /// As [`Self::adjusted`], with only those endpoints ready that get new connections.
+    fn routed(
+        &self,
+        node: &NodeName,
+        name: &Name,
+        known: &pontoon_services::Service,
+    ) -> Vec<EndpointSlice> {
+        let mut slices = self.adjusted(node, name, known);
+        if traffic::has(&known.object(), PREFER_READY) {
+            rule::prefer_ready(&mut slices);
+        }
+        slices
     }
 
     /// The slices with what this node knows of its own pods.

@@ -10,6 +10,7 @@
 use super::netlink::Netlink;
 use super::nfnetlink::{self, attribute, find};
 use super::rules::{Flow, Fronts};
+use crate::dataplane::ServicePort;
 use rtnetlink::packet_core::{NLA_F_NESTED, NLM_F_ACK, NLM_F_DUMP};
 use rtnetlink::sys::Socket;
 use std::collections::BTreeSet;
@@ -76,7 +77,13 @@ pub(super) async fn end_unanswered(closed: BTreeSet<Flow>) -> io::Result<()> {
             port,
             endpoint,
         });
-        Some(status & mask == TRANSLATED && ways.iter().any(|way| closed.contains(way)))
+        let all_ports = Flow {
+            address: Some(*asked.ip()),
+            port: ServicePort::ALL,
+            endpoint: on_all_ports(endpoint),
+        };
+        let is_closed = closed.contains(&all_ports) || ways.iter().any(|way| closed.contains(way));
+        Some(status & mask == TRANSLATED && is_closed)
     };
     let work = move || {
         end(&socket, &filter.concat(), |entry| {
@@ -146,8 +153,14 @@ fn is_stale(
     match front(Some(address)).or(front(None).filter(|_| is_node)) {
         Some(endpoints) if endpoints.is_empty() => asked != led,
         Some(endpoints) => !endpoints.contains(&led),
-        None => false,
+        None => fronts
+            .get(&(Some(address), ServicePort::ALL))
+            .is_some_and(|endpoints| !endpoints.contains(&on_all_ports(led))),
     }
+}
+
+fn on_all_ports(endpoint: SocketAddrV4) -> SocketAddrV4 {
+    SocketAddrV4::new(*endpoint.ip(), ServicePort::ALL)
 }
 
 #[cfg(test)]

@@ -435,6 +435,20 @@ pub(crate) fn add_route(
     }
 }
 
+/// Says that an address is on a link.
+pub(crate) fn add_link_route(address: Ipv4Addr, index: u32) -> Request {
+    let route = RouteMessageBuilder::<Ipv4Addr>::new()
+        .destination_prefix(address, 32)
+        .output_interface(index)
+        .scope(RouteScope::Link);
+    Request {
+        what: "add a route",
+        message: RouteNetlinkMessage::NewRoute(route.build()),
+        flags: REPLACE,
+        already: None,
+    }
+}
+
 fn local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> RouteMessage {
     let mut route = RouteMessageBuilder::<Ipv4Addr>::new()
         .destination_prefix(network.network(), network.prefix_len())

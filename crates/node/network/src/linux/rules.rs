@@ -301,7 +301,8 @@ const BASE_CHAINS: [&str; 11] = [
     "input",
     "refuse",
 ];
-const BASE_SETS: [&str; 10] = [
+const BASE_SETS: [&str; 11] = [
+    "allports",
     "boundports",
     "localnet",
     "exclusive",
@@ -350,6 +351,8 @@ fn base(layout: &Layout) -> String {
 flush table ip {table}
 add map ip {table} services {{ type ipv4_addr . inet_proto . inet_service : verdict; }}
 flush map ip {table} services
+add map ip {table} allports {{ type ipv4_addr : verdict; }}
+flush map ip {table} allports
 add map ip {table} nodeports {{ type inet_proto . inet_service : verdict; }}
 flush map ip {table} nodeports
 add map ip {table} hostports {{ type inet_proto . inet_service : ipv4_addr . inet_service; }}
@@ -384,6 +387,7 @@ add rule ip {table} hush ip saddr {dns_address} icmp type destination-unreachabl
 add rule ip {table} prerouting jump dispatch
 add rule ip {table} output jump dispatch
 add rule ip {table} dispatch ip daddr . meta l4proto . th dport vmap @services
+add rule ip {table} dispatch ip daddr vmap @allports
 add rule ip {table} dispatch ip daddr {services} return
 add rule ip {table} dispatch ip daddr 127.0.0.0/8 return
 add rule ip {table} dispatch ip daddr @exclusive return

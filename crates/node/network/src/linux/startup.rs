@@ -15,19 +15,21 @@ use super::rules::{Layout, RANGES, Wanted};
 use super::sysctls::Sysctl;
 use super::table::Table;
 use super::turns::Turns;
-use super::{Config, LEDGER, LinuxDataplane, predecessor};
+use super::{Config, LEDGER, LinuxDataplane, localhost, predecessor};
 use crate::dataplane::DataplaneError;
 use crate::floating::{Announcer, Tenure};
 use crate::ledger::Ledger;
 use crate::limits::ETHERNET_MTU_BYTES;
 use crate::metrics;
 use crate::ranges::{first_host, overlap};
+use crate::rootless::ports::LocalPorts;
 use ipnet::Ipv4Net;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
+use tokio::runtime::Handle;
 
 const IPV6: &str = "/proc/sys/net/ipv6";
 
@@ -107,6 +109,7 @@ impl LinuxDataplane {
             keeper: keeper.into(),
             faults: Mutex::default(),
             local_ports: None,
+            localhost: LocalPorts::start(Ipv4Addr::LOCALHOST, Handle::current(), localhost::detour),
         };
         plane.take_over(wanted).await?;
         Ok(plane)

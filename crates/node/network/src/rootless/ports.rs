@@ -1,14 +1,15 @@
 //! Opens the node ports, host ports and load balancer ports of a node without root at 127.0.0.1 of
-//! the machine.
+//! the machine. A node with root opens only those of `linux/localhost.rs`.
 //!
 //! The thread in the machine's network binds each socket. All else runs in the node's network, and
 //! connects to the same port there, so the usual rules choose the pod.
 
 use super::relay;
-use crate::dataplane::{HostPort, Protocol, ServiceKey};
-use crate::exposure::ServiceChange;
+use crate::dataplane::{HostPort, Protocol, ServiceKey, ServiceRule};
+use crate::exposure::{Exposure, ServiceChange};
 use crate::ledger::Ledger;
-use crate::limits::{LOCAL_FLOWS_COUNT, LOCAL_PORT_RETRY, LOCAL_PORTS_COUNT};
+use crate::limits::{LOCAL_FLOWS_COUNT, LOCAL_PORT_RETRY, LOCAL_PORTS_COUNT, LOCAL_SCALE_MAX};
+use nix::sys::resource::{Resource, getrlimit};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
@@ -23,6 +24,9 @@ const UNPRIVILEGED_OFFSET: u16 = 8000;
 
 /// A port in the node's network.
 type Port = (Protocol, SocketAddr);
+
+/// Where a port is opened, if not at the same number of 127.0.0.1.
+type Detour = fn(Protocol, u16) -> Option<SocketAddr>;
 
 /// The open ports. They close when this is dropped.
 #[derive(Debug)]
@@ -41,6 +45,8 @@ struct Wanted {
 
 struct Opener {
     machine: Handle,
+    detour: Detour,
+    most_ports: usize,
     flows: Arc<Semaphore>,
     /// The one task that serves each port.
     open: BTreeMap<Port, JoinSet<()>>,
@@ -48,12 +54,17 @@ struct Opener {
 
 impl LocalPorts {
     /// To be called in the node's network. `machine` runs tasks in that of the machine.
-    pub(crate) fn start(node: Ipv4Addr, machine: Handle) -> Self {
+    pub(crate) fn start(node: Ipv4Addr, machine: Handle, detour: Detour) -> Self {
         let (wanted, changes) = watch::channel(Wanted::default());
         let failure = Arc::new(Mutex::new(None));
+        let files = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(soft, _)| soft);
+        let scale = usize::try_from(files / 1024)
+            .map_or(LOCAL_SCALE_MAX, |it| it.clamp(1, LOCAL_SCALE_MAX));
         let opener = Opener {
             machine,
-            flows: Arc::new(Semaphore::new(LOCAL_FLOWS_COUNT)),
+            detour,
+            most_ports: scale * LOCAL_PORTS_COUNT,
+            flows: Arc::new(Semaphore::new(scale * LOCAL_FLOWS_COUNT)),
             open: BTreeMap::new(),
         };
         tokio::spawn(opener.follow(changes, Arc::clone(&failure)));
@@ -65,6 +76,23 @@ impl LocalPorts {
     }
 
     pub(crate) fn change_services(&self, change: &ServiceChange) {
+        self.change_targets(change, |rule, exposure| {
+            let ports = rule.ports.iter().flat_map(|port| {
+                let balanced = exposure.addresses.first().map(|ip| (*ip, port.port));
+                let of_node = port.node_port.map(|number| (self.node, number));
+                let both = balanced.into_iter().chain(of_node);
+                both.map(move |address| (port.protocol, SocketAddr::from(address)))
+            });
+            ports.collect()
+        });
+    }
+
+    /// Opens only the ports that `targets` gives for each service.
+    pub(crate) fn change_targets(
+        &self,
+        change: &ServiceChange,
+        targets: impl Fn(&ServiceRule, &Exposure) -> Vec<Port>,
+    ) {
         self.wanted.send_modify(|wanted| {
             if change.remove.is_none() {
                 wanted.services.clear();
@@ -73,13 +101,12 @@ impl LocalPorts {
                 wanted.services.remove(key);
             }
             for (rule, exposure) in &change.upsert {
-                let ports = rule.ports.iter().flat_map(|port| {
-                    let balanced = exposure.addresses.first().map(|ip| (*ip, port.port));
-                    let of_node = port.node_port.map(|number| (self.node, number));
-                    let both = balanced.into_iter().chain(of_node);
-                    both.map(move |address| (port.protocol, SocketAddr::from(address)))
-                });
-                wanted.services.insert(rule.key.clone(), ports.collect());
+                let ports = targets(rule, exposure);
+                if ports.is_empty() {
+                    wanted.services.remove(&rule.key);
+                } else {
+                    wanted.services.insert(rule.key.clone(), ports);
+                }
             }
         });
     }
@@ -126,6 +153,10 @@ impl Opener {
             let wanted = changes.borrow_and_update().ports();
             let failed = self.reconcile(wanted).await;
             let retries = failed.is_some();
+            let is_new = *failure.lock() != failed;
+            if let Some(why) = failed.as_deref().filter(|_| is_new) {
+                tracing::warn!(why, "a published port is not open at localhost");
+            }
             *failure.lock() = failed;
             let ended = tokio::select! {
                 changed = changes.changed() => changed.is_err(),
@@ -163,27 +194,24 @@ impl Opener {
         if self.open.contains_key(&port) {
             return Ok(());
         }
-        if self.open.len() >= LOCAL_PORTS_COUNT {
+        if self.open.len() >= self.most_ports {
             return Err(io::Error::other(format!(
-                "{LOCAL_PORTS_COUNT} ports are open already"
+                "{} ports are open already",
+                self.most_ports
             )));
         }
         let ((protocol, to), flows) = (port, Arc::clone(&self.flows));
+        let at = (self.detour)(protocol, to.port());
+        let at = at.unwrap_or_else(|| (Ipv4Addr::LOCALHOST, to.port()).into());
         let mut task = JoinSet::new();
         match protocol {
             Protocol::Tcp => {
-                let socket = self
-                    .machine
-                    .spawn(bind(to.port(), TcpListener::bind))
-                    .await??;
+                let socket = self.machine.spawn(bind(at, TcpListener::bind)).await??;
                 socket.set_nonblocking(true)?;
                 task.spawn(relay::tcp(socket.try_into()?, to, flows));
             }
             Protocol::Udp => {
-                let socket = self
-                    .machine
-                    .spawn(bind(to.port(), UdpSocket::bind))
-                    .await??;
+                let socket = self.machine.spawn(bind(at, UdpSocket::bind)).await??;
                 socket.set_nonblocking(true)?;
                 task.spawn(relay::udp(socket.try_into()?, to, flows));
             }
@@ -194,9 +222,10 @@ impl Opener {
 }
 
 /// It is a future so that the thread in the machine's network can run it.
-async fn bind<T>(port: u16, open: fn(SocketAddr) -> io::Result<T>) -> io::Result<T> {
+async fn bind<T>(wanted: SocketAddr, open: fn(SocketAddr) -> io::Result<T>) -> io::Result<T> {
+    let port = wanted.port();
     let at = |port: u16| {
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        let address = SocketAddr::new(wanted.ip(), port);
         open(address).map_err(|error| io::Error::new(error.kind(), format!("{address}: {error}")))
     };
     match at(port) {

@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
 use pontoon_network::dataplane::{Dataplane, Protocol, ServiceDelta, ServiceRule};
+use pontoon_network::exposure::{Exposure, ServiceChange};
 use pontoon_network::linux::LinuxDataplane;
 
 use super::isolation::{
@@ -377,5 +378,67 @@ fn an_endpoint_leaves_one_of_a_thousand_services_within_100_ms() {
             .await
             .unwrap();
         assert!(call(at("10.96.3.1:80")).is_err());
+    });
+}
+
+#[test]
+fn an_address_with_all_ports_follows_its_pod_on_tcp_and_udp() {
+    isolated(test_name!(), |dir| async move {
+        let plane = start(&dir).await;
+        let client = attach(&plane, "client").await;
+        let front = |pod: SocketAddr| SocketAddr::from(([10, 96, 0, 20], pod.port()));
+        let mut steady = None;
+        for name in ["old", "new"] {
+            let pod = attach(&plane, name).await;
+            let (tcp, udp) = (front(serve_tcp(&pod)), front(serve_udp(&pod)));
+            let endpoints = [SocketAddr::new(pod.ip, 0)];
+            upsert(
+                &plane,
+                &[service("app", "10.96.0.20:0", Protocol::Tcp, &endpoints)],
+            )
+            .await;
+            assert_eq!(
+                inside(&client, || call(tcp)).unwrap(),
+                (name.to_owned(), client.ip)
+            );
+            assert_eq!(inside(&pod, || call(tcp)).unwrap().0, name);
+            if let Some(steady) = &steady {
+                assert_ne!(ask(steady).ok().as_deref(), Some("old"));
+            }
+            let socket = inside(&client, || udp_to(udp));
+            assert_eq!(ask(&socket).unwrap(), name);
+            steady = Some(socket);
+        }
+    });
+}
+
+#[test]
+fn a_load_balancer_answers_at_localhost_also_on_the_gateways_port() {
+    isolated(test_name!(), |dir| async move {
+        let plane = start(&dir).await;
+        let endpoints = [serve_tcp(&attach(&plane, "a").await)];
+        let _gateway = std::net::TcpListener::bind("0.0.0.0:80").unwrap();
+        for port in [80, 8080] {
+            let rule = service(
+                "web",
+                &format!("10.96.0.20:{port}"),
+                Protocol::Tcp,
+                &endpoints,
+            );
+            let exposure = Exposure {
+                addresses: vec![[127, 0, 0, 1].into()],
+                ..Exposure::default()
+            };
+            let change = ServiceChange {
+                upsert: vec![(rule, exposure)],
+                remove: None,
+            };
+            plane.change_services(change).await.unwrap();
+            let deadline = Instant::now() + Duration::from_secs(30);
+            let local = move || call(SocketAddr::from(([127, 0, 0, 1], port)));
+            while let Err(error) = tokio::task::spawn_blocking(local).await.unwrap() {
+                assert!(Instant::now() < deadline, "{port}: {error}");
+            }
+        }
     });
 }

@@ -6,6 +6,7 @@ use crate::kinds::metadata;
 use crate::kinds::pod::probes;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
+use pontoon_types::internal::traffic::{self, ALL_PORTS, EVERY_NODE, PREFER_READY};
 use std::collections::{BTreeMap, BTreeSet};
 
 const TYPES: &[&str] = &["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
@@ -36,6 +37,15 @@ pub(super) fn annotations(service: &Service, errors: &mut Errors) {
         errors.invalid(&path.key(MODE), mode, detail);
     }
     let spec = service.spec.as_ref();
+    for name in [ALL_PORTS, EVERY_NODE, PREFER_READY] {
+        let value = annotations.get(name).map(String::as_str);
+        errors.check_optional_choice(&path.key(name), value, &["false", "true"]);
+    }
+    let is_plain = |it: &ServiceSpec| it.type_.as_deref() == Some("ClusterIP") && !is_headless(it);
+    if traffic::has(service, ALL_PORTS) && !spec.is_some_and(is_plain) {
+        let detail = "may only be used when `type` is 'ClusterIP' and `clusterIP` is not 'None'";
+        errors.forbidden(&path.key(ALL_PORTS), detail);
+    }
     let said = spec.and_then(|spec| spec.load_balancer_source_ranges.as_ref());
     if let Some(ranges) = annotations.get(RANGES)
         && said.is_none_or(Vec::is_empty)
@@ -52,11 +62,11 @@ pub(super) fn annotations(service: &Service, errors: &mut Errors) {
 }
 
 /// Finds what is wrong with a service.
-pub(super) fn validate(spec: &ServiceSpec, errors: &mut Errors) {
+pub(super) fn validate(spec: &ServiceSpec, has_all_ports: bool, errors: &mut Errors) {
     let path = Path::new("spec");
     let kind = spec.type_.as_deref().unwrap_or("");
     let ports_given = spec.ports.as_ref().is_some_and(|ports| !ports.is_empty());
-    if !ports_given && !is_headless(spec) && kind != "ExternalName" {
+    if !ports_given && !has_all_ports && !is_headless(spec) && kind != "ExternalName" {
         errors.required(&path.child("ports"), "");
     }
     if kind == "ExternalName" {

@@ -340,3 +340,23 @@ fn cells_read_as_kubectl_prints_them() {
         "s LoadBalancer <none> <pending> 80:30080/TCP 60m <none>"
     );
 }
+
+#[test]
+fn a_headless_service_gets_all_ports_in_place_and_can_go_back() {
+    let headless = created(json!({"clusterIP": "None", "selector": {"app": "a"}}));
+    let mut body = headless.clone();
+    body["metadata"]["annotations"] = json!({"pontoon/all-ports": "true"});
+    assert!(services().create(body.clone()).is_err());
+    let mut stored = services()
+        .update(body, &headless, Part::Main)
+        .unwrap()
+        .object;
+    assert_eq!(stored["spec"]["clusterIP"], Value::Null);
+    stored["spec"]["clusterIP"] = json!("10.96.0.5");
+    stored["spec"]["clusterIPs"] = json!(["10.96.0.5"]);
+    let mut moved = stored.clone();
+    moved["spec"]["clusterIP"] = json!("10.96.0.6");
+    assert!(services().update(moved, &stored, Part::Main).is_err());
+    let back = services().update(headless, &stored, Part::Main).unwrap();
+    assert_eq!(back.object["spec"]["clusterIP"], "None");
+}

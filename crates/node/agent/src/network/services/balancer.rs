@@ -6,6 +6,7 @@ use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
 use pontoon_network::dataplane::ServiceRule;
 use pontoon_network::exposure::Exposure;
 use pontoon_network::floating;
+use pontoon_types::internal::traffic::{self, EVERY_NODE, LOCALHOST};
 use pontoon_types::name::NodeName;
 use pontoon_types::pool::{self, Announcers};
 use pontoon_types::volume::annotation;
@@ -44,10 +45,11 @@ impl Balancer {
         let port = spec
             .health_check_node_port
             .and_then(|port| u16::try_from(port).ok());
+        let prefers_local = is_local(service) || traffic::has(service, EVERY_NODE);
         Some(Self {
             addresses: of_pools(service),
             is_gateway: is_gateway(service),
-            with_pods: (is_local(service) && !is_gateway(service)).then(|| with_pods.collect()),
+            with_pods: (prefers_local && !is_gateway(service)).then(|| with_pods.collect()),
             health: port.map(|port| {
                 (
                     port,
@@ -107,7 +109,16 @@ pub(super) fn exposure(
             });
         ((port.protocol, port.port), own.unwrap_or_default())
     });
-    let (addresses, of_pools) = (addresses(service), of_pools(service));
+    let (mut addresses, of_pools) = (addresses(service), of_pools(service));
+    if !addresses.is_empty() && has_localhost(service) {
+        addresses.push(Ipv4Addr::LOCALHOST);
+    }
+    // A pod of this node sees the client's address. A pod of another cannot.
+    let serves_here = traffic::has(service, EVERY_NODE)
+        && rule
+            .ports
+            .iter()
+            .all(|port| port.endpoints.iter().any(|it| it.local));
     Exposure {
         exclusive: addresses
             .iter()
@@ -120,7 +131,7 @@ pub(super) fn exposure(
                 .filter_map(|range| range.trim().parse().ok())
                 .collect()
         }),
-        local: is_local(service).then(|| local.collect()),
+        local: (serves_here || is_local(service)).then(|| local.collect()),
     }
 }
 
@@ -185,6 +196,14 @@ fn source_ranges(service: &Service) -> Option<Vec<&str>> {
             .filter(|text| !text.trim().is_empty())
             .map(|text| text.split(',').collect()),
     }
+}
+
+fn has_localhost(service: &Service) -> bool {
+    let conditions = service
+        .status
+        .iter()
+        .filter_map(|it| it.conditions.as_ref());
+    conditions.flatten().any(|it| it.type_ == LOCALHOST)
 }
 
 fn is_local(service: &Service) -> bool {

@@ -53,7 +53,7 @@ impl Services {
             let number = named.map_or(port.parse().ok(), |named| named.port.try_into().ok());
             return Some(Destination::Name(spec.external_name.clone()?, number?));
         }
-        let slices = state.adjusted(&self.node, &name_of(key), known);
+        let slices = state.routed(&self.node, &name_of(key), known);
         let endpoints = rule::port(&self.node, named?, &slices)?.endpoints;
         Some(Destination::Pods(
             endpoints.iter().map(|it| it.address).collect(),

@@ -6,6 +6,7 @@ use k8s_openapi::api::discovery::v1::{Endpoint as ApiEndpoint, EndpointSlice};
 use pontoon_network::dataplane::{
     Endpoint, InternalTraffic, Protocol, ServiceKey, ServicePort, ServiceRule,
 };
+use pontoon_types::internal::traffic::{self, ALL_PORTS};
 use pontoon_types::name::NodeName;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -52,13 +53,52 @@ pub(super) fn of(
         }
         Some(port)
     });
+    let is_inside = spec.type_.as_deref().is_none_or(|it| it == "ClusterIP");
+    let others = (is_inside && traffic::has(service, ALL_PORTS)).then(|| all_ports(node, slices));
     Some(ServiceRule {
         key: key.clone(),
         cluster_ips,
-        ports: ports.collect(),
+        ports: ports.chain(others).collect(),
         affinity,
         internal_traffic,
     })
+}
+
+fn all_ports(node: &NodeName, slices: &[EndpointSlice]) -> ServicePort {
+    let has_ready = members(slices).any(is_ready);
+    let serving = members(slices).filter(|it| is_ready(it) || (!has_ready && still_answers(it)));
+    let endpoints = serving.filter_map(|it| {
+        Some(Endpoint {
+            address: SocketAddr::new(it.addresses.first()?.parse().ok()?, ServicePort::ALL),
+            local: it.node_name.as_deref() == Some(node.as_str()),
+        })
+    });
+    ServicePort {
+        name: String::new(),
+        protocol: Protocol::Tcp,
+        port: ServicePort::ALL,
+        node_port: None,
+        endpoints: distinct(endpoints.collect()),
+    }
+}
+
+/// Leaves only the best endpoints ready: the healthy, else the unhealthy, else those that are ending.
+pub(super) fn prefer_ready(slices: &mut [EndpointSlice]) {
+    let rank = |it: &ApiEndpoint| {
+        let conditions = it.conditions.as_ref();
+        conditions.map_or((false, false), |it| {
+            (it.terminating == Some(true), it.serving == Some(false))
+        })
+    };
+    let best = members(slices).map(rank).min();
+    for endpoint in slices
+        .iter_mut()
+        .flat_map(|it| it.endpoints.iter_mut().flatten())
+    {
+        if Some(rank(endpoint)) != best {
+            endpoint.conditions.get_or_insert_default().ready = Some(false);
+        }
+    }
 }
 
 fn protocol(word: Option<&str>) -> Option<Protocol> {

@@ -277,3 +277,28 @@ async fn a_local_pod_that_is_ahead_of_the_cluster_does_not_switch_hints_off() {
     stage.services.set_standing("u1", Standing::Leaving);
     assert_eq!(pods_in_use(&stage).await, "2");
 }
+
+#[tokio::test]
+async fn all_ports_lead_to_the_best_pods_even_if_none_is_healthy() {
+    let service: Service = serde_json::from_value(json!({
+        "metadata": {"name": "web", "namespace": "shop", "annotations": {ALL_PORTS: "true", PREFER_READY: "true"}},
+        "spec": {"clusterIP": "10.96.0.9", "publishNotReadyAddresses": true},
+    }))
+    .unwrap();
+    let endpoint = |ip: &str, serving: bool, terminating: bool| json!({"addresses": [ip], "conditions": {"ready": true, "serving": serving, "terminating": terminating}});
+    let all = [
+        endpoint("10.1.1.0", true, false),
+        endpoint("10.1.1.1", false, false),
+        endpoint("10.1.1.2", true, true),
+    ];
+    for best in 0..3_usize {
+        let slice = json!({"metadata": {"name": "web-1"}, "addressType": "IPv4", "endpoints": &all[best..]});
+        let stage = Stage::new();
+        stage.upsert(
+            service.clone(),
+            vec![serde_json::from_value(slice).unwrap()],
+            1,
+        );
+        assert_eq!(stage.await_endpoints().await, [format!("10.1.1.{best}:0")]);
+    }
+}

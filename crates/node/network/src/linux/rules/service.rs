@@ -12,6 +12,7 @@ use super::{Flow, Fragment, Layout, MASQUERADE_MARK};
 use crate::dataplane::{Endpoint, InternalTraffic, Protocol, ServicePort, ServiceRule};
 use crate::exposure::Exposure;
 use crate::limits::AFFINITY_MAX;
+use crate::linux::localhost;
 use crate::linux::names::hash;
 use ipnet::Ipv4Net;
 use std::collections::BTreeSet;
@@ -85,7 +86,8 @@ impl Port<'_> {
         let verdict = self.choose(if local_only { 'i' } else { 's' }, &targets);
         for address in service.cluster_ips.iter().filter_map(|ip| v4(*ip)) {
             // The node's DNS server answers at its service address itself.
-            let is_dns = address == layout.dns_address && port.port == 53;
+            let is_dns =
+                address == layout.dns_address && matches!(port.port, 53 | ServicePort::ALL);
             if !layout.services.contains(&address) {
                 // No route gives the node's own packets a source among the pods' addresses.
                 let rules = vec![
@@ -141,14 +143,22 @@ impl Port<'_> {
             verdict = self.chain('f', admit.into_iter().chain(["drop".to_owned()]).collect());
         }
         for address in &exposure.addresses {
-            self.lead(Some(*address), port.port, &verdict, &reached);
+            if !address.is_loopback() {
+                self.lead(Some(*address), port.port, &verdict, &reached);
+            } else if let Some(relay) = localhost::detour(port.protocol, port.port) {
+                let key = format!("{address} . {} . {}", port.protocol, port.port);
+                let value = format!(" : {} . {}", relay.ip(), relay.port());
+                self.fragment.elements.insert(("boundports", key), value);
+            }
         }
     }
 
     /// Gives a verdict to a port of an address, or with `None` to a port of the node.
     fn lead(&mut self, address: Option<Ipv4Addr>, port: u16, verdict: &str, targets: &Targets) {
         let protocol = self.port.protocol;
+        let is_all = port == ServicePort::ALL;
         let key = match address {
+            Some(address) if is_all => ("allports", address.to_string()),
             Some(address) => ("services", format!("{address} . {protocol} . {port}")),
             None => ("nodeports", format!("{protocol} . {port}")),
         };
@@ -158,9 +168,10 @@ impl Port<'_> {
             port,
             endpoint: *target,
         });
-        if protocol == Protocol::Udp {
-            self.fragment.flows.extend(flows);
-        } else if protocol == Protocol::Tcp {
+        if is_all || protocol == Protocol::Udp {
+            self.fragment.flows.extend(flows.clone());
+        }
+        if is_all || protocol == Protocol::Tcp {
             self.fragment.tcp_flows.extend(flows);
         }
     }
@@ -183,6 +194,7 @@ impl Port<'_> {
             .filter(|ip| self.layout.pods.contains(*ip));
         self.fragment.hairpin.extend(own);
         let mut rules = match self.service.affinity {
+            None if self.port.port == ServicePort::ALL => spread_addresses(targets),
             None => spread(self.port.protocol, targets),
             Some(timeout) => self.sticky(targets, timeout.min(AFFINITY_MAX)),
         };
@@ -208,13 +220,13 @@ impl Port<'_> {
             let declaration = format!("{{ {kind} timeout {seconds}s; size {AFFINITY_CLIENTS}; }}");
             self.fragment.sets.insert(set.clone(), declaration);
             let remember = format!("update @{set} {{ ip saddr }}");
-            self.fragment.chains.insert(
-                chain.clone(),
-                vec![
-                    remember,
-                    format!("meta l4proto {protocol} dnat to {endpoint}"),
-                ],
-            );
+            let translate = match self.port.port {
+                ServicePort::ALL => format!("dnat to {}", endpoint.ip()),
+                _ => format!("meta l4proto {protocol} dnat to {endpoint}"),
+            };
+            self.fragment
+                .chains
+                .insert(chain.clone(), vec![remember, translate]);
             rules.push(format!("ip saddr @{set} goto {chain}"));
             ways.push(format!("{} : goto {chain}", ways.len()));
         }
@@ -254,6 +266,23 @@ fn spread(protocol: Protocol, endpoints: &Targets) -> Vec<String> {
         "meta l4proto {protocol} dnat to numgen random mod {} map {{ {} }}",
         choices.len(),
         choices.join(", ")
+    )]
+}
+
+/// As [`spread`], for any protocol. The port stays.
+fn spread_addresses(endpoints: &Targets) -> Vec<String> {
+    let (count, addresses) = (endpoints.len(), endpoints.iter().map(SocketAddrV4::ip));
+    if count <= PLAIN_ENDPOINTS {
+        let rules = addresses.enumerate().map(|(at, ip)| match count - at {
+            1 => format!("dnat to {ip}"),
+            left => format!("numgen random mod {left} 0 dnat to {ip}"),
+        });
+        return rules.collect();
+    }
+    let choices = addresses.enumerate().map(|(at, ip)| format!("{at} : {ip}"));
+    let choices = Vec::from_iter(choices).join(", ");
+    vec![format!(
+        "dnat to numgen random mod {count} map {{ {choices} }}"
     )]
 }
 

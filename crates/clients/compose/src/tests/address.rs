@@ -1,0 +1,70 @@
+use super::{Files, all, convert, template};
+use crate::image::ImageConfig;
+use crate::{Manifests, Target, render};
+use serde_json::json;
+use std::collections::BTreeSet;
+
+fn rendered(keys: &str, target: &Target) -> Manifests {
+    let (files, text) = (Files(&[]), format!("services:\n  a: {{image: i, {keys}}}"));
+    let model = files.model(&[&text]).unwrap();
+    render(&files, &model, target, &mut BTreeSet::new()).unwrap()
+}
+
+#[test]
+fn every_service_has_a_cluster_ip_and_serves_while_unhealthy() {
+    let manifests = convert("ports: ['81:80', '82'], x-pontoon: {host: a.test}", "");
+    for service in all(&manifests, "Service") {
+        assert!(service["spec"]["clusterIP"].is_null());
+        assert_ne!(service["spec"]["externalTrafficPolicy"], "Local");
+        assert_eq!(service["spec"]["publishNotReadyAddresses"], true);
+    }
+}
+
+#[test]
+fn a_port_on_loopback_stays_on_its_node_when_another_applies_the_file() {
+    let mut target = Target::default();
+    for node in ["n1", "n2"] {
+        target.local_node = Some(node.to_owned());
+        let manifests = rendered("ports: ['127.0.0.1:81:80']", &target);
+        assert_eq!(
+            template(&manifests, "a")["spec"]["nodeSelector"],
+            json!({"kubernetes.io/hostname": "n1"})
+        );
+        target
+            .port_nodes
+            .note_workloads(&all(&manifests, "Deployment"));
+    }
+}
+
+#[test]
+fn a_host_leads_to_the_images_port_unless_the_file_names_one() {
+    let image = ImageConfig {
+        exposed_ports: [(3000, "TCP".to_owned()), (53, "UDP".to_owned())].into(),
+        ..ImageConfig::default()
+    };
+    let mut target = Target::default();
+    target.image_configs.insert("a".to_owned(), image);
+    for (keys, port) in [("", 3000), ("expose: [90]", 90)] {
+        let manifests = rendered(&format!("x-pontoon: {{host: a.test}}, {keys}"), &target);
+        let service = &manifests.find("Service", "a-http").unwrap().0;
+        assert_eq!(service["spec"]["ports"][0]["port"], port);
+    }
+}
+
+#[test]
+fn a_service_joins_the_end_of_a_chain_of_networks_and_has_no_way_around_it() {
+    let others = "  b: {image: i, network_mode: 'service:vpn'}\n  vpn: {image: i}";
+    let manifests = convert("network_mode: 'service:b'", others);
+    let [a, vpn] = ["a", "vpn"].map(|it| template(&manifests, it));
+    assert_eq!(a["metadata"]["annotations"]["pontoon/network-of"], "vpn");
+    assert_eq!(
+        vpn["metadata"]["annotations"]["pontoon/share-network"],
+        "vpn"
+    );
+    assert!(a["spec"]["affinity"]["podAffinity"].is_object());
+    let policy = &manifests.find("NetworkPolicy", "a").unwrap().0["spec"];
+    assert_eq!(policy["policyTypes"], json!(["Ingress", "Egress"]));
+    assert!(policy["egress"].is_null());
+    let keys = "network_mode: 'service:b', ports: ['81:80']";
+    assert!(Files(&[]).convert(keys, others, None).is_err());
+}

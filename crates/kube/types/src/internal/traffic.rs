@@ -1,0 +1,28 @@
+//! The annotations that give Services and pods the network of a compose file.
+
+use crate::volume::annotation;
+use k8s_openapi::api::core::v1::Service;
+
+/// On a Service: its cluster IP leads to its pods on every port and protocol.
+pub const ALL_PORTS: &str = "pontoon/all-ports";
+
+/// On a Service with `publishNotReadyAddresses`: unready pods serve only while none is ready.
+pub const PREFER_READY: &str = "pontoon/prefer-ready";
+
+/// On a Service: a node prefers its own pods for clients from outside, and listens at localhost.
+pub const EVERY_NODE: &str = "pontoon/every-node";
+
+/// The condition of a Service that may listen at localhost. Its author cannot write it.
+pub const LOCALHOST: &str = "pontoon/Localhost";
+
+/// On a pod: the name by which pods of its namespace and node may join its network namespace.
+pub const SHARE_NETWORK: &str = "pontoon/share-network";
+
+/// On a pod: it runs in the network namespace that another pod shares by this name.
+pub const NETWORK_OF: &str = "pontoon/network-of";
+
+/// Whether an annotation of a Service is `true`.
+#[must_use]
+pub fn has(service: &Service, name: &str) -> bool {
+    annotation(&service.metadata, name) == Some("true")
+}
