@@ -236,6 +236,16 @@ impl Network {
         matches!(self.place, NetworkHome::Inside(_)).then(|| Vec::from_iter(resolver))
     }
 
+    /// Where the machine's programs are reached from namespaces of our own.
+    async fn machine_address(&self) -> Option<IpAddr> {
+        let NetworkHome::Inside(inside) = &self.place else {
+            return None;
+        };
+        let read = async { pontoon_network::interfaces::Interfaces::read() };
+        let interfaces = inside.machine_network.spawn(read).await.ok()?.ok()?;
+        interfaces.addresses().find(IpAddr::is_ipv4)
+    }
+
     /// The one resolver that is reached from namespaces of our own. It asks the machine's.
     fn resolver_inside(&self) -> Option<IpAddr> {
         match &self.place {
@@ -288,6 +298,7 @@ struct ClusterNames {
     machine: Arc<NodeResolver>,
     /// The only resolver that the node and its pods reach, where they are in namespaces of our own.
     inside: Option<IpAddr>,
+    machine_address: Option<IpAddr>,
 }
 
 impl Names for ClusterNames {
@@ -325,6 +336,15 @@ impl Names for ClusterNames {
 
     fn confine(&self, uid: &str, pod: Option<pontoon_dns::internal::ConfinedPod>) {
         self.dns.confine(uid, pod);
+    }
+
+    fn set_container(&self, uid: &str, pod: Option<pontoon_dns::internal::NetworkPod>) -> bool {
+        self.dns.set_container(uid, pod);
+        true
+    }
+
+    fn machine_address(&self) -> Option<IpAddr> {
+        self.machine_address
     }
 
     fn confirmed(&self) -> futures::future::BoxFuture<'_, ()> {
@@ -379,6 +399,7 @@ impl Node {
         words.extend(missing.map(str::to_owned));
         // Where it cannot be made, each pod gets a view of the directory above it in which it can.
         let _ = std::fs::create_dir_all(ACCOUNT_FILES);
+        let machine_address = network.machine_address().await;
         let config = pontoon_agent::Config {
             node: ground.node.clone(),
             directory: data_dir.join("agent"),
@@ -393,6 +414,7 @@ impl Node {
                 restored: restored.clone(),
                 machine,
                 inside: network.resolver_inside(),
+                machine_address,
             }),
             world: world.clone(),
             labels: BTreeMap::new(),

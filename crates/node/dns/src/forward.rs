@@ -33,7 +33,7 @@ use crate::limits::{
 use crate::metrics;
 
 /// The port of DNS (RFC 1035).
-const DNS_PORT: u16 = 53;
+pub(crate) const DNS_PORT: u16 = 53;
 
 /// What an upstream server said.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -107,6 +107,14 @@ impl Forwarder {
         forwarder
     }
 
+    /// As [`Forwarder::new`], for fewer questions at once.
+    pub(crate) fn with_limit(upstreams: Vec<SocketAddr>, forwards: usize) -> Self {
+        Self {
+            permits: Semaphore::new(forwards),
+            ..Self::new(upstreams)
+        }
+    }
+
     /// A forwarder to the servers that `source` names at each moment.
     #[must_use]
     pub fn following(source: Arc<dyn Upstreams>) -> Self {
@@ -172,7 +180,11 @@ impl Forwarder {
         }
     }
 
-    async fn ask_all(&self, name: &Name, kind: RecordType) -> Result<Answer, ForwardError> {
+    pub(crate) async fn ask_all(
+        &self,
+        name: &Name,
+        kind: RecordType,
+    ) -> Result<Answer, ForwardError> {
         let upstreams = self.in_order();
         let _permit = self.permits.try_acquire().map_err(|_| ForwardError::Busy {
             limit: FORWARDS_COUNT,

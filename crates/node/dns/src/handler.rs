@@ -10,6 +10,7 @@
 //! musl stops. An alias to that name would stop both. So the server leaves such a search to the pod.
 
 pub(crate) mod confined;
+mod containers;
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -38,6 +39,7 @@ pub struct Dns {
     clients: RwLock<HashMap<IpAddr, Client>>,
     /// By uid, because a pod can be removed long after its address has passed to another.
     confined: RwLock<HashMap<String, confined::ConfinedPod>>,
+    pub(crate) containers: containers::Containers,
     forwarder: Forwarder,
     /// Turns with each answer of several records, so that clients that take the first spread.
     turn: AtomicUsize,
@@ -93,6 +95,19 @@ impl Reply {
         }
     }
 
+    fn forwarded(answer: Answer) -> Self {
+        Self {
+            code: answer.code,
+            authoritative: false,
+            answers: Answers::Owned {
+                answers: answer.answers,
+                authorities: answer.authorities,
+                additionals: answer.additionals,
+            },
+            negative: false,
+        }
+    }
+
     fn error(code: ResponseCode) -> Self {
         Self {
             code,
@@ -120,6 +135,7 @@ impl Dns {
             zone: RwLock::new(zone),
             clients: RwLock::default(),
             confined: RwLock::default(),
+            containers: containers::Containers::new(),
             forwarder,
             turn: AtomicUsize::new(0),
         }
@@ -193,8 +209,17 @@ impl Dns {
 
     /// Answers a question about a name; `client` is who asks.
     async fn answer(&self, name: &LowerName, kind: RecordType, client: IpAddr) -> Reply {
-        if let Some(reply) = self.answer_confined(name, kind, client) {
+        let container = self.containers.at(client);
+        let in_networks = container
+            .as_ref()
+            .and_then(|it| self.answer_in_networks(name, kind, it));
+        if let Some(reply) = in_networks.or_else(|| self.answer_confined(name, kind, client)) {
             metrics::answered("zone");
+            return reply;
+        }
+        if let Some(container) = &container
+            && let Some(reply) = Box::pin(self.ask_own_servers(name, kind, container)).await
+        {
             return reply;
         }
         let found = self.zone.read().find(name, kind);
@@ -233,21 +258,7 @@ impl Dns {
 
     async fn outside(&self, name: &Name, kind: RecordType) -> Option<Reply> {
         match self.forwarder.resolve(name, kind).await {
-            Ok(Answer {
-                code,
-                answers,
-                authorities,
-                additionals,
-            }) => Some(Reply {
-                code,
-                authoritative: false,
-                answers: Answers::Owned {
-                    answers,
-                    authorities,
-                    additionals,
-                },
-                negative: false,
-            }),
+            Ok(answer) => Some(Reply::forwarded(answer)),
             Err(error) => {
                 tracing::debug!(%name, %kind, %error, "a name outside of the cluster could not be resolved");
                 None
@@ -296,12 +307,16 @@ impl Dns {
         let count = labels.len() - first.iter().count();
         let base = Name::from_labels(labels[..count].iter().copied()).ok()?;
         let root = Name::root();
+        let has_own_servers = self
+            .containers
+            .at(client)
+            .is_some_and(|it| it.has_own_servers());
         for domain in rest.iter().chain([&root]) {
             let candidate = base.clone().append_domain(domain).ok()?;
             let found = self.zone.read().find(&LowerName::new(&candidate), kind);
             let reply = match found {
                 Found::NoName => continue,
-                Found::Elsewhere if count < 2 => return None,
+                Found::Elsewhere if count < 2 || has_own_servers => return None,
                 Found::Elsewhere => {
                     let outside = self.outside(&candidate, kind);
                     match tokio::time::timeout(WALK_TIMEOUT, outside).await {

@@ -23,6 +23,7 @@ pub mod handler;
 pub mod internal;
 pub mod limits;
 pub mod metrics;
+mod networks;
 pub mod node;
 mod packed;
 pub mod probe;

@@ -79,3 +79,9 @@ pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Times of upstream servers that are kept until the agent fetches them: a second of a busy node.
 pub(crate) const TALLY_TIMES_COUNT: usize = 4_096;
+
+/// Queries of one pod that may be with its own DNS servers at once. It also ends a forwarding loop.
+pub(crate) const POD_FORWARDS_COUNT: usize = 100;
+
+/// The same for all pods together. Each query takes a socket.
+pub(crate) const ALL_PODS_FORWARDS_COUNT: usize = 500;

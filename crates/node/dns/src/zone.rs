@@ -226,6 +226,27 @@ impl Zone {
         })
     }
 
+    /// The addresses that a service's name stands for. An ExternalName service has none.
+    pub(crate) fn service_addresses(&self, namespace: &str, name: &str) -> Vec<IpAddr> {
+        match self.entry(namespace, name).map(|it| it.address) {
+            Some(Address::Cluster(ips)) => ips,
+            _ => self.endpoint_addresses(namespace, name),
+        }
+    }
+
+    pub(crate) fn endpoint_addresses(&self, namespace: &str, name: &str) -> Vec<IpAddr> {
+        let endpoints = self
+            .entry(namespace, name)
+            .into_iter()
+            .flat_map(|it| it.endpoints);
+        endpoints.flat_map(|it| it.addresses).collect()
+    }
+
+    fn entry(&self, namespace: &str, name: &str) -> Option<Entry> {
+        let name = self.service_name(namespace, name).ok()?;
+        Some(self.services.get(&name)?.entry.unpack())
+    }
+
     fn service_name(&self, namespace: &str, name: &str) -> Result<Arc<LowerName>, EntryError> {
         let name = under(&self.domain, &[name, namespace, "svc"])?;
         Ok(Arc::new(LowerName::new(&name)))
@@ -314,7 +335,7 @@ impl Zone {
         BTreeSet::from_iter(all).into_iter().cloned().collect()
     }
 
-    fn is_ours(&self, address: IpAddr) -> bool {
+    pub(crate) fn is_ours(&self, address: IpAddr) -> bool {
         let IpAddr::V4(address) = address else {
             return false;
         };
@@ -407,7 +428,7 @@ fn reverse_keys(entry: &Entry) -> impl Iterator<Item = u32> {
     behind.chain(own).copied().map(reverse_key)
 }
 
-fn addresses(name: &Name, ips: &[IpAddr]) -> Vec<Record> {
+pub(crate) fn addresses(name: &Name, ips: &[IpAddr]) -> Vec<Record> {
     let data = |ip: &IpAddr| match ip {
         IpAddr::V4(ip) => RData::A(A(*ip)),
         IpAddr::V6(ip) => RData::AAAA(AAAA(*ip)),

@@ -1,37 +1,91 @@
 //! On which nodes a service may run.
 
-use super::{Draft, HOSTNAME_LABEL, PROJECT_LABEL, Renderer, keys::unenforced};
-use crate::node::Result;
-use serde_json::json;
+use super::{Draft, HOSTNAME_LABEL, PROJECT_LABEL, Renderer, keys::unenforced, push};
+use crate::node::{Node, Result};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
+const ARCH_LABEL: &str = "kubernetes.io/arch";
+const SERVER_LABEL: &str = "node-role.kubernetes.io/control-plane";
 const GROUP_LABEL: &str = "compose.pontoon/volumes-with";
 pub(super) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 
-pub(super) fn constrain(draft: &mut Draft<'_>) -> Result<()> {
-    if let Some(architecture) = draft.service.word("platform")?.split('/').nth(1) {
-        draft.pod["nodeSelector"]["kubernetes.io/arch"] = json!(
-            architecture
-                .replace("x86_64", "amd64")
-                .replace("aarch64", "arm64")
-        );
-    }
-    for constraint in draft.service.items("deploy.placement.constraints") {
-        let (key, value) = constraint.text()?.split_once("==").unwrap_or_default();
-        let label = match (key.trim(), key.trim().strip_prefix("node.labels.")) {
-            ("node.hostname", _) => HOSTNAME_LABEL,
-            ("node.platform.os", _) => "kubernetes.io/os",
-            (_, Some(label)) => label,
-            _ => {
-                return unenforced(
-                    constraint,
-                    &format!("the constraint {}", constraint.text()?),
-                );
+fn architecture(name: &str) -> String {
+    name.to_lowercase()
+        .replace("x86_64", "amd64")
+        .replace("aarch64", "arm64")
+}
+
+impl Renderer<'_> {
+    pub(super) fn constrain(&mut self, draft: &mut Draft<'_>) -> Result<()> {
+        if let Some(name) = draft.service.word("platform")?.split('/').nth(1) {
+            draft.pod["nodeSelector"][ARCH_LABEL] = json!(architecture(name));
+        }
+        let mut expressions = Vec::new();
+        for constraint in draft.service.items("deploy.placement.constraints") {
+            let expression = self.requirement(constraint)?;
+            let (label, values) = (
+                expression["key"].as_str().unwrap_or_default(),
+                &expression["values"],
+            );
+            // Bind mounts find their node in the selector.
+            if expression["operator"] != "In" || values.get(1).is_some() {
+                expressions.push(expression);
+                continue;
             }
-        };
-        draft.pod["nodeSelector"][label] = json!(value.trim());
+            let chosen = &mut draft.pod["nodeSelector"][label];
+            if !chosen.is_null() && *chosen != values[0] {
+                return constraint.refuse(format!("no node fits: {label} must also be {chosen}"));
+            }
+            *chosen = values[0].clone();
+        }
+        if !expressions.is_empty() {
+            draft.pod["affinity"]["nodeAffinity"][REQUIRED] =
+                json!({"nodeSelectorTerms": [{"matchExpressions": expressions}]});
+        }
+        Ok(())
     }
-    Ok(())
+
+    /// A constraint of Swarm as a `NodeSelectorRequirement`.
+    fn requirement(&mut self, constraint: &Node) -> Result<Value> {
+        let text = constraint.text()?;
+        let is_equal = text.contains("==");
+        let (key, value) = text
+            .split_once(if is_equal { "==" } else { "!=" })
+            .unwrap_or_default();
+        let (key, lower) = (key.trim(), value.trim().to_lowercase());
+        let own = key
+            .strip_prefix("node.labels.")
+            .or(key.strip_prefix("engine.labels."));
+        let (label, value) = match (key.to_lowercase().as_str(), own) {
+            ("node.role", _) if lower == "manager" => return Ok(self.role(constraint, is_equal)),
+            ("node.role", _) if lower == "worker" => return Ok(self.role(constraint, !is_equal)),
+            ("node.role", _) => return constraint.refuse("node.role is manager or worker"),
+            ("node.hostname", _) => (HOSTNAME_LABEL, lower),
+            ("node.platform.os", _) => ("kubernetes.io/os", lower),
+            ("node.platform.arch", _) => (ARCH_LABEL, architecture(&lower)),
+            (_, Some(label)) => (label, value.trim().to_owned()),
+            _ => return unenforced(constraint, &format!("the constraint {text}")),
+        };
+        let operator = if is_equal { "In" } else { "NotIn" };
+        Ok(json!({"key": label, "operator": operator, "values": [value]}))
+    }
+
+    fn role(&mut self, constraint: &Node, is_manager: bool) -> Value {
+        if self.target.server_nodes.is_empty() {
+            self.warn(constraint, format!("no node of a server is known, so managers are the nodes with the label {SERVER_LABEL}"));
+            let operator = if is_manager { "Exists" } else { "DoesNotExist" };
+            return json!({"key": SERVER_LABEL, "operator": operator});
+        }
+        if !is_manager && self.target.only_node.is_some() {
+            self.warn(
+                constraint,
+                "the only node is a manager, so the service waits for a worker",
+            );
+        }
+        let operator = if is_manager { "In" } else { "NotIn" };
+        json!({"key": HOSTNAME_LABEL, "operator": operator, "values": self.target.server_nodes})
+    }
 }
 
 impl Draft<'_> {
@@ -70,8 +124,10 @@ impl Renderer<'_> {
                 draft.labels[GROUP_LABEL] = json!(name);
                 let peers =
                     json!({"matchLabels": {PROJECT_LABEL: self.model.name, GROUP_LABEL: name}});
-                draft.pod["affinity"]["podAffinity"] =
-                    json!({REQUIRED: [{"labelSelector": peers, "topologyKey": HOSTNAME_LABEL}]});
+                push(
+                    &mut draft.pod["affinity"]["podAffinity"][REQUIRED],
+                    json!({"labelSelector": peers, "topologyKey": HOSTNAME_LABEL}),
+                );
             }
         }
         Ok(())

@@ -3,6 +3,7 @@
 use crate::entry::Entry;
 use crate::handler::Dns;
 use crate::internal::ConfinedPod;
+use crate::networks::{Membership, NetworkNames, NetworkPod};
 use crate::packed::PackedEntry;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -29,6 +30,9 @@ struct State {
     /// The search domains of each pod.
     clients: Tracked<IpAddr, Vec<String>>,
     confined: Tracked<String, ConfinedPod>,
+    memberships: Tracked<Key, Membership>,
+    /// By uid.
+    containers: Tracked<String, NetworkPod>,
     position: u64,
     /// The last position that the server is known to have.
     confirmed: u64,
@@ -46,10 +50,12 @@ struct Tracked<K, V> {
 
 /// What a server is told. `None` removes.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct Change {
+pub(crate) struct Change {
     services: Vec<(Key, Option<PackedEntry>)>,
     clients: Vec<(IpAddr, Option<Vec<String>>)>,
     confined: Vec<(String, Option<ConfinedPod>)>,
+    memberships: Vec<(Key, Option<Membership>)>,
+    containers: Vec<(String, Option<NetworkPod>)>,
     /// Whether all that it does not name is gone.
     is_all: bool,
 }
@@ -60,13 +66,19 @@ impl Feed {
         let metadata = &service.metadata;
         if let Some(key) = metadata.namespace.clone().zip(metadata.name.clone()) {
             let entry = Entry::read(service, slices).map(PackedEntry::from);
-            self.change(|state| state.services.set(key, entry));
+            let membership = Membership::of_service(metadata);
+            self.change(|state| {
+                state.memberships.update(key.clone(), membership) | state.services.set(key, entry)
+            });
         }
     }
 
     /// As [`Dns::remove`].
     pub fn remove(&self, namespace: &str, name: &str) {
-        self.change(|state| state.services.set((namespace.into(), name.into()), None));
+        let key = (namespace.to_owned(), name.to_owned());
+        self.change(|state| {
+            state.memberships.update(key.clone(), None) | state.services.set(key, None)
+        });
     }
 
     /// As [`Dns::set_client`], and with `None` as [`Dns::remove_client`].
@@ -84,7 +96,17 @@ impl Feed {
         });
     }
 
-    /// Counts the calls of [`Feed::confine`].
+    /// Gives the pod with this uid the names of its networks, or with `None` forgets it.
+    #[doc(hidden)]
+    pub fn set_container(&self, uid: &str, pod: Option<NetworkPod>) {
+        self.change(|state| {
+            let is_news = state.containers.update(uid.to_owned(), pod);
+            state.position += u64::from(is_news);
+            is_news
+        });
+    }
+
+    /// Counts the changes by [`Feed::confine`] and [`Feed::set_container`].
     #[doc(hidden)]
     pub fn position(&self) -> u64 {
         self.state.lock().position
@@ -130,13 +152,15 @@ impl Feed {
     }
 
     /// What has changed since the last call, or with `all` everything.
-    pub(super) fn take(&self, all: bool) -> Change {
+    pub(crate) fn take(&self, all: bool) -> Change {
         let mut state = self.state.lock();
         let all = std::mem::take(&mut state.is_all_due) || all;
         Change {
             services: state.services.take(all),
             clients: state.clients.take(all),
             confined: state.confined.take(all),
+            memberships: state.memberships.take(all),
+            containers: state.containers.take(all),
             is_all: all && state.is_complete,
         }
     }
@@ -163,6 +187,12 @@ impl<K: Ord + Clone, V: PartialEq + Clone> Tracked<K, V> {
         true
     }
 
+    /// As [`Tracked::set`], where most keys never have a value. The server loses those of an earlier
+    /// agent when it is told all.
+    fn update(&mut self, key: K, value: Option<V>) -> bool {
+        (value.is_some() || self.values.contains_key(&key)) && self.set(key, value)
+    }
+
     fn take(&mut self, all: bool) -> Vec<(K, Option<V>)> {
         let mut keys = std::mem::take(&mut self.dirty);
         if all {
@@ -177,12 +207,25 @@ impl<K: Ord + Clone, V: PartialEq + Clone> Tracked<K, V> {
 }
 
 impl Change {
-    pub(super) fn apply(self, dns: &Dns) {
+    pub(crate) fn apply(self, dns: &Dns) {
         if self.is_all {
             let keys = self.services.iter().map(|(key, _)| (&*key.0, &*key.1));
             dns.retain(&keys.collect());
             dns.retain_clients(&self.clients.iter().map(|(ip, _)| *ip).collect());
             dns.retain_confined(|uid| self.confined.iter().any(|it| it.0 == uid));
+            dns.containers
+                .retain(|uid| self.containers.iter().any(|it| it.0 == uid));
+        }
+        let mut names = dns.containers.names.write();
+        if self.is_all {
+            *names = NetworkNames::default();
+        }
+        for (key, membership) in self.memberships {
+            names.set(key, membership);
+        }
+        drop(names);
+        for (uid, pod) in self.containers {
+            dns.set_container(uid, pod);
         }
         for (uid, pod) in self.confined {
             dns.confine(uid, pod);

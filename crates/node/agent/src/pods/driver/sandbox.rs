@@ -65,8 +65,11 @@ impl Driver {
             moved.map_err(|error| format!("network: {error}"))?;
             // The link is a new one, and needs all that was set on the first.
             self.limit_bandwidth(&pod).await?;
-            return self.attach(&pod).await;
+            let place = self.attach(&pod).await?;
+            self.serve_container_dns(&place).await?;
+            return Ok(place);
         }
+        self.serve_container_dns(&place).await?;
         Ok(place)
     }
 
@@ -165,6 +168,8 @@ impl Driver {
             let conf = self.resolv_conf(&self.snapshot().pod, false);
             self.node.network.names.pod_joined(ip, &conf.searches);
             self.set_confinement(Some(&[ip][..]));
+            let place = self.view.place.read().clone();
+            self.join_networks(&place);
         }
     }
 
@@ -218,6 +223,7 @@ impl Driver {
                     hostnames: alias.hostnames.clone().unwrap_or_default(),
                 })
             })
+            .chain(self.node_alias(pod))
             .collect();
         if is_host_network(pod) {
             let node = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
@@ -267,6 +273,7 @@ impl Driver {
             self.node.network.names.pod_left(ip);
         }
         let uid = PodUid::new(&self.view.pod.uid);
+        self.node.network.names.set_container(uid.as_str(), None);
         let detached = self.node.network.dataplane.detach(&uid).await;
         detached.map_err(|error| format!("network: {error}"))?;
         self.set_confinement(None);
