@@ -6,6 +6,7 @@ pub(crate) mod value;
 
 use super::{apply::transaction, changes};
 use crate::{
+    compose::MoveInFlags,
     console::Console,
     error::CliError,
     exit, fields,
@@ -19,6 +20,7 @@ use value::{Action, Plan, Purpose, Step};
 /// Arguments of `plan`.
 #[derive(Debug, clap::Args)]
 #[command(args(VerbFlags::for_sets()), arg(VerbFlags::for_printing()))]
+#[command(args(MoveInFlags::arguments()))]
 pub struct PlanArgs {
     /// The files to read.
     #[command(flatten)]
@@ -64,6 +66,7 @@ impl PlanArgs {
         let manifests = files.manifests(session).await?;
         if let Some(project) = &files.project {
             Box::pin(project.check(session, console, self.files.flags.prune)).await?;
+            Box::pin(project.check_machine(session, console, self.files.flags.move_in)).await?;
             project.skip_builds(console);
         }
         let before = changes::present(session, &manifests).await?;

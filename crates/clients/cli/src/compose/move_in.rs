@@ -1,0 +1,207 @@
+//! Moving in on a machine where Docker or other programs have the project's ports and data.
+//!
+//! Invariants:
+//! - Docker's containers and volumes are never deleted, and its volumes are only read;
+//! - a PVC is marked from its creation until all copies are verified, and apply refuses a marked one;
+//! - only a marked PVC is written to.
+
+mod claims;
+mod conflicts;
+mod engine;
+mod images;
+mod limits;
+mod processes;
+mod take_over;
+#[cfg(test)]
+mod tests;
+mod transfers;
+mod tree;
+
+use super::{Project, refused, visible};
+use crate::{console::Console, error::CliError, fields, session::Session};
+use clap::{Arg, ArgMatches};
+use conflicts::Conflict;
+use engine::Engine;
+use pontoon_compose::internal::Footprint;
+use processes::Processes;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Instant;
+
+// How apply treats what Docker and other programs have.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::Args)]
+pub(crate) struct MoveInFlags {
+    /// Stop the project in this node's Docker, and copy its volumes and images.
+    #[arg(long, help_heading = "Compose files")]
+    pub take_over: bool,
+    /// Only warn when Docker or another program has the project's ports, folders or volumes.
+    #[arg(long, help_heading = "Compose files")]
+    pub ignore_conflicts: bool,
+}
+
+/// A project, beside what Docker and the cluster have of it.
+struct Survey {
+    footprint: Footprint,
+    namespace: String,
+    /// The node that is this machine.
+    node: Option<String>,
+    engine: Engine,
+    /// The namespace's PVCs by name. `None` for a user who may not list them.
+    claims: Option<BTreeMap<String, Value>>,
+    takes_over: bool,
+}
+
+impl MoveInFlags {
+    /// For verbs whose arguments cannot get a field.
+    pub(crate) fn arguments() -> Vec<Arg> {
+        let command = <Self as clap::Args>::augment_args(clap::Command::new("flags"));
+        command.get_arguments().cloned().collect()
+    }
+
+    /// A flag that the verb lacks is unset.
+    pub(crate) fn of(matches: &ArgMatches) -> Self {
+        let is_set = |id: &str| matches!(matches.try_get_one::<bool>(id), Ok(Some(true)));
+        Self {
+            take_over: is_set("take_over"),
+            ignore_conflicts: is_set("ignore_conflicts"),
+        }
+    }
+}
+
+impl Project {
+    /// Refuses to start on what others have, and says what a take-over does. It changes nothing.
+    pub(crate) async fn check_machine(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        flags: MoveInFlags,
+    ) -> Result<(), CliError> {
+        let survey = Box::pin(self.survey(session, console, flags)).await?;
+        let (mut conflicts, mut preview) = (Vec::new(), Vec::new());
+        if flags.take_over {
+            preview = survey.plan()?.lines();
+        } else {
+            survey.refuse_partial_copies()?;
+            conflicts = survey.left_in_docker();
+        }
+        if survey.node.is_some() {
+            let mut processes = Processes::read(&survey.footprint);
+            let mut published = BTreeSet::new();
+            if !processes.sockets.is_empty() {
+                published = Box::pin(self.published_ports(session)).await?;
+            }
+            // The agent closes the listener of a deleted Service a moment later.
+            let start = Instant::now();
+            while processes.has_unknown_loopback_listener(&published)
+                && start.elapsed() < limits::LISTENER_WAIT
+            {
+                tokio::time::sleep(limits::POLL_PERIOD).await;
+                processes = Processes::read(&survey.footprint);
+            }
+            conflicts.extend(survey.held_paths(&processes));
+            conflicts.extend(survey.held_ports(&processes, &published));
+        }
+        report(console, conflicts, flags)?;
+        for line in preview {
+            console.note(&line);
+        }
+        Ok(())
+    }
+
+    async fn survey(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        flags: MoveInFlags,
+    ) -> Result<Survey, CliError> {
+        let node = self.target.local_node.clone();
+        if flags.take_over && node.is_none() {
+            return Err(CliError::hinted(
+                "--take-over works only on a node of the cluster, for a user who may list nodes",
+                "make Docker's machine a node, and run the command there",
+            ));
+        }
+        let claims = match Box::pin(session.all(claims::KIND, &self.namespace)).await {
+            Ok(all) => Some(BTreeMap::from_iter(
+                all.into_iter()
+                    .map(|it| (fields::name(&it.value).to_owned(), it.value)),
+            )),
+            Err(error) if error.is_forbidden() && !flags.take_over => None,
+            Err(error) => return Err(error),
+        };
+        let footprint =
+            Footprint::of(&self.model, &self.manifests, &self.running).map_err(refused)?;
+        let is_new =
+            self.running.is_empty() && self.of_kind("PersistentVolumeClaim").next().is_some();
+        let mut engine = Engine::default();
+        if !session.is_confined() && (node.is_some() || is_new) {
+            match Box::pin(Engine::read()).await {
+                Ok(answer) => engine = answer,
+                Err(error) if flags.take_over => {
+                    return Err(CliError::usage(format!(
+                        "--take-over needs this machine's Docker: {error}"
+                    )));
+                }
+                Err(error) => {
+                    if node.is_some() && self.running.is_empty() && Engine::has_data() {
+                        console.note(&format!("Warning: Docker may have this project's data, and could not be asked: {error}"));
+                    }
+                }
+            }
+        }
+        Ok(Survey {
+            footprint,
+            namespace: self.namespace.clone(),
+            node,
+            engine,
+            claims,
+            takes_over: flags.take_over,
+        })
+    }
+
+    /// The numbers of the node's ports that the project or any Service has already.
+    async fn published_ports(&self, session: &Session) -> Result<BTreeSet<i64>, CliError> {
+        let mut objects = visible(session, "services", "", String::new()).await?;
+        for kind in ["services", "pods"] {
+            objects.extend(visible(session, kind, &self.namespace, String::new()).await?);
+        }
+        let mut numbers = BTreeSet::new();
+        for object in &objects {
+            let (ports, field) = if object["spec"]["type"] == "LoadBalancer" {
+                ("/spec/ports", "port")
+            } else {
+                ("/spec/containers/0/ports", "hostPort")
+            };
+            numbers.extend(
+                fields::list(object, ports)
+                    .iter()
+                    .filter_map(|it| it[field].as_i64()),
+            );
+        }
+        Ok(numbers)
+    }
+}
+
+fn report(
+    console: &mut Console,
+    conflicts: Vec<Conflict>,
+    flags: MoveInFlags,
+) -> Result<(), CliError> {
+    let (mut refusals, mut hints) = (Vec::new(), BTreeSet::new());
+    for conflict in conflicts {
+        if conflict.is_fatal && !flags.ignore_conflicts {
+            refusals.push(conflict.remark.to_string());
+            hints.insert(conflict.hint);
+        } else {
+            console.note(&format!("Warning: {}", conflict.remark));
+        }
+    }
+    if refusals.is_empty() {
+        return Ok(());
+    }
+    let hints = Vec::from_iter(hints).join("; ");
+    Err(CliError::hinted(
+        refusals.join("\nerror: "),
+        format!("{hints}. --ignore-conflicts starts anyway"),
+    ))
+}

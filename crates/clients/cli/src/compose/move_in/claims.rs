@@ -1,0 +1,266 @@
+//! The PVCs that a take-over fills, and their directories on this node.
+//!
+//! A node makes a volume for a pod, and mounts it only while a pod has it. So a pod holds the PVCs
+//! during the copy. Its image does not exist, and it never runs.
+
+use super::limits::{POLL_PERIOD, VOLUME_WAIT};
+use crate::compose::Project;
+use crate::{error::CliError, fields, session::Session, subjects::Subject, watching};
+use jiff::Timestamp;
+use pontoon_api::volume::local;
+use pontoon_client::{DeleteOptions, api::Patch};
+use pontoon_compose::PROJECT_LABEL;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+pub(super) const KIND: &str = "persistentvolumeclaims";
+/// An annotation: [`PARTIAL`], and then the time at which the copy was verified.
+pub(super) const MARK: &str = "compose.pontoon/take-over";
+const PARTIAL: &str = "copying";
+
+pub(super) struct Claims<'a> {
+    pub session: &'a Session,
+    pub project: &'a Project,
+    pub names: BTreeSet<&'a str>,
+    /// For the PVC of each replica, that of the first.
+    pub patterns: BTreeMap<&'a str, &'a str>,
+    pub holder: String,
+}
+
+pub(super) fn is_partial(claim: &Value) -> bool {
+    claim["metadata"]["annotations"][MARK] == PARTIAL
+}
+
+pub(super) fn filled_at(claim: &Value) -> Option<Timestamp> {
+    let mark = claim["metadata"]["annotations"][MARK].as_str();
+    mark.and_then(|it| it.parse().ok())
+        .or_else(|| fields::time(claim, "/metadata/creationTimestamp"))
+}
+
+pub(super) fn holder_name(project: &str) -> String {
+    format!("{}-take-over", project.replace('_', "-"))
+}
+
+impl Claims<'_> {
+    /// Creates the missing PVCs with their mark, and the pod that holds them.
+    pub(super) async fn hold(&self) -> Result<(), CliError> {
+        let namespace = self
+            .project
+            .of_kind("Namespace")
+            .next()
+            .map(|it| it.0.clone());
+        if let Some(namespace) = namespace {
+            self.create("namespaces", &namespace).await?;
+        }
+        for name in &self.names {
+            self.create(KIND, &self.manifest(name)).await?;
+        }
+        self.release().await?;
+        self.create("pods", &self.pod()).await
+    }
+
+    /// Waits until the node has mounted the volume of a PVC.
+    pub(super) async fn directory(&self, name: &str) -> Result<PathBuf, CliError> {
+        let (session, namespace) = (self.session, &self.project.namespace);
+        let late = || {
+            CliError::hinted(
+                format!("the PVC {name} got no volume on this machine"),
+                format!("`pontoon why -n {namespace} pod/{}` tells why", self.holder),
+            )
+        };
+        let claim = Subject::new(&session.builtin(KIND), namespace, name);
+        let bound = watching::until(session, &claim, Some(VOLUME_WAIT), |claim| {
+            let claim = claim.filter(|it| it["status"]["phase"] == "Bound");
+            Ok(claim.map(|it| fields::text(it, "/spec/volumeName").to_owned()))
+        });
+        let volume = Box::pin(bound).await?.ok_or_else(late)?;
+        let volume = Subject::new(&session.builtin("persistentvolumes"), "", &volume);
+        let mounted = watching::until_polled(
+            session,
+            &volume,
+            Some(VOLUME_WAIT),
+            Some(POLL_PERIOD),
+            async |volume| volume.map_or(Ok(None), |it| mounted_at(name, it)),
+        );
+        Box::pin(mounted).await?.ok_or_else(late)
+    }
+
+    /// Refuses unless each PVC still has its mark, and no other pod.
+    pub(super) async fn check_unused(&self) -> Result<(), CliError> {
+        let namespace = &self.project.namespace;
+        for name in &self.names {
+            let claim = self
+                .session
+                .get_in(&self.session.builtin(KIND), namespace, name)
+                .await?;
+            if !is_partial(&claim.value) {
+                return Err(CliError::usage(format!(
+                    "the PVC {name} got data meanwhile, and is not overwritten"
+                )));
+            }
+        }
+        for pod in self.session.all("pods", namespace).await? {
+            for volume in fields::list(&pod.value, "/spec/volumes") {
+                let (user, name) = (
+                    fields::name(&pod.value),
+                    fields::text(volume, "/persistentVolumeClaim/claimName"),
+                );
+                if user != self.holder && self.names.contains(name) {
+                    return Err(in_use(user, name));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// A workload that waits for a PVC would start as soon as that exists.
+    pub(super) fn check_unawaited(&self) -> Result<(), CliError> {
+        for workload in &self.project.running {
+            for volume in fields::list(workload, "/spec/template/spec/volumes") {
+                let name = fields::text(volume, "/persistentVolumeClaim/claimName");
+                if self.names.contains(name) {
+                    return Err(in_use(fields::name(workload), name));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn mark_verified(&self) -> Result<(), CliError> {
+        let session = self.session;
+        let body = json!({"metadata": {"annotations": {MARK: session.now().to_string()}}});
+        // Apply looks at the first replica's PVC, so that comes last.
+        for name in self.names.iter().rev() {
+            let target = session.builtin(KIND).target(&self.project.namespace, name);
+            let patch = Patch::Merge(body.to_string().into());
+            Box::pin(
+                session
+                    .client
+                    .patch(target, patch, session.write_options(false)),
+            )
+            .await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the pod.
+    pub(super) async fn release(&self) -> Result<(), CliError> {
+        let (session, namespace) = (self.session, &self.project.namespace);
+        let pods = session.builtin("pods");
+        let target = pods.target(namespace, &self.holder);
+        match Box::pin(session.client.delete(target, DeleteOptions::default())).await {
+            Ok(_) => {}
+            Err(error) if error.is_not_found() => return Ok(()),
+            Err(error) => return Err(error.into()),
+        }
+        let pod = Subject::new(&pods, namespace, &self.holder);
+        if Box::pin(watching::until_gone(session, &pod, "", Some(VOLUME_WAIT))).await? {
+            return Ok(());
+        }
+        Err(CliError::usage(format!(
+            "the node does not remove the pod {}",
+            self.holder
+        )))
+    }
+
+    /// An object that exists stays as it is.
+    async fn create(&self, kind: &str, object: &Value) -> Result<(), CliError> {
+        let session = self.session;
+        let target = session.builtin(kind).target(fields::namespace(object), "");
+        let sent = session.client.create(
+            target,
+            object.to_string().into(),
+            session.write_options(false),
+        );
+        match Box::pin(sent).await {
+            Err(error) if error.reason() != Some("AlreadyExists") => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
+    fn manifest(&self, name: &str) -> Value {
+        let rendered = |name: &str| {
+            let mut all = self.project.of_kind("PersistentVolumeClaim");
+            all.find(|it| fields::name(&it.0) == name)
+                .map(|it| it.0.clone())
+        };
+        let mut claim = match rendered(self.patterns.get(name).copied().unwrap_or(name)) {
+            Some(claim) => claim,
+            // An external volume belongs to no project.
+            None => json!({
+                "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+                "metadata": {"namespace": self.project.namespace},
+                "spec": {
+                    "accessModes": ["ReadWriteOnce"], "storageClassName": "pontoon-directory",
+                    "resources": {"requests": {"storage": "1Gi"}},
+                },
+            }),
+        };
+        claim["metadata"]["name"] = json!(name);
+        claim["metadata"]["annotations"][MARK] = json!(PARTIAL);
+        claim
+    }
+
+    /// It passes the Pod Security level `restricted`, and quotas that ask for limits.
+    fn pod(&self) -> Value {
+        let (mut volumes, mut mounts) = (Vec::new(), Vec::new());
+        for (position, claim) in self.names.iter().enumerate() {
+            let name = format!("volume-{position}");
+            volumes.push(json!({"name": name, "persistentVolumeClaim": {"claimName": claim}}));
+            mounts.push(json!({"name": name, "mountPath": format!("/volumes/{name}")}));
+        }
+        let container = json!({
+            "name": "holder", "image": "compose.invalid/take-over:none", "imagePullPolicy": "Never",
+            "volumeMounts": mounts,
+            "resources": {"limits": {"cpu": "10m", "memory": "16Mi"}},
+            "securityContext": {
+                "runAsNonRoot": true, "allowPrivilegeEscalation": false,
+                "capabilities": {"drop": ["ALL"]}, "seccompProfile": {"type": "RuntimeDefault"},
+            },
+        });
+        let project = self.project;
+        json!({
+            "apiVersion": "v1", "kind": "Pod",
+            "metadata": {"name": self.holder, "namespace": project.namespace, "labels": {PROJECT_LABEL: project.name}},
+            "spec": {
+                "nodeSelector": {"kubernetes.io/hostname": project.target.local_node},
+                "automountServiceAccountToken": false, "volumes": volumes, "containers": [container],
+            },
+        })
+    }
+}
+
+fn in_use(user: &str, claim: &str) -> CliError {
+    CliError::hinted(
+        format!("{user} uses the PVC {claim}, and would see an incomplete copy"),
+        "remove it first, as with `pontoon compose down`",
+    )
+}
+
+fn mounted_at(claim: &str, volume: &Value) -> Result<Option<PathBuf>, CliError> {
+    if fields::text(volume, "/spec/csi/driver") != local::DRIVER {
+        return Err(CliError::hinted(
+            format!("a take-over fills only local volumes, and the PVC {claim} has another kind"),
+            "delete the PVC, and give the volume x-pontoon: {class: pontoon-local}",
+        ));
+    }
+    let Some(path) = volume["metadata"]["annotations"][local::DIRECTORY].as_str() else {
+        return Ok(None);
+    };
+    // The copy empties this directory as root, so the annotation alone is not trusted.
+    let (path, home) = (
+        PathBuf::from(path),
+        PathBuf::from("volumes").join(fields::name(volume)),
+    );
+    if !["data", "mount/data"]
+        .iter()
+        .any(|it| path.ends_with(home.join(it)))
+    {
+        return Err(CliError::usage(format!(
+            "{} is not the directory of the PVC {claim}",
+            path.display()
+        )));
+    }
+    Ok(path.is_dir().then_some(path))
+}
