@@ -4,7 +4,7 @@
 mod flags;
 mod sources;
 
-pub(crate) use flags::VerbFlags;
+pub(crate) use flags::{PullPolicy, VerbFlags};
 
 use crate::{
     compose::{self, ComposeArgs, Project},
@@ -18,6 +18,7 @@ use crate::{
 use pontoon_api::decode::SyntaxError;
 use pontoon_api::manifest::{self, Place};
 use pontoon_client::ClientError;
+use pontoon_compose::internal::Rerun;
 use pontoon_types::internal::check_pasted;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -156,7 +157,13 @@ impl FileArgs {
         let project = if composed.is_empty() {
             None
         } else {
-            Some(Box::pin(compose::read(session, console, &composed, &self.compose)).await?)
+            let mut args = self.compose.clone();
+            match self.flags.pull {
+                Some(policy) => args.images = policy.into(),
+                // Only the verbs that apply or plan have the flag. The others name what exists.
+                None => args.rerun = Rerun::Nothing,
+            }
+            Some(Box::pin(compose::read(session, console, &composed, &args)).await?)
         };
         // A project without services is only its namespace, and would prune everything.
         let mut of_project = project.iter().flat_map(Project::objects);
@@ -176,9 +183,11 @@ impl Files {
     }
 
     pub(crate) async fn of_project(&self, session: &Session) -> Result<Vec<Manifest>, CliError> {
-        let objects = self.project.iter().flat_map(Project::objects);
-        let placed = objects.map(|(value, at)| (value.clone(), Place::at(&at.file, at.line)));
-        Box::pin(place_all(session, placed.collect())).await
+        place_composed(
+            session,
+            self.project.iter().flat_map(Project::objects).collect(),
+        )
+        .await
     }
 
     /// The set that the flags name, or else the project.
@@ -209,6 +218,19 @@ impl Files {
 pub(crate) fn printed(manifests: &[Manifest]) -> String {
     let documents: Vec<String> = manifests.iter().map(|it| yaml::block(&it.value)).collect();
     documents.join("---\n")
+}
+
+/// Objects of a compose project as manifests.
+pub(crate) async fn place_composed(
+    session: &Session,
+    objects: Vec<&(Value, pontoon_compose::Place)>,
+) -> Result<Vec<Manifest>, CliError> {
+    let placed = Vec::from_iter(
+        objects
+            .into_iter()
+            .map(|(value, at)| (value.clone(), Place::at(&at.file, at.line))),
+    );
+    Box::pin(place_all(session, placed)).await
 }
 
 /// Objects as manifests.

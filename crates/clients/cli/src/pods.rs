@@ -8,6 +8,7 @@ use crate::{
     session::{Found, Session},
 };
 use pontoon_api::selector::LabelSelector;
+use pontoon_compose::internal::{service_of, service_selector};
 use serde_json::Value;
 
 /// Splits `TYPE/NAME`; a bare name is a pod's.
@@ -30,7 +31,12 @@ pub async fn behind(
     resource: &Resource,
     name: &str,
 ) -> Result<Vec<Found>, CliError> {
-    let object = session.get(resource, name).await?;
+    let object = match session.get(resource, name).await {
+        Err(error) if error.is_not_found() => {
+            return Err(Box::pin(with_service_hint(session, name, error)).await);
+        }
+        answer => answer?,
+    };
     if resource.plural == "pods" {
         return Ok(vec![object]);
     }
@@ -55,6 +61,34 @@ pub async fn behind(
         )
     });
     Ok(pods)
+}
+
+/// Names the compose service that may have been meant.
+async fn with_service_hint(session: &Session, name: &str, error: CliError) -> CliError {
+    let labels = service_selector(name);
+    for namespace in [session.namespace.as_str(), ""] {
+        // Without an answer, the first error stands.
+        let pods = session
+            .select("pods", namespace, &labels, "")
+            .await
+            .unwrap_or_default();
+        if let Some(Found { value, .. }) = pods.first() {
+            let (namespace, pod) = (fields::namespace(value), fields::name(value));
+            let object = match (fields::controller(value), service_of(value)) {
+                (Some(owner), Some(service)) if owner["kind"] == "ReplicaSet" => {
+                    format!("deploy/{service}")
+                }
+                _ => pod.to_owned(),
+            };
+            return CliError::hinted(
+                error.to_string(),
+                format!(
+                    "{name} is a compose service: write `-n {namespace} {object}`, or use `pontoon compose logs {name}` and `pontoon compose exec {name}`"
+                ),
+            );
+        }
+    }
+    error
 }
 
 /// The one pod to talk to.

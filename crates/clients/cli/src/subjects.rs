@@ -177,6 +177,26 @@ impl SubjectArgs {
         }
     }
 
+    /// As [`Self::find`], but a compose project stands only for its objects of these kinds.
+    pub(crate) async fn find_workloads(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        kinds: &[&str],
+    ) -> Result<Vec<Subject>, CliError> {
+        if self.files.is_empty() || !self.resources.is_empty() {
+            return Box::pin(self.find(session, console)).await;
+        }
+        let files = Box::pin(self.files.open(session, console)).await?;
+        let mut manifests = files.of_project(session).await?;
+        manifests.retain(|it| kinds.contains(&it.resource.kind.as_str()));
+        Ok(manifests
+            .into_iter()
+            .chain(files.plain)
+            .map(Subject::from)
+            .collect())
+    }
+
     async fn list(&self, session: &Session, kinds: &[Resource]) -> Result<Vec<Subject>, CliError> {
         let mut subjects = Vec::new();
         for kind in kinds {

@@ -45,6 +45,7 @@ pub mod wait;
 pub mod why;
 
 mod changes;
+pub(crate) mod compose;
 mod labelling;
 mod written;
 

@@ -35,7 +35,7 @@ impl Origin<'_> {
         Ok(())
     }
 
-    fn attribute(&self, key: &str, node: &mut Node) -> Result<()> {
+    pub fn attribute(&self, key: &str, node: &mut Node) -> Result<()> {
         if node.is_null() || node.tag == Some(Tag::Reset) {
             return Ok(());
         }

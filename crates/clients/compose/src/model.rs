@@ -1,5 +1,9 @@
 //! Loads a project: variables, `extends`, `include`, several files and profiles.
 
+pub(crate) mod discovery;
+pub(crate) mod one_off;
+pub(crate) mod services;
+
 use crate::budget::Budget;
 use crate::limits::{DEPTH_LEVELS, LOADED_PER_BYTE, PROJECT_BYTES, PROJECT_FILES};
 use crate::long_form::{Origin, widen};
@@ -29,6 +33,22 @@ pub struct Choices {
     /// A lower limit on the memory for loading, and on that for rendering.
     #[doc(hidden)]
     pub most_bytes: Option<usize>,
+    /// Set by `pontoon compose`.
+    #[doc(hidden)]
+    pub command: Option<CommandChoices>,
+}
+
+/// What only the command line of `pontoon compose` says.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct CommandChoices {
+    /// An absolute path in place of the first file's directory.
+    pub project_directory: Option<PathBuf>,
+    /// Where the search for files began. Its `.env` wins over the project's.
+    pub search_directory: Option<PathBuf>,
+    /// Services that were named, which activates their profiles.
+    pub services: Vec<String>,
+    /// Numbers of replicas in place of those in the files.
+    pub scale: Vec<(String, u16)>,
 }
 
 /// The active services of all files, merged and in their long form.
@@ -48,6 +68,7 @@ struct Loader<'a> {
     machine: &'a dyn Machine,
     warnings: &'a mut BTreeSet<Remark>,
     profiles: BTreeSet<String>,
+    named_services: &'a [String],
     files: usize,
     budget: &'a Budget,
 }
@@ -72,13 +93,14 @@ pub fn load(
     warnings: &mut BTreeSet<Remark>,
 ) -> Result<Model> {
     let first = files.first().map_or("-", |(name, _)| name);
-    let (at, directory) = (
+    let (at, command) = (
         Place::new(first, 1),
-        join(&working_directory.join(first), ".."),
+        choices.command.clone().unwrap_or_default(),
     );
-    if let Some(name) = unnamed_override(machine, working_directory, files) {
-        warnings.insert(at.says(format!("{name} is not read; to merge it, add -f {name}")));
-    }
+    let directory = match &command.project_directory {
+        Some(given) => join(working_directory, given),
+        None => join(&working_directory.join(first), ".."),
+    };
     let most_bytes = choices.most_bytes.unwrap_or(PROJECT_BYTES);
     let input_bytes = files.iter().map(|it| it.1.len()).sum();
     let budget = Budget::new(input_bytes, LOADED_PER_BYTE, most_bytes);
@@ -86,18 +108,26 @@ pub fn load(
         machine,
         warnings,
         profiles: choices.profiles.iter().cloned().collect(),
+        named_services: &command.services,
         files: 0,
         budget: &budget,
     };
-    let env_files = Vec::from_iter(
-        choices
-            .env_files
-            .iter()
-            .map(|it| join(working_directory, it)),
-    );
-    let shell = |name: &str| machine.variable(name);
-    let variables = loader.variables(&at, &directory, &env_files, &shell)?;
-    let given = |name: &str| shell(name).or_else(|| value(&variables, name));
+    let env_files = discovery::env_files(machine, working_directory, choices);
+    let nearer = match command
+        .search_directory
+        .as_ref()
+        .filter(|it| **it != directory && env_files.is_empty())
+    {
+        Some(start) => loader.variables(&at, start, &[], &|name| machine.variable(name))?,
+        None => Map::new(),
+    };
+    let outer = |name: &str| machine.variable(name).or_else(|| value(&nearer, name));
+    let variables = loader.variables(&at, &directory, &env_files, &outer)?;
+    let given = |name: &str| outer(name).or_else(|| value(&variables, name));
+    if choices.command.is_none() {
+        let unread = discovery::unread(machine, working_directory, files, &given);
+        loader.warnings.extend(unread.map(|it| at.says(it)));
+    }
     if let Some(profiles) = given("COMPOSE_PROFILES").filter(|_| choices.profiles.is_empty()) {
         loader.profiles = profiles.split(',').map(|it| it.trim().to_owned()).collect();
     }
@@ -117,6 +147,7 @@ pub fn load(
             .or_else(|| given(key))
     };
     let mut root = loader.project(&at, documents, &directory, &lookup, 0)?;
+    services::scale(&mut root, &command.scale)?;
     let mut inactive = BTreeSet::new();
     if let Some(services) = root.get_mut("services").and_then(Node::map_mut) {
         inactive.extend(
@@ -270,6 +301,14 @@ impl Loader<'_> {
             merge(&mut root, document, "");
         }
         settle(&mut root, "");
+        for service in self
+            .named_services
+            .iter()
+            .filter_map(|it| root.member("services", it))
+        {
+            self.profiles
+                .extend(service.words("profiles")?.into_iter().map(str::to_owned));
+        }
         for (section, all) in root.entries_mut() {
             for (_, node) in all.entries_mut() {
                 match section.as_str() {
@@ -419,27 +458,4 @@ impl Loader<'_> {
         service.set("environment", service.at.node(Content::Map(all)));
         Ok(())
     }
-}
-
-/// The file that `docker compose` would merge without being asked.
-fn unnamed_override(
-    machine: &dyn Machine,
-    directory: &Path,
-    files: &[(String, String)],
-) -> Option<String> {
-    const STEMS: [&str; 2] = ["compose", "docker-compose"];
-    let first = Path::new(&files.first()?.0);
-    if !STEMS.contains(&first.file_stem()?.to_str()?) {
-        return None;
-    }
-    let names = STEMS
-        .iter()
-        .flat_map(|stem| ["yaml", "yml"].map(|end| format!("{stem}.override.{end}")));
-    names
-        .map(|name| first.with_file_name(name).display().to_string())
-        .find(|name| {
-            let path = join(directory, name);
-            machine.entry(&path).is_ok_and(|it| it != Entry::Missing)
-                && files.iter().all(|it| join(directory, &it.0) != path)
-        })
 }

@@ -5,10 +5,10 @@
 
 use super::Invocation;
 use crate::verbs::{
-    annotate, api_resources, apply, attach, backup, can_i, cluster, completion, config, cordon, cp,
-    create, delete, describe, diff, drain, edit, events, exec, explain, expose, get, history,
-    image, label, logs, patch, plan, port_forward, proxy, rebalance, replace, restore, rollout,
-    run, scale, set, taint, top, undo, version, wait, why,
+    annotate, api_resources, apply, attach, backup, can_i, cluster, completion, compose, config,
+    cordon, cp, create, delete, describe, diff, drain, edit, events, exec, explain, expose, get,
+    history, image, label, logs, patch, plan, port_forward, proxy, rebalance, replace, restore,
+    rollout, run, scale, set, taint, top, undo, version, wait, why,
 };
 use crate::{console::Console, error::CliError, exit, session::Session};
 use futures::future::LocalBoxFuture;
@@ -113,6 +113,8 @@ pub(crate) enum Subcommand {
     Undo(undo::UndoArgs),
     /// Copy files and directories to or from a container.
     Cp(cp::CpArgs),
+    /// Work on a compose project with the commands of Docker Compose.
+    Compose(compose::ComposeOptions),
     /// Print what may follow an unfinished command line. Completion scripts call it.
     #[command(name = "__complete", hide = true)]
     Complete(completion::CompleteArgs),
@@ -199,6 +201,7 @@ impl Subcommand {
             Self::History(args) => Box::pin(args.run(session()?, console)),
             Self::Undo(args) => Box::pin(args.run(session()?, console)),
             Self::Cp(args) => Box::pin(args.run(session()?, console)),
+            Self::Compose(args) => Box::pin(args.run(session()?, console)),
             Self::Complete(args) => Box::pin(args.run(invocation, console)),
         };
         running.await

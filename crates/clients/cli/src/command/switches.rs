@@ -11,7 +11,9 @@ pub(super) fn plain(command: &Command, words: impl IntoIterator<Item = OsString>
     let mut level = command;
     while let Some(word) = words.next() {
         let text = word.to_str().unwrap_or("");
-        if text == "--" {
+        let begins_command =
+            !text.starts_with('-') && level.get_positionals().any(Arg::is_trailing_var_arg_set);
+        if text == "--" || begins_command {
             plain.push(word);
             break;
         }
@@ -99,6 +101,10 @@ mod tests {
             (
                 "pontoon rollout status deploy/web --watch=false",
                 "pontoon rollout status deploy/web --watch=false",
+            ),
+            (
+                "pontoon compose run --rm=true web tool --rm=false",
+                "pontoon compose run --rm web tool --rm=false",
             ),
             (
                 "pontoon get pods --output=true",

@@ -5,11 +5,12 @@ use super::{
     written::{self, DryRun, DryRunArgs},
 };
 use crate::{
+    compose::MoveInFlags,
     console::Console,
     error::CliError,
     exit,
     globals::duration,
-    manifests::{FileArgs, Files, Manifest, VerbFlags, printed},
+    manifests::{FileArgs, Files, Manifest, PullPolicy, VerbFlags, printed},
     output::{Format, OutputArgs},
     session::{Found, Session},
 };
@@ -45,7 +46,7 @@ impl Validate {
 
 /// Arguments of `apply`.
 #[derive(Debug, clap::Args)]
-#[command(args(VerbFlags::for_sets()))]
+#[command(args(VerbFlags::for_sets()), args(MoveInFlags::arguments()))]
 pub struct ApplyArgs {
     /// The files to read.
     #[command(flatten)]
@@ -65,29 +66,38 @@ pub struct ApplyArgs {
     /// Wait until what was applied is ready.
     #[arg(long)]
     pub wait: bool,
-    /// With --wait: give up after this long.
+    /// With --wait: give up after this long (0 to check once).
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m")]
     pub timeout: Duration,
 }
 
 impl ApplyArgs {
     pub(crate) async fn run(
-        self,
+        mut self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let dry_run = self.dry_run.dry_run;
+        // A program that builds these arguments whole has no default from the flag.
+        self.files.flags.pull.get_or_insert(PullPolicy::Policy);
         let mut files = Box::pin(self.files.open(session, console)).await?;
         let set = files.set(session, &self.files.flags)?;
+        let move_in = self.files.flags.move_in;
+        if move_in.take_over && files.project.is_none() {
+            return Err(CliError::usage("--take-over needs a compose file"));
+        }
         if dry_run == DryRun::Client {
             return Box::pin(self.preview(session, console, &files)).await;
         }
         if let Some(project) = &mut files.project {
             Box::pin(project.check(session, console, self.files.flags.prune)).await?;
-            if dry_run == DryRun::None {
-                Box::pin(project.build(session, console)).await?;
-            } else {
+            Box::pin(project.check_machine(session, console, move_in)).await?;
+            if dry_run != DryRun::None {
                 project.skip_builds(console);
+            } else if move_in.take_over {
+                Box::pin(project.take_over(session, console, move_in)).await?;
+            } else {
+                Box::pin(project.build(session, console)).await?;
             }
         }
         let manifests = files.manifests(session).await?;

@@ -228,9 +228,6 @@ impl LogsArgs {
             ));
         };
         let (resource, name) = pods::parse(session, target).await?;
-        if resource.plural == "pods" {
-            return Ok(vec![session.get(&resource, &name).await?]);
-        }
         let mut found = pods::behind(session, &resource, &name).await?;
         if found.is_empty() {
             return Err(CliError::hinted(
@@ -269,20 +266,20 @@ impl LogsArgs {
 }
 
 /// Cuts pieces into whole lines with a prefix. Without one, pieces pass as they are.
-struct Lines {
+pub(super) struct Lines {
     prefix: String,
     begun: Vec<u8>,
 }
 
 impl Lines {
-    const fn new(prefix: String) -> Self {
+    pub(super) const fn new(prefix: String) -> Self {
         Self {
             prefix,
             begun: Vec::new(),
         }
     }
 
-    fn push(&mut self, piece: &[u8]) -> Vec<u8> {
+    pub(super) fn push(&mut self, piece: &[u8]) -> Vec<u8> {
         if self.prefix.is_empty() {
             return piece.to_vec();
         }
@@ -304,7 +301,7 @@ impl Lines {
         text
     }
 
-    fn rest(&mut self) -> Vec<u8> {
+    pub(super) fn rest(&mut self) -> Vec<u8> {
         if self.begun.is_empty() {
             return Vec::new();
         }

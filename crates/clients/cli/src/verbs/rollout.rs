@@ -144,7 +144,9 @@ async fn workloads(
     session: &Session,
     console: &mut Console,
 ) -> Result<Vec<Subject>, CliError> {
-    let found = subjects.find(session, console).await?;
+    let found = subjects
+        .find_workloads(session, console, &["Deployment", "DaemonSet"])
+        .await?;
     match found.iter().find(|subject| {
         !matches!(
             subject.resource.qualified_plural().as_str(),

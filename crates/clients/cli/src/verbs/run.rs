@@ -1,6 +1,6 @@
 //! `run`: one pod, made of flags.
 
-mod attached;
+pub(super) mod attached;
 
 use super::create::{self, WritingArgs, bare};
 use super::written::DryRun;
@@ -115,7 +115,9 @@ impl RunArgs {
         };
         let program = Program {
             session,
-            args: self,
+            container: &self.name,
+            stdin: self.stdin,
+            tty: self.tty,
             pod,
         };
         let done = match created {

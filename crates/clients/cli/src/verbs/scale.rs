@@ -47,7 +47,10 @@ impl ScaleArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let subjects = self.subjects.find(session, console).await?;
+        let subjects = self
+            .subjects
+            .find_workloads(session, console, &["Deployment"])
+            .await?;
         if subjects.is_empty() {
             return Err(CliError::usage("no objects passed to scale"));
         }

@@ -14,13 +14,14 @@ use pontoon_diagnosis::{
     internal::{Object, Progress as Change},
     wait,
 };
+use serde_json::Value;
 use std::{cell::RefCell, collections::BTreeSet, fmt, time::Duration};
 use tokio::{
     sync::Notify,
     time::{Instant, sleep, timeout_at},
 };
 
-/// Waits for each in turn; all share one time limit.
+/// Waits for each in turn; all share one time limit. Each is checked once, also when no time is left.
 pub async fn wait(
     session: &Session,
     console: &mut Console,
@@ -133,25 +134,34 @@ async fn proven(
         (fields::built_in_kind(&applied.value) == "Ingress").then_some(limits::NOTE_PERIOD);
     loop {
         let left = end.saturating_duration_since(Instant::now());
-        let done = watching::until_polled(session, watched, Some(left), period, async |present| {
-            let gone = || CliError::usage(format!("{shown} was deleted before it was ready"));
-            let (present, now) = (present.ok_or_else(gone)?, session.now());
-            let judged =
-                diagnosis::resolve(session, |it| it.progress(&applied.value, present, now));
-            match judged.await? {
-                Change::Done => {
-                    let present = &Object::from(present);
-                    let trial = diagnosis::resolve(session, |it| it.trial(present, now));
-                    return Ok(Some(trial.await?));
+        let judge =
+            async |present: Option<&Value>| -> Result<Option<Option<wait::Trial>>, CliError> {
+                let gone = || CliError::usage(format!("{shown} was deleted before it was ready"));
+                let (present, now) = (present.ok_or_else(gone)?, session.now());
+                let judged =
+                    diagnosis::resolve(session, |it| it.progress(&applied.value, present, now));
+                match judged.await? {
+                    Change::Done => {
+                        let present = &Object::from(present);
+                        let trial = diagnosis::resolve(session, |it| it.trial(present, now));
+                        return Ok(Some(trial.await?));
+                    }
+                    Change::Failed(why) => {
+                        return Err(CliError::usage(format!("{shown}: {why}")));
+                    }
+                    Change::Waiting(what) => tell(what.to_string()),
                 }
-                Change::Failed(why) => {
-                    return Err(CliError::usage(format!("{shown}: {why}")));
-                }
-                Change::Waiting(what) => tell(what.to_string()),
-            }
-            Ok(None)
-        });
-        let trial = match done.await? {
+                Ok(None)
+            };
+        let done = if left.is_zero() {
+            let present = session
+                .find_in(&watched.resource, &watched.namespace, &watched.name)
+                .await?;
+            Box::pin(judge(present.as_ref().map(|it| &it.value))).await
+        } else {
+            watching::until_polled(session, watched, Some(left), period, judge).await
+        };
+        let trial = match done? {
             None => return Ok(false),
             Some(Some(trial)) if !earlier.as_ref().is_some_and(|it| trial.has_passed(it)) => trial,
             Some(_) => return Ok(true),

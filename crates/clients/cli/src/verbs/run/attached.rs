@@ -4,7 +4,6 @@
 //! without a terminal all output comes from the log, and the attachment carries the input. A
 //! terminal shows the log so far, and then the attachment.
 
-use super::RunArgs;
 use crate::{
     console::{Console, Input},
     diagnosis::{self, Faults},
@@ -28,17 +27,19 @@ use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 /// The signals that ask a command to end. They are caught from when this is made.
-pub(super) struct Interrupts([Signal; 3]);
+pub(in crate::verbs) struct Interrupts([Signal; 3]);
 
 /// The program of a pod that this command has created.
-pub(super) struct Program<'a> {
+pub(in crate::verbs) struct Program<'a> {
     pub session: &'a Session,
-    pub args: &'a RunArgs,
+    pub container: &'a str,
+    pub stdin: bool,
+    pub tty: bool,
     pub pod: &'a Found,
 }
 
 impl Interrupts {
-    pub(super) fn catch() -> Result<Self, CliError> {
+    pub(in crate::verbs) fn catch() -> Result<Self, CliError> {
         Ok(Self([
             signal(SignalKind::interrupt())?,
             signal(SignalKind::terminate())?,
@@ -47,7 +48,7 @@ impl Interrupts {
     }
 
     /// Does the work, or drops it at the next signal.
-    pub(super) async fn unless<T>(
+    pub(in crate::verbs) async fn unless<T>(
         &mut self,
         work: impl Future<Output = Result<T, CliError>>,
     ) -> Result<T, CliError> {
@@ -64,12 +65,12 @@ impl Interrupts {
 
 impl Program<'_> {
     /// Connects the console to the program, and gives its exit code.
-    pub(super) async fn follow(&self, console: &mut Console) -> Result<u8, CliError> {
+    pub(in crate::verbs) async fn follow(&self, console: &mut Console) -> Result<u8, CliError> {
         Box::pin(self.started(console)).await?;
-        if self.args.tty {
+        if self.tty {
             return Box::pin(self.on_terminal(console)).await;
         }
-        let input = console.take_input().filter(|_| self.args.stdin);
+        let input = console.take_input().filter(|_| self.stdin);
         let (logged, written) = tokio::try_join!(
             Box::pin(self.print_log(console, true, 0)),
             Box::pin(self.feed(input)),
@@ -86,7 +87,7 @@ impl Program<'_> {
         })
     }
 
-    async fn started(&self, console: &mut Console) -> Result<(), CliError> {
+    pub(in crate::verbs) async fn started(&self, console: &mut Console) -> Result<(), CliError> {
         let mut faults = Faults::default();
         let started = self.until(RUN_START, |pod| {
             if let Some(fault) = faults.news(obstacle(pod, self.session.now()).as_ref()) {
@@ -105,13 +106,13 @@ impl Program<'_> {
         if Box::pin(started).await? == Some(true) {
             return Ok(());
         }
-        let message = format!("pod {} has not started", self.args.name);
+        let message = format!("pod {} has not started", fields::name(&self.pod.value));
         Err(diagnosis::timed_out(self.session, self.pod, message).await)
     }
 
     async fn on_terminal(&self, console: &mut Console) -> Result<u8, CliError> {
         let terminal = ExecArgs {
-            target: self.args.name.clone(),
+            target: fields::name(&self.pod.value).to_owned(),
             container: None,
             stdin: true,
             tty: true,
@@ -166,9 +167,9 @@ impl Program<'_> {
         skip: usize,
     ) -> Result<usize, CliError> {
         let request = LogsRequest {
-            namespace: self.session.namespace.clone(),
-            pod: self.args.name.clone(),
-            container: self.args.name.clone(),
+            namespace: fields::namespace(&self.pod.value).to_owned(),
+            pod: fields::name(&self.pod.value).to_owned(),
+            container: self.container.to_owned(),
             follow,
             ..LogsRequest::default()
         };
@@ -218,20 +219,20 @@ impl Program<'_> {
 
     fn attachment(&self) -> ExecStart {
         ExecStart {
-            namespace: self.session.namespace.clone(),
-            pod: self.args.name.clone(),
-            container: self.args.name.clone(),
+            namespace: fields::namespace(&self.pod.value).to_owned(),
+            pod: fields::name(&self.pod.value).to_owned(),
+            container: self.container.to_owned(),
             command: Vec::new(),
-            stdin: self.args.stdin,
-            tty: self.args.tty,
+            stdin: self.stdin,
+            tty: self.tty,
             stdout: true,
-            stderr: !self.args.tty,
+            stderr: !self.tty,
         }
     }
 
     fn status<'p>(&self, pod: &'p Value) -> Option<&'p Value> {
         let statuses = fields::list(pod, "/status/containerStatuses");
-        fields::find(statuses, "name", &self.args.name)
+        fields::find(statuses, "name", self.container)
     }
 
     fn end(&self, pod: &Value) -> Option<i64> {
@@ -242,7 +243,7 @@ impl Program<'_> {
 }
 
 /// Deletes what this command created, and never another object of the same name.
-pub(super) async fn remove(
+pub(in crate::verbs) async fn remove(
     session: &Session,
     console: &mut Console,
     made: &[Found],
@@ -254,7 +255,7 @@ pub(super) async fn remove(
             uid: uid(&object.value).to_owned(),
             ..DeleteOptions::default()
         };
-        let target = object.resource.target(&session.namespace, name);
+        let target = Subject::from(object).target();
         match session.client.delete(target, options).await {
             Err(error) if !error.is_not_found() && !error.is_conflict() => {
                 console.note(&format!("error: {kind} {name:?} is not deleted: {error}"));
@@ -267,7 +268,7 @@ pub(super) async fn remove(
 }
 
 /// Waits a little for the pod's name to be free, for the next command of a script.
-pub(super) async fn gone(session: &Session, pod: &Found) -> Result<bool, CliError> {
+pub(in crate::verbs) async fn gone(session: &Session, pod: &Found) -> Result<bool, CliError> {
     let watched = Subject::from(pod);
     Box::pin(watching::until_gone(
         session,

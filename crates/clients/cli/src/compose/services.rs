@@ -1,0 +1,211 @@
+//! A project as `pontoon compose` reads it: it finds the files, and works on some of the services.
+
+use super::{ComposeArgs, Here, ImageLookup, Project, load, read, refused};
+use crate::{console::Console, error::CliError, files, limits, session::Session};
+use pontoon_compose::internal::{
+    CommandChoices, OneOff, OneOffObjects, Rerun, ServiceGraph, StorageMount, find_files,
+    is_unused, service_of, used_by,
+};
+use pontoon_compose::{Choices, Model, Place};
+use serde_json::Value;
+use std::{collections::BTreeSet, path::PathBuf};
+
+// The flags between `compose` and its command.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ProjectFlags {
+    /// A compose file, or - for standard input; may be repeated. Without it: COMPOSE_FILE, or the nearest compose.yaml and its override.
+    #[arg(short, long, value_name = "FILE")]
+    file: Vec<PathBuf>,
+    /// The project's name, in place of that in the file or of its directory.
+    #[arg(short, long, value_name = "NAME")]
+    project_name: Option<String>,
+    /// Also use the services of this profile; may be repeated.
+    #[arg(long, value_name = "NAME")]
+    profile: Vec<String>,
+    /// Take variables from this file in place of .env; may be repeated.
+    #[arg(long, value_name = "FILE")]
+    env_file: Vec<PathBuf>,
+    /// What relative paths count from, in place of the first file's directory.
+    #[arg(long, value_name = "DIRECTORY")]
+    project_directory: Option<PathBuf>,
+}
+
+/// The compose files of one command. There may be none.
+pub(crate) struct Sources {
+    files: Vec<(String, Vec<u8>)>,
+    args: ComposeArgs,
+}
+
+impl ProjectFlags {
+    /// `command` has what the flags behind the command say.
+    pub(crate) async fn sources(
+        self,
+        session: &Session,
+        console: &mut Console,
+        mut command: CommandChoices,
+    ) -> Result<Sources, CliError> {
+        let here = std::env::current_dir().map_err(CliError::file("."))?;
+        command.project_directory = self.project_directory.map(|it| here.join(it));
+        let mut paths = self.file;
+        if paths.is_empty() {
+            let start = command.project_directory.as_ref().unwrap_or(&here).clone();
+            let (mut choices, mut warnings) = (Choices::default(), BTreeSet::new());
+            choices.env_files.clone_from(&self.env_file);
+            choices.command = Some(command.clone());
+            paths = find_files(&Here(session), &here, &start, &choices, &mut warnings)
+                .map_err(refused)?;
+            for warning in warnings {
+                console.note(&format!("Warning: {warning}"));
+            }
+            command.search_directory = Some(start);
+        }
+        let (mut texts, mut left) = (Vec::new(), limits::MANIFEST_BYTES);
+        for path in paths {
+            let (name, bytes) = if path.as_os_str() == "-" {
+                (
+                    "STDIN".to_owned(),
+                    console
+                        .read_input(left)
+                        .await
+                        .map_err(CliError::file("STDIN"))?,
+                )
+            } else {
+                (
+                    path.strip_prefix(&here)
+                        .unwrap_or(&path)
+                        .display()
+                        .to_string(),
+                    files::up_to(&path, left)?,
+                )
+            };
+            left = left.saturating_sub(bytes.len());
+            texts.push((name, bytes));
+        }
+        let args = ComposeArgs {
+            profile: self.profile,
+            env_file: self.env_file,
+            project_name: self.project_name,
+            command: Some(command),
+            ..ComposeArgs::default()
+        };
+        Ok(Sources { files: texts, args })
+    }
+}
+
+impl Sources {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.files.is_empty()
+    }
+
+    pub(crate) fn need_files(&self) -> Result<(), CliError> {
+        if self.is_empty() {
+            return Err(CliError::hinted(
+                "there is no compose file in this directory or above it",
+                "go to the project's directory, or write `pontoon compose -f FILE`",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Merges the files, and asks the cluster nothing. Without files, the model has only a name.
+    pub(crate) fn model(
+        &self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<Model, CliError> {
+        if self.args.project_name.is_none() && (session.variable)("COMPOSE_PROJECT_NAME").is_none()
+        {
+            self.need_files()?;
+        }
+        let mut warnings = BTreeSet::new();
+        let model = load(session, &self.files, &self.args, &mut warnings);
+        for warning in warnings {
+            console.note(&format!("Warning: {warning}"));
+        }
+        model
+    }
+
+    pub(crate) async fn project(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        images: ImageLookup,
+        rerun: Rerun,
+    ) -> Result<Project, CliError> {
+        self.need_files()?;
+        let args = ComposeArgs {
+            images,
+            rerun,
+            ..self.args.clone()
+        };
+        Box::pin(read(session, console, &self.files, &args)).await
+    }
+}
+
+impl Project {
+    pub(crate) fn graph(&self) -> ServiceGraph {
+        ServiceGraph::of(&self.model)
+    }
+
+    pub(crate) fn mounts(&self) -> &[StorageMount] {
+        &self.manifests.storage
+    }
+
+    /// The objects of these services, their Secrets and PVCs, and what the whole project needs.
+    pub(crate) fn objects_of(&self, services: &BTreeSet<String>) -> Vec<&(Value, Place)> {
+        let mut objects = Vec::from_iter(self.objects());
+        objects.retain(|it| service_of(&it.0).is_none_or(|name| services.contains(name)));
+        let used = BTreeSet::from_iter(objects.iter().flat_map(|it| used_by(&it.0)));
+        objects.retain(|it| !is_unused(&it.0, &used));
+        objects
+    }
+
+    /// Lets the next build make only the images of these services, with more flags for Docker.
+    pub(crate) fn choose_builds(&mut self, services: &BTreeSet<String>, flags: &[String]) {
+        let model = self.model.json();
+        let graph = self.graph();
+        let images = BTreeSet::from_iter(
+            services
+                .iter()
+                .filter_map(|it| model["services"][graph.key(it)]["image"].as_str()),
+        );
+        let builds = &mut self.manifests.builds;
+        builds.retain(|it| {
+            services.contains(&it.service)
+                || it.image.as_deref().is_some_and(|it| images.contains(it))
+        });
+        for build in builds {
+            build.arguments = [flags, build.arguments.as_slice()].concat();
+        }
+    }
+
+    /// Lets the next build make nothing.
+    pub(crate) fn forbid_builds(&mut self) -> Result<(), CliError> {
+        let mut builds = std::mem::take(&mut self.manifests.builds).into_iter();
+        match builds.find(|it| it.image.is_none() && !self.target.images.contains_key(&it.service))
+        {
+            Some(build) => Err(refused(build.at.says(format!(
+                "{} runs no built image yet; leave out --no-build",
+                build.service
+            )))),
+            None => Ok(()),
+        }
+    }
+
+    /// The objects of a run. It changes the model, so the project must not be rendered again.
+    pub(crate) fn one_off(
+        &mut self,
+        session: &Session,
+        console: &mut Console,
+        run: &OneOff,
+    ) -> Result<OneOffObjects, CliError> {
+        let (here, mut warnings) = (Here(session), BTreeSet::new());
+        run.change(&here, &mut self.model).map_err(refused)?;
+        let manifests = pontoon_compose::render(&here, &self.model, &self.target, &mut warnings)
+            .map_err(refused)?;
+        for warning in warnings.iter().filter(|it| &*it.at.file == OneOff::SOURCE) {
+            console.note(&format!("Warning: {}", warning.message));
+        }
+        run.objects(&manifests).map_err(refused)
+    }
+}

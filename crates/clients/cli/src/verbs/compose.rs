@@ -1,0 +1,115 @@
+//! `compose`: the commands of Docker Compose, made of the parts of the other verbs.
+//!
+//! As in Docker, only answers go to standard output, and progress goes to standard error. Commands
+//! that create nothing find a project's objects by their labels, and render no manifests.
+
+mod config;
+mod down;
+mod exec;
+mod images;
+mod lifecycle;
+mod logs;
+mod ps;
+mod run;
+mod scope;
+mod startup;
+#[cfg(test)]
+mod tests;
+mod up;
+
+use crate::{compose::services::ProjectFlags, console::Console, error::CliError, session::Session};
+use futures::future::LocalBoxFuture;
+use pontoon_compose::internal::CommandChoices;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ComposeOptions {
+    #[command(flatten)]
+    project: ProjectFlags,
+    /// Has no effect: the output is plain.
+    #[arg(long = "ansi", alias = "progress", hide = true)]
+    _style: Vec<String>,
+    #[command(subcommand)]
+    command: ComposeCommand,
+}
+
+#[derive(Debug, clap::Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "a process has one")]
+enum ComposeCommand {
+    /// Create, update and start services.
+    Up(up::UpArgs),
+    /// Remove services. Their data stays, unless you add --volumes.
+    Down(down::DownArgs),
+    /// List the pods of services.
+    Ps(ps::PsArgs),
+    /// Print the logs of services.
+    Logs(logs::LogsArgs),
+    /// Run a command in a running service.
+    Exec(exec::ExecArgs),
+    /// Run a command in a new pod with the settings and volumes of a service.
+    Run(run::RunArgs),
+    /// Download images. The next up uses them.
+    Pull(images::PullArgs),
+    /// Build images, and load them on the nodes.
+    Build(images::BuildArgs),
+    /// Restart services, without applying changes of the files.
+    Restart(lifecycle::RestartArgs),
+    /// Stop services.
+    Stop(lifecycle::StopArgs),
+    /// Start services that were stopped or have exited.
+    Start(lifecycle::StartArgs),
+    /// Print the merged files.
+    Config(config::ConfigArgs),
+}
+
+impl ComposeOptions {
+    pub(crate) async fn run(
+        self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        let sources = self
+            .project
+            .sources(session, console, self.command.choices())
+            .await?;
+        let running: LocalBoxFuture<'_, Result<u8, CliError>> = match &self.command {
+            ComposeCommand::Up(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Down(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Ps(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Logs(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Exec(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Run(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Pull(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Build(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Restart(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Stop(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Start(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Config(args) => return args.run(session, console, &sources),
+        };
+        running.await
+    }
+}
+
+impl ComposeCommand {
+    fn choices(&self) -> CommandChoices {
+        let services = match self {
+            Self::Up(args) => args.services.clone(),
+            Self::Down(args) => args.stop.services.clone(),
+            Self::Run(args) => vec![args.process.service().to_owned()],
+            Self::Pull(args) => args.services.clone(),
+            Self::Build(args) => args.services.clone(),
+            Self::Restart(args) => args.stop.services.clone(),
+            Self::Stop(args) => args.services.clone(),
+            Self::Start(args) => args.services.clone(),
+            Self::Ps(_) | Self::Logs(_) | Self::Exec(_) | Self::Config(_) => Vec::new(),
+        };
+        let scale = match self {
+            Self::Up(args) => args.scale.clone(),
+            _ => Vec::new(),
+        };
+        CommandChoices {
+            services,
+            scale,
+            ..CommandChoices::default()
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! `compose down`. The namespace always stays.
+//!
+//! `--volumes` deletes a PVC only if it has the project's label, the files call it a volume that is
+//! not external, and nothing that stays mounts it. A PVC that stands for a bind mount stays.
+
+use super::lifecycle::StopArgs;
+use super::scope::{Scope, Services, WORKLOADS, belongs, has_ended, is_one_off, uid};
+use crate::compose::{ImageLookup, Project, services::Sources};
+use crate::session::{Found, Session};
+use crate::{
+    console::Console, error::CliError, exit, fields, limits, subjects::Subject, verbs::written,
+    watching,
+};
+use pontoon_compose::internal::{Rerun, StorageSource, is_unused, service_of, used_by};
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+type Used = BTreeSet<(&'static str, String)>;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct DownArgs {
+    #[command(flatten)]
+    pub stop: StopArgs,
+    /// Also delete the named and anonymous volumes, with their data. External volumes and bind mounts stay.
+    #[arg(short, long)]
+    volumes: bool,
+    /// Also remove services that have left the files, and pods of `run` that still run.
+    #[arg(long)]
+    remove_orphans: bool,
+}
+
+impl DownArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        if self.volumes {
+            sources.need_files()?;
+        }
+        let scope = Scope::open(session, console, sources).await?;
+        let (services, orphans) = (scope.choose(&self.stop.services)?, orphans(&scope).await?);
+        // Only the workloads know the volumes of built images. But they may also be why the files
+        // are refused, so a failed reading is repeated when they are gone.
+        let earlier = if self.volumes {
+            read(session, console, sources).await.ok()
+        } else {
+            None
+        };
+        Box::pin(self.remove_runs(&scope, console, &services)).await?;
+        if self.remove_orphans {
+            remove(&scope, console, &orphans, self.stop.timeout).await?;
+        } else {
+            for name in orphans {
+                console.note(&format!("Warning: the service {name} has left the files, and stays. Add --remove-orphans to remove it"));
+            }
+        }
+        for group in scope.graph.stop_order() {
+            remove(&scope, console, &(&group & &services), self.stop.timeout).await?;
+        }
+        let used = Box::pin(still_used(&scope)).await?;
+        for secret in permitted(&scope, console, "secrets").await? {
+            if is_unused(&secret.value, &used) {
+                scope.delete(&secret, None).await?;
+            }
+        }
+        if self.volumes {
+            let project = match earlier {
+                Some(project) => project,
+                None => read(session, console, sources).await?,
+            };
+            Box::pin(self.delete_volumes(&scope, console, &project, &services, &used)).await?;
+        }
+        Ok(exit::OK)
+    }
+
+    async fn remove_runs(
+        &self,
+        scope: &Scope<'_>,
+        console: &mut Console,
+        services: &Services,
+    ) -> Result<(), CliError> {
+        let is_chosen = |pod: &Value| {
+            self.stop.services.is_empty() || service_of(pod).is_some_and(|it| services.contains(it))
+        };
+        let mut deleted = BTreeSet::new();
+        for pod in scope.list(&["pods"]).await? {
+            if !is_one_off(&pod.value) || !is_chosen(&pod.value) {
+                continue;
+            }
+            if self.remove_orphans || has_ended(&pod.value) {
+                scope.delete(&pod, self.stop.timeout).await?;
+                deleted.insert(uid(&pod.value).to_owned());
+            } else {
+                written::kept(
+                    scope.session,
+                    console,
+                    &Subject::from(&pod),
+                    "it still runs",
+                );
+            }
+        }
+        scope
+            .until_no_pod(None, |it| deleted.contains(uid(it)))
+            .await
+    }
+
+    async fn delete_volumes(
+        &self,
+        scope: &Scope<'_>,
+        console: &mut Console,
+        project: &Project,
+        services: &Services,
+        used: &Used,
+    ) -> Result<(), CliError> {
+        let claims = scope.list(&["persistentvolumeclaims"]).await?;
+        let keys = BTreeSet::from_iter(services.iter().map(|it| scope.graph.key(it)));
+        let [mut named, mut anonymous, mut others] = [const { BTreeSet::<&str>::new() }; 3];
+        for mount in project.mounts() {
+            let names = match &mount.source {
+                StorageSource::Named {
+                    is_external: false, ..
+                } if keys.contains(mount.service.as_str()) => &mut named,
+                StorageSource::Anonymous { owner } if keys.contains(owner.as_str()) => {
+                    &mut anonymous
+                }
+                _ => &mut others,
+            };
+            names.extend(mount.claim.as_deref());
+        }
+        for claim in &claims {
+            let (name, subject) = (fields::name(&claim.value), Subject::from(claim));
+            let of_replica = name.rsplit_once('-').is_some_and(|(first, number)| {
+                anonymous.contains(first) && number.parse::<u16>().is_ok()
+            });
+            if !(named.contains(name) || anonymous.contains(name) || of_replica) {
+                if self.stop.services.is_empty() {
+                    written::kept(
+                        scope.session,
+                        console,
+                        &subject,
+                        "it is external, a bind mount, or no volume of an active service",
+                    );
+                }
+            } else if others.contains(name) || !is_unused(&claim.value, used) {
+                written::kept(scope.session, console, &subject, "something else mounts it");
+            } else {
+                scope.delete(claim, None).await?;
+                if !Box::pin(watching::until_gone(
+                    scope.session,
+                    &subject,
+                    uid(&claim.value),
+                    Some(limits::RUN_START),
+                ))
+                .await?
+                {
+                    return Err(CliError::usage(format!(
+                        "timed out waiting until {} is gone",
+                        subject.shown()
+                    )));
+                }
+                console.note(&format!("{} deleted", subject.shown()));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The services that the cluster has, and the files have in no profile.
+pub(super) async fn orphans(scope: &Scope<'_>) -> Result<Services, CliError> {
+    let workloads = scope.list(&WORKLOADS).await?;
+    let names = workloads.iter().filter_map(|it| service_of(&it.value));
+    Ok(names
+        .filter(|it| !scope.graph.has(it))
+        .map(str::to_owned)
+        .collect())
+}
+
+/// Deletes services, but not their Secrets and PVCs. A network policy outlives its pods.
+pub(super) async fn remove(
+    scope: &Scope<'_>,
+    console: &mut Console,
+    services: &Services,
+    grace_seconds: Option<u32>,
+) -> Result<(), CliError> {
+    if services.is_empty() {
+        return Ok(());
+    }
+    for workload in scope.workloads(services).await? {
+        console.note(&format!("Removing {}.", scope.key(&workload.value)));
+        scope.delete(&workload, None).await?;
+    }
+    scope
+        .until_no_pod(grace_seconds, |it| {
+            belongs(it, services) && fields::controller(it).is_some()
+        })
+        .await?;
+    for kind in ["ingresses", "services", "networkpolicies"] {
+        for object in permitted(scope, console, kind).await? {
+            if belongs(&object.value, services) {
+                scope.delete(&object, None).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn read(
+    session: &Session,
+    console: &mut Console,
+    sources: &Sources,
+) -> Result<Project, CliError> {
+    Box::pin(sources.project(session, console, ImageLookup::Never, Rerun::Nothing)).await
+}
+
+async fn permitted(
+    scope: &Scope<'_>,
+    console: &mut Console,
+    kind: &str,
+) -> Result<Vec<Found>, CliError> {
+    match scope.list(&[kind]).await {
+        Err(error) if error.is_forbidden() => {
+            console.note(&format!(
+                "Warning: you may not list {kind}, so those of the project stay"
+            ));
+            Ok(Vec::new())
+        }
+        answer => answer,
+    }
+}
+
+/// What the whole namespace uses, also its workloads that have no pods now.
+async fn still_used(scope: &Scope<'_>) -> Result<Used, CliError> {
+    let mut used = Used::new();
+    for kind in WORKLOADS
+        .into_iter()
+        .chain(["statefulsets", "cronjobs", "pods", "ingresses"])
+    {
+        let objects = scope.session.all(kind, &scope.namespace).await?;
+        used.extend(objects.iter().flat_map(|it| used_by(&it.value)));
+    }
+    Ok(used)
+}

@@ -1,0 +1,117 @@
+//! `compose exec`.
+
+use super::scope::{Scope, belongs};
+use crate::verbs::exec::{self, ExecOptions};
+use crate::{
+    compose::services::Sources, console::Console, error::CliError, fields, session::Session,
+};
+use clap::ArgAction;
+use pontoon_compose::internal::ServiceState;
+use std::num::NonZeroUsize;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct ExecArgs {
+    /// Which replica, counted from the oldest.
+    #[arg(long, value_name = "NUMBER", default_value = "1")]
+    index: NonZeroUsize,
+    #[command(flatten)]
+    process: ProcessArgs,
+}
+
+// What `exec` and `run` share.
+#[derive(Debug, clap::Args)]
+pub(super) struct ProcessArgs {
+    /// Run as this user.
+    #[arg(short, long, value_name = "USER[:GROUP]")]
+    pub user: Option<String>,
+    /// The working directory.
+    #[arg(short, long, value_name = "DIRECTORY")]
+    pub workdir: Option<String>,
+    /// Set a variable, or pass on one of yours; may be repeated.
+    #[arg(short, long, value_name = "NAME[=VALUE]")]
+    pub env: Vec<String>,
+    /// Send standard input to the command.
+    #[arg(short, long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "true", default_missing_value = "true")]
+    pub interactive: bool,
+    /// Give the command a terminal, if input and output are one.
+    #[arg(short, long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "true", default_missing_value = "true")]
+    tty: bool,
+    /// Give the command no terminal.
+    #[arg(short = 'T', long, alias = "no-TTY")]
+    no_tty: bool,
+    /// The service, and then the command. Flags behind the service are the command's.
+    #[arg(value_name = "SERVICE [COMMAND]", required = true, num_args = 1.., trailing_var_arg = true)]
+    words: Vec<String>,
+}
+
+impl ExecArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let (process, key) = (&self.process, self.process.service());
+        if process.program().is_empty() {
+            return Err(CliError::hinted(
+                "exec needs a command",
+                format!("pontoon compose exec {key} sh"),
+            ));
+        }
+        let scope = Scope::open(session, console, sources).await?;
+        let (services, mut pods) = (
+            scope.choose(&[key.to_owned()])?,
+            scope.list(&["pods"]).await?,
+        );
+        pods.retain(|it| {
+            belongs(&it.value, &services)
+                && matches!(ServiceState::of(&it.value), ServiceState::Running(_))
+        });
+        let Some(pod) = pods.get(self.index.get() - 1) else {
+            let message = match pods.len() {
+                0 => format!("service {key:?} is not running"),
+                _ => format!("service {key:?} has no running replica {}", self.index),
+            };
+            return Err(CliError::hinted(
+                message,
+                "`pontoon compose ps -a` shows its state",
+            ));
+        };
+        let args = exec::ExecArgs {
+            target: fields::name(&pod.value).to_owned(),
+            container: None,
+            stdin: process.interactive,
+            tty: process.has_terminal(console),
+            quiet: true,
+            command: process.program().to_vec(),
+        };
+        let options = ExecOptions {
+            args,
+            user: process.user.clone(),
+            workdir: process.workdir.clone(),
+            env: process.env.clone(),
+        };
+        let inside = session.in_namespace(&scope.namespace);
+        Box::pin(options.run(&inside, console)).await
+    }
+}
+
+impl ProcessArgs {
+    pub fn service(&self) -> &str {
+        self.words.first().map_or("", String::as_str)
+    }
+
+    pub fn program(&self) -> &[String] {
+        match self.words.as_slice() {
+            [_, dashes, rest @ ..] if dashes == "--" => rest,
+            [_, rest @ ..] => rest,
+            [] => &[],
+        }
+    }
+
+    /// A terminal would change the line ends of output that goes to a file.
+    pub fn has_terminal(&self, console: &Console) -> bool {
+        let terminal = console.terminal();
+        self.tty && !self.no_tty && self.interactive && terminal.input && terminal.output
+    }
+}

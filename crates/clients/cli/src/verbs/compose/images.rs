@@ -1,0 +1,94 @@
+//! `compose pull` and `compose build`. They change no workload.
+
+use super::scope::Scope;
+use crate::compose::{ImageLookup, services::Sources};
+use crate::{console::Console, error::CliError, exit, session::Session};
+use pontoon_compose::internal::Rerun;
+use std::io::sink;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct PullArgs {
+    /// The services; all by default.
+    #[arg(value_name = "SERVICE")]
+    pub services: Vec<String>,
+    /// Also pull the services that these depend on.
+    #[arg(long)]
+    include_deps: bool,
+    /// Pull what can be pulled, and only warn of the rest.
+    #[arg(long)]
+    ignore_pull_failures: bool,
+    /// Has no effect: images that are built are never pulled.
+    #[arg(long = "ignore-buildable", hide = true)]
+    _ignore_buildable: bool,
+    /// Print only errors.
+    #[arg(short, long)]
+    quiet: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct BuildArgs {
+    /// The services; all by default.
+    #[arg(value_name = "SERVICE")]
+    pub services: Vec<String>,
+    /// Use no cached layers.
+    #[arg(long)]
+    no_cache: bool,
+    /// Ask registries for newer base images.
+    #[arg(long)]
+    pull: bool,
+}
+
+impl PullArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let mut silent = Console::new(
+            Box::new(sink()),
+            Box::new(sink()),
+            Box::new(tokio::io::empty()),
+            console.terminal(),
+        );
+        let console = if self.quiet { &mut silent } else { console };
+        let project = sources
+            .project(session, console, ImageLookup::Recorded, Rerun::Nothing)
+            .await?;
+        let scope = Scope::of(session, &project);
+        let mut services = scope.choose(&self.services)?;
+        if self.include_deps {
+            scope.graph.add_dependencies(&mut services);
+        }
+        let services = Vec::from_iter(services);
+        if !self.ignore_pull_failures {
+            Box::pin(project.pull(session, console, &services)).await?;
+            return Ok(exit::OK);
+        }
+        for one in services.chunks(1) {
+            if let Err(error) = Box::pin(project.pull(session, console, one)).await {
+                console.note(&format!("Warning: {error}"));
+            }
+        }
+        Ok(exit::OK)
+    }
+}
+
+impl BuildArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let mut project = sources
+            .project(session, console, ImageLookup::Recorded, Rerun::Nothing)
+            .await?;
+        let services = Scope::of(session, &project).choose(&self.services)?;
+        let flags = [("--no-cache", self.no_cache), ("--pull", self.pull)];
+        let flags = Vec::from_iter(flags.iter().filter(|it| it.1).map(|it| it.0.to_owned()));
+        project.choose_builds(&services, &flags);
+        Box::pin(project.build(session, console)).await?;
+        Ok(exit::OK)
+    }
+}

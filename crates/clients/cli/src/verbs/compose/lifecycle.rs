@@ -1,0 +1,211 @@
+//! `compose stop`, `start` and `restart`. They change workloads as they are, and apply no file.
+
+use super::scope::{Scope, Services, belongs, has_ended};
+use super::startup::WaitFlags;
+use crate::compose::{ImageLookup, MoveInFlags, services::Sources};
+use crate::verbs::written::{self, DryRun};
+use crate::{console::Console, error::CliError, exit, session::Session};
+use pontoon_compose::internal::{Rerun, restart_patch, start_patch, stop_patch};
+use serde_json::Value;
+
+#[derive(Debug, clap::Args)]
+pub(super) struct StopArgs {
+    /// The services; all by default.
+    #[arg(value_name = "SERVICE")]
+    pub services: Vec<String>,
+    /// Kill a program after this many seconds, if that is less than its stop_grace_period.
+    #[arg(short, long, value_name = "SECONDS")]
+    pub timeout: Option<u32>,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct StartArgs {
+    /// The services; all by default.
+    #[arg(value_name = "SERVICE")]
+    pub services: Vec<String>,
+    #[command(flatten)]
+    waiting: WaitFlags,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct RestartArgs {
+    #[command(flatten)]
+    pub stop: StopArgs,
+    /// Do not restart the services that depend on these with `restart: true`.
+    #[arg(long)]
+    no_deps: bool,
+}
+
+impl StopArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let scope = Scope::open(session, console, sources).await?;
+        stop(
+            &scope,
+            console,
+            &scope.choose(&self.services)?,
+            self.timeout,
+        )
+        .await?;
+        Ok(exit::OK)
+    }
+}
+
+impl StartArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let scope = Scope::open(session, console, sources).await?;
+        let named = scope.choose(&self.services)?;
+        let mut services = named.clone();
+        scope.graph.add_dependencies(&mut services);
+        Box::pin(check(&scope, console, sources, &named)).await?;
+        start(&scope, console, &services).await?;
+        let workloads = scope.workloads(&services).await?;
+        self.waiting
+            .until_started(&scope, &workloads, None, &mut |it| console.note(it))
+            .await?;
+        Ok(exit::OK)
+    }
+}
+
+impl RestartArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let scope = Scope::open(session, console, sources).await?;
+        let mut services = scope.choose(&self.stop.services)?;
+        Box::pin(check(&scope, console, sources, &services)).await?;
+        if !self.no_deps {
+            scope.graph.add_restarted(&mut services);
+        }
+        if self.stop.timeout.is_some() {
+            stop(&scope, console, &services, self.stop.timeout).await?;
+        }
+        let now = session.now().to_string();
+        patch(&scope, console, &services, "Restarting", |it| {
+            restart_patch(it, &now)
+        })
+        .await?;
+        let workloads = scope.workloads(&services).await?;
+        WaitFlags::default()
+            .until_started(&scope, &workloads, None, &mut |it| console.note(it))
+            .await?;
+        Ok(exit::OK)
+    }
+}
+
+/// Stops services, each before those that it needs, and waits for their programs to end.
+pub(super) async fn stop(
+    scope: &Scope<'_>,
+    console: &mut Console,
+    services: &Services,
+    grace_seconds: Option<u32>,
+) -> Result<(), CliError> {
+    for group in scope
+        .graph
+        .stop_order()
+        .iter()
+        .map(|it| it & services)
+        .filter(|it| !it.is_empty())
+    {
+        patch(scope, console, &group, "Stopping", stop_patch).await?;
+        scope
+            .until_no_pod(grace_seconds, |it| belongs(it, &group) && !has_ended(it))
+            .await?;
+    }
+    Ok(())
+}
+
+pub(super) async fn start(
+    scope: &Scope<'_>,
+    console: &mut Console,
+    services: &Services,
+) -> Result<(), CliError> {
+    let pods = Vec::from_iter(scope.list(&["pods"]).await?.into_iter().map(|it| it.value));
+    let now = scope.session.now().to_string();
+    patch(scope, console, services, "Starting", |it| {
+        start_patch(it, &pods, &now)
+    })
+    .await
+}
+
+/// Sends the merge patch that `change` gives for each workload of the services.
+pub(super) async fn patch(
+    scope: &Scope<'_>,
+    console: &mut Console,
+    services: &Services,
+    doing: &str,
+    change: impl Fn(&Value) -> Option<Value>,
+) -> Result<(), CliError> {
+    if services.is_empty() {
+        return Ok(());
+    }
+    for workload in scope.workloads(services).await? {
+        if let Some(patch) = change(&workload.value) {
+            console.note(&format!("{doing} {}.", scope.key(&workload.value)));
+            Box::pin(written::patch(
+                scope.session,
+                console,
+                workload,
+                written::merge(&patch),
+                DryRun::None,
+            ))
+            .await?;
+        }
+    }
+    Ok(())
+}
+
+/// Refuses to start what does not exist, or what Docker has taken back while it was stopped.
+async fn check(
+    scope: &Scope<'_>,
+    console: &mut Console,
+    sources: &Sources,
+    services: &Services,
+) -> Result<(), CliError> {
+    let workloads = scope.workloads(services).await?;
+    if workloads.is_empty() {
+        return Err(CliError::hinted(
+            format!(
+                "the namespace {} has none of these services",
+                scope.namespace
+            ),
+            "`pontoon compose up -d` creates them",
+        ));
+    }
+    for job in workloads
+        .iter()
+        .filter(|it| it.resource.kind == "Job" && restart_patch(&it.value, "").is_none())
+    {
+        console.note(&format!(
+            "note: {} is a task, which only `pontoon compose up` runs again.",
+            scope.key(&job.value)
+        ));
+    }
+    let has_stopped = workloads
+        .iter()
+        .any(|it| start_patch(&it.value, &[], "").is_some());
+    if has_stopped && !sources.is_empty() {
+        let project = sources
+            .project(
+                scope.session,
+                console,
+                ImageLookup::Recorded,
+                Rerun::Nothing,
+            )
+            .await?;
+        Box::pin(project.check_machine(scope.session, console, MoveInFlags::default())).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,361 @@
+//! `compose logs`, and the output of an attached `up`.
+
+use super::scope::{Scope, Services, belongs, is_deleted, uid};
+use crate::session::{Found, Session};
+use crate::{
+    compose::services::Sources, console::Console, error::CliError, exit, fields, globals::duration,
+    pods, verbs::logs::Lines,
+};
+use bytes::Bytes;
+use futures::stream::{self, LocalBoxStream, SelectAll};
+use futures::{StreamExt as _, TryStreamExt as _};
+use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
+use pontoon_client::ClientError;
+use pontoon_client::messages::{LogsRequest, SearchLogsRequest};
+use pontoon_compose::internal::{ServiceState, service_of, service_selector, stop_patch};
+use serde_json::Value;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// One start of a container: its pod's uid, and the number of restarts.
+type RunId = (String, i64);
+
+/// A piece of a run's log. `None` ends it.
+type Piece = (RunId, Option<Result<Bytes, ClientError>>);
+
+// Docker's `-n` means `--tail` here, so this `--namespace` hides the global one.
+#[derive(Debug, clap::Args)]
+#[command(arg(clap::Arg::new("namespace").long("namespace").global(true).value_name("NAME").help_heading("Cluster").help("The namespace")))]
+pub(super) struct LogsArgs {
+    /// The services; all by default.
+    #[arg(value_name = "SERVICE")]
+    services: Vec<String>,
+    /// Keep running and print what comes, also from new pods.
+    #[arg(short, long)]
+    follow: bool,
+    /// Print only this many of the last lines of each pod.
+    #[arg(short = 'n', long, value_name = "LINES", default_value = "all", value_parser = tail, allow_negative_numbers = true)]
+    tail: i64,
+    /// Print only lines that are newer than this, such as 5m or 2026-01-31T22:00:00Z.
+    #[arg(long, value_name = "TIME")]
+    since: Option<String>,
+    /// Print the time before each line.
+    #[arg(short, long)]
+    timestamps: bool,
+    #[command(flatten)]
+    lines: LineFlags,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct LineFlags {
+    /// Do not print the service before each line.
+    #[arg(long)]
+    no_log_prefix: bool,
+    /// Has no effect: logs get no colours.
+    #[arg(long = "no-color", hide = true)]
+    _no_color: bool,
+}
+
+/// Prints the log of each run of some services once.
+pub(super) struct Follower<'a> {
+    scope: &'a Scope<'a>,
+    services: Services,
+    request: LogsRequest,
+    flags: &'a LineFlags,
+    /// Runs of which only new lines are printed.
+    earlier: BTreeSet<RunId>,
+    seen: BTreeSet<RunId>,
+    open: BTreeMap<RunId, Lines>,
+    pieces: SelectAll<LocalBoxStream<'a, Piece>>,
+    has_failed: bool,
+}
+
+impl LogsArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let since = self
+            .since
+            .as_deref()
+            .map(|it| time(it, session.now()))
+            .transpose()?;
+        let scope = Scope::open(session, console, sources).await?;
+        let request = LogsRequest {
+            follow: self.follow,
+            tail_lines: Some(self.tail).filter(|it| *it >= 0),
+            since_time: since.map(|it| it.to_string()).unwrap_or_default(),
+            timestamps: self.timestamps,
+            ..LogsRequest::default()
+        };
+        let mut follower =
+            Follower::new(&scope, scope.choose(&self.services)?, request, &self.lines);
+        let pods = scope.list(&["pods"]).await?;
+        let with_pods = pods
+            .iter()
+            .filter(|it| belongs(&it.value, &follower.services));
+        let with_pods = BTreeSet::from_iter(with_pods.map(|it| service_of(&it.value)));
+        for workload in scope.workloads(&follower.services).await? {
+            if self.tail != 0 && !with_pods.contains(&service_of(&workload.value)) {
+                Box::pin(follower.print_stopped(console, scope.key(&workload.value), since))
+                    .await?;
+            }
+        }
+        follower.open_new(pods.iter());
+        if self.follow {
+            // A later run is printed from its start.
+            follower.request.tail_lines = None;
+            Box::pin(follower.follow(&RefCell::new(console), |_, is_all| is_all.then_some(())))
+                .await?;
+        } else {
+            while let Some(piece) = follower.pieces.next().await {
+                follower.print(console, piece)?;
+            }
+        }
+        Ok(if follower.has_failed {
+            exit::ERROR
+        } else {
+            exit::OK
+        })
+    }
+}
+
+impl<'a> Follower<'a> {
+    pub fn new(
+        scope: &'a Scope<'a>,
+        services: Services,
+        request: LogsRequest,
+        flags: &'a LineFlags,
+    ) -> Self {
+        Self {
+            scope,
+            services,
+            request,
+            flags,
+            earlier: BTreeSet::new(),
+            seen: BTreeSet::new(),
+            open: BTreeMap::new(),
+            pieces: SelectAll::new(),
+            has_failed: false,
+        }
+    }
+
+    pub fn skip_past(&mut self, pods: &[Found]) {
+        self.earlier
+            .extend(pods.iter().filter_map(|it| run_id(&it.value)));
+    }
+
+    /// Prints until `end` gives a result. It gets the pods whose logs have ended, and whether all
+    /// services have exited or are stopped. Dropping the future loses no line.
+    pub async fn follow<T>(
+        &mut self,
+        console: &RefCell<&mut Console>,
+        end: impl Fn(&[&Value], bool) -> Option<T>,
+    ) -> Result<T, CliError> {
+        let mut watch = self.scope.watch_pods("").await?;
+        loop {
+            self.open_new(watch.pods.values());
+            let mut own = Vec::from_iter(watch.pods.values().map(|it| &it.value));
+            own.retain(|it| belongs(it, &self.services) && !is_deleted(it));
+            let is_all = self.open.is_empty() && self.have_exited(&own).await?;
+            own.retain(|it| {
+                run_id(it)
+                    .is_some_and(|id| !self.open.contains_key(&id) && !self.is_past_task(it, &id))
+            });
+            if let Some(result) = end(&own, is_all) {
+                return Ok(result);
+            }
+            let open = self.open.len();
+            while self.open.len() == open {
+                tokio::select! {
+                    changed = watch.changed() => {
+                        changed?;
+                        break;
+                    }
+                    Some(piece) = self.pieces.next() => self.print(&mut console.borrow_mut(), piece)?,
+                }
+            }
+        }
+    }
+
+    /// The pod of a replaced Job stays until the garbage collector comes.
+    fn is_past_task(&self, pod: &Value, id: &RunId) -> bool {
+        super::scope::has_ended(pod) && self.earlier.contains(id)
+    }
+
+    /// A service that has no pod and is not stopped is about to get one.
+    async fn have_exited(&self, pods: &[&Value]) -> Result<bool, CliError> {
+        if !pods
+            .iter()
+            .all(|it| matches!(ServiceState::of(it), ServiceState::Exited(_)))
+        {
+            return Ok(false);
+        }
+        let exited = BTreeSet::from_iter(pods.iter().map(|it| service_of(it)));
+        let workloads = self.scope.workloads(&self.services).await?;
+        Ok(workloads
+            .iter()
+            .all(|it| exited.contains(&service_of(&it.value)) || stop_patch(&it.value).is_none()))
+    }
+
+    fn open_new<'p>(&mut self, all: impl Iterator<Item = &'p Found>) {
+        let mut own = Vec::from_iter(
+            all.map(|it| &it.value)
+                .filter(|it| belongs(it, &self.services)),
+        );
+        own.sort_by_key(|it| {
+            (
+                is_deleted(it),
+                fields::time(it, "/metadata/creationTimestamp"),
+            )
+        });
+        let (scope, mut counts) = (self.scope, BTreeMap::<&str, usize>::new());
+        let seen = std::mem::replace(
+            &mut self.seen,
+            own.iter().filter_map(|it| run_id(it)).collect(),
+        );
+        for pod in own {
+            let number = counts.entry(scope.key(pod)).or_default();
+            *number += 1;
+            let Some(id) =
+                run_id(pod).filter(|it| !seen.contains(it) && !self.open.contains_key(it))
+            else {
+                continue;
+            };
+            let request = LogsRequest {
+                namespace: scope.namespace.clone(),
+                pod: fields::name(pod).to_owned(),
+                container: pods::default_container(pod).to_owned(),
+                tail_lines: if self.earlier.contains(&id) {
+                    Some(0)
+                } else {
+                    self.request.tail_lines
+                },
+                ..self.request.clone()
+            };
+            let lines = Lines::new(self.prefix(scope.key(pod), *number));
+            self.open.insert(id.clone(), lines);
+            let chunks = stream::once(scope.session.client.logs(request)).try_flatten();
+            let pieces = chunks.map(Some).chain(stream::iter([None]));
+            self.pieces
+                .push(pieces.map(move |it| (id.clone(), it)).boxed_local());
+        }
+    }
+
+    fn prefix(&self, key: &str, number: usize) -> String {
+        if self.flags.no_log_prefix {
+            return String::new();
+        }
+        let width = self.services.iter().map(String::len).max().unwrap_or(0) + "-10".len();
+        let name = format!("{key}-{number}");
+        format!("{name:width$} | ")
+    }
+
+    fn print(&mut self, console: &mut Console, (id, piece): Piece) -> Result<(), CliError> {
+        match (piece, self.open.get_mut(&id)) {
+            (Some(Ok(chunk)), Some(lines)) => console.bytes(&lines.push(&chunk))?,
+            (None, Some(lines)) => {
+                console.bytes(&lines.rest())?;
+                self.open.remove(&id);
+            }
+            (Some(Err(error)), _) if !error.is_not_found() => {
+                console.note(&format!("Warning: a log is not complete: {error}"));
+                self.has_failed = true;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// A stopped service has no pod, but nodes keep its lines.
+    async fn print_stopped(
+        &self,
+        console: &mut Console,
+        key: &str,
+        since: Option<Timestamp>,
+    ) -> Result<(), CliError> {
+        let (scope, prefix) = (self.scope, self.prefix(key, 1));
+        let age = since.map(|it| (scope.session.now().as_second() - it.as_second()).max(1));
+        let request = SearchLogsRequest {
+            namespace: scope.namespace.clone(),
+            label_selector: format!("{},{}", scope.selector(), service_selector(key)),
+            since_seconds: age.map_or(0, i64::unsigned_abs),
+            tail_lines: self
+                .request
+                .tail_lines
+                .and_then(|it| u32::try_from(it).ok())
+                .unwrap_or(0),
+            ..SearchLogsRequest::default()
+        };
+        let mut batches = Box::pin(scope.session.client.search_logs(request)).await?;
+        while let Some(batch) = batches.next().await.transpose()? {
+            for line in &batch.lines {
+                let mut text = prefix.clone().into_bytes();
+                if self.request.timestamps {
+                    let at = Timestamp::from_nanosecond(line.unix_nanos.into()).unwrap_or_default();
+                    text.extend_from_slice(format!("{at:.9} ").as_bytes());
+                }
+                text.extend_from_slice(&line.text);
+                text.push(b'\n');
+                console.bytes(&text)?;
+            }
+            for gap in &batch.gaps {
+                console.note(&format!(
+                    "Warning: {}",
+                    crate::verbs::history::printable(gap)
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// `None` before the first start.
+fn run_id(pod: &Value) -> Option<RunId> {
+    let status = pod.pointer("/status/containerStatuses/0")?;
+    let has_log = [
+        "/state/running",
+        "/state/terminated",
+        "/lastState/terminated",
+    ]
+    .iter()
+    .any(|it| status.pointer(it).is_some());
+    has_log.then(|| {
+        (
+            uid(pod).to_owned(),
+            fields::integer(status, "/restartCount").unwrap_or(0),
+        )
+    })
+}
+
+fn tail(text: &str) -> Result<i64, &'static str> {
+    match text {
+        "all" => Ok(-1),
+        _ => text
+            .parse()
+            .map_err(|_| "use a number or all; a namespace is named with --namespace here"),
+    }
+}
+
+/// Docker's forms: Unix seconds, an age, a time with its zone, or a local time or date.
+fn time(text: &str, now: Timestamp) -> Result<Timestamp, CliError> {
+    let unix = text
+        .parse()
+        .ok()
+        .and_then(|it| Timestamp::from_second(it).ok());
+    let age = || now.checked_sub(duration(text).ok()?).ok();
+    let local = || {
+        TimeZone::system()
+            .to_timestamp(text.parse::<DateTime>().ok()?)
+            .ok()
+    };
+    let time = unix
+        .or_else(age)
+        .or_else(|| text.parse().ok())
+        .or_else(local);
+    time.ok_or_else(|| {
+        CliError::usage("--since needs an age such as 5m, or a time such as 2026-01-31T22:00:00Z")
+    })
+}

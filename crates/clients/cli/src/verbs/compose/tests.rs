@@ -1,0 +1,143 @@
+//! These clusters have no controllers and no nodes, so services have no replicas where `up` waits.
+#![allow(clippy::unwrap_used)]
+
+use super::startup::{Goal, has_reached, pods_to_check};
+use crate::harness::{Done, Harness, command};
+use serde_json::json;
+
+const SHOP: &str = "name: shop
+volumes: {data: {}}
+services:
+  db: {image: db, scale: 0, volumes: ['data:/data']}
+  web: {image: web, scale: 0, depends_on: [db]}
+  tool: {image: tool, scale: 0, profiles: [tools]}
+";
+
+async fn compose(at: &Harness, file: &str, words: &str) -> Done {
+    let done = at.run_with(&format!("compose -f - {words}"), file).await;
+    assert_eq!(done.code, 0, "{words}: {done:?}");
+    done
+}
+
+#[test]
+fn dockers_flags_do_not_clash_with_the_global_ones() {
+    let parse = |line: &str| command().try_get_matches_from(line.split(' ')).unwrap();
+    for line in [
+        "pontoon -n a compose -f x logs -f -n 5",
+        "pontoon compose logs -tn5 --namespace a",
+    ] {
+        assert_eq!(parse(line).get_one::<String>("namespace").unwrap(), "a");
+    }
+    for verb in ["exec", "run"] {
+        let all = parse(&format!(
+            "pontoon compose -p a {verb} -it -u root web -n 1 --user x"
+        ));
+        let own = all.subcommand().unwrap().1.subcommand().unwrap().1;
+        assert_eq!(
+            Vec::from_iter(own.get_many::<String>("words").unwrap()),
+            ["web", "-n", "1", "--user", "x"]
+        );
+    }
+}
+
+#[tokio::test]
+async fn commands_touch_only_the_services_that_they_name() {
+    let at = Harness::new().await;
+    let without_web = SHOP.replace("  web:", "  #");
+    for (file, words, left) in [
+        (SHOP, "up -d --no-deps web", "web\n"),
+        (SHOP, "up -d web", "db\nweb\n"),
+        (SHOP, "up -d --remove-orphans tool", "db\ntool\nweb\n"),
+        (&*without_web, "up -d --remove-orphans", "db\ntool\n"),
+        (SHOP, "down", "tool\n"),
+    ] {
+        assert_eq!(compose(&at, file, words).await.output, "");
+        assert_eq!(
+            compose(&at, file, "ps -a --services").await.output,
+            left,
+            "{words}"
+        );
+    }
+    assert!(
+        at.run_with("compose -f - stop wbe", SHOP)
+            .await
+            .failed()
+            .contains("no such service: wbe")
+    );
+}
+
+#[tokio::test]
+async fn down_keeps_volumes_that_are_external_or_used_by_others() {
+    let at = Harness::new().await;
+    let external = SHOP.replace("data: {}", "data: {external: true}");
+    compose(&at, SHOP, "up -d").await;
+    compose(&at, SHOP, "down").await;
+    assert!(
+        compose(&at, &external, "down -v")
+            .await
+            .errors
+            .contains("data is kept: it is external")
+    );
+    compose(
+        &at,
+        &external.replace("db", "other"),
+        "-n shop -p other up -d other",
+    )
+    .await;
+    assert!(
+        compose(&at, SHOP, "down -v")
+            .await
+            .errors
+            .contains("data is kept: something else")
+    );
+    assert!(
+        !at.run("get -n shop pvc data -o yaml")
+            .await
+            .fine()
+            .contains("deletionTimestamp")
+    );
+}
+
+#[tokio::test]
+async fn other_verbs_understand_a_project() {
+    let at = Harness::new().await;
+    for verb in ["apply", "rollout restart", "scale --replicas 1"] {
+        let done = at.run_with(&format!("{verb} -f -"), SHOP).await;
+        assert_eq!(done.code, 0, "{done:?}");
+    }
+    at.run("run db-1 --image db -l compose.pontoon/service=db")
+        .await;
+    for line in ["logs db", "exec db -- ls"] {
+        assert!(
+            at.run(line)
+                .await
+                .failed()
+                .contains("db is a compose service")
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_wait_without_time_checks_once() {
+    let (at, map) = (
+        Harness::new().await,
+        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
+    );
+    assert!(
+        at.run_with("apply --wait --timeout 0 -f -", map)
+            .await
+            .fine()
+            .ends_with("a ready\n")
+    );
+}
+
+#[test]
+fn a_failure_counts_only_where_it_is_waited_for() {
+    let job =
+        json!({"kind": "Job", "status": {"conditions": [{"type": "Failed", "status": "True"}]}});
+    assert_eq!(pods_to_check(&job, Goal::Started).unwrap(), Some(0));
+    assert!(pods_to_check(&job, Goal::Healthy).is_err());
+    let pod = json!({"status": {"phase": "Failed", "containerStatuses": [{"state": {"terminated": {"exitCode": 3}}}]}});
+    assert!(has_reached(&pod, Goal::Started).unwrap());
+    assert!(has_reached(&pod, Goal::Healthy).is_err());
+}

@@ -1,0 +1,313 @@
+//! `compose up`: applies some or all services, and then waits for them or follows them.
+
+use super::logs::{Follower, LineFlags};
+use super::scope::{Scope, Services, belongs, uid};
+use super::startup::{START_AFTER, WaitFlags, conditions, reference};
+use super::{down, lifecycle};
+use crate::compose::{MoveInFlags, Project, services::Sources};
+use crate::manifests::{Manifest, PullPolicy, Set, place_composed};
+use crate::session::{Found, Session};
+use crate::verbs::{apply::transaction, run::attached::Interrupts};
+use crate::{console::Console, error::CliError, exit, subjects::Subject};
+use pontoon_client::messages::LogsRequest;
+use pontoon_compose::internal::{Rerun, ServiceState, restart_patch, service_of, start_patch};
+use serde_json::Value;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, clap::Args)]
+pub(super) struct UpArgs {
+    /// The services; all by default.
+    #[arg(value_name = "SERVICE", conflicts_with = "take_over")]
+    pub services: Vec<String>,
+    /// End when the services have started, and print no logs.
+    #[arg(short, long)]
+    detach: bool,
+    #[command(flatten)]
+    creating: CreateFlags,
+    #[command(flatten)]
+    waiting: WaitFlags,
+    /// Replace the pods, also if nothing has changed.
+    #[arg(long)]
+    force_recreate: bool,
+    /// Do not change services that exist.
+    #[arg(long, conflicts_with_all = ["force_recreate", "scale"])]
+    no_recreate: bool,
+    /// The number of replicas of a service; may be repeated.
+    #[arg(long, value_name = "SERVICE=COUNT", value_parser = replicas)]
+    pub scale: Vec<(String, u16)>,
+    /// Stop all services when one exits, and end with its exit code.
+    #[arg(long, conflicts_with_all = ["detach", "wait"])]
+    abort_on_container_exit: bool,
+    /// Stop all services when this one exits, and end with its exit code.
+    #[arg(long, value_name = "SERVICE", conflicts_with_all = ["detach", "wait"])]
+    exit_code_from: Option<String>,
+    /// When this command stops the services: the most seconds that they get.
+    #[arg(short, long, value_name = "SECONDS")]
+    timeout: Option<u32>,
+    /// Print the time before each line.
+    #[arg(long)]
+    timestamps: bool,
+    #[command(flatten)]
+    lines: LineFlags,
+    #[command(flatten)]
+    move_in: MoveInFlags,
+}
+
+// What `up` and `run` share.
+#[derive(Debug, clap::Args)]
+pub(super) struct CreateFlags {
+    /// Build images, which is the default. Only a changed image replaces pods.
+    #[arg(id = "build", long = "build")]
+    _build: bool,
+    /// Build no image.
+    #[arg(long, conflicts_with = "build")]
+    no_build: bool,
+    /// When to ask registries for newer images.
+    #[arg(long, value_enum, value_name = "WHEN", num_args = 0..=1, default_value = "policy", default_missing_value = "always")]
+    pub pull: PullPolicy,
+    /// Has no effect: pulls draw no progress.
+    #[arg(long = "quiet-pull", hide = true)]
+    _quiet_pull: bool,
+    /// Do not start or wait for the services that these depend on.
+    #[arg(long)]
+    pub no_deps: bool,
+    /// Remove services that have left the files. Their data stays.
+    #[arg(long, alias = "prune")]
+    remove_orphans: bool,
+}
+
+impl UpArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let mut project = sources
+            .project(session, console, self.creating.pull.into(), Rerun::All)
+            .await?;
+        let scope = Scope::of(session, &project);
+        let named = scope.choose(&self.services)?;
+        let services = self.creating.with_dependencies(&scope, &named);
+        let decisive = match &self.exit_code_from {
+            Some(_) => scope.choose(self.exit_code_from.as_slice())?,
+            None if self.abort_on_container_exit => named.clone(),
+            None => Services::new(),
+        };
+        if !decisive.is_subset(&services) {
+            return Err(CliError::usage(
+                "--exit-code-from names a service that this command does not start",
+            ));
+        }
+        Box::pin(
+            self.creating
+                .prepare(&scope, console, &mut project, &services, self.move_in),
+        )
+        .await?;
+        let earlier_pods = scope.list(&["pods"]).await?;
+        let workloads =
+            Box::pin(self.converge(&scope, console, &project, (&named, &services))).await?;
+        project.tell(console);
+        if self.detach || self.waiting.wait {
+            self.waiting
+                .until_started(&scope, &workloads, None, &mut |it| console.note(it))
+                .await?;
+            return Ok(exit::OK);
+        }
+        let request = LogsRequest {
+            follow: true,
+            timestamps: self.timestamps,
+            ..LogsRequest::default()
+        };
+        let mut follower = Follower::new(&scope, &named | &decisive, request, &self.lines);
+        follower.skip_past(&earlier_pods);
+        let mut interrupts = Interrupts::catch()?;
+        let attached = Box::pin(self.attach(&scope, console, &mut follower, &workloads, &decisive));
+        let code = match interrupts.unless(attached).await {
+            Ok(None) => return Ok(exit::OK),
+            Ok(Some(code)) | Err(CliError::Told(code)) => code,
+            Err(error) => return Err(error),
+        };
+        interrupts
+            .unless(Box::pin(lifecycle::stop(
+                &scope,
+                console,
+                &named,
+                self.timeout,
+            )))
+            .await?;
+        Ok(code)
+    }
+
+    /// Gives the workloads of `services` in their start order.
+    async fn converge(
+        &self,
+        scope: &Scope<'_>,
+        console: &mut Console,
+        project: &Project,
+        (named, services): (&Services, &Services),
+    ) -> Result<Vec<Found>, CliError> {
+        let (before, mut applied) = (scope.workloads(services).await?, services.clone());
+        if self.no_recreate {
+            for workload in &before {
+                applied.remove(service_of(&workload.value).unwrap_or_default());
+            }
+            lifecycle::start(scope, console, services).await?;
+        }
+        let mut manifests = place_composed(scope.session, project.objects_of(&applied)).await?;
+        if self.creating.no_deps {
+            ignore_other_dependencies(&mut manifests);
+        }
+        apply(scope, console, &manifests).await?;
+        if self.force_recreate {
+            let templates = BTreeMap::from_iter(
+                before
+                    .iter()
+                    .map(|it| (uid(&it.value), &it.value["spec"]["template"])),
+            );
+            let now = scope.session.now().to_string();
+            let recreate = |it: &Value| {
+                restart_patch(it, &now).filter(|_| {
+                    it["spec"]["replicas"] != 0
+                        && templates.get(uid(it)) == Some(&&it["spec"]["template"])
+                })
+            };
+            lifecycle::patch(scope, console, named, "Recreating", recreate).await?;
+        }
+        scope.workloads(services).await
+    }
+
+    /// Prints logs until all services have exited, or gives the exit code of a `decisive` one.
+    async fn attach(
+        &self,
+        scope: &Scope<'_>,
+        console: &mut Console,
+        follower: &mut Follower<'_>,
+        workloads: &[Found],
+        decisive: &Services,
+    ) -> Result<Option<u8>, CliError> {
+        let console = RefCell::new(console);
+        let mut note = |text: &str| console.borrow_mut().note(text);
+        tokio::select! {
+            started = Box::pin(self.waiting.until_started(scope, workloads, None, &mut note)) => started?,
+            failed = Box::pin(follower.follow(&console, |_, _| None::<()>)) => failed?,
+        }
+        // The pods of the earlier version are gone by now, so their exits do not count.
+        let end = |printed: &[&Value], is_all: bool| {
+            let code = printed
+                .iter()
+                .filter(|it| belongs(it, decisive))
+                .find_map(|it| match ServiceState::of(it) {
+                    ServiceState::Exited(code) | ServiceState::Restarting(code) => {
+                        Some(u8::try_from(code).unwrap_or(exit::ERROR))
+                    }
+                    _ => None,
+                });
+            (code.is_some() || is_all).then_some(code)
+        };
+        Box::pin(follower.follow(&console, end)).await
+    }
+}
+
+impl CreateFlags {
+    pub fn with_dependencies(&self, scope: &Scope<'_>, named: &Services) -> Services {
+        let mut services = named.clone();
+        if !self.no_deps {
+            scope.graph.add_dependencies(&mut services);
+        }
+        services
+    }
+
+    /// The checks and builds of `apply`, for these services.
+    pub async fn prepare(
+        &self,
+        scope: &Scope<'_>,
+        console: &mut Console,
+        project: &mut Project,
+        services: &Services,
+        move_in: MoveInFlags,
+    ) -> Result<(), CliError> {
+        let session = scope.session;
+        Box::pin(project.check(session, console, self.remove_orphans)).await?;
+        Box::pin(project.check_machine(session, console, move_in)).await?;
+        project.choose_builds(services, &[]);
+        if self.no_build {
+            project.forbid_builds()?;
+        }
+        if move_in.take_over {
+            Box::pin(project.take_over(session, console, move_in)).await?;
+        } else {
+            Box::pin(project.build(session, console)).await?;
+        }
+        // Pruning the set would also remove the services that were not named, and inactive profiles.
+        if self.remove_orphans {
+            let orphans = down::orphans(scope).await?;
+            Box::pin(down::remove(scope, console, &orphans, None)).await?;
+        }
+        Ok(())
+    }
+}
+
+/// Applies members of the project's set in one transaction, and starts those that were stopped.
+pub(super) async fn apply(
+    scope: &Scope<'_>,
+    console: &mut Console,
+    manifests: &[Manifest],
+) -> Result<(), CliError> {
+    if manifests.is_empty() {
+        return Ok(());
+    }
+    let (session, now) = (scope.session, scope.session.now().to_string());
+    let set = Set {
+        namespace: scope.namespace.clone(),
+        name: scope.name.clone(),
+        prune: false,
+    };
+    let done = Box::pin(transaction::apply(
+        session,
+        console,
+        manifests,
+        Some(&set),
+        session.write_options(false),
+    ))
+    .await?;
+    for (object, action) in done.applied.iter().filter(|it| it.1 != "unchanged") {
+        console.note(&format!("{} {action}", Subject::from(object).shown()));
+    }
+    for pruned in &done.pruned {
+        console.note(&format!("{} pruned", pruned.shown()));
+    }
+    // The apply has set `replicas` and `suspend`. A DaemonSet is stopped by a field that it leaves.
+    let global = manifests
+        .iter()
+        .filter(|it| it.resource.kind == "DaemonSet");
+    let global = Services::from_iter(global.map(|it| it.name().to_owned()));
+    lifecycle::patch(scope, console, &global, "Starting", |it| {
+        start_patch(it, &[], &now)
+    })
+    .await
+}
+
+fn ignore_other_dependencies(manifests: &mut [Manifest]) {
+    let applied = BTreeSet::from_iter(manifests.iter().map(|it| reference(&it.value)));
+    for Manifest { value, .. } in manifests {
+        let kept = conditions(value)
+            .into_iter()
+            .filter(|it| applied.contains(it.0));
+        let kept = Vec::from_iter(kept.map(|(other, condition)| format!("{other}={condition}")));
+        if let Some(Value::Object(annotations)) = value.pointer_mut("/metadata/annotations") {
+            annotations.remove(START_AFTER);
+            if !kept.is_empty() {
+                annotations.insert(START_AFTER.to_owned(), kept.join(",").into());
+            }
+        }
+    }
+}
+
+fn replicas(text: &str) -> Result<(String, u16), &'static str> {
+    let parsed = text
+        .split_once('=')
+        .and_then(|(key, count)| Some((key.to_owned(), count.parse().ok()?)));
+    parsed.ok_or("write it as web=3")
+}
