@@ -2,6 +2,7 @@
 
 pub(crate) mod discovery;
 pub(crate) mod one_off;
+pub(crate) mod own_volumes;
 pub(crate) mod services;
 
 use crate::budget::Budget;

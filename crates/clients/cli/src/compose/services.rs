@@ -3,8 +3,8 @@
 use super::{ComposeArgs, Here, ImageLookup, Project, load, read, refused};
 use crate::{console::Console, error::CliError, files, limits, session::Session};
 use pontoon_compose::internal::{
-    CommandChoices, OneOff, OneOffObjects, Rerun, ServiceGraph, StorageMount, find_files,
-    is_unused, service_of, used_by,
+    CommandChoices, OneOff, OneOffObjects, OwnVolumes, Rerun, ServiceGraph, find_files, is_unused,
+    service_of, used_by,
 };
 use pontoon_compose::{Choices, Model, Place};
 use serde_json::Value;
@@ -147,8 +147,8 @@ impl Project {
         ServiceGraph::of(&self.model)
     }
 
-    pub(crate) fn mounts(&self) -> &[StorageMount] {
-        &self.manifests.storage
+    pub(crate) fn own_volumes(&self, services: &BTreeSet<String>) -> OwnVolumes {
+        OwnVolumes::of(&self.model, &self.manifests, services)
     }
 
     /// The objects of these services, their Secrets and PVCs, and what the whole project needs.

@@ -1,7 +1,7 @@
 //! What `pontoon compose` asks of this crate.
 
 use super::Files;
-use crate::internal::{CommandChoices, OneOff, ServiceGraph, find_files, used_by};
+use crate::internal::{CommandChoices, OneOff, OwnVolumes, ServiceGraph, find_files, used_by};
 use crate::{Choices, Target, load, render};
 use serde_json::json;
 use std::{collections::BTreeSet, path::Path};
@@ -147,4 +147,31 @@ fn a_run_shares_only_named_volumes_with_its_service() {
         policy["spec"]["podSelector"]["matchLabels"]["compose.pontoon/service"],
         pod["metadata"]["name"]
     );
+}
+
+#[test]
+fn down_may_delete_volumes_but_no_bind_mount() {
+    let text = "volumes: {data: {}, far: {external: true}}\nservices: {a: {image: i, volumes: ['data:/d', 'far:/f', /own, './a/db:/db']}}";
+    let model = Files(&[]).model(&[text]).unwrap();
+    let manifests = render(
+        &Files(&[]),
+        &model,
+        &Target::default(),
+        &mut BTreeSet::new(),
+    )
+    .unwrap();
+    let own = OwnVolumes::of(&model, &manifests, &BTreeSet::from(["a".to_owned()]));
+    let mounted = used_by(&manifests.find("Deployment", "a").unwrap().0);
+    let deleted = Vec::from_iter(
+        mounted
+            .iter()
+            .map(|it| it.1.as_str())
+            .filter(|it| own.contains(it)),
+    );
+    let anonymous = crate::units::unique_label("a/own");
+    assert_eq!(
+        (mounted.len(), deleted),
+        (4, vec![anonymous.as_str(), "data"])
+    );
+    assert!(own.contains(&format!("{anonymous}-2")) && !own.contains("data-2"));
 }

@@ -11,7 +11,7 @@ use crate::{
     console::Console, error::CliError, exit, fields, limits, subjects::Subject, verbs::written,
     watching,
 };
-use pontoon_compose::internal::{Rerun, StorageSource, is_unused, service_of, used_by};
+use pontoon_compose::internal::{Rerun, is_unused, service_of, used_by};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -115,26 +115,10 @@ impl DownArgs {
         used: &Used,
     ) -> Result<(), CliError> {
         let claims = scope.list(&["persistentvolumeclaims"]).await?;
-        let keys = BTreeSet::from_iter(services.iter().map(|it| scope.graph.key(it)));
-        let [mut named, mut anonymous, mut others] = [const { BTreeSet::<&str>::new() }; 3];
-        for mount in project.mounts() {
-            let names = match &mount.source {
-                StorageSource::Named {
-                    is_external: false, ..
-                } if keys.contains(mount.service.as_str()) => &mut named,
-                StorageSource::Anonymous { owner } if keys.contains(owner.as_str()) => {
-                    &mut anonymous
-                }
-                _ => &mut others,
-            };
-            names.extend(mount.claim.as_deref());
-        }
+        let own = project.own_volumes(services);
         for claim in &claims {
             let (name, subject) = (fields::name(&claim.value), Subject::from(claim));
-            let of_replica = name.rsplit_once('-').is_some_and(|(first, number)| {
-                anonymous.contains(first) && number.parse::<u16>().is_ok()
-            });
-            if !(named.contains(name) || anonymous.contains(name) || of_replica) {
+            if !own.contains(name) {
                 if self.stop.services.is_empty() {
                     written::kept(
                         scope.session,
@@ -143,7 +127,7 @@ impl DownArgs {
                         "it is external, a bind mount, or no volume of an active service",
                     );
                 }
-            } else if others.contains(name) || !is_unused(&claim.value, used) {
+            } else if !is_unused(&claim.value, used) {
                 written::kept(scope.session, console, &subject, "something else mounts it");
             } else {
                 scope.delete(claim, None).await?;

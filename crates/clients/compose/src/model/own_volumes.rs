@@ -1,0 +1,64 @@
+//! The PVCs that `compose down --volumes` may delete.
+
+use super::Model;
+use crate::Manifests;
+use crate::running::{list, service, text};
+use crate::units::{label, unique_label};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The PVCs of some services' volumes. External volumes and bind mounts are not among them.
+#[derive(Debug, Default)]
+pub struct OwnVolumes {
+    named: BTreeSet<String>,
+    anonymous: BTreeSet<String>,
+}
+
+impl OwnVolumes {
+    /// `services` are DNS labels.
+    #[must_use]
+    pub fn of(model: &Model, manifests: &Manifests, services: &BTreeSet<String>) -> Self {
+        let objects = || manifests.objects.iter().map(|it| &it.0);
+        let claims = objects().filter(|it| it["kind"] == "PersistentVolumeClaim");
+        let claims = BTreeSet::from_iter(claims.map(|it| text(it, "/metadata/name")));
+        let workloads = BTreeMap::from_iter(objects().filter_map(|it| Some((service(it)?, it))));
+        let mut own = Self::default();
+        for (key, node) in model.root.entries("services") {
+            let part = label(key);
+            let Some(workload) = workloads
+                .get(part.as_str())
+                .filter(|_| services.contains(&part))
+            else {
+                continue;
+            };
+            let written = node.items("volumes").iter();
+            let types = BTreeMap::from_iter(
+                written.filter_map(|it| it.word("target").ok().zip(it.word("type").ok())),
+            );
+            // A pod's volume has the name of its PVC.
+            for mount in list(workload, "/spec/template/spec/containers/0/volumeMounts") {
+                let (name, target) = (text(mount, "/name"), text(mount, "/mountPath"));
+                let written = types.get(target).copied();
+                if !claims.contains(name) || written.is_some_and(|it| it != "volume") {
+                    continue;
+                }
+                if name == unique_label(&format!("{key}{target}")) {
+                    own.anonymous.insert(name.to_owned());
+                } else if written.is_some() {
+                    own.named.insert(name.to_owned());
+                }
+            }
+        }
+        own
+    }
+
+    /// Further replicas add their number to the name of an anonymous volume.
+    #[must_use]
+    pub fn contains(&self, claim: &str) -> bool {
+        let numbered = claim
+            .rsplit_once('-')
+            .filter(|it| it.1.parse::<u16>().is_ok());
+        self.named.contains(claim)
+            || self.anonymous.contains(claim)
+            || numbered.is_some_and(|it| self.anonymous.contains(it.0))
+    }
+}
