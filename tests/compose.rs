@@ -68,8 +68,8 @@ fn three_applications_run_from_their_compose_files() {
         .call("env", [&program, "apply", "-f", "-"], task)
         .ok();
     let pruned = Vec::from_iter(said.lines().filter_map(|it| it.strip_suffix(" pruned")));
-    assert_eq!(pruned, ["deployment.apps/web", "service/web-ports"]);
-    answers("pods of a Job, which have ended", || {
+    assert_eq!(pruned, ["service/web-ports"]);
+    answers("every container ended without an error", || {
         pontoon("why -n orders service/web")
     });
     an_account_that_only_writes_restarts_nothing(&cluster);
@@ -90,7 +90,7 @@ fn an_account_that_only_writes_restarts_nothing(cluster: &Cluster) {
     let program = binary().display().to_string();
     for (password, action) in [("a", "created"), ("a", "unchanged"), ("b", "configured")] {
         let text = format!(
-            "name: ci\nservices: {{a: {{image: i, scale: 0, environment: [PASS={password}]}}}}"
+            "name: ci\nservices: {{a: {{image: i, pull_policy: never, scale: 0, environment: [PASS={password}]}}}}"
         );
         let said = cluster
             .call(

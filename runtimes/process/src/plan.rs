@@ -233,6 +233,12 @@ pub(crate) struct ExecRequest {
 }
 
 impl LaunchPlan {
+    /// What asks the program to end, if the pod or the image says so.
+    pub(crate) fn stop_signal(&self) -> Option<i32> {
+        let of_image = self.image.as_ref().map(|it| it.stop_signal);
+        self.options.stop_signal.or(of_image)
+    }
+
     /// Whether the shim is the first process of a pid namespace.
     pub(crate) fn shim_is_first(&self) -> bool {
         self.isolation.pid && self.first_process == FirstProcess::Shim

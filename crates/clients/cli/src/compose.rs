@@ -2,12 +2,20 @@
 //! must know of the cluster.
 
 mod docker;
+mod images;
+mod move_in;
+mod servers;
+pub(crate) mod services;
 
 use crate::session::{Found, Session, found};
 use crate::{console::Console, error::CliError, fields, files, limits, resources::Resource};
 use futures::{StreamExt as _, stream};
+pub(crate) use images::ImageLookup;
 use k8s_openapi::api::core::v1::Node;
+pub(crate) use move_in::MoveInFlags;
 use pontoon_client::api::Patch;
+use pontoon_compose::internal::Rerun;
+use pontoon_compose::internal::{FileAccess, StoredProject};
 use pontoon_compose::{Choices, Entry, Machine, Manifests, Model, PROJECT_LABEL, Remark, Target};
 use pontoon_compose::{Place, internal::SecretVersions};
 use pontoon_types::internal::PASTED_BYTES;
@@ -28,6 +36,12 @@ pub(crate) struct ComposeArgs {
     /// The project's name, in place of that in the file or of its directory.
     #[arg(long, value_name = "NAME", help_heading = "Compose files")]
     project_name: Option<String>,
+    #[arg(skip)]
+    command: Option<pontoon_compose::internal::CommandChoices>,
+    #[arg(skip)]
+    pub(crate) images: ImageLookup,
+    #[arg(skip)]
+    pub rerun: Rerun,
 }
 
 /// All compose files of one command.
@@ -37,6 +51,11 @@ pub(crate) struct Project {
     pub namespace: String,
     model: Model,
     target: Target,
+    pods: Vec<Value>,
+    rerun: Rerun,
+    image_lookup: ImageLookup,
+    /// The services about whose image a warning was printed.
+    unread_images: BTreeSet<String>,
     /// The project's workloads in the cluster.
     running: Vec<Value>,
     manifests: Manifests,
@@ -58,9 +77,10 @@ pub(crate) async fn read(
 ) -> Result<Project, CliError> {
     let mut warnings = BTreeSet::new();
     let project = match load(session, files, args, &mut warnings) {
-        Ok(model) => Box::pin(Project::of(session, model, &mut warnings)).await,
+        Ok(model) => Box::pin(Project::of(session, args.images, model, &mut warnings)).await,
         Err(error) => Err(error),
     };
+    let project = project.and_then(|it| it.with_reruns(session, args));
     for warning in warnings {
         console.note(&format!("Warning: {warning}"));
     }
@@ -85,7 +105,8 @@ fn load(
         }
         texts.push((source.clone(), files::text(source, bytes)?.into_owned()));
     }
-    let is_absolute = given.iter().all(|it| Path::new(&it.0).is_absolute())
+    let is_absolute = args.command.is_none()
+        && given.iter().all(|it| Path::new(&it.0).is_absolute())
         && args.env_file.iter().all(|it| it.is_absolute());
     let directory = if session.is_confined() || is_absolute {
         PathBuf::from("/")
@@ -96,6 +117,7 @@ fn load(
     choices.name.clone_from(&args.project_name);
     choices.profiles.clone_from(&args.profile);
     choices.env_files.clone_from(&args.env_file);
+    choices.command.clone_from(&args.command);
     choices.most_bytes = session.is_confined().then_some(PASTED_BYTES);
     pontoon_compose::load(&Here(session), &directory, &texts, &choices, warnings).map_err(refused)
 }
@@ -107,6 +129,7 @@ fn refused(remark: Remark) -> CliError {
 impl Project {
     async fn of(
         session: &Session,
+        image_lookup: ImageLookup,
         model: Model,
         warnings: &mut BTreeSet<Remark>,
     ) -> Result<Self, CliError> {
@@ -120,6 +143,7 @@ impl Project {
             );
         }
         target.images = pontoon_compose::built_images(&running);
+        target.port_nodes.note_workloads(&running);
         target.secrets = Some(SecretVersions::new(&namespace, &running));
         let claims = visible(
             session,
@@ -128,18 +152,31 @@ impl Project {
             format!("{PROJECT_LABEL}={name}"),
         )
         .await?;
+        target.stored = StoredProject::new(&running, &claims);
         target.claims = claims
             .iter()
             .map(|it| fields::name(it).to_owned())
             .collect();
+        let pods = visible(
+            session,
+            "pods",
+            &namespace,
+            format!("{PROJECT_LABEL}={name}"),
+        )
+        .await?;
         let mut project = Self {
             name,
             namespace,
             model,
             target,
             running,
+            pods,
+            rerun: Rerun::Nothing,
+            image_lookup,
+            unread_images: BTreeSet::new(),
             manifests: Manifests::default(),
         };
+        Box::pin(project.inspect_images(session, warnings)).await?;
         project.render(session, warnings)?;
         if project.of_kind("Secret").next().is_some() {
             let versions = Box::pin(project.secret_versions(session, warnings)).await?;
@@ -161,7 +198,18 @@ impl Project {
         self.manifests =
             pontoon_compose::render(&Here(session), &self.model, &self.target, warnings)
                 .map_err(refused)?;
-        self.manifests.succeed(&self.running).map_err(refused)
+        self.manifests.succeed(&self.running).map_err(refused)?;
+        self.manifests.resume(&self.running, &self.pods, self.rerun);
+        Ok(())
+    }
+
+    /// A verb that applies nothing, such as delete, needs the names that Jobs have in the cluster.
+    fn with_reruns(mut self, session: &Session, args: &ComposeArgs) -> Result<Self, CliError> {
+        if !matches!(args.images, ImageLookup::Recorded) && !self.running.is_empty() {
+            self.rerun = args.rerun;
+            self.render(session, &mut BTreeSet::new())?;
+        }
+        Ok(self)
     }
 
     pub(crate) fn objects(&self) -> &[(Value, Place)] {
@@ -307,7 +355,7 @@ impl Project {
         console: &mut Console,
     ) -> Result<(), CliError> {
         if self.manifests.builds.is_empty() {
-            return Ok(());
+            return Box::pin(self.settle_images(session, console)).await;
         }
         self.target.images = Box::pin(docker::build_all(
             session,
@@ -316,7 +364,7 @@ impl Project {
             &self.target.images,
         ))
         .await?;
-        self.render(session, &mut BTreeSet::new())
+        Box::pin(self.settle_images(session, console)).await
     }
 
     /// Says where the project runs and answers.
@@ -370,6 +418,8 @@ async fn visible(
 
 async fn target(session: &Session) -> Result<Target, CliError> {
     let nodes = visible(session, "nodes", "", String::new()).await?;
+    let mut port_nodes = pontoon_compose::internal::PortNodes::default();
+    port_nodes.note_nodes(&nodes);
     let nodes: Vec<Node> = nodes
         .into_iter()
         .filter_map(|it| serde_json::from_value(it).ok())
@@ -397,6 +447,8 @@ async fn target(session: &Session) -> Result<Target, CliError> {
         .namespace_is_given
         .then(|| session.namespace.clone());
     target.local_node = nodes.iter().find(is_here).and_then(name);
+    target.port_nodes = port_nodes;
+    target.server_nodes = servers::nodes(session, &nodes).await?;
     target.only_node = nodes.first().filter(|_| nodes.len() == 1).and_then(name);
     Ok(target)
 }
@@ -422,6 +474,11 @@ impl Machine for Here<'_> {
     fn entry(&self, path: &Path) -> io::Result<Entry> {
         self.permit()?;
         Entry::of(fs::metadata(path))
+    }
+
+    fn access(&self, path: &Path) -> io::Result<Option<FileAccess>> {
+        self.permit()?;
+        Ok(FileAccess::of(&fs::metadata(path)?))
     }
 
     fn names(&self, path: &Path) -> io::Result<Vec<String>> {

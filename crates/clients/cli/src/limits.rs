@@ -14,6 +14,9 @@ pub const APPLY_BYTES: usize = 4 << 20;
 /// enough for a busy one.
 pub const READS: usize = 32;
 
+/// Images that are looked up at once. Each takes one of the caller's streams to a node.
+pub(crate) const IMAGE_LOOKUPS: usize = 8;
+
 /// Objects that a row of `history` names: what fits beside the other columns.
 pub const HISTORY_OBJECTS_SHOWN: usize = 2;
 

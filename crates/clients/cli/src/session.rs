@@ -128,6 +128,20 @@ impl Session {
         tokio::spawn(async move { client.learn_servers().await });
     }
 
+    /// The same, as if `--namespace` had named this one.
+    pub(crate) fn in_namespace(&self, namespace: &str) -> Self {
+        Self {
+            client: self.client.clone(),
+            namespace: namespace.to_owned(),
+            namespace_is_given: true,
+            cluster_flags: self.cluster_flags.clone(),
+            expiry_warning: None,
+            builtin: Catalog::builtin(),
+            served: OnceCell::new(),
+            ..*self
+        }
+    }
+
     /// The same, for somebody who has no rights on this machine.
     pub const fn confined(mut self) -> Self {
         self.is_confined = true;

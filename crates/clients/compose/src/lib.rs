@@ -19,6 +19,7 @@
 
 mod budget;
 mod dotenv;
+mod footprint;
 mod image;
 mod limits;
 mod long_form;
@@ -27,9 +28,13 @@ mod merge;
 mod model;
 mod neighbours;
 mod node;
+mod port_nodes;
 mod render;
+mod resume;
 mod running;
 mod secret_versions;
+mod service_state;
+mod stored;
 #[cfg(test)]
 mod tests;
 mod units;
@@ -39,8 +44,20 @@ mod yaml;
 /// What the command needs, and no release promises.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::footprint::{DataMount, Footprint, PublishedPort, ServiceFootprint};
     pub use crate::image::{ImageConfig, ImageHealthcheck};
+    pub use crate::image::{ImageUse, image_uses, recorded_images, unchecked_services};
+    pub use crate::machine::FileAccess;
+    pub use crate::model::one_off::{ONE_OFF_LABEL, OneOff, OneOffObjects};
+    pub use crate::model::services::{
+        ServiceGraph, is_unused, service_of, service_selector, used_by,
+    };
+    pub use crate::model::{CommandChoices, discovery::find_files, own_volumes::OwnVolumes};
+    pub use crate::port_nodes::PortNodes;
+    pub use crate::resume::Rerun;
     pub use crate::secret_versions::SecretVersions;
+    pub use crate::service_state::{Health, ServiceState, restart_patch, start_patch, stop_patch};
+    pub use crate::stored::StoredProject;
 }
 
 pub use machine::{Entry, Machine};

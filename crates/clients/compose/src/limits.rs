@@ -10,6 +10,15 @@ pub(crate) const RENDERED_PER_BYTE: usize = 4096;
 pub(crate) const PROJECT_BYTES: usize = 256 << 20;
 /// The name of a service, volume, network, secret or config. Each use repeats it.
 pub(crate) const KEY_BYTES: usize = 255;
+
+/// Replicas with a name `PROJECT-SERVICE-N`. Every node keeps these names.
+pub(crate) const NUMBERED_NAMES: u16 = 64;
+
+/// The routes of one Traefik rule, and of one host, whose routes are compared in pairs.
+pub(crate) const RULE_ROUTES: usize = 64;
+
+/// The middlewares of a Traefik router. It also ends a chain that contains itself.
+pub(crate) const ROUTER_MIDDLEWARES: usize = 32;
 /// Nesting of YAML, defaults, `extends`, `include` and directories. Each level takes stack.
 pub(crate) const DEPTH_LEVELS: usize = 32;
 /// Compose files that one project reads. Includes of includes grow exponentially.

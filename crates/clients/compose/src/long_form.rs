@@ -66,6 +66,9 @@ impl Origin<'_> {
                 self.resolve(node, "file")
             }
             "ports" => ports(node, self.budget),
+            "deploy" => node
+                .get_mut("labels")
+                .map_or(Ok(()), |it| self.attribute("labels", it)),
             "extra_hosts" => hosts(node, self.budget),
             "dns" | "dns_opt" | "dns_search" | "tmpfs" => each(node, self.budget, |_| Ok(())),
             "env_file" => each(node, self.budget, |it| {

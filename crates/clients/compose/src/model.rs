@@ -57,6 +57,8 @@ pub struct CommandChoices {
 pub struct Model {
     /// The project's name, as a DNS label.
     pub name: String,
+    /// The same as Docker spells it.
+    pub(crate) docker_name: String,
     pub(crate) directory: PathBuf,
     pub(crate) root: Node,
     /// Services whose profiles are not active.
@@ -159,6 +161,7 @@ pub fn load(
     }
     Ok(Model {
         name: units::label(&name),
+        docker_name: name.clone(),
         directory,
         root,
         inactive,

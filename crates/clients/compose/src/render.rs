@@ -2,32 +2,45 @@
 //!
 //! To translate another key, read it in the module of its subject and move it in `keys.rs`.
 
+mod address;
+mod anonymous;
 mod binds;
 mod build;
+mod claims;
 mod container;
+mod devices;
 mod files;
+mod health;
+mod host_name;
 mod index;
 mod keys;
+mod names;
 mod networks;
 mod order;
 mod placement;
 mod ports;
+mod resolver;
 mod security;
+mod socket;
+mod tmpfs;
+mod traefik;
 mod volumes;
 mod workload;
 mod writers;
 
 use crate::budget::{Budget, MAP_BYTES};
-use crate::image::ImageConfig;
+use crate::image::{ImageConfig, ImageUse};
 use crate::limits::RENDERED_PER_BYTE;
 use crate::node::{Node, Place, Remark, Result};
+use crate::port_nodes::PortNodes;
 use crate::secret_versions::SecretVersions;
+use crate::stored::StoredProject;
 use crate::{Machine, Model, units::label};
 pub use build::Build;
 use pontoon_types::internal::memory_of;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-pub(crate) use writers::{WRITES_CLAIM, WRITES_PATH};
+pub(crate) use writers::{WRITER_LABEL, WRITES_CLAIM, WRITES_PATH};
 
 /// The label with the project's name, on all its objects.
 pub const PROJECT_LABEL: &str = "compose.pontoon/project";
@@ -46,6 +59,9 @@ pub struct Target {
     pub local_node: Option<String>,
     /// The node of a cluster that has only one.
     pub only_node: Option<String>,
+    /// The nodes on the machines of servers.
+    #[doc(hidden)]
+    pub server_nodes: BTreeSet<String>,
     /// The images that were built, by [`Build::service`].
     pub images: BTreeMap<String, String>,
     /// The claims that the project has already.
@@ -53,6 +69,12 @@ pub struct Target {
     /// Without it, pod templates have a plain digest of their Secrets.
     #[doc(hidden)]
     pub secrets: Option<SecretVersions>,
+    /// Where services with a port on one address belong.
+    #[doc(hidden)]
+    pub port_nodes: PortNodes,
+    /// Where the project has its data now.
+    #[doc(hidden)]
+    pub stored: StoredProject,
     /// The image of each service whose image is known, by the service's DNS label.
     #[doc(hidden)]
     pub image_configs: BTreeMap<String, ImageConfig>,
@@ -70,6 +92,8 @@ pub struct Manifests {
     pub addresses: Vec<String>,
     /// A line that takes port 80 or 443 from the gateway.
     pub gateway_port: Option<Place>,
+    /// By the service's DNS label.
+    pub(crate) images: BTreeMap<String, ImageUse>,
     /// The line of each published port, by protocol and number.
     pub(crate) ports: BTreeMap<(String, u64), Place>,
 }
@@ -85,6 +109,8 @@ struct Renderer<'a> {
     positions: BTreeMap<(String, String), usize>,
     budget: Budget,
     index: index::Index<'a>,
+    /// The mounts that each drafted service has for a VOLUME.
+    image_mounts: BTreeMap<&'a str, Vec<anonymous::ImageVolume>>,
     published: ports::Published<'a>,
     /// The services that have a readiness probe.
     probed: BTreeSet<&'a str>,
@@ -131,6 +157,7 @@ pub fn render(
         warnings,
         out: Manifests::default(),
         positions: BTreeMap::new(),
+        image_mounts: BTreeMap::new(),
         budget: Budget::new(model.input_bytes, RENDERED_PER_BYTE, model.most_bytes),
         index: index::Index::of(&model.root),
         published: BTreeMap::new(),
@@ -149,15 +176,19 @@ pub fn render(
         it.image(&mut draft)?;
         it.container(&mut draft)?;
         it.security(&mut draft)?;
-        placement::constrain(&mut draft)?;
+        it.constrain(&mut draft)?;
         it.volumes(&mut draft)?;
+        it.devices(&mut draft)?;
         it.grants(&mut draft)?;
+        it.image_volumes(&mut draft)?;
         it.ports(&mut draft)?;
         it.networks(&mut draft)?;
         drafts.push(draft);
     }
     it.names(&drafts)?;
+    it.traefik_routes(&drafts)?;
     it.keep_writers_apart(&mut drafts)?;
+    address::share_networks(&mut drafts)?;
     it.keep_together(&mut drafts)?;
     drafts
         .into_iter()

@@ -52,6 +52,7 @@ fn homes(workload: &Value) -> BTreeMap<&str, Option<String>> {
         text(volume, "/persistentVolumeClaim/claimName"),
     ) {
         ("", "") => None,
+        _ if text(volume, "/hostPath/type") == "Socket" => None,
         ("", claim) => Some(format!("the claim {claim}")),
         (path, _) => Some(format!("{path} on the node {}", node?)),
     };

@@ -1,7 +1,14 @@
 #![allow(clippy::unwrap_used)]
 
+mod address;
 mod changes;
+mod commands;
 mod cost;
+mod files;
+mod image;
+mod keys;
+mod life;
+mod names;
 
 use crate::{Choices, Entry, Machine, Manifests, Model, Remark, Target, is_compose, load, render};
 use serde_json::{Value, json};
@@ -176,9 +183,8 @@ fn a_refusal_has_its_line_and_reason() {
         ("volumes: ['${U}:/a']", "", "2: the volume \":/a\""),
         ("volumes: ['v:/a']", "", "2: v is not defined"),
         ("volumes: ['/srv:/a']", "", "2: say which node"),
-        ("volumes: [/a], scale: 2", "", "2: a writes to the volume"),
         ("read_onyl: true", "", "2: read_onyl is not a known key"),
-        ("pids_limit: 5", "", "2: pids_limit cannot be enforced"),
+        ("isolation: x", "", "2: isolation cannot be enforced"),
         ("extends: a", "", "2: extends leads in a cycle"),
         ("env_file: e", "", "2: /shop/e cannot be read"),
         ("", "  a: {}", "3: a is already set in line 2"),
@@ -283,7 +289,7 @@ fn a_changed_one_shot_service_is_a_new_job_of_the_same_part() {
     assert_ne!(jobs[0]["metadata"]["name"], old[0]["metadata"]["name"]);
     assert_eq!(jobs[0]["metadata"]["labels"]["pontoon/set-part"], "a");
     assert_eq!(
-        template(&new, "b")["metadata"]["annotations"]["pontoon/start-after"],
+        all(&new, "Deployment")[0]["metadata"]["annotations"]["pontoon/start-after"],
         format!(
             "job/{}=completed",
             jobs[0]["metadata"]["name"].as_str().unwrap()
@@ -313,27 +319,4 @@ fn a_manifest_is_not_a_compose_file() {
         !is_compose("kind: ServiceAccount\nsecrets: []")
             && !is_compose(r#"{"kind": "X", "services": 1}"#)
     );
-}
-
-#[test]
-fn a_database_without_a_volume_gets_a_warning() {
-    for (keys, is_warned) in [
-        ("image: postgres", true),
-        ("image: 'example.test:5000/library/mysql:8@sha256:00'", true),
-        ("image: postgres, tmpfs: [/run]", true),
-        ("image: postgres, tmpfs: [/var/lib/postgresql/data]", false),
-        ("image: mongo, tmpfs: [/data]", false),
-        ("image: postgres, volumes: [/pgdata]", false),
-        ("image: postgres-exporter", false),
-    ] {
-        let (files, mut warnings) = (Files(&[]), BTreeSet::new());
-        let model = files
-            .model(&[&format!("services:\n  a: {{{keys}}}")])
-            .unwrap();
-        render(&files, &model, &Target::default(), &mut warnings).unwrap();
-        let found = warnings
-            .iter()
-            .any(|it| it.to_string().contains("loses that data"));
-        assert_eq!(found, is_warned, "{keys}");
-    }
 }

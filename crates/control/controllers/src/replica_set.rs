@@ -5,6 +5,7 @@
 //! first. A template whose pods would not be admitted makes none: the condition ReplicaFailure says
 //! why.
 
+mod numbered;
 mod rejections;
 mod spares;
 mod stopping;
@@ -211,8 +212,7 @@ fn plan(
             if failure.is_none() && backoff.is_none() {
                 let free = missing.saturating_sub(stopping::count(view, object, &pods));
                 let count = free.min(workload::allowance(view, object, context));
-                std::iter::repeat_n(serde_json::to_value(pod)?, count)
-                    .for_each(|it| workload::create(&mut plan, object, it));
+                failure = numbered::create(&mut plan, view, object, &pod, &pods, count)?;
             }
         }
         (None, None) => {
@@ -294,7 +294,7 @@ pub(crate) fn delete_surplus(
         suspicion::discount(view, &object, &mut pod);
         ranked.push((rank(&pod, &on_node, now), &stored.key().name, object));
     }
-    ranked.sort_by_key(|(rank, name, _)| (*rank, *name));
+    ranked.sort_by_key(|(rank, name, pod)| (Reverse(numbered::number(pod)), *rank, *name));
     for (.., object) in ranked.into_iter().take(surplus) {
         workload::delete(plan, set, &object);
     }

@@ -28,11 +28,12 @@ mod lifecycle;
 mod limit_ranges;
 mod network_policies;
 mod node_paths;
-mod pod_security;
+pub(crate) mod pod_security;
 mod pod_view;
 mod pods;
 mod runtimes;
 mod scratch;
+mod shared_networks;
 mod traffic;
 mod two_writers;
 
@@ -75,6 +76,7 @@ const MUTATIONS: &[Mutation] = &[
     encryption::mutate,
     cluster_defaults::mutate,
     client_events::mutate,
+    shared_networks::mutate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.
@@ -101,6 +103,7 @@ const VALIDATIONS: &[Validation] = &[
     cluster_defaults::validate,
     annotations::validate,
     traffic::validate,
+    shared_networks::validate,
     critical::validate,
     encryption::validate,
     pod_security::validate,

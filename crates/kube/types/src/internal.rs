@@ -1,10 +1,14 @@
 //! What other crates of Pontoon need, and no release promises.
 
+pub mod container_dns;
+pub mod container_options;
 pub mod duration;
 pub mod reports;
 pub mod restart;
 pub mod scratch;
+pub mod traffic;
 pub mod version;
+pub mod volume_annotations;
 
 use crate::validation::format::dns_subdomain;
 

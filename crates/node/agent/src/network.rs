@@ -1,5 +1,6 @@
 //! Keeps the data plane, the name server and the gateway as the cluster wants them, and tests them.
 
+mod container_dns;
 mod encryption;
 pub(crate) mod gateway;
 mod nodes;
@@ -66,6 +67,7 @@ impl Network {
 
     /// Starts what pods need, beginning with the ledger's services and nodes.
     pub(crate) fn start(self: &Arc<Self>, kept: &Contents, tasks: &mut JoinSet<()>) {
+        container_dns::restore(self, &kept.pods);
         self.services.restore(&kept.services);
         if !kept.nodes.is_empty() {
             self.nodes.restore(kept.nodes.clone());

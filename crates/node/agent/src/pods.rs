@@ -37,11 +37,13 @@ pub(crate) mod container;
 pub(crate) mod driver;
 mod drivers;
 mod hooks;
+mod inspect;
 mod prefetch;
 mod privileges;
 mod probes;
 mod protections;
 mod published_logs;
+pub(crate) mod shared_network;
 mod shutdown;
 mod task;
 mod termination;
@@ -57,6 +59,7 @@ pub(crate) struct Facilities {
     pub(crate) plugins: Arc<crate::devices::Plugins>,
     pub(crate) past: Arc<crate::past::Past>,
     pub(crate) admission: admission::Admission,
+    pub(crate) network_owners: shared_network::NetworkOwners,
     pub(crate) pulls: driver::pulls::Pulls,
     pub(crate) log_root: Option<std::path::PathBuf>,
     pub(crate) pod_pids: Option<u64>,
@@ -508,6 +511,11 @@ impl Pods {
     }
 
     fn place(&self, view: &PodView, pod: &Pod) -> PodAddresses {
+        if shared_network::joined_by(pod).is_some() {
+            let membership = shared_network::Membership::read(&self.node, &view.pod.uid);
+            let place = membership.and_then(|it| it.place(&self.node));
+            return place.unwrap_or_default();
+        }
         let host_network = pod.spec.as_ref().and_then(|s| s.host_network) == Some(true);
         if host_network {
             return PodAddresses {

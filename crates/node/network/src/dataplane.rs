@@ -335,6 +335,16 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
         Err(DataplaneError::Config { detail })
     }
 
+    /// Leads port 53 of 127.0.0.11 in an attached pod to [`Dataplane::dns_address`]. Idempotent.
+    ///
+    /// # Errors
+    /// What the kernel said; [`DataplaneError::Config`] where pods have no namespaces.
+    #[doc(hidden)]
+    async fn serve_loopback_dns(&self, _uid: &PodUid) -> Result<(), DataplaneError> {
+        let detail = "this node cannot answer DNS at 127.0.0.11".to_owned();
+        Err(DataplaneError::Config { detail })
+    }
+
     /// Whether [`Dataplane::enforce`] works.
     fn enforces_policies(&self) -> bool {
         false

@@ -29,6 +29,7 @@ mod guard;
 mod journal;
 mod keeper;
 mod localhost;
+mod loopback_dns;
 mod mtu;
 mod names;
 pub(crate) mod netlink;
@@ -217,6 +218,11 @@ impl Dataplane for LinuxDataplane {
         let link = bandwidth.ingress.map(|_| self.names.link(uid));
         self.shaped.lock().extend(link);
         Ok(())
+    }
+
+    async fn serve_loopback_dns(&self, uid: &PodUid) -> Result<(), DataplaneError> {
+        let _turn = self.turns.of(uid.as_str()).await;
+        loopback_dns::install(self.names.netns(uid.as_str()), self.config.dns_address).await
     }
 
     fn enforces_policies(&self) -> bool {

@@ -70,7 +70,9 @@ pub use error::RuntimeError;
 pub mod internal {
     pub use crate::cgroup::freezer::Freezer;
     pub use crate::changes::Changes;
-    pub use crate::contract::loaded::{ImageArchive, LoadedImage, LoadedImages, NameConflict};
+    pub use crate::contract::loaded::{
+        ImageArchive, ImageDetails, LoadedImage, LoadedImages, NameConflict,
+    };
     pub use crate::exec_user::{AccountFiles, ExecOverrides, ExecUser};
     pub use crate::kept_layer::KeptLayer;
     pub mod ulimits {

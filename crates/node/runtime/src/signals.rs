@@ -20,6 +20,12 @@ pub fn number(name: &str) -> Option<i32> {
         return (1..=libc::SIGRTMAX()).contains(&number).then_some(number);
     }
     let name = name.strip_prefix("SIG").unwrap_or(&name);
+    let name = match name {
+        "CLD" => "CHLD",
+        "IOT" => "ABRT",
+        "POLL" => "IO",
+        other => other,
+    };
     let real_time = |rest: &str, from: i32| {
         let offset: i32 = if rest.is_empty() {
             0

@@ -73,6 +73,7 @@ pub(super) async fn start(
         .stop_signal
         .as_deref()
         .and_then(signals::number);
+    let stop_signal = options.stop_signal.or(stop_signal);
     let begun = container.save(|record| {
         record.begun = Some(made.id.clone());
         record.is_first &= options.target.is_none();

@@ -73,6 +73,18 @@ impl Pod {
         })
     }
 
+    /// The sandbox of another pod that is in the network namespace which this one is to have.
+    fn network_holder(&self, inner: &Inner) -> Option<SandboxId> {
+        let own = &self.record.spec;
+        own.netns.as_ref()?;
+        let holder = inner.table.sandboxes().into_iter().find(|it| {
+            it.record.spec.pod.uid != own.pod.uid
+                && it.record.spec.netns == own.netns
+                && it.pause.get().is_some_and(|pid| self.has_its_network(*pid))
+        });
+        holder.map(|it| it.id.clone())
+    }
+
     fn has_its_network(&self, pid: i32) -> bool {
         let inode = |path: &Path| path.metadata().map(|file| (file.dev(), file.ino())).ok();
         let named = self.record.spec.netns.as_deref();
@@ -99,11 +111,16 @@ impl Pod {
             let _turn = inner.pause.lock().await;
             pause::ensure(daemon).await?;
         }
-        let body = spec::sandbox(
+        let mut body = spec::sandbox(
             &inner.instance,
             &self.record.spec,
             daemon.facts()?.may_protect,
         );
+        if let Some(holder) = self.network_holder(inner) {
+            body["HostConfig"]["NetworkMode"] = format!("container:{holder}").into();
+            // Docker refuses a host name here, and gives that of the other container.
+            body["Hostname"] = "".into();
+        }
         let made = daemon.create(name, &body, Removal::Forced).await?;
         let client = daemon.ready().await?;
         daemon.call(client.start_container(&made.id, None)).await?;

@@ -119,7 +119,7 @@ impl Backend for Inner {
     fn init_stop_signal(&self, container: &Arc<Container>) -> Option<i32> {
         let plan: LaunchPlan = layout::read_record(&container.directory.plan()).ok()??;
         let is_init = plan.isolation.pid && plan.first_process == FirstProcess::Program;
-        is_init.then_some(plan.image?.stop_signal)
+        plan.stop_signal().filter(|_| is_init)
     }
 
     /// The shim passes the stop signal on, or kills a process 1 that the signal would not reach.

@@ -81,10 +81,7 @@ impl Supervisor {
                     mounts.map_or(Family::OnNode, |mounts| Family::InPod { mounts })
                 }
             },
-            stop_signal: plan
-                .image
-                .as_ref()
-                .map_or(Signal::SIGTERM as i32, |image| image.stop_signal),
+            stop_signal: plan.stop_signal().unwrap_or(Signal::SIGTERM as i32),
             ended_by: None,
             oom: plan.cgroups.oom.clone(),
         })

@@ -65,7 +65,7 @@ pub(crate) enum Subcommand {
     /// Print the logs of containers.
     Logs(logs::LogsOptions),
     /// Run a command in a container.
-    Exec(exec::ExecArgs),
+    Exec(exec::ExecOptions),
     /// Connect to the input and output of a container's program.
     Attach(attach::AttachArgs),
     /// Forward local ports to a pod.

@@ -268,7 +268,7 @@ impl From<UserCommand> for Subcommand {
                 grep: None,
                 ignore_case: false,
             }),
-            UserCommand::Exec(args) => Self::Exec(args),
+            UserCommand::Exec(args) => Self::Exec(args.into()),
             UserCommand::Attach(args) => Self::Attach(args),
             UserCommand::PortForward(args) => Self::PortForward(args),
             UserCommand::Proxy(args) => Self::Proxy(args),

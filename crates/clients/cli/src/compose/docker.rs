@@ -15,7 +15,7 @@ pub(super) async fn build_all(
     running: &BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, CliError> {
     let has_docker = !session.is_confined() && run(&mut docker(&["version"])).await.is_ok();
-    let mut images = BTreeMap::new();
+    let mut images = running.clone();
     for build in builds {
         if !has_docker {
             let Some(image) = &build.image else {

@@ -56,8 +56,7 @@ impl<'a> Renderer<'a> {
             return self.copy(draft, node, &name, &name, files);
         }
         let mut kind = "";
-        if source.ends_with("/docker.sock") {
-            self.warn(node, "docker.sock needs Docker on the node, and does not show or control the services of this project");
+        if super::socket::is_docker_socket(source) {
             kind = "Socket";
         } else if entry == Some(Entry::Missing) {
             self.warn(

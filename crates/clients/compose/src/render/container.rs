@@ -49,12 +49,6 @@ impl<'a> Renderer<'a> {
         for (key, value) in service.entries("annotations") {
             draft.annotations[key] = json!(value.scalar().unwrap_or_default());
         }
-        if let Some(labels) = service.get("labels") {
-            self.warn(
-                labels,
-                "labels are ignored; for a host name with HTTPS, use x-pontoon: {host: NAME}",
-            );
-        }
         self.health_check(draft)?;
         self.environment(draft)
     }

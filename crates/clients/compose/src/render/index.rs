@@ -12,6 +12,9 @@ pub(super) struct Index<'a> {
     /// The services of each host name.
     pub hosts: BTreeMap<&'a str, BTreeSet<&'a str>>,
     pub first_with_host: Option<&'a str>,
+    /// The path of Docker's socket, for each service that mounts it.
+    pub docker_sockets: BTreeMap<&'a str, &'a str>,
+    pub fixed_addresses: BTreeSet<&'a str>,
     /// Services for whose completion another waits.
     pub awaited: BTreeSet<&'a str>,
     pub written_binds: BTreeSet<&'a Path>,
@@ -41,12 +44,20 @@ impl<'a> Index<'a> {
                 self.awaited.insert(name.as_str());
             }
         }
+        for (_, network) in service.entries("networks") {
+            let addresses = ["ipv4_address", "ipv6_address"].map(|it| network.get(it));
+            self.fixed_addresses
+                .extend(addresses.into_iter().flatten().filter_map(Node::scalar));
+        }
         for mount in service.items("volumes") {
             let (Ok("bind"), Ok(source)) = (mount.word("type"), mount.word("source")) else {
                 continue;
             };
             if mount.flag("read_only") != Ok(true) {
                 self.written_binds.insert(Path::new(source));
+            }
+            if super::socket::is_docker_socket(source) {
+                self.docker_sockets.insert(key, source);
             }
             if mount.get("x-relative").is_some() {
                 self.relative_binds.insert(Path::new(source));

@@ -20,27 +20,30 @@ fn keys_of(path: &str) -> Option<&'static str> {
              security_opt shm_size stdin_open stop_grace_period sysctls tmpfs tty user userns_mode \
              volumes+ volumes_from working_dir x-pontoon ?blkio_config ?cgroup ?cgroup_parent \
              ?cpu_percent ?cpu_rt_period ?cpu_rt_runtime ?cpu_shares ?cpuset ?credential_spec \
-             ?develop ?device_cgroup_rules ?devices ?domainname ?external_links ?gpus ?label_file \
+             ?develop ?device_cgroup_rules devices ?domainname external_links ?gpus ?label_file \
              ?logging ?mac_address ?mem_swappiness ?memswap_limit ?models ?oom_kill_disable \
-             ?oom_score_adj ?provider ?pull_refresh_after ?stop_signal ?storage_opt ?ulimits \
-             ?use_api_socket ?uts !isolation !pids_limit"
+             ?oom_score_adj ?provider ?pull_refresh_after stop_signal ?storage_opt ulimits \
+             ?use_api_socket ?uts !isolation pids_limit"
         }
         "services.build" => {
             "args cache_from context dockerfile dockerfile_inline labels network no_cache pull \
              shm_size target ?additional_contexts ?cache_to ?entitlements ?extra_hosts ?platforms \
              ?privileged ?provenance ?sbom ?secrets ?ssh ?tags ?ulimits !isolation"
         }
-        "services.configs" | "services.secrets" => "source target mode ?uid ?gid",
+        "services.configs" | "services.secrets" => "source target mode uid gid",
         "services.depends_on" => "condition required restart",
         "services.deploy" => {
-            "mode placement replicas resources restart_policy ?endpoint_mode ?labels \
-             ?rollback_config ?update_config"
+            "mode placement replicas resources restart_policy ?endpoint_mode labels \
+             ?rollback_config update_config"
         }
         "services.deploy.placement" => "constraints ?max_replicas_per_node ?preferences",
         "services.deploy.resources" => "limits reservations",
-        "services.deploy.resources.limits" => "cpus memory !pids",
+        "services.deploy.resources.limits" => "cpus memory pids",
         "services.deploy.resources.reservations" => "cpus memory ?devices ?generic_resources",
-        "services.deploy.restart_policy" => "condition ?delay ?max_attempts ?window",
+        "services.deploy.restart_policy" => "condition ?delay max_attempts ?window",
+        "services.deploy.update_config" => {
+            "order parallelism ?delay ?failure_action ?max_failure_ratio ?monitor"
+        }
         "services.healthcheck" => {
             "disable interval retries start_interval start_period test timeout"
         }
@@ -55,7 +58,7 @@ fn keys_of(path: &str) -> Option<&'static str> {
         "services.volumes" => "bind consistency image read_only source target tmpfs type volume",
         "services.volumes.bind" => "create_host_path propagation selinux !recursive",
         "services.volumes.image" => "subpath",
-        "services.volumes.tmpfs" => "size ?mode",
+        "services.volumes.tmpfs" => "size mode",
         "services.volumes.volume" => "nocopy subpath ?labels",
         "services.x-pontoon" => "authority host port sleep-after",
         "volumes" => "driver driver_opts external name x-pontoon ?labels",

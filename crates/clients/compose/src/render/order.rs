@@ -95,6 +95,9 @@ impl<'a> Renderer<'a> {
                     ));
                 }
             };
+            if self.skips_wait(draft.key, name, node) {
+                continue;
+            }
             if condition == "ready" && !self.probed.contains(name) {
                 self.warn(node, format!("{name} has no healthcheck.test, and no HEALTHCHECK of its image is known: it counts as healthy once it has started"));
             }
@@ -106,7 +109,10 @@ impl<'a> Renderer<'a> {
             };
             waits.push(format!("{workload}={condition}"));
             // A task runs again after a new version of the task before it.
-            if node.flag("restart")? || (condition == "completed" && self.must_end(draft)) {
+            if draft.service.word("network_mode")?.strip_prefix("service:") == Some(name)
+                || node.flag("restart")?
+                || (condition == "completed" && self.must_end(draft))
+            {
                 draft.inputs += digest;
             }
         }

@@ -1,9 +1,8 @@
 //! The mounts of a service, and named volumes.
 
-use super::{Draft, Renderer, WRITES_CLAIM, external, keys::unenforced, push};
-use crate::budget::NODE_BYTES;
+use super::{Draft, Renderer, WRITES_CLAIM, external, push, tmpfs};
 use crate::node::{Node, Result};
-use crate::units::{label, size, unique_label};
+use crate::units::{label, unique_label};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,22 +46,15 @@ impl<'a> Draft<'a> {
     }
 }
 
-fn memory(target: &str, limit: Option<&Node>) -> Result<Value> {
-    let mut source = json!({"medium": "Memory"});
-    if let Some(limit) = limit {
-        source["sizeLimit"] = json!(size(limit)?);
-    }
-    Ok(json!({"name": unique_label(&format!("tmpfs{target}")), "emptyDir": source}))
-}
-
 impl<'a> Renderer<'a> {
     pub(super) fn volumes(&mut self, draft: &mut Draft<'a>) -> Result<()> {
         let (mounts, mut filled) = (self.mounts(draft)?, BTreeSet::new());
         for (target, &mount) in &mounts {
             let (node, source) = (mount.node, mount.node.word("source")?);
             let (volume, sub_path) = match node.need("type")?.text()? {
+                "bind" if self.omits_docker_socket(draft, node) => continue,
                 "bind" => self.bind(draft, mount)?,
-                "tmpfs" => (memory(target, node.get("tmpfs.size"))?, String::new()),
+                "tmpfs" => (tmpfs::volume(draft, target, node)?, String::new()),
                 "image" => (
                     json!({"name": unique_label(source), "image": {"reference": source}}),
                     node.word("image.subpath")?.to_owned(),
@@ -104,7 +96,7 @@ impl<'a> Renderer<'a> {
             .filter(|_| !mounts.contains_key("/dev/shm"))
         {
             draft.attach(
-                memory("/dev/shm", Some(limit))?,
+                tmpfs::memory("/dev/shm", Some(limit))?,
                 "",
                 json!({"mountPath": "/dev/shm"}),
             );
@@ -144,28 +136,6 @@ impl<'a> Renderer<'a> {
             }
         }
         Ok(all)
-    }
-
-    fn tmpfs(&mut self, draft: &mut Draft<'_>, node: &Node) -> Result<()> {
-        let (target, options) = node.text()?.split_once(':').unwrap_or((node.text()?, ""));
-        let mut limit = None;
-        for option in options.split(',') {
-            self.budget.pay(&node.at, NODE_BYTES)?;
-            match option.split_once('=').unwrap_or((option, "")) {
-                ("size", value) => limit = Some(node.at.text(value)),
-                ("" | "rw" | "exec" | "nosuid" | "nodev", _) => {}
-                ("ro" | "noexec", _) => {
-                    return unenforced(node, &format!("the tmpfs option {option}"));
-                }
-                _ => self.warn(node, format!("the tmpfs option {option} is ignored")),
-            }
-        }
-        draft.attach(
-            memory(target, limit.as_ref())?,
-            "",
-            json!({"mountPath": target}),
-        );
-        Ok(())
     }
 
     fn named(&mut self, draft: &mut Draft<'a>, mount: Mount<'a>) -> Result<Value> {

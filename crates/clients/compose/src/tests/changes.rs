@@ -65,10 +65,10 @@ fn a_writer_avoids_all_others_but_those_of_its_file() {
     let peer = &pg["metadata"]["labels"][key];
     assert_ne!(&db["metadata"]["labels"][key], peer);
     let terms = &db["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
-    let expected = json!([{"key": key, "operator": "Exists"}, {"key": key, "operator": "NotIn", "values": [peer]}]);
+    let expected = json!([{"key": key, "operator": "Exists"}, {"key": key, "operator": "NotIn", "values": [db["metadata"]["labels"][key], peer]}]);
     assert_eq!(
         terms[0]["labelSelector"],
-        json!({"matchExpressions": expected})
+        json!({"matchLabels": {"compose.pontoon/project": "shop"}, "matchExpressions": expected})
     );
 }
 
@@ -76,7 +76,11 @@ fn a_writer_avoids_all_others_but_those_of_its_file() {
 fn only_the_version_that_gives_up_a_volume_does_not_roll() {
     let mut running = all(&version("shop", DB).0, "Deployment");
     for (image, strategy) in [("i", "Recreate"), ("i", "Recreate"), ("j", "RollingUpdate")] {
-        let mut made = version("shop", &format!("db: {{image: {image}}}")).0;
+        let mut made = version(
+            "shop",
+            &format!("db: {{image: {image}, deploy: {{update_config: {{order: start-first}}}}}}"),
+        )
+        .0;
         made.succeed(&running).unwrap();
         running = all(&made, "Deployment");
         assert_eq!(running[0]["spec"]["strategy"]["type"], strategy);

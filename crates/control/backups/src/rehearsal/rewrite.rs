@@ -197,7 +197,12 @@ fn rewrite_metadata(item: &mut Item, original: &str) {
             it.starts_with("pod-security.kubernetes.io/enforce")
         });
         retain(body, "/metadata/annotations", |it| {
-            [START_AFTER, "kubernetes.io/service-account.name"].contains(&it)
+            [
+                START_AFTER,
+                "pontoon/all-ports",
+                "kubernetes.io/service-account.name",
+            ]
+            .contains(&it)
         });
     }
     if is_namespace {

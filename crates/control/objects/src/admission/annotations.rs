@@ -17,6 +17,8 @@ use pontoon_api::FieldError;
 use pontoon_api::sleep::{self, SLEEP_AFTER};
 use pontoon_api::start_order::{self, START_AFTER};
 use pontoon_api::validation::Path;
+use pontoon_types::internal::traffic::{NETWORK_OF, SHARE_NETWORK};
+use pontoon_types::validation::format::dns_label;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -103,13 +105,22 @@ fn check(
     pod: Option<PodView<'_>>,
     may_sleep: bool,
 ) -> Result<Option<String>, String> {
+    pontoon_types::internal::volume_annotations::validate(name, text)?;
+    pontoon_types::internal::container_dns::check(name, text)?;
     Ok(match (name, pod) {
         (START_AFTER, Some(pod)) => {
             start_order::parse(text)?;
             let is_placed = pod.spec.node_name.is_some();
             is_placed.then(|| "a pod with a nodeName cannot wait, so use a nodeSelector".to_owned())
         }
+        (_, Some(_)) if let Some(why) = pontoon_types::internal::restart::mistake(name, text) => {
+            return Err(why.to_owned());
+        }
         (START_AFTER, None) => Some("it belongs on a pod, a pod template or a workload".to_owned()),
+        (NETWORK_OF | SHARE_NETWORK, Some(pod)) if pod.spec.host_network == Some(true) => {
+            return Err("may not be used with hostNetwork".to_owned());
+        }
+        (NETWORK_OF | SHARE_NETWORK, Some(_)) => dns_label(text).pop().map_or(Ok(None), Err)?,
         (SLEEP_AFTER, _) if may_sleep => sleep::seconds(text).map(|_| None)?,
         (SLEEP_AFTER, _) => Some("it belongs in the metadata of a Deployment itself".to_owned()),
         _ => meant(name).map(|known| format!("did you mean {known}?")),

@@ -37,7 +37,7 @@ const IMAGE: &str = "host";
 
 /// Each resource that holds a pod or its template, and where. Owners come first, so that a refusal
 /// names the object that a person wrote.
-const HOLDERS: [(&str, &str); 10] = [
+pub(super) const HOLDERS: [(&str, &str); 10] = [
     (Deployment::RESOURCE, "/spec/template"),
     (StatefulSet::RESOURCE, "/spec/template"),
     (DaemonSet::RESOURCE, "/spec/template"),

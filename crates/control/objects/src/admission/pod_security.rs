@@ -85,6 +85,17 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     Ok(())
 }
 
+/// Whether the level that a namespace enforces lets its pods have host ports.
+#[must_use]
+pub fn allows_host_ports(view: &View, namespace: &str) -> bool {
+    view.get(&namespace_key(namespace)).is_some_and(|stored| {
+        let labels = stored.meta.labels.iter();
+        let labels = Labels::new(labels.map(|(key, value)| (&**key, &**value)));
+        let enforced = labels.with_defaults(view, namespace).standard("enforce");
+        enforced.level == Level::Privileged
+    })
+}
+
 fn namespace(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
     let [new, old] = [object, review.old.unwrap_or(&Value::Null)].map(Labels::of);
     let changed = new

@@ -108,6 +108,7 @@ async fn start_pods(node: &Arc<Facilities>, kept: Contents, tasks: &mut JoinSet<
     node.past.load().await;
     let pods = Pods::begin(node.clone()).await;
     pods.restore(kept.pods);
+    tasks.spawn(pods.clone().follow_network_owners());
     for runtime in node.host.runtimes.values() {
         tasks.spawn(pods.clone().follow(runtime.clone()));
     }
@@ -144,6 +145,7 @@ fn facilities(
         past: Past::new(&host.directory, options.kept_logs_bytes, host.is_hollow()),
         admission: Admission::new(&host.capacity, options),
         images: ImageBackups::new(cluster.clone(), config.runtimes),
+        network_owners: crate::pods::shared_network::NetworkOwners::default(),
         pulls: Pulls::default(),
         log_root: options.log_root.clone(),
         pod_pids: options.housekeeping.pod_pids,

@@ -69,7 +69,17 @@ pub trait Names: Send + Sync + fmt::Debug + 'static {
     /// A pod belongs to a rehearsal, or with `None` is gone.
     #[doc(hidden)]
     fn confine(&self, _uid: &str, _pod: Option<pontoon_dns::internal::ConfinedPod>) {}
-    /// Returns when the server acts on all calls of `confine`. No such pod starts before.
+    /// A pod resolves names as under Docker, or with `None` is gone. Returns whether that is served.
+    #[doc(hidden)]
+    fn set_container(&self, _uid: &str, _pod: Option<pontoon_dns::internal::NetworkPod>) -> bool {
+        false
+    }
+    /// Where pods reach the machine's programs, if not at the node's address.
+    #[doc(hidden)]
+    fn machine_address(&self) -> Option<IpAddr> {
+        None
+    }
+    /// Returns when the server acts on all calls of `confine` and `set_container`. No such pod starts before.
     #[doc(hidden)]
     fn confirmed(&self) -> futures::future::BoxFuture<'_, ()> {
         Box::pin(std::future::pending())

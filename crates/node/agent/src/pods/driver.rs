@@ -28,6 +28,9 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 mod bounds;
+mod container_dns;
+mod container_options;
+mod device_mappings;
 mod host_ports;
 mod image_files;
 mod options;
@@ -297,6 +300,10 @@ impl Driver {
         };
         let given = devices.give(&current.pod, wanted, &mut spec, &mut options);
         given.await.map_err(refused)?;
+        let added = self.add_options(&sandbox, &current.pod, wanted, &mut spec, &mut options);
+        Box::pin(added).await.map_err(refused)?;
+        let shared = self.share_resolv_conf(&current.pod, &mut spec);
+        shared.map_err(|error| refused(format!("shared resolv.conf: {error}")))?;
         let shown = self.show_termination_file(wanted, &mut spec);
         shown.map_err(|error| refused(format!("termination message file: {error}")))?;
         self.make_log_directory(&spec).await.map_err(refused)?;

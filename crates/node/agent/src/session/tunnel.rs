@@ -32,8 +32,8 @@ use pontoon_volumes::internal::Storage;
 use pontoon_wire::internal::compat;
 use pontoon_wire::internal::node::v1::nodes_client::NodesClient;
 use pontoon_wire::internal::node::v1::{
-    Capabilities, ExecTunnel, ForwardTunnel, ImagesTunnel, LogsTunnel, OpenTunnel, TunnelFrame,
-    open_tunnel, tunnel_frame::Frame,
+    Capabilities, ExecTunnel, ForwardTunnel, ImagesTunnel, InspectTunnel, LogsTunnel, OpenTunnel,
+    TunnelFrame, open_tunnel, tunnel_frame::Frame,
 };
 use prost::Message as _;
 use std::io;
@@ -186,6 +186,9 @@ impl Tunnels {
                     _ = tunnel.down.message() => Err(Gone),
                 };
             }
+            Some(open_tunnel::Request::Inspect(order)) => {
+                return Box::pin(serve_inspection(&self.pods, order, tunnel)).await;
+            }
             Some(open_tunnel::Request::Past(_)) => {
                 return Box::pin(past::serve(self, tunnel)).await;
             }
@@ -287,6 +290,24 @@ async fn serve_exec(
     match session {
         Ok(session) => carry_exec(session, tunnel).await,
         Err(error) => Ok(Frame::Error(error.to_string())),
+    }
+}
+
+async fn serve_inspection(
+    pods: &Pods,
+    order: &InspectTunnel,
+    tunnel: &mut Tunnel,
+) -> Result<Frame, Gone> {
+    let answer = tokio::select! {
+        answer = Box::pin(pods.inspect_image(order)) => answer,
+        _ = tunnel.down.message() => return Err(Gone),
+    };
+    match answer {
+        Ok(image) => {
+            send(&tunnel.up, Frame::Stdout(image.encode_to_vec().into())).await?;
+            Ok(Frame::ExitCode(0))
+        }
+        Err(message) => Ok(Frame::Error(message)),
     }
 }
 

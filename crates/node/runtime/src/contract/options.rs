@@ -36,6 +36,10 @@ pub struct StartOptions {
     pub propagation: BTreeMap<PathBuf, Propagation>,
     /// Read-only volumes, by the path in the container, whose inner mounts must be read-only too.
     pub recursive_read_only: BTreeSet<PathBuf>,
+    /// The signal that asks it to end, in place of the image's.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_signal: Option<i32>,
     /// Its AppArmor profile.
     pub apparmor: AppArmor,
     /// Whether it must only start in a sandbox that has

@@ -69,7 +69,9 @@ pub(super) fn prepare(
         attempt: spec.attempt,
         image: spec.image.clone(),
         warnings,
-        stop_signal: stop_signal(image.config.stop_signal.as_deref()),
+        stop_signal: options
+            .stop_signal
+            .unwrap_or_else(|| stop_signal(image.config.stop_signal.as_deref())),
         tty: spec.tty,
         stdin: spec.stdin,
         stdin_once: spec.stdin_once,

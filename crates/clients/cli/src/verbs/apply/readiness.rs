@@ -130,8 +130,14 @@ async fn proven(
 ) -> Result<bool, CliError> {
     let mut earlier: Option<wait::Trial> = None;
     // The problems of an Ingress come and go while it stays the same.
-    let period =
-        (fields::built_in_kind(&applied.value) == "Ingress").then_some(limits::NOTE_PERIOD);
+    // Nor does a workload change when a pod that was never ready exits for good.
+    let restart = fields::text(
+        &applied.value,
+        "/spec/template/metadata/annotations/pontoon~1restart",
+    );
+    let may_exit = !matches!(restart, "" | "always");
+    let period = (fields::built_in_kind(&applied.value) == "Ingress" || may_exit)
+        .then_some(limits::NOTE_PERIOD);
     loop {
         let left = end.saturating_duration_since(Instant::now());
         let judge =

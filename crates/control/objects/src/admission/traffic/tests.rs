@@ -104,6 +104,24 @@ impl Cluster {
     }
 }
 
+#[test]
+fn a_team_joins_a_network_of_other_namespaces_only_with_a_grant() {
+    const MARK: &str = "network.compose.pontoon/proxy";
+    let cluster = Cluster::new();
+    let scope = |who: &str, name: &str| {
+        let mut member = service(name, json!({}), 81);
+        member["metadata"]["labels"][MARK] = json!("all.projects");
+        cluster.create(who, member).unwrap().object["metadata"]["labels"][MARK].clone()
+    };
+    assert_eq!(scope(ROOT, "bank/a"), "all.projects");
+    assert_eq!(scope(BOB, "shop/a"), "this.namespace");
+    let shop = object("v1", "Namespace", "shop", json!({}));
+    let grant = ["metadata", "annotations", "pontoon/shared-networks"];
+    assert!(cluster.set(BOB, &shop, &grant, json!("proxy")).is_err());
+    cluster.set(ROOT, &shop, &grant, json!("proxy")).unwrap();
+    assert_eq!(scope(BOB, "shop/b"), "all.projects");
+}
+
 fn target(object: &Value) -> Target {
     let [version, kind] = ["apiVersion", "kind"].map(|it| object[it].as_str().unwrap());
     let kind = kinds::by_kind(version, kind).unwrap();

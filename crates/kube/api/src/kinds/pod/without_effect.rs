@@ -7,7 +7,6 @@ pub(in crate::kinds) const WITHOUT_EFFECT: &[&str] = &[
     "setHostnameAsFQDN",
     "securityContext.seLinuxOptions",
     "securityContext.windowsOptions",
-    "containers[].lifecycle.stopSignal",
     "containers[].securityContext.seLinuxOptions",
     "containers[].securityContext.windowsOptions",
     "volumes[].awsElasticBlockStore",

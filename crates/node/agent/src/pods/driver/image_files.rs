@@ -39,6 +39,9 @@ impl Driver {
             return Ok(None);
         };
         let is_main = spec.containers.iter().any(|it| it.name == container.name);
+        if is_main {
+            Box::pin(self.check_image_volumes(pod, container)).await?;
+        }
         if !is_main || !self.view.runtime.uses_files() {
             return Ok(None);
         }
@@ -102,7 +105,7 @@ impl Driver {
         all
     }
 
-    async fn image_root(
+    pub(super) async fn image_root(
         &self,
         sandbox: &SandboxId,
         container: &Container,

@@ -25,6 +25,15 @@ impl Driver {
         protections::ask(pod, container, runtime, &mut options);
         protections::check(&options, runtime)?;
         protections::check_selinux(pod, container, protections::selinux_enforces)?;
+        if let Some(name) = container
+            .lifecycle
+            .as_ref()
+            .and_then(|it| it.stop_signal.as_deref())
+        {
+            let number = pontoon_runtime::signals::number(name);
+            options.stop_signal =
+                Some(number.ok_or_else(|| format!("this node has no signal {name}"))?);
+        }
         options.host_ipc = spec.host_ipc == Some(true);
         options.sysctls = self.node.admission.sysctls(pod);
         options.target = self.target(pod, &container.name)?;

@@ -1,5 +1,7 @@
 //! The pod's sandbox: its network, its resolver's files, and everything's removal.
 
+mod joining;
+
 use super::{Driver, is_host_network};
 use crate::metrics::runtime_call;
 use crate::pods::bandwidth;
@@ -7,6 +9,7 @@ use crate::pods::container;
 use crate::pods::privileges;
 use crate::pods::protections;
 use crate::pods::published_logs;
+use crate::pods::shared_network::joined_by;
 use crate::pods::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_dns::resolv::{self, ClusterDns, HostAlias, PodDnsConfig, Policy, ResolvConf};
@@ -38,6 +41,9 @@ impl Driver {
             return Err(message);
         }
         super::bounds::disk_io(&pod)?;
+        if let Some(name) = joined_by(&pod) {
+            return Box::pin(self.join_network(&pod, attempt, name)).await;
+        }
         if attempt > 0 {
             self.remove_sandboxes(Some(attempt)).await?;
         }
@@ -164,6 +170,7 @@ impl Driver {
 
     /// Makes the pod known to the name server, once it has an address of its own.
     pub(crate) fn introduce(&self) {
+        (self.node.network_owners).note(&self.snapshot().pod, &self.view);
         if let Some(ip) = self.own_ip() {
             let conf = self.resolv_conf(&self.snapshot().pod, false);
             self.node.network.names.pod_joined(ip, &conf.searches);
@@ -174,7 +181,8 @@ impl Driver {
     }
 
     fn own_ip(&self) -> Option<IpAddr> {
-        let own = !is_host_network(&self.snapshot().pod);
+        let pod = self.snapshot().pod;
+        let own = !is_host_network(&pod) && joined_by(&pod).is_none();
         self.pod_ip().filter(|_| own)
     }
 
@@ -276,6 +284,7 @@ impl Driver {
         self.node.network.names.set_container(uid.as_str(), None);
         let detached = self.node.network.dataplane.detach(&uid).await;
         detached.map_err(|error| format!("network: {error}"))?;
+        (self.node.network_owners).note(&self.snapshot().pod, &self.view);
         self.set_confinement(None);
         self.volumes.release().await.map_err(|it| it.to_string())?;
         self.node.plugins.release(&self.view.pod.uid).await
