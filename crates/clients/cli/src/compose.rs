@@ -133,6 +133,9 @@ impl Project {
         model: Model,
         warnings: &mut BTreeSet<Remark>,
     ) -> Result<Self, CliError> {
+        if image_lookup != ImageLookup::Recorded {
+            Box::pin(await_node(session)).await?;
+        }
         let mut target = target(session).await?;
         let name = model.name.clone();
         let namespace = target.namespace.as_ref().unwrap_or(&name).clone();
@@ -414,6 +417,31 @@ async fn visible(
         Err(error) if error.is_forbidden() => Ok(Vec::new()),
         Err(error) => Err(error),
     }
+}
+
+/// Only a node knows images. If none comes, each lookup says so.
+async fn await_node(session: &Session) -> Result<(), CliError> {
+    let is_ready = |node: &Found| {
+        let list = |path: &str| {
+            node.value
+                .pointer(path)
+                .and_then(Value::as_array)
+                .into_iter()
+                .flatten()
+        };
+        list("/status/conditions").any(|it| it["type"] == "Ready" && it["status"] == "True")
+            && list("/spec/taints").all(|it| it["key"] != "node.kubernetes.io/not-ready")
+    };
+    let began = tokio::time::Instant::now();
+    while began.elapsed() < limits::FIRST_NODE_WAIT {
+        match Box::pin(session.select("nodes", "", "", "")).await {
+            Ok(nodes) if !nodes.iter().any(is_ready) => {}
+            Err(error) if !error.is_forbidden() => return Err(error),
+            _ => break,
+        }
+        tokio::time::sleep(limits::FIRST_NODE_POLL).await;
+    }
+    Ok(())
 }
 
 async fn target(session: &Session) -> Result<Target, CliError> {

@@ -1,7 +1,7 @@
 //! The messages and services as `proto/` has them. They may gain fields and methods.
 
 pub use crate::outage::Outage;
-pub use crate::pinned::{PINNED, pinned_name};
+pub use crate::pinned::{PINNED, pinned_name, unpinned_name};
 
 /// What peers up to 0.2.0 need.
 pub mod compat {

@@ -2,7 +2,9 @@
 
 pub(crate) mod inspect;
 mod loaded;
+mod pins;
 mod pulled;
+mod stand_in;
 #[cfg(test)]
 mod tests;
 
@@ -232,18 +234,35 @@ impl ImageSharing for ImagesFront {
         Ok(Response::new(wire::Accepted {}))
     }
 
+    async fn get_unused_pins(
+        &self,
+        request: Request<wire::UnusedPinsRequest>,
+    ) -> Answer<wire::UnusedPins> {
+        let (node, inner) = self.caller(&request)?;
+        let view = inner.replica.read().await.map_err(VerbError::from)?;
+        for name in pins::gone(&view) {
+            withdraw_loaded(&self.service, &node, &name).await?;
+        }
+        let names = pins::unused_on(&view, &node);
+        Ok(Response::new(wire::UnusedPins { names }))
+    }
+
     async fn get_repairs(
         &self,
         request: Request<wire::ImageRepairsRequest>,
     ) -> Answer<wire::ImageRepairs> {
         let (node, inner) = self.caller(&request)?;
-        let repairs = Repairs::of(&inner.replica.view());
-        let only = repairs.only_on(&node);
+        let view = inner.replica.view();
+        let repairs = Repairs::of(&view);
+        let mut only = repairs.only_on(&node);
+        let mut fetch = repairs.due_on(&node, inner.world.now().as_second());
+        only.retain(|it| !pins::is_unused(&view, it));
+        fetch.retain(|it| !pins::is_unused(&view, it));
         if only.is_empty() || request.get_ref().is_overdue {
             inner.report_risk(&node, &only).await?;
         }
         Ok(Response::new(wire::ImageRepairs {
-            fetch: repairs.due_on(&node, inner.world.now().as_second()),
+            fetch,
             has_only_copy: !only.is_empty(),
             outdated: repairs.outdated_on(&node),
         }))

@@ -275,3 +275,6 @@ pub const SLICES_PER_TRANSACTION: usize = 64;
 
 /// Of an image's volumes, ports and health check. They become an annotation of each pod.
 pub(crate) const IMAGE_CONFIG_BYTES: usize = 32 << 10;
+
+/// After this time a lookup of an image asks no further node. A silent registry is silent for all.
+pub(crate) const IMAGE_LOOKUP_PATIENCE: Duration = Duration::from_secs(5);

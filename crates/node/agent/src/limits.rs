@@ -253,6 +253,9 @@ pub(crate) const IMAGE_RETRY_MAX: Duration = Duration::from_mins(15);
 /// How often a server is asked whether a name is a loaded image. That outlasts an election.
 pub(crate) const IMAGE_CALL_ATTEMPTS: usize = 4;
 
+/// How often a node asks for unused pinned names. One goes when two answers in a row have it.
+pub(crate) const IMAGE_PIN_PERIOD: Duration = Duration::from_mins(10);
+
 /// How long an image may have one copy before that is a fault.
 pub(crate) const IMAGE_REPAIR_GRACE: Duration = Duration::from_mins(1);
 

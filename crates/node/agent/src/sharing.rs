@@ -83,6 +83,7 @@ impl Sharing {
         }
         if !sharing.stores().is_empty() {
             tasks.spawn(sharing.clone().keep_offering());
+            tasks.spawn(sharing.clone().keep_dropping_pins());
             if has_port {
                 tasks.spawn(sharing.clone().keep_repairing());
             }

@@ -154,5 +154,5 @@ pub(crate) const IMPORT_QUEUE_TIME: Duration = Duration::from_secs(1);
 pub(crate) const GRANT_ROUNDS: std::num::NonZeroU32 =
     std::num::NonZeroU32::new(100_000).expect("it is not zero");
 
-/// For the documents of one image. A person waits for them, and further nodes may be asked.
-pub(crate) const INSPECT_TIME: Duration = Duration::from_secs(20);
+/// For the documents of one image. A person waits for them.
+pub(crate) const INSPECT_TIME: Duration = Duration::from_secs(8);

@@ -13,6 +13,8 @@ use pontoon_compose::internal::{
 use pontoon_compose::{PROJECT_LABEL, Remark};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, OnceLock};
+use tokio::time::Instant;
 
 const SERVICE_LABEL: &str = "compose.pontoon/service";
 
@@ -44,8 +46,11 @@ struct Lookup {
 /// An error may come with the image that the node has.
 struct Outcome {
     image: Option<InspectedImage>,
-    error: Option<ClientError>,
+    error: Option<Arc<ClientError>>,
 }
+
+/// The first slow failure of a registry.
+type Silence = OnceLock<Arc<ClientError>>;
 
 impl ImageLookup {
     fn registry(self, image: &ImageUse) -> RegistryUse {
@@ -174,6 +179,26 @@ impl Project {
         ))
     }
 
+    /// Lets a later pull replace this image, if it is a loaded one. It comes after [`Project::build`].
+    pub(super) async fn mark_stand_in(
+        &self,
+        session: &Session,
+        name: &str,
+    ) -> Result<(), CliError> {
+        let mut uses = image_uses(&self.manifests);
+        uses.retain(|(service, image, _)| {
+            image.name == name
+                && self
+                    .known(service, image)
+                    .is_some_and(|it| !it.reference.contains('@'))
+        });
+        if let Some(Lookup { mut query, .. }) = self.lookups(uses, |_| RegistryUse::Never).pop() {
+            query.marks_stand_in = true;
+            Box::pin(inspect_image(&session.client, query)).await?;
+        }
+        Ok(())
+    }
+
     /// An account that may not list workloads reads them by name.
     async fn unlisted_workloads(
         &self,
@@ -250,7 +275,7 @@ impl Project {
                     ]),
                     registry: registry(&image).into(),
                     current: current.to_owned(),
-                    keeps: false,
+                    ..ImageQuery::default()
                 },
                 services: Vec::new(),
             });
@@ -265,11 +290,12 @@ impl Project {
         lookups: Vec<Lookup>,
         warnings: &mut BTreeSet<Remark>,
     ) -> Result<(), CliError> {
-        let calls = Vec::from_iter(
-            lookups
-                .iter()
-                .map(|it| Box::pin(ask(session, it.query.clone()))),
-        );
+        let (mut registries, mut calls) = (BTreeMap::<String, Arc<Silence>>::new(), Vec::new());
+        for Lookup { query, services } in &lookups {
+            let host = registry_of(&services[0].1.name).to_owned();
+            let silence = registries.entry(host).or_default().clone();
+            calls.push(Box::pin(ask(session, query.clone(), silence)));
+        }
         let outcomes: Vec<Outcome> = stream::iter(calls)
             .buffered(limits::IMAGE_LOOKUPS)
             .collect()
@@ -323,24 +349,46 @@ impl Project {
 }
 
 /// Without its registry, a service that has no image from there takes the node's.
-async fn ask(session: &Session, mut query: ImageQuery) -> Outcome {
-    let error = match Box::pin(inspect_image(&session.client, query.clone())).await {
-        Ok(image) => {
-            return Outcome {
-                image: Some(image),
-                error: None,
-            };
+async fn ask(session: &Session, mut query: ImageQuery, silence: Arc<Silence>) -> Outcome {
+    let (registry, began) = (query.registry(), Instant::now());
+    let wants_newest = matches!(registry, RegistryUse::Always | RegistryUse::Refresh);
+    let mut error = silence
+        .get()
+        .filter(|_| registry != RegistryUse::Never)
+        .cloned();
+    if error.is_none() {
+        let failure = match Box::pin(inspect_image(&session.client, query.clone())).await {
+            Ok(image) => {
+                return Outcome {
+                    image: Some(image),
+                    error,
+                };
+            }
+            Err(failure) => Arc::new(failure),
+        };
+        if registry != RegistryUse::Never && began.elapsed() >= limits::REGISTRY_SILENCE {
+            silence.get_or_init(|| failure.clone());
         }
-        Err(error) => Some(error),
-    };
-    if !matches!(query.registry(), RegistryUse::Always | RegistryUse::Refresh)
-        || query.current.contains('@')
-    {
+        error = Some(failure);
+        if !wants_newest {
+            return Outcome { image: None, error };
+        }
+    }
+    if wants_newest && query.current.contains('@') {
         return Outcome { image: None, error };
     }
     query.set_registry(RegistryUse::Never);
     let image = Box::pin(inspect_image(&session.client, query)).await.ok();
+    let error = error.filter(|_| wants_newest || image.is_none());
     Outcome { image, error }
+}
+
+/// Empty for the default registry.
+fn registry_of(name: &str) -> &str {
+    let first = name.split_once('/').map(|it| it.0);
+    first
+        .filter(|it| it.contains(['.', ':']) || *it == "localhost")
+        .unwrap_or_default()
 }
 
 fn config_of(image: &ImageUse, found: &InspectedImage) -> Result<ImageConfig, CliError> {

@@ -26,7 +26,11 @@ impl ImageLookups for Front {
 
     async fn inspect(&self, request: Request<ImageQuery>) -> Answer<Self::InspectStream> {
         let caller = caller(&request)?;
-        let query = request.into_inner();
+        let query = if request.get_ref().marks_stand_in {
+            self.permitted(request, "images").await?
+        } else {
+            request.into_inner()
+        };
         if query.namespace.is_empty() || query.selector.is_empty() {
             return Err(Status::invalid_argument(
                 "the query needs a namespace and a selector",

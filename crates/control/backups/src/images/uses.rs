@@ -8,6 +8,7 @@ use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{Pod, ReplicationController};
 use pontoon_api::Resource as _;
 use pontoon_state::{Object, View};
+use pontoon_wire::internal::unpinned_name;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -115,6 +116,10 @@ impl Uses {
             .chain(&spec.init_containers)
             .chain(volumes);
         for container in all.filter(|it| it.image_pull_policy != "Always") {
+            // The compose file has this name, and needs it when it is applied anew.
+            if let Some(first) = unpinned_name(&container.image) {
+                self.0.entry(normal(first)).or_default();
+            }
             let starts = self.0.entry(normal(&container.image)).or_default();
             let digest = digests.get(&*container.name).filter(|_| !has_ended);
             starts.extend(digest.map(|it| (spec.node_name.clone(), (*it).to_owned())));

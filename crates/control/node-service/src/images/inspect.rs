@@ -5,8 +5,10 @@
 //! - no registry is asked for a pod that admission refuses;
 //! - a pinned name is shared only with a digest that an administrator has loaded.
 
-use super::{check, loaded, share_loaded};
-use crate::limits::{IMAGE_CONFIG_BYTES, PREFETCH_CANDIDATES, PREFETCH_ERROR_CHARS};
+use super::{check, loaded, share_loaded, stand_in};
+use crate::limits::{
+    IMAGE_CONFIG_BYTES, IMAGE_LOOKUP_PATIENCE, PREFETCH_CANDIDATES, PREFETCH_ERROR_CHARS,
+};
 use crate::prefetch::order;
 use crate::spares::{controller_request, is_transient};
 use crate::unreadable::readable;
@@ -25,11 +27,12 @@ use pontoon_wire::internal::pontoon::v1::{ImageQuery, InspectedImage, RegistryUs
 use prost::Message as _;
 use serde_json::json;
 use std::collections::BTreeSet;
+use tokio::time::Instant;
 
 /// The name and uid of the pod in an order.
 const POD: &str = "image-inspection";
 
-/// Answers a query whose caller may deploy in its namespace.
+/// Answers a query whose caller may deploy in its namespace. Only an administrator marks a stand-in.
 ///
 /// # Errors
 /// 400 for a malformed query, and 503 with the reason if no node can tell.
@@ -37,9 +40,44 @@ pub async fn inspect_image(
     service: &NodeService,
     query: ImageQuery,
 ) -> Result<InspectedImage, VerbError> {
-    let mut pod = pod_of(&query)?;
+    let pod = pod_of(&query)?;
+    check(image_of(&pod), None, &[])?;
+    let name = normal(image_of(&pod));
+    let unchanged = InspectedImage {
+        is_current: true,
+        ..InspectedImage::default()
+    };
+    if query.marks_stand_in {
+        return stand_in::mark(service, &name).await.map(|()| unchanged);
+    }
+    // A load may have gone through another server just now.
+    let view = service.inner.replica.read().await?;
+    let is_stand_in = stand_in::is_marked(&view, &name);
+    drop(view);
+    if is_stand_in {
+        let newest = ImageQuery {
+            registry: RegistryUse::Always.into(),
+            ..query.clone()
+        };
+        let (registry, has_moved_on) = (query.registry(), query.current.contains('@'));
+        if registry == RegistryUse::Download || (has_moved_on && query.keeps) {
+            Box::pin(look_up(service, newest, pod.clone())).await?;
+            Box::pin(stand_in::retire(service, &name)).await?;
+        } else if matches!(registry, RegistryUse::Refresh | RegistryUse::Always) {
+            return Box::pin(look_up(service, newest, pod)).await;
+        } else if has_moved_on {
+            return Ok(unchanged);
+        }
+    }
+    Box::pin(look_up(service, query, pod)).await
+}
+
+async fn look_up(
+    service: &NodeService,
+    query: ImageQuery,
+    mut pod: Box<Pod>,
+) -> Result<InspectedImage, VerbError> {
     let name = image_of(&pod).to_owned();
-    check(&name, None, &[])?;
     let (mut registry, mut failures) = (query.registry(), Vec::new());
     match Box::pin(service.inner.admit_for_inspection(&pod)).await {
         Ok(Some(admitted)) => pod = admitted,
@@ -58,7 +96,11 @@ pub async fn inspect_image(
     }
     let pod = reduced(&pod);
     let (nodes, order) = plan(&service.inner.replica.view(), &query, &pod, registry)?;
+    let began = Instant::now();
     for node in &nodes {
+        if order.registry() != RegistryUse::Never && began.elapsed() > IMAGE_LOOKUP_PATIENCE {
+            break;
+        }
         let mut image = match ask(service, node, order.clone()).await {
             Ok(image) if image.is_current => return Ok(image),
             Ok(image) if is_well_formed(&image) => image,

@@ -23,6 +23,9 @@ pub(super) struct LoadedName {
     removed: BTreeSet<String>,
     /// The digests that nodes had at the last load. No later image is ever replaced.
     earlier: BTreeSet<String>,
+    /// It came from the registry of its name, and gives way to a pull.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_stand_in: bool,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -70,6 +73,7 @@ impl LoadedName {
         let held = inventory.versions.iter().map(|it| it.digest.clone());
         self.earlier = held.chain(before).collect();
         self.removed.clear();
+        self.is_stand_in = false;
     }
 
     /// The name goes with its last holder.

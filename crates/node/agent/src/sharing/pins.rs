@@ -1,9 +1,50 @@
 //! Images that a pod names exactly: `NAME@DIGEST`, or the pinned name of a loaded image.
 
+use super::{Sharing, answer, server};
+use crate::limits::IMAGE_PIN_PERIOD;
 use pontoon_runtime::internal::sharing::with_registry;
 use pontoon_runtime::internal::{ImageDetails, LoadedImage, LoadedImages};
 use pontoon_runtime::{ImageRequest, PullPolicy, Runtime, RuntimeError};
+use pontoon_wire::internal::node::v1::{UnusedPins, UnusedPinsRequest};
 use pontoon_wire::internal::{PINNED, pinned_name};
+use std::sync::Arc;
+use tonic::Status;
+
+impl Sharing {
+    pub(super) async fn keep_dropping_pins(self: Arc<Self>) {
+        let mut before: Vec<String> = Vec::new();
+        loop {
+            tokio::time::sleep(IMAGE_PIN_PERIOD).await;
+            // Without an answer, all count as used.
+            let unused = self.unused_pins().await.unwrap_or_default().names;
+            before.retain(|it| unused.contains(it));
+            if !before.is_empty() {
+                Box::pin(self.drop_pins(before)).await;
+            }
+            before = unused;
+        }
+    }
+
+    async fn unused_pins(&self) -> Result<UnusedPins, Status> {
+        answer(Box::pin(
+            server(&self.cluster)?.get_unused_pins(UnusedPinsRequest {}),
+        ))
+        .await
+    }
+
+    async fn drop_pins(&self, names: Vec<String>) {
+        for image in &names {
+            for runtime in self.host.runtimes.values() {
+                match runtime.remove_image(image).await {
+                    Ok(()) => tracing::info!(image, "removed an unused pinned name"),
+                    Err(RuntimeError::NotFound { .. } | RuntimeError::Unsupported { .. }) => {}
+                    Err(error) => tracing::warn!(image, %error, "an unused pinned name stays"),
+                }
+            }
+        }
+        self.backups.report_change(names).await;
+    }
+}
 
 /// A request with the same logins.
 pub(crate) fn like(request: &ImageRequest, image: &str, policy: PullPolicy) -> ImageRequest {

@@ -6,9 +6,10 @@ use pontoon_runtime::{ImageRequest, PullPolicy, RuntimeError};
 
 use super::{Delegated, Engine, Kept};
 use crate::image::Digest;
-use crate::images::refusal::{absent, remark};
+use crate::images::refusal::{absent, remark, unavailable};
 use crate::images::{NEVER_ABSENT, declarations, read, store};
 use crate::keyring::Keyring;
+use crate::limits::INSPECT_TIME;
 use crate::logins::Logins;
 use crate::reference::Reference;
 
@@ -28,7 +29,8 @@ impl<E: Engine> Delegated<E> {
         if request.policy == PullPolicy::Never {
             return Err(absent(&request.image, NEVER_ABSENT));
         }
-        let digest = self.resolve(&name, logins).await?;
+        let answer = tokio::time::timeout(INSPECT_TIME, self.resolve(&name, logins)).await;
+        let digest = answer.map_err(|_| unavailable("its registry does not answer in time"))??;
         let exact = ImageRequest {
             image: name.at(&digest),
             policy: PullPolicy::IfNotPresent,
