@@ -3,12 +3,14 @@
 //! A rerun is a change of the objects, so that a plan shows it and it is part of the transaction.
 //! A counter in the template replaces exited pods. A Job cannot change, so each run has its own name.
 
-use crate::Manifests;
 use crate::running::{service, text, writes};
 use crate::service_state::{has_exited, holds, is_active, service_of_pod};
+use crate::stored::named;
 use crate::units::digest;
+use crate::{Manifests, Remark};
+use pontoon_types::internal::restart::RESTART;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) const START_AFTER: &str = "pontoon/start-after";
 /// On a workload whose file sets no `hostname`: the one that it keeps.
@@ -54,6 +56,28 @@ impl Manifests {
             follow_renames(object, &renamed);
         }
     }
+
+    /// Warns of the services that always restart today, as under earlier releases, and never will.
+    pub(crate) fn lost_restarts(&self, cluster: &[Value]) -> Vec<Remark> {
+        let earlier = cluster
+            .iter()
+            .filter(|it| service(it).is_some() && restart(it).is_none());
+        let earlier = BTreeSet::from_iter(earlier.map(named));
+        self.objects
+            .iter()
+            .filter(|it| restart(&it.0) == Some("no") && earlier.contains(&named(&it.0)))
+            .map(|(new, at)| {
+                at.says(format!(
+                    "{} will no longer be restarted when it exits, as in Docker. To keep its restarts, set restart: unless-stopped",
+                    text(new, "/metadata/name")
+                ))
+            })
+            .collect()
+    }
+}
+
+fn restart(workload: &Value) -> Option<&str> {
+    workload["spec"]["template"]["metadata"]["annotations"][RESTART].as_str()
 }
 
 fn by_service(

@@ -1,7 +1,7 @@
 //! The state of a service in Docker's terms, and the merge patches that stop and start it.
 
 use crate::render::SERVICE_LABEL;
-use crate::running::{list, service, text};
+use crate::running::{list, text};
 use pontoon_types::internal::restart::{Outcome, UNHEALTHY};
 use serde_json::{Value, json};
 use std::fmt;
@@ -114,40 +114,31 @@ pub fn stop_patch(workload: &Value) -> Option<Value> {
     }
 }
 
-/// Takes a stop back, or replaces the pods if one of them has exited. `now` is a time in RFC 3339.
+/// Takes a stop back. `None` if there was none, as for a service that is scaled to zero.
 #[must_use]
-pub fn start_patch(workload: &Value, pods: &[Value], now: &str) -> Option<Value> {
-    let mut own = pods
-        .iter()
-        .filter(|it| service_of_pod(it) == service(workload));
-    if is_stopped(workload) || own.any(|it| is_active(it) && has_exited(it)) {
-        return restart_patch(workload, now);
-    }
-    None
-}
-
-/// Takes a stop back, or else replaces the pods. `None` for a Job that is not stopped, and for a
-/// service that is scaled to zero.
-#[must_use]
-pub fn restart_patch(workload: &Value, now: &str) -> Option<Value> {
-    Some(match (text(workload, "/kind"), is_stopped(workload)) {
-        ("Job", false) => return None,
-        ("Job", true) => json!({"spec": {"suspend": false}}),
-        ("DaemonSet", true) => {
-            json!({"spec": {"template": {"spec": {"nodeSelector": {STOPPED: null}}}}})
-        }
-        (_, true) => {
+pub fn start_patch(workload: &Value) -> Option<Value> {
+    Some(match text(workload, "/kind") {
+        _ if !is_stopped(workload) => return None,
+        "Job" => json!({"spec": {"suspend": false}}),
+        "DaemonSet" => json!({"spec": {"template": {"spec": {"nodeSelector": {STOPPED: null}}}}}),
+        _ => {
             let replicas: u32 = workload["metadata"]["annotations"][STOPPED]
                 .as_str()?
                 .parse()
                 .ok()?;
             json!({"metadata": {"annotations": {STOPPED: null}}, "spec": {"replicas": replicas}})
         }
-        (_, false) => {
-            let annotations = json!({"kubectl.kubernetes.io/restartedAt": now});
-            json!({"spec": {"template": {"metadata": {"annotations": annotations}}}})
-        }
     })
+}
+
+/// Takes a stop back, or else replaces the pods, except those of a Job. `now` is a time in RFC 3339.
+#[must_use]
+pub fn restart_patch(workload: &Value, now: &str) -> Option<Value> {
+    if is_stopped(workload) || workload["kind"] == "Job" {
+        return start_patch(workload);
+    }
+    let annotations = json!({"kubectl.kubernetes.io/restartedAt": now});
+    Some(json!({"spec": {"template": {"metadata": {"annotations": annotations}}}}))
 }
 
 pub(crate) fn service_of_pod(pod: &Value) -> Option<&str> {

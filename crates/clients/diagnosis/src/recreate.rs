@@ -8,13 +8,17 @@ use crate::{
     wording::{Evidence, State},
     workload::pods_of,
 };
+use pontoon_types::internal::restart::SPARES;
 
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 
 /// Warns of a pod that is replaced though it may still run, and names one whose end is awaited.
 pub(crate) fn overlap(look: &Lookup<'_>, verdict: Verdict, it: &Deployment) -> Verdict {
     let strategy = it.spec.strategy.as_ref();
-    if strategy.is_none_or(|it| it.type_.text() != "Recreate") || it.spec.replicas == Some(0) {
+    if strategy.is_none_or(|it| it.type_.text() != "Recreate")
+        || it.spec.replicas == Some(0)
+        || it.annotation(SPARES) == Some("true")
+    {
         return verdict;
     }
     let mut pods = pods_of(look, it).unwrap_or_default();

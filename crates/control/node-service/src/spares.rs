@@ -135,8 +135,7 @@ pub(crate) fn manifest(view: &View, pod: Stored<'_, Pod>) -> Option<Pod> {
     if let Some(owner) = set.controller() {
         let deployment = view.of::<Deployment>().find(namespace, &owner.name);
         let deployment = deployment.filter(|it| it.meta().uid == owner.uid)?;
-        let strategy = readable(deployment.content())?.spec?.strategy?;
-        if !surge::is_allowed(&strategy) {
+        if !surge::allows_spares(&readable(deployment.content())?) {
             return None;
         }
     }

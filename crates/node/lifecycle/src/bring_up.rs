@@ -23,6 +23,7 @@ impl Machine {
         self.retry_stops(now);
         if !restarting {
             self.stop_resized(now);
+            self.restart_on_request(now);
             self.run_containers(now);
         }
         for index in self.slots.len() - self.ephemeral.len()..self.slots.len() {

@@ -3,13 +3,15 @@
 //! Only an exit that the node saw while the pod was to run can be final. A shutdown or a power cut
 //! interrupts a container, and it comes back. The pod's status tells the two apart for the next agent.
 
+use crate::action::EventType;
 use crate::limits::{COMEBACK_RESTARTS_COUNT, COMEBACK_RUN};
 use crate::machine::Machine;
 use crate::restart::{Policy, since};
 use crate::slot::{Role, Slot};
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_types::internal::reports::NODE_SHUTDOWN;
-use pontoon_types::internal::restart::{Outcome, RESTART, Restart};
+use pontoon_types::internal::restart::{Outcome, RESTART, RESTART_NOW, Restart, RestartRequest};
 
 /// What is remembered of a container's exits. As in Docker, the counts begin anew with the daemon.
 #[derive(Clone, Copy, Debug, Default)]
@@ -91,6 +93,29 @@ impl Machine {
 
     pub(crate) fn annotated_restart(&self) -> Option<Restart> {
         Restart::parse(annotation(&self.pod, RESTART)?).filter(|_| self.policy == Policy::Always)
+    }
+
+    /// Carries out `pontoon/restart-now`, also for a container that has exited or backs off.
+    pub(crate) fn restart_on_request(&mut self, now: Timestamp) {
+        let request = annotation(&self.pod, RESTART_NOW).and_then(RestartRequest::parse);
+        let Some(request) = request.filter(|_| self.annotated_restart().is_some()) else {
+            return;
+        };
+        for index in 0..self.slots.len() {
+            let slot = &mut self.slots[index];
+            if slot.role != Role::Main || slot.attempt != Some(request.attempt) || slot.must_restart
+            {
+                continue;
+            }
+            (slot.must_restart, slot.exits) = (true, Exits::default());
+            (slot.waiting, slot.not_before) = (None, None);
+            if slot.running().is_some() && slot.stopping.is_none() {
+                let name = slot.name.clone();
+                let message = format!("Container {name} will be restarted on request");
+                self.event(EventType::Normal, "Killing", message, Some(&name));
+                self.stop_container(&name, request.grace.min(self.grace()), now);
+            }
+        }
     }
 
     /// Follows the end of an attempt.

@@ -1,6 +1,7 @@
 //! `drain`: closes a node to new pods and has those on it go elsewhere.
 
 mod images;
+mod kept;
 mod spares;
 mod volumes;
 
@@ -8,7 +9,7 @@ pub use crate::compat::verbs::Drain;
 
 use super::{
     cordon::{self, CordonArgs},
-    written::DryRun,
+    written::{self, DryRun},
 };
 use crate::{
     console::Console,
@@ -89,7 +90,8 @@ impl DrainOptions {
             cordon::set(session, console, node, true, dry_run).await?;
         }
         for name in &names {
-            let mut pods = args.pods(session, name).await?;
+            let (mut pods, warnings) = args.pods(session, name, self.move_volumes).await?;
+            written::warn(console, &warnings);
             if self.move_volumes {
                 if self.no_prefetch && dry_run == DryRun::None {
                     Box::pin(images::waive(session, name, &pods)).await?;
@@ -98,7 +100,7 @@ impl DrainOptions {
                 let moves = moves.await?;
                 if dry_run == DryRun::None && !moves.is_empty() {
                     volumes::follow(session, console, name, moves, end).await?;
-                    pods = args.pods(session, name).await?;
+                    (pods, _) = args.pods(session, name, true).await?;
                 }
             } else {
                 volumes::warn(session, console, name, &pods).await;
@@ -119,11 +121,21 @@ impl DrainOptions {
 }
 
 impl DrainArgs {
-    /// The pods that have to go; an error when some must not without being asked for.
-    async fn pods(&self, session: &Session, node: &str) -> Result<Vec<Found>, CliError> {
+    /// The pods that have to go, and warnings; an error when some must not without being asked for.
+    async fn pods(
+        &self,
+        session: &Session,
+        node: &str,
+        moves_volumes: bool,
+    ) -> Result<(Vec<Found>, Vec<String>), CliError> {
         let labels = self.pod_selector.as_deref().unwrap_or_default();
         let on_node = format!("spec.nodeName={node}");
-        let pods = session.select("pods", "", labels, &on_node).await?;
+        let mut pods = session.select("pods", "", labels, &on_node).await?;
+        let warnings = if self.force {
+            Vec::new()
+        } else {
+            Box::pin(kept::leave_out(session, node, &mut pods, moves_volumes)).await?
+        };
         let (mut leaving, mut blocked) = (Vec::new(), Vec::new());
         for pod in pods {
             match self.judge(&pod.value) {
@@ -137,7 +149,7 @@ impl DrainArgs {
             }
         }
         if blocked.is_empty() {
-            return Ok(leaving);
+            return Ok((leaving, warnings));
         }
         Err(CliError::DrainBlocked {
             node: node.to_owned(),

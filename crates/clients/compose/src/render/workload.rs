@@ -3,7 +3,7 @@
 use super::{Draft, Renderer, deduplicate, draft_bytes};
 use crate::node::{Node, Result};
 use crate::units::{digest, own_seconds};
-use pontoon_types::internal::restart::{RESTART, Restart, SERVICE_VARIABLES};
+use pontoon_types::internal::restart::{RESTART, Restart, SERVICE_VARIABLES, SPARES};
 use serde_json::{Value, json};
 
 /// A Job's usual `backoffLimit`, for a task whose file sets no count.
@@ -123,6 +123,9 @@ impl<'a> Renderer<'a> {
         self.start_after(&mut draft, &mut metadata)?;
         let is_single = kind == "Deployment" && replicas < 2 && rolling.is_none();
         self.host_name(&mut draft, &mut metadata, is_single)?;
+        if kind == "Deployment" && replicas > 1 && draft.writes.is_empty() {
+            metadata["annotations"][SPARES] = json!("true");
+        }
         draft.annotations[SERVICE_VARIABLES] = json!("false");
         if kind != "Job" {
             draft.annotations[RESTART] = json!(restart.to_string());

@@ -28,6 +28,7 @@ fn apply(text: &str, other: &str, most_bytes: Option<usize>) -> Result<(), Remar
     let mut made = render(&files, &model, &target, &mut warnings)?;
     let running = all(&made, "Deployment");
     made.succeed(&running)?;
+    made.resume(&running, &[], crate::internal::Rerun::Usual);
     made.fit_among(&model, &running, false).map(drop)
 }
 

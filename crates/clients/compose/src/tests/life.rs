@@ -149,15 +149,41 @@ fn a_service_with_data_keeps_the_host_name_that_its_pod_had() {
 }
 
 #[test]
-fn start_brings_back_what_was_stopped_or_has_exited() {
+fn start_brings_back_what_was_stopped() {
     let running = all(&convert("scale: 3", ""), "Deployment").remove(0);
-    assert_eq!(start_patch(&running, &[], "now"), None);
-    assert!(start_patch(&running, &[exited_pod()], "now").is_some());
+    assert_eq!(start_patch(&running), None);
     let stopped = stop_patch(&running).unwrap();
     assert_eq!(stop_patch(&stopped), None);
-    assert_eq!(
-        start_patch(&stopped, &[], "now").unwrap()["spec"]["replicas"],
-        3
-    );
+    assert_eq!(start_patch(&stopped).unwrap()["spec"]["replicas"], 3);
     assert_eq!(ServiceState::of(&exited_pod()).to_string(), "exited (3)");
+}
+
+#[test]
+fn only_replicas_without_data_ask_for_spares() {
+    for (keys, asks) in [
+        ("", false),
+        ("scale: 2", true),
+        ("scale: 2, volumes: ['v:/d']", false),
+    ] {
+        let made = all(&convert(keys, "volumes: {v: }"), "Deployment");
+        assert_eq!(
+            made[0]["metadata"]["annotations"]["pontoon/spares"] == "true",
+            asks,
+            "{keys}"
+        );
+    }
+}
+
+#[test]
+fn a_service_that_an_earlier_release_restarted_gets_a_warning() {
+    let made = convert("", "");
+    let mut running = all(&made, "Deployment");
+    assert!(made.lost_restarts(&running).is_empty());
+    running[0]["spec"]["template"]["metadata"]["annotations"] = json!({});
+    assert_eq!(made.lost_restarts(&running)[0].at.line, 2);
+    assert!(
+        convert("restart: always", "")
+            .lost_restarts(&running)
+            .is_empty()
+    );
 }

@@ -43,7 +43,11 @@ impl Spares {
     ) -> Result<Self, PlanError> {
         let mut spares = Self::default();
         let mut allowed = None;
-        for pod in pods.iter().filter(|pod| pod.is_active()) {
+        // A spare would run again what has exited for good.
+        for pod in pods
+            .iter()
+            .filter(|pod| pod.is_active() && pod.summary.outcome.is_none())
+        {
             let Some(suspicion) = &pod.suspicion else {
                 continue;
             };
@@ -144,10 +148,7 @@ fn may_surge(view: &View, set: &Object) -> bool {
 }
 
 fn surges(deployment: &Object) -> bool {
-    let spec = deployment.decode::<Deployment>().map(|it| it.spec);
-    spec.is_ok_and(|spec| {
-        spec.and_then(|it| it.strategy)
-            .as_ref()
-            .is_none_or(surge::is_allowed)
-    })
+    deployment
+        .decode::<Deployment>()
+        .is_ok_and(|it| surge::allows_spares(&it))
 }

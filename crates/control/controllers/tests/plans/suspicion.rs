@@ -400,6 +400,23 @@ fn what_must_be_one_gets_no_spare() {
 }
 
 #[test]
+fn recreate_may_ask_for_spares_but_gets_none_for_an_exited_container() {
+    for (reason, spares) in [("ContainersNotReady", 1), ("ContainersCompleted", 0)] {
+        let mut objects = set(json!({}));
+        objects[0]["metadata"]["ownerReferences"] = json!([owner("Deployment", "w", true)]);
+        objects[0]["metadata"]["ownerReferences"][0]["uid"] = "d".into();
+        objects[1]["status"]["conditions"] =
+            json!([{"type": "Ready", "status": "False", "reason": reason}]);
+        let mut deployment = workload("Deployment", json!({"strategy": {"type": "Recreate"}}));
+        deployment["metadata"]["uid"] = "d".into();
+        deployment["metadata"]["annotations"]["pontoon/spares"] = "true".into();
+        objects.push(deployment);
+        let world = cluster(a("True", "NotReached", 30), objects);
+        assert_eq!(changes(&world).0, spares, "{reason}");
+    }
+}
+
+#[test]
 fn recreate_replaces_a_deleted_pod_only_when_it_has_stopped_or_its_node_is_lost() {
     for (strategy, phase, ready, created) in [
         ("Recreate", "Running", "True", 0),

@@ -1,12 +1,19 @@
 //! Whether a pod's replacement may start while the pod still runs.
 
-use k8s_openapi::api::apps::v1::DeploymentStrategy;
+use k8s_openapi::api::apps::v1::{Deployment, DeploymentStrategy};
 use k8s_openapi::api::core::v1::PodSpec;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_types::{internal::restart::SPARES, volume::annotation};
+
+/// Whether a pod of a Deployment may get a spare of the same version.
+#[must_use]
+pub fn allows_spares(deployment: &Deployment) -> bool {
+    let strategy = deployment.spec.as_ref().and_then(|it| it.strategy.as_ref());
+    strategy.is_none_or(is_allowed) || annotation(&deployment.metadata, SPARES) == Some("true")
+}
 
 /// Whether a Deployment allows more pods than replicas.
-#[must_use]
-pub fn is_allowed(strategy: &DeploymentStrategy) -> bool {
+fn is_allowed(strategy: &DeploymentStrategy) -> bool {
     let rolling = strategy.rolling_update.as_ref();
     let has_surge = match rolling.and_then(|it| it.max_surge.as_ref()) {
         None => true,

@@ -4,10 +4,16 @@
 //! controller replaces the pod, and its log stays.
 
 use super::duration;
-use std::fmt;
+use std::{fmt, time::Duration};
 
 /// A [`Restart`] for the regular containers of a pod whose `restartPolicy` is `Always`.
 pub const RESTART: &str = "pontoon/restart";
+
+/// With [`RESTART`]: a [`RestartRequest`].
+pub const RESTART_NOW: &str = "pontoon/restart-now";
+
+/// With `true`, a Deployment's pods get spares though its strategy allows no extra pod.
+pub const SPARES: &str = "pontoon/spares";
 
 /// How long after a container's start failed readiness probes do not make it [`UNHEALTHY`].
 pub const START_PERIOD: &str = "pontoon/start-period";
@@ -36,6 +42,28 @@ pub enum Outcome {
     Completed,
     /// At least one with another status.
     Failed,
+}
+
+/// Restarts containers in their pod. It names a run, so it acts once however often it is read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RestartRequest {
+    /// The `restartCount` of the run that is to end.
+    pub attempt: u32,
+    /// Shortens the pod's grace period.
+    pub grace: Duration,
+}
+
+impl RestartRequest {
+    /// Reads `COUNT[:SECONDS]`.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let (count, grace) = match text.split_once(':') {
+            Some((count, seconds)) => (count, Duration::from_secs(seconds.parse().ok()?)),
+            None => (text, Duration::MAX),
+        };
+        let attempt = count.parse().ok()?;
+        Some(Self { attempt, grace })
+    }
 }
 
 impl Restart {
@@ -100,6 +128,9 @@ pub fn mistake(name: &str, text: &str) -> Option<&'static str> {
     match name {
         RESTART if Restart::parse(text).is_none() => {
             Some("must be no, always, on-failure or on-failure:COUNT")
+        }
+        RESTART_NOW if RestartRequest::parse(text).is_none() => {
+            Some("must be COUNT or COUNT:SECONDS")
         }
         START_PERIOD if duration::parse(text).is_none() => Some("must be a duration such as 30s"),
         SERVICE_VARIABLES if !matches!(text, "true" | "false") => Some("must be true or false"),

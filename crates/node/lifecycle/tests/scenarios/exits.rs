@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 fn reason_after(restart: &str, commands: &str) -> String {
     let probe = json!({"exec": {"command": ["x"]}, "failureThreshold": 1, "periodSeconds": 10});
     let annotations = json!({"pontoon/restart": restart, "pontoon/start-period": "5s"});
-    let pod = json!({
+    let mut pod = json!({
         "metadata": {"name": "p", "namespace": "n", "uid": "u", "annotations": annotations},
         "spec": {"containers": [{"name": "c", "image": "i", "readinessProbe": probe}]},
     });
@@ -16,7 +16,12 @@ fn reason_after(restart: &str, commands: &str) -> String {
     for command in
         format!("sandbox 0 ok; volumes ok; image c ok; started c 0; {commands}").split("; ")
     {
-        stage.run(command);
+        if let Some(request) = command.strip_prefix("request ") {
+            pod["metadata"]["annotations"]["pontoon/restart-now"] = json!(request);
+            stage.run(&format!("update\n{pod}"));
+        } else {
+            stage.run(command);
+        }
     }
     let status: Value = stage.run("status").parse().unwrap();
     assert_eq!(status["phase"], "Running", "{commands}");
@@ -77,4 +82,17 @@ fn a_container_is_unhealthy_only_after_its_start_period() {
     assert_eq!(reason_after("always", fails), "ContainersNotReady 0");
     let later = format!("{fails}; advance 10; {fails}; {fails}");
     assert_eq!(reason_after("always", &later), "ContainersUnhealthy 0");
+}
+
+#[test]
+fn a_request_restarts_a_running_or_exited_container_once() {
+    for first in ["request 0:5; exited c 0 143", "exited c 0 1; request 0"] {
+        let commands =
+            format!("{first}; image c ok; started c 1; exited c 1 0; {REBOOT}; started c 2");
+        assert_eq!(
+            reason_after("no", &commands),
+            "ContainersCompleted 1",
+            "{first}"
+        );
+    }
 }

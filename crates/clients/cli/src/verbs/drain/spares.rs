@@ -152,11 +152,7 @@ async fn manifest(session: &Session, found: &Found) -> Result<Option<Value>, Cli
         let Some(deployment) = controller::<Deployment>(session, &set.metadata).await? else {
             return Ok(None);
         };
-        let spec = deployment.typed::<Deployment>()?.spec;
-        if spec
-            .and_then(|it| it.strategy)
-            .is_some_and(|it| !surge::is_allowed(&it))
-        {
+        if !surge::allows_spares(&deployment.typed::<Deployment>()?) {
             return Ok(None);
         }
     }

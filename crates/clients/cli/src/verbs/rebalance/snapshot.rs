@@ -1,7 +1,7 @@
 //! What a rebalance reads of the cluster, and which of its pods may move.
 
 use crate::{error::CliError, fields, session::Session};
-use k8s_openapi::api::apps::v1::DeploymentStrategy;
+use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, PodSpec, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
@@ -216,9 +216,7 @@ fn is_settled(workload: &Value, count: &str) -> bool {
 
 /// Whether a Deployment allows more pods than replicas.
 fn surges(deployment: &Value) -> bool {
-    let strategy = &deployment["spec"]["strategy"];
-    Option::<DeploymentStrategy>::deserialize(strategy)
-        .is_ok_and(|it| it.as_ref().is_none_or(surge::is_allowed))
+    Deployment::deserialize(deployment).is_ok_and(|it| surge::allows_spares(&it))
 }
 
 fn judge_deployment(deployment: &Value) -> Result<(), &'static str> {
