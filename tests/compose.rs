@@ -73,6 +73,35 @@ fn three_applications_run_from_their_compose_files() {
         pontoon("why -n orders service/web")
     });
     an_account_that_only_writes_restarts_nothing(&cluster);
+    a_service_follows_the_network_namespace_of_another(&cluster);
+}
+
+fn a_service_follows_the_network_namespace_of_another(cluster: &Cluster) {
+    let keys =
+        "image: 'example.test/shop/web:1', command: busybox sleep 600, stop_grace_period: 1s";
+    let text = format!(
+        "name: joined\nservices: {{vpn: {{{keys}}}, app: {{{keys}, network_mode: 'service:vpn'}}}}"
+    );
+    let program = binary().display().to_string();
+    let _ = cluster
+        .call("env", [&program, "apply", "-f", "-"], &text)
+        .ok();
+    let pontoon = |words: &str| cluster.pontoon(words.split(' '));
+    let await_one_namespace = || {
+        eventually("both have one network namespace", || {
+            let [vpn, app] = ["vpn", "app"].map(|name| {
+                pontoon(&format!(
+                    "exec -n joined deploy/{name} -- busybox readlink /proc/self/ns/net"
+                ))
+            });
+            (vpn.stdout.starts_with("net:") && vpn.stdout == app.stdout)
+                .then_some(())
+                .ok_or(format!("{vpn:?} {app:?}"))
+        });
+    };
+    await_one_namespace();
+    let _ = pontoon("delete pod -n joined -l compose.pontoon/service=vpn").ok();
+    await_one_namespace();
 }
 
 fn an_account_that_only_writes_restarts_nothing(cluster: &Cluster) {

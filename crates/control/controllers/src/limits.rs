@@ -115,7 +115,7 @@ pub const PREEMPTION_NODES: usize = 100;
 
 /// Addresses of nodes that a LoadBalancer service gets. People put them into DNS, and 28 fit into an
 /// answer of 512 bytes.
-pub const BALANCER_ADDRESSES: usize = 28;
+pub const BALANCER_ADDRESSES: usize = pontoon_types::internal::traffic::NODE_ADDRESSES;
 
 /// Addresses that all pools give together. Nodes ask for each about 40 times a second.
 pub const POOL_ADDRESSES: usize = 512;

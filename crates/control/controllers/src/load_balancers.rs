@@ -337,6 +337,13 @@ fn write(
     {
         return;
     }
+    if traffic::has(&service.typed, EVERY_NODE)
+        && matches!(&given, Ok(Given::OfNodes(all)) if all.len() == BALANCER_ADDRESSES)
+    {
+        let message =
+            format!("the ports open on at most {BALANCER_ADDRESSES} nodes: the status lists them");
+        plan.warn(&service.base, "NodeAddressLimit", message);
+    }
     let (base, mut service) = (service.base, service.json);
     service["status"]["loadBalancer"] = json!({"ingress": entries});
     state(&mut service, pool::CONDITION, own.map(Ok), now);

@@ -33,7 +33,7 @@ use crate::limits::{
 use crate::metrics;
 
 /// The port of DNS (RFC 1035).
-pub(crate) const DNS_PORT: u16 = 53;
+const DNS_PORT: u16 = 53;
 
 /// What an upstream server said.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,7 +5,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_types::internal::container_dns::{
     self, ALL_PROJECTS, HOME_NAMESPACE, LINKS, NAMES, NETWORK_PREFIX, SERVERS, SERVICE_LABEL,
-    THIS_NAMESPACE,
+    SPELLING_PREFIX, THIS_NAMESPACE,
 };
 use pontoon_types::internal::scratch::is_scratch;
 use serde::{Deserialize, Serialize};
@@ -21,6 +21,7 @@ pub(crate) struct Membership {
     pub(crate) namespace: String,
     /// The scope of each network.
     networks: BTreeMap<String, String>,
+    spellings: BTreeMap<String, String>,
     names: Vec<(String, Option<String>)>,
     crosses_namespaces: bool,
 }
@@ -50,13 +51,18 @@ impl Membership {
     fn read(metadata: &ObjectMeta) -> Option<Self> {
         let names = container_dns::names(annotation(metadata, NAMES)?).ok()?;
         let namespace = metadata.namespace.clone()?;
-        let networks = metadata.labels.iter().flatten().filter_map(|(key, scope)| {
-            Some((key.strip_prefix(NETWORK_PREFIX)?.to_owned(), scope.clone()))
-        });
+        let labels = |prefix: &str| -> BTreeMap<String, String> {
+            let all = metadata.labels.iter().flatten();
+            all.filter_map(|(key, value)| {
+                Some((key.strip_prefix(prefix)?.to_owned(), value.clone()))
+            })
+            .collect()
+        };
         Some(Self {
             crosses_namespaces: !is_scratch(&namespace),
             namespace,
-            networks: networks.collect(),
+            networks: labels(NETWORK_PREFIX),
+            spellings: labels(SPELLING_PREFIX),
             names,
         })
     }
@@ -73,6 +79,13 @@ impl Membership {
         else {
             return false;
         };
+        let spellings = self
+            .spellings
+            .get(network)
+            .zip(other.spellings.get(network));
+        if spellings.is_some_and(|(a, b)| a != b) {
+            return false;
+        }
         if self.namespace == other.namespace {
             let is_open = |scope: &str| scope == ALL_PROJECTS || scope == THIS_NAMESPACE;
             return own == theirs || (is_open(own) && is_open(theirs));

@@ -335,7 +335,7 @@ impl Zone {
         BTreeSet::from_iter(all).into_iter().cloned().collect()
     }
 
-    pub(crate) fn is_ours(&self, address: IpAddr) -> bool {
+    fn is_ours(&self, address: IpAddr) -> bool {
         let IpAddr::V4(address) = address else {
             return false;
         };

@@ -335,12 +335,17 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
         Err(DataplaneError::Config { detail })
     }
 
-    /// Leads port 53 of 127.0.0.11 in an attached pod to [`Dataplane::dns_address`]. Idempotent.
+    /// Leads port 53 of 127.0.0.11 in an attached pod to [`Dataplane::dns_address`], and the node's
+    /// queries on to the pod's own servers. The pod also gets link routes, as in Docker. Idempotent.
     ///
     /// # Errors
     /// What the kernel said; [`DataplaneError::Config`] where pods have no namespaces.
     #[doc(hidden)]
-    async fn serve_loopback_dns(&self, _uid: &PodUid) -> Result<(), DataplaneError> {
+    async fn serve_loopback_dns(
+        &self,
+        _uid: &PodUid,
+        _own_servers: &[IpAddr],
+    ) -> Result<(), DataplaneError> {
         let detail = "this node cannot answer DNS at 127.0.0.11".to_owned();
         Err(DataplaneError::Config { detail })
     }

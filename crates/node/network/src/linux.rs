@@ -220,9 +220,25 @@ impl Dataplane for LinuxDataplane {
         Ok(())
     }
 
-    async fn serve_loopback_dns(&self, uid: &PodUid) -> Result<(), DataplaneError> {
+    async fn serve_loopback_dns(
+        &self,
+        uid: &PodUid,
+        own_servers: &[IpAddr],
+    ) -> Result<(), DataplaneError> {
         let _turn = self.turns.of(uid.as_str()).await;
-        loopback_dns::install(self.names.netns(uid.as_str()), self.config.dns_address).await
+        let pod = self.attached().into_iter().find(|it| it.uid == *uid);
+        let Some(IpAddr::V4(ip)) = pod.map(|it| it.ip) else {
+            let detail = "the pod has no address".to_owned();
+            return Err(DataplaneError::Config { detail });
+        };
+        let script = loopback_dns::script(self.config.dns_address, self.node_end(), own_servers);
+        loopback_dns::install(
+            self.names.netns(uid.as_str()),
+            ip,
+            script,
+            !own_servers.is_empty(),
+        )
+        .await
     }
 
     fn enforces_policies(&self) -> bool {

@@ -10,7 +10,8 @@ use std::collections::BTreeMap;
 /// `key*` holds mappings by name, and `key+` a list of them.
 fn keys_of(path: &str) -> Option<&'static str> {
     Some(match path {
-        "" => "version name services* volumes* networks* secrets* configs* ?models",
+        "" => "version name services* volumes* networks* secrets* configs* x-pontoon ?models",
+        "x-pontoon" => "traefik",
         "services" => {
             "annotations attach build cap_add cap_drop command configs+ container_name cpu_count \
              cpu_period cpu_quota cpus depends_on* deploy dns dns_opt dns_search entrypoint \

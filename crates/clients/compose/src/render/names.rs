@@ -6,7 +6,7 @@ use crate::limits::NUMBERED_NAMES;
 use crate::node::{Node, Result};
 use crate::units::label;
 use pontoon_types::internal::container_dns::{
-    self, HOME_NAMESPACE, LINKS, NAMES, NETWORK_PREFIX, is_name,
+    self, HOME_NAMESPACE, LINKS, NAMES, NETWORK_PREFIX, SPELLING_PREFIX, is_name,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -103,7 +103,7 @@ impl<'a> Renderer<'a> {
             metadata["annotations"][NAMES] = annotation(NAMES, draft.service, names)?;
             metadata["annotations"][HOME_NAMESPACE] = json!(self.namespace);
             for (key, scope) in draft.labels.as_object().into_iter().flatten() {
-                if key.starts_with(NETWORK_PREFIX) {
+                if key.starts_with(NETWORK_PREFIX) || key.starts_with(SPELLING_PREFIX) {
                     metadata["labels"][key] = scope.clone();
                 }
             }

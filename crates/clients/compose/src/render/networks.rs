@@ -2,8 +2,10 @@
 
 use super::{Draft, PROJECT_LABEL, Renderer, external, keys::unenforced, push, traefik};
 use crate::node::{Node, Result};
-use crate::units::label;
-use pontoon_types::internal::container_dns::{ALL_PROJECTS, NETWORK_PREFIX, THIS_NAMESPACE};
+use crate::units::{digest, label};
+use pontoon_types::internal::container_dns::{
+    ALL_PROJECTS, NETWORK_PREFIX, SPELLING_PREFIX, THIS_NAMESPACE,
+};
 use serde_json::{Value, json};
 
 impl<'a> Renderer<'a> {
@@ -82,7 +84,7 @@ impl<'a> Renderer<'a> {
         let mut spec = json!({"policyTypes": ["Ingress"], "ingress": [{"from": peers}]});
         if !is_internal
             || draft.service.get("x-pontoon.host").is_some()
-            || traefik::has_router(draft.service)
+            || (self.model.root.flag(traefik::OPTION)? && traefik::has_router(draft.service))
         {
             push(
                 &mut spec["ingress"],
@@ -132,28 +134,55 @@ impl<'a> Renderer<'a> {
         network: &Node,
         peers: &mut Vec<Value>,
     ) -> Result<Vec<String>> {
-        let mut scopes: Vec<(String, &str)> = Vec::new();
-        let named = network
-            .get("name")
-            .and_then(Node::scalar)
-            .filter(|it| !it.is_empty());
-        if let Some(name) = external(key, network)?.or(named.map(label)) {
-            // Admission gives this scope to those who may not leave their namespace.
-            peers.push(members(&name, THIS_NAMESPACE));
-            scopes.push((name, ALL_PROJECTS));
-        } else {
-            scopes.push((label(key), self.model.name.as_str()));
-            // Others join it as `PROJECT_KEY`. With a given namespace, a project's name is not unique.
-            if self.target.namespace.is_none() {
-                scopes.push((label(&format!("{}_{key}", self.model.name)), ALL_PROJECTS));
+        let named = network.get("external.name").or(network.get("name"));
+        let named = named.and_then(Node::scalar).filter(|it| !it.is_empty());
+        if let Some(written) = named.or(external(key, network)?.and(Some(key))) {
+            let name = join_shared(draft, written, network)?;
+            // Admission gives the second scope to those who may not leave their namespace.
+            for scope in [ALL_PROJECTS, THIS_NAMESPACE] {
+                peers.push(shared_members(written, scope));
             }
+            // Members of earlier releases have no spelling.
+            let mut earlier = members(&name, ALL_PROJECTS);
+            earlier["podSelector"]["matchExpressions"] =
+                json!([{"key": format!("{SPELLING_PREFIX}{name}"), "operator": "DoesNotExist"}]);
+            peers.push(earlier);
+            return Ok(vec![name]);
         }
-        for (name, scope) in &scopes {
-            draft.labels[format!("{NETWORK_PREFIX}{name}")] = json!(scope);
-            peers.push(members(name, scope));
+        let own = label(key);
+        draft.labels[format!("{NETWORK_PREFIX}{own}")] = json!(self.model.name);
+        peers.push(members(&own, &self.model.name));
+        let mut names = vec![own];
+        // Others join it as `PROJECT_KEY`. With a given namespace, a project's name is not unique.
+        if self.target.namespace.is_none() {
+            let written = format!("{}_{key}", self.model.docker_name);
+            names.push(join_shared(draft, &written, network)?);
+            peers.push(shared_members(&written, ALL_PROJECTS));
         }
-        Ok(scopes.into_iter().map(|it| it.0).collect())
+        Ok(names)
     }
+}
+
+/// Returns the network's name in the labels.
+fn join_shared(draft: &mut Draft<'_>, written: &str, network: &Node) -> Result<String> {
+    let (name, spelling) = (label(written), json!(digest(written)));
+    let mark = format!("{SPELLING_PREFIX}{name}");
+    if draft.labels.get(&mark).is_some_and(|it| *it != spelling) {
+        return network.refuse(format!(
+            "two networks of {} have the DNS label {name}; rename one",
+            draft.key
+        ));
+    }
+    draft.labels[mark] = spelling;
+    draft.labels[format!("{NETWORK_PREFIX}{name}")] = json!(ALL_PROJECTS);
+    Ok(name)
+}
+
+fn shared_members(written: &str, scope: &str) -> Value {
+    let name = label(written);
+    let mut peer = members(&name, scope);
+    peer["podSelector"]["matchLabels"][format!("{SPELLING_PREFIX}{name}")] = json!(digest(written));
+    peer
 }
 
 fn members(network: &str, scope: &str) -> Value {

@@ -10,6 +10,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::num::NonZeroU16;
 
+/// A mail server relays for private addresses, and a client through another node would have one.
+const SMTP_PORTS: [u16; 3] = [25, 465, 587];
+
 /// By protocol, number and address.
 pub(super) type Published<'a> = BTreeMap<String, BTreeMap<(u16, Option<IpAddr>), Port<'a>>>;
 
@@ -92,8 +95,16 @@ impl<'a> Renderer<'a> {
             let Some(first) = ports.first().map(|it| it["port"].clone()) else {
                 continue;
             };
+            let is_mail = ports.iter().any(|it| {
+                SMTP_PORTS
+                    .iter()
+                    .any(|port| it["port"] == *port || it["targetPort"] == *port)
+            });
+            if is_mail && self.target.only_node.is_none() {
+                self.out.addresses.push(format!("{} has an SMTP port, so it answers only on its own nodes, where it sees its clients' addresses.", draft.key));
+            }
             spec["ports"] = json!(ports);
-            spec["externalTrafficPolicy"] = json!("Cluster");
+            spec["externalTrafficPolicy"] = json!(if is_mail { "Local" } else { "Cluster" });
             let name = self.entrance(draft, suffix, spec)?;
             let service = format!("-n {} service/{name}", self.namespace);
             self.out.addresses.push(format!("{} is published. Its address: pontoon get {service}\n  If this machine does not reach that: pontoon port-forward {service} {first}", draft.key));

@@ -49,6 +49,7 @@ impl Renderer<'_> {
                 Err(_) => return node.refuse(format!("{text:?} is not an IP address")),
                 Ok(it) if it == EMBEDDED_SERVER => continue,
                 Ok(it) if !is_server(it) => "it is link-local or not unicast",
+                Ok(IpAddr::V6(_)) if service.word("network_mode")? != "host" => "pods have no IPv6",
                 Ok(_) if self.index.fixed_addresses.contains(text) => {
                     "services have no fixed addresses; publish its port 53, and give the node's address"
                 }

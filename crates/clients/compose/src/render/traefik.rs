@@ -25,6 +25,9 @@ use std::rc::Rc;
 type Route<'a> = (PathMatch<'a>, Rc<Router<'a>>);
 type Hosts<'a> = BTreeMap<String, Vec<Route<'a>>>;
 
+/// Routes are opt-in, because protections in Traefik's own files are not seen.
+pub(super) const OPTION: &str = "x-pontoon.traefik";
+
 const NO_ROUTES: &str = "Traefik's labels give this project no routes";
 
 pub(super) fn has_router(service: &Node) -> bool {
@@ -35,6 +38,16 @@ pub(super) fn has_router(service: &Node) -> bool {
 
 impl<'a> Renderer<'a> {
     pub(super) fn traefik_routes(&mut self, drafts: &[Draft<'a>]) -> Result<()> {
+        if !self.model.root.flag(OPTION)? {
+            let is_undecided = self.model.root.get(OPTION).is_none();
+            for draft in drafts {
+                self.warn_of_other_labels(draft.service);
+                if is_undecided && let Some(line) = labels::of(draft.service).into_values().next() {
+                    self.warn(line, "Traefik's labels are ignored; the top-level key x-pontoon: {traefik: true} publishes their hosts, without any protection from Traefik's own files");
+                }
+            }
+            return Ok(());
+        }
         let middlewares = defined_middlewares(drafts);
         let (mut hosts, mut is_understood) = (Hosts::new(), true);
         for draft in drafts {
@@ -72,7 +85,7 @@ impl<'a> Renderer<'a> {
         Ok(())
     }
 
-    fn warn_of_labels(&mut self, service: &Node) {
+    fn warn_of_other_labels(&mut self, service: &Node) {
         let mut all = service
             .entries("labels")
             .chain(service.entries("deploy.labels"));
@@ -82,6 +95,10 @@ impl<'a> Renderer<'a> {
                 "labels are ignored; for a host name with HTTPS, use x-pontoon: {host: NAME}",
             );
         }
+    }
+
+    fn warn_of_labels(&mut self, service: &Node) {
+        self.warn_of_other_labels(service);
         let labels = labels::of(service);
         let read = [
             "enable",

@@ -68,3 +68,31 @@ fn a_service_joins_the_end_of_a_chain_of_networks_and_has_no_way_around_it() {
     let keys = "network_mode: 'service:b', ports: ['81:80']";
     assert!(Files(&[]).convert(keys, others, None).is_err());
 }
+
+#[test]
+fn a_mail_server_always_sees_its_clients_addresses() {
+    let manifests = convert("ports: ['2525:25']", "");
+    let service = &manifests.find("Service", "a-ports").unwrap().0;
+    assert_eq!(service["spec"]["externalTrafficPolicy"], "Local");
+}
+
+#[test]
+fn ports_that_open_on_more_nodes_or_not_on_all_are_named() {
+    let manifests = convert("ports: ['81:80']", "");
+    for (policy, nodes, expected) in [
+        ("Local", 1, 0),
+        ("Local", 2, 1),
+        ("Cluster", 28, 0),
+        ("Cluster", 29, 1),
+    ] {
+        let mut old = manifests.find("Service", "a-ports").unwrap().0.clone();
+        old["spec"]["externalTrafficPolicy"] = json!(policy);
+        let mut cluster = vec![json!({"status": {"addresses": [{}]}}); nodes];
+        cluster.push(old);
+        assert_eq!(
+            manifests.port_warnings(&cluster).len(),
+            expected,
+            "{policy} {nodes}"
+        );
+    }
+}

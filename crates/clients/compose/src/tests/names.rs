@@ -82,7 +82,10 @@ fn a_host_gets_traefiks_routes_with_their_guards_or_none() {
             &format!("middlewares.{middleware}"),
         ]
         .map(|it| format!("traefik.http.{it}"));
-        rendered(&format!("expose: [81], labels: {labels:?}"), "")
+        rendered(
+            &format!("expose: [81], labels: {labels:?}"),
+            "x-pontoon: {traefik: true}",
+        )
     };
     let ingresses = all(
         &routes("PathPrefix", "guard.basicAuth.users=ann:x").0,
@@ -126,4 +129,34 @@ fn a_missing_docker_socket_is_named_and_holds_nobody_back() {
     );
     let workloads = json!(all(&made, "Deployment")).to_string();
     assert!(!workloads.contains("hostPath") && !workloads.contains("start-after"));
+}
+
+#[test]
+fn traefiks_labels_publish_nothing_without_the_option() {
+    let (made, warnings) = rendered("labels: ['traefik.http.routers.a.rule=Host(`a.test`)']", "");
+    assert!(all(&made, "Ingress").is_empty());
+    assert!(
+        warnings.contains("x-pontoon: {traefik: true}"),
+        "{warnings}"
+    );
+}
+
+#[test]
+fn networks_with_one_dns_label_stay_apart_and_admit_earlier_members() {
+    let mark = "spelling.compose.pontoon/a-b-c";
+    let [owner, guest, stranger] = [
+        "name: a-b\nnetworks: {c: {}}",
+        "networks: {c: {name: a-b_c, external: true}}",
+        "networks: {c: {name: a_b-c}}",
+    ]
+    .map(|more| convert("networks: [c]", more));
+    let policy = all(&guest, "NetworkPolicy").remove(0);
+    let peers = &policy["spec"]["ingress"][0]["from"];
+    let admitted = &peers[0]["podSelector"]["matchLabels"][mark];
+    assert_eq!(&template(&owner, "a")["metadata"]["labels"][mark], admitted);
+    assert_ne!(
+        &template(&stranger, "a")["metadata"]["labels"][mark],
+        admitted
+    );
+    assert_eq!(peers[2]["podSelector"]["matchExpressions"][0]["key"], mark);
 }

@@ -185,3 +185,26 @@ fn the_local_policy_lists_the_nodes_that_have_a_pod() {
         ["192.0.2.2"]
     );
 }
+
+#[test]
+fn localhost_needs_the_annotation_the_right_to_host_ports_and_no_source_ranges() {
+    for (asks, level, ranges, expected) in [
+        ("true", "privileged", Value::Null, true),
+        ("false", "privileged", Value::Null, false),
+        ("true", "baseline", Value::Null, false),
+        ("true", "privileged", json!(["192.0.2.0/24"]), false),
+    ] {
+        let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {
+            "name": "default", "labels": {"pod-security.kubernetes.io/enforce": level}}});
+        let mut web = service("web", 8080, 1);
+        web["metadata"]["annotations"] = json!({"pontoon/every-node": asks});
+        web["spec"]["loadBalancerSourceRanges"] = ranges;
+        let made = plan([node(1, "True"), namespace, web]);
+        let status = written(&made, 0)["status"].to_string();
+        assert_eq!(
+            status.contains("pontoon/Localhost"),
+            expected,
+            "{asks} {level}"
+        );
+    }
+}

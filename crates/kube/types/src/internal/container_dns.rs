@@ -20,6 +20,9 @@ pub const SERVICE_LABEL: &str = "compose.pontoon/service";
 /// With a network's name, a label of its pods and Services. The value is [`ALL_PROJECTS`],
 /// [`THIS_NAMESPACE`] or a project.
 pub const NETWORK_PREFIX: &str = "network.compose.pontoon/";
+/// With a shared network's name, a label with the digest of that name as it was written. It tells
+/// `a-b_c` from `a_b-c`. A member without it is in both.
+pub const SPELLING_PREFIX: &str = "spelling.compose.pontoon/";
 /// The network spans namespaces. Admission decides who may say so.
 pub const ALL_PROJECTS: &str = "all.projects";
 /// The network spans the projects of one namespace.
@@ -29,6 +32,9 @@ pub const THIS_NAMESPACE: &str = "this.namespace";
 pub const ENTRIES_COUNT: usize = 256;
 /// `MAXNS` of resolv.conf(5).
 pub const SERVERS_COUNT: usize = 3;
+/// The ports of a pod that pass its node's queries on to its [`servers`]. They are above the
+/// ephemeral range.
+pub const RELAY_PORTS: [u16; SERVERS_COUNT] = [65_351, 65_352, 65_353];
 
 /// Whether it is a DNS name in lower case. Unlike a host name, it may have underscores.
 #[must_use]
@@ -38,7 +44,7 @@ pub fn is_name(text: &str) -> bool {
     text.len() <= 253 && text.split('.').all(is_label)
 }
 
-/// Whether a node may ask this DNS server for a pod.
+/// Whether a pod may have this DNS server.
 #[must_use]
 pub fn is_server(address: IpAddr) -> bool {
     let address = address.to_canonical();

@@ -26,3 +26,6 @@ pub const NETWORK_OF: &str = "pontoon/network-of";
 pub fn has(service: &Service, name: &str) -> bool {
     annotation(&service.metadata, name) == Some("true")
 }
+
+/// The most addresses of nodes that a LoadBalancer Service gets.
+pub const NODE_ADDRESSES: usize = 28;

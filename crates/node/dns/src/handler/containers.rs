@@ -12,6 +12,7 @@ use crate::zone::{self, Found, RecordSet, Zone};
 use hickory_proto::op::ResponseCode;
 use hickory_proto::rr::{LowerName, Name, RecordType};
 use parking_lot::RwLock;
+use pontoon_types::internal::container_dns::RELAY_PORTS;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -66,7 +67,7 @@ impl Dns {
                 uid: uid.clone(),
                 first_search: format!(".{}.svc.{}", pod.membership.namespace, text(zone.domain())),
                 forwarder: (!pod.servers.is_empty())
-                    .then(|| Forwarder::with_limit(upstreams(&pod, &zone), POD_FORWARDS_COUNT)),
+                    .then(|| Forwarder::with_limit(upstreams(&pod), POD_FORWARDS_COUNT)),
                 pod,
             }
         });
@@ -143,14 +144,10 @@ impl Dns {
     }
 }
 
-/// A loopback address is the pod's own. Other pods are not asked, because the node passes their
-/// network policies.
-fn upstreams(pod: &NetworkPod, zone: &Zone) -> Vec<SocketAddr> {
-    let servers = pod.servers.iter().filter(|it| !zone.is_ours(**it));
-    let servers = servers.map(|it| if it.is_loopback() { pod.ip } else { *it });
-    servers
-        .map(|it| SocketAddr::new(it, crate::forward::DNS_PORT))
-        .collect()
+/// The node asks only the pod, whose namespace passes the query on. So the pod's policies apply.
+fn upstreams(pod: &NetworkPod) -> Vec<SocketAddr> {
+    let ports = RELAY_PORTS.into_iter().take(pod.servers.len());
+    ports.map(|port| SocketAddr::new(pod.ip, port)).collect()
 }
 
 fn addresses(name: &str, pod: &NetworkPod, names: &NetworkNames, zone: &Zone) -> Vec<IpAddr> {

@@ -20,8 +20,8 @@ use parking_lot::Mutex;
 
 use super::names::{HOST_MAC, LINK_GATEWAY, pod_mac};
 use super::netlink::{
-    Netlink, Refused, Request, VethEnd, add_address, add_link_route, add_neighbour, add_route,
-    add_veth, delete_link, limit_rate, set_up,
+    Netlink, Refused, Request, VethEnd, add_address, add_neighbour, add_route, add_veth,
+    delete_link, limit_rate, set_up,
 };
 use crate::dataplane::{Bandwidth, DataplaneError};
 use crate::id_map::{self, Extent};
@@ -35,7 +35,7 @@ const NSFS_MAGIC: i64 = 0x6e73_6673;
 pub(crate) const LOOPBACK: u32 = 1;
 
 /// The pod's end of its link.
-const POD_LINK: &str = "eth0";
+pub(super) const POD_LINK: &str = "eth0";
 
 /// The highest group that all kernels take in `ping_group_range` (ip-sysctl.rst).
 const PING_GROUP_MAX: u32 = 2_147_483_647;
@@ -165,9 +165,6 @@ fn link(plan: &Plan, netns: &File, node: &Mutex<Netlink>) -> Result<(), Dataplan
         set_up(eth0),
         add_address(eth0, plan.ip),
         add_neighbour(eth0, LINK_GATEWAY, HOST_MAC),
-        // A VPN client adds routes by way of the gateway, and opens its firewall by the link's routes.
-        add_link_route(LINK_GATEWAY, eth0),
-        add_link_route(plan.ip, eth0),
         add_route(everywhere, LINK_GATEWAY, eth0, None),
     ];
     inside.change(steps).map_err(refused)?;

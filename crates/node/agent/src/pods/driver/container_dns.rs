@@ -6,7 +6,7 @@ use crate::pods::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_dns::internal::NetworkPod;
 use pontoon_dns::resolv::HostAlias;
-use pontoon_types::internal::container_dns::{self, NAMES, NODE_ALIASES};
+use pontoon_types::internal::container_dns::{self, NAMES, NODE_ALIASES, SERVERS};
 use pontoon_types::name::PodUid;
 
 impl Driver {
@@ -29,7 +29,8 @@ impl Driver {
             return Ok(());
         }
         let uid = PodUid::new(&self.view.pod.uid);
-        let served = network.dataplane.serve_loopback_dns(&uid).await;
+        let own = container_dns::servers(annotations.get(SERVERS).map_or("", String::as_str))?;
+        let served = network.dataplane.serve_loopback_dns(&uid, &own).await;
         served.map_err(|error| format!("network: {error}"))?;
         let confirmed = tokio::time::timeout(POLICY_WAIT, network.names.confirmed()).await;
         confirmed.map_err(|_| "the node's DNS server does not answer".to_owned())

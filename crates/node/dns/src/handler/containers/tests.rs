@@ -97,9 +97,9 @@ async fn a_pod_sees_the_names_of_its_networks_and_no_others() {
 }
 
 #[test]
-fn a_pods_servers_are_neither_the_nodes_loopback_nor_other_pods() {
-    let servers = "127.0.0.1,10.244.0.3,192.0.2.1";
+fn a_pods_servers_are_asked_only_through_the_pod() {
+    let servers = "127.0.0.1,192.0.2.1";
     let pod = pod(&json!({"pontoon/dns-names": "", "pontoon/dns-servers": servers}));
-    let asked = Vec::from_iter(upstreams(&pod, &zone()).iter().map(ToString::to_string));
-    assert_eq!(asked, ["10.244.0.9:53", "192.0.2.1:53"]);
+    let asked = Vec::from_iter(upstreams(&pod).iter().map(ToString::to_string));
+    assert_eq!(asked, ["10.244.0.9:65351", "10.244.0.9:65352"]);
 }
