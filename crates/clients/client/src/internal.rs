@@ -1,5 +1,6 @@
 //! What the other crates of Pontoon need. It promises nothing.
 
+pub use crate::compose_versions::compose_obstacle;
 pub use crate::images::inspect_image;
 pub use crate::maintenance::Maintenance;
 pub use crate::moves::prefetch;

@@ -16,6 +16,7 @@ pub mod api;
 mod authorities;
 pub mod backups;
 mod cluster;
+mod compose_versions;
 mod epochs;
 pub mod error;
 mod exchange;

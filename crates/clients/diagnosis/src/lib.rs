@@ -26,8 +26,7 @@ pub mod decode;
 pub mod events;
 pub mod fields;
 pub mod node;
-pub mod recreate;
-mod rights;
+pub mod rights;
 pub mod rollout;
 pub mod wait;
 
@@ -47,6 +46,7 @@ mod maintenance;
 mod notes;
 mod object;
 mod pod;
+mod recreate;
 mod rootless;
 mod routing;
 mod sample;

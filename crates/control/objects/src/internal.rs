@@ -1,5 +1,6 @@
 //! What Pontoon's other crates need of this one. It may change in any release.
 
+pub mod compose_versions;
 pub mod folder;
 pub mod image_name;
 pub mod memory;

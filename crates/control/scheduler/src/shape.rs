@@ -287,7 +287,7 @@ impl Shape {
             requests: Requests::of(pod, class.map(|class| &class.overhead)),
             has_overhead: spec.overhead.is_some(),
             ports: host_ports(spec),
-            constraint: Arc::new(constraint(spec, &affinity, class)),
+            constraint: Arc::new(constraint(pod, spec, &affinity, class)),
             preferred: preferred(affinity.node_affinity.as_ref()),
             spread: spread.map(|one| Spread::read(one, &labels)).collect(),
             affinity: towards,
@@ -310,6 +310,7 @@ impl Shape {
 }
 
 fn constraint(
+    pod: &Pod,
     spec: &PodSpec,
     affinity: &Affinity,
     class: Option<&RuntimeRequirement>,
@@ -348,7 +349,8 @@ fn constraint(
         tolerations,
         handler,
         uses_host_image: containers.any(|container| container.image.as_deref() == Some("host")),
-        features: Features::used_by(spec),
+        features: Features::used_by(spec)
+            .with_annotations(pod.metadata.annotations.iter().flat_map(BTreeMap::keys)),
         volumes: Needs::default(),
     };
     match class {

@@ -1,5 +1,6 @@
 //! What other crates of Pontoon need, and no release promises.
 
+pub mod compose_feature;
 pub mod container_dns;
 pub mod container_options;
 pub mod duration;

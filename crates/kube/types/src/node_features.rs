@@ -3,6 +3,7 @@
 //! An agent lists those that it knows in its Node's `status.declaredFeatures`. Whether its machine
 //! can enforce one is the agent's own check. To add a field, add an entry to `FEATURES`.
 
+use crate::internal::compose_feature;
 use k8s_openapi::api::core::v1::{Container, PodSpec};
 
 struct Feature {
@@ -26,6 +27,12 @@ const FEATURES: &[Feature] = &[
                 .or_else(|| spec.security_context.as_ref()?.app_armor_profile.as_ref())
                 .is_some_and(|it| it.type_ != "Unconfined")
         },
+    },
+    Feature {
+        name: compose_feature::NAME,
+        field: "the annotations of compose services",
+        // See `Features::with_annotations`.
+        is_used: |_, _| false,
     },
     Feature {
         name: "DynamicResourceAllocation",
@@ -92,6 +99,14 @@ impl Features {
             init.chain(&spec.containers)
                 .any(|container| (feature.is_used)(spec, container))
         })
+    }
+
+    /// Adds those that a pod needs for the annotations with these keys.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_annotations<'a>(self, mut keys: impl Iterator<Item = &'a String>) -> Self {
+        let is_used = keys.any(|key| compose_feature::covers(key));
+        Self(self.0 | Self::matching(|it| is_used && it.name == compose_feature::NAME).0)
     }
 
     /// Those that a node lacks, by its `kubeletVersion`, `containerRuntimeVersion` and
@@ -171,6 +186,15 @@ mod tests {
             assert_eq!(used(spec, json!({})).to_string(), fields);
         }
         assert!(used(confined, profile("appArmorProfile", "Unconfined")).is_empty());
+    }
+
+    #[test]
+    fn an_older_agent_lacks_only_the_newer_annotations() {
+        let lacking = Features::lacking("v1.36.0-pontoon.0.2.0", "process://1", |_| false);
+        for (key, suits) in [("pontoon/user", true), ("pontoon/pids-limit", false)] {
+            let needed = Features::default().with_annotations([key.to_owned()].iter());
+            assert_eq!(needed.intersection(lacking).is_empty(), suits, "{key}");
+        }
     }
 
     #[test]

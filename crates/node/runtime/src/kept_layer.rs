@@ -45,10 +45,11 @@ impl KeptLayer {
             }
         }
         let (upper, work) = (own.join("upper"), own.join("work"));
-        if !work.try_exists()? {
+        // A power cut or a removal that broke off can leave either one.
+        if !upper.try_exists()? || !work.try_exists()? {
             fs::create_dir_all(&upper)?;
             fs::set_permissions(&upper, fs::Permissions::from_mode(0o755))?;
-            fs::create_dir(&work)?;
+            fs::create_dir_all(&work)?;
         }
         Ok(Some(Self { upper, work }))
     }

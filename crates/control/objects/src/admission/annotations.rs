@@ -6,6 +6,7 @@
 mod durations;
 
 use super::pod_view::PodView;
+use crate::internal::compose_versions::check_servers;
 use crate::limits::MISSPELLING_EDITS;
 use crate::outline::Metadata;
 use crate::typed::Lazy;
@@ -17,6 +18,7 @@ use pontoon_api::FieldError;
 use pontoon_api::sleep::{self, SLEEP_AFTER};
 use pontoon_api::start_order::{self, START_AFTER};
 use pontoon_api::validation::Path;
+use pontoon_types::internal::compose_feature;
 use pontoon_types::internal::traffic::{NETWORK_OF, SHARE_NETWORK};
 use pontoon_types::validation::format::dns_label;
 use serde_json::Value;
@@ -73,6 +75,12 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     for ((place, name), text) in new.filter(|(key, text)| old.get(key) != Some(text)) {
         let is_of_deployment = place.is_empty() && review.writes("apps", "deployments");
         let field = || format!("{place}metadata.annotations[{name}]");
+        if compose_feature::covers(name)
+            && let Err(why) = check_servers(review.view)
+        {
+            errors.push(FieldError::invalid(&Path::new(&field()), text, why));
+            break;
+        }
         let duration = if is_of_deployment {
             durations::of_deployment(review.view, name, text)
         } else if pod_place == Some(place) {

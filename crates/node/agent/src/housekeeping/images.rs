@@ -44,22 +44,24 @@ impl UnusedImages {
     }
 
     pub(super) async fn find_stores(&self) {
-        let mut one_of_each = BTreeMap::new();
+        let mut asked = BTreeSet::new();
         for view in self.keeper.pods.views() {
-            if let Some(attempt) = view.attempts().into_values().find(|it| it.running) {
-                one_of_each.insert(
-                    view.runtime.handler().to_owned(),
-                    (Arc::clone(&view.runtime), attempt.id),
-                );
-            }
-        }
-        for (handler, (runtime, id)) in one_of_each {
-            if let Some(root) = runtime
-                .writable_layer(&id)
-                .await
-                .as_deref()
-                .and_then(mount_point)
+            let handler = view.runtime.handler().to_owned();
+            let running = view.attempts().into_values().find(|it| it.running);
+            let Some(attempt) = running.filter(|_| !asked.contains(&handler)) else {
+                continue;
+            };
+            let layer = view.runtime.writable_layer(&attempt.id).await;
+            // A kept layer lies in its pod's directory, which may be on another disk than the images.
+            let kept = Path::new(&view.pod.uid).join("layers");
+            if layer
+                .as_ref()
+                .is_some_and(|it| it.ancestors().any(|above| above.ends_with(&kept)))
             {
+                continue;
+            }
+            asked.insert(handler.clone());
+            if let Some(root) = layer.as_deref().and_then(mount_point) {
                 let mut stores = self.stores.lock();
                 if stores.insert(handler, root.clone()) != Some(root) {
                     self.ledger.put_topic(STORES, &*stores);

@@ -110,6 +110,16 @@ mod tests {
     }
 
     #[test]
+    fn an_annotation_that_an_older_server_ignores_is_refused_until_all_are_upgraded() {
+        let (cluster, mut web) = (Cluster::new(), holder("Deployment", "web", running("app")));
+        annotate(&mut web, "/spec/template", "pontoon/pids-limit", "5");
+        set_level(&cluster, LEVEL - 1);
+        refused(cluster.create(Ann, &web), "finish the upgrade");
+        set_level(&cluster, LEVEL);
+        cluster.create(Ann, &web).unwrap();
+    }
+
+    #[test]
     fn a_wrong_backup_timeout_gets_a_warning_only_where_a_client_adds_or_changes_it() {
         for (kind, place) in [
             ("Pod", ""),
