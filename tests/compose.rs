@@ -167,3 +167,68 @@ fn a_built_image_runs_as_the_named_user_and_follows_its_files() {
     let refusal = apply(&cluster, &stopped, &project.path().join("compose.yaml")).failed();
     assert!(refusal.contains("app runs a built image"), "{refusal}");
 }
+
+#[test]
+fn dockers_commands_keep_an_images_volume_until_it_is_given_up() {
+    let (engines, cluster) = (Engines::start(&root()), Cluster::start());
+    cluster.wait_for_node();
+    let project = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| fs::write(project.path().join(name), text).unwrap();
+    fs::copy("/bin/busybox", project.path().join("busybox")).unwrap();
+    write(
+        "Dockerfile",
+        "FROM scratch\nCOPY busybox start /bin/\nVOLUME /data\n",
+    );
+    write(
+        "start",
+        "echo -n $MARK >>/data/starts; echo \"<$(busybox cat /data/starts)>\"; busybox sleep 600",
+    );
+    write(
+        "compose.yaml",
+        "name: day\nservices: {app: {build: ., command: busybox sh /bin/start, environment: [MARK], stop_grace_period: 1s}}",
+    );
+    write(".env", "MARK=a");
+    let docker = format!("DOCKER_HOST=unix://{}", engines.socket("docker"));
+    let (program, directory) = (
+        binary().display().to_string(),
+        project.path().to_str().unwrap(),
+    );
+    let compose = |words: &str| {
+        let start = ["-C", directory, &docker, &program, "compose"];
+        cluster.call("env", start.into_iter().chain(words.split(' ')), "")
+    };
+    let done = |words: &str| compose(words).ok();
+    let starts = |words: &str, marks: &str| {
+        done(words);
+        answers(marks, || compose("logs app"));
+    };
+    starts("up -d", "<a>");
+    assert_eq!(done("ps --services"), "app\n");
+    assert_eq!(done("exec -u 1234 app busybox id -u"), "1234\n");
+
+    // A further build would fail.
+    write("Dockerfile", "");
+    let run = compose("run --rm app busybox ls /bin/start /data/starts");
+    assert_eq!(
+        (run.code, run.stdout.as_str()),
+        (1, "/bin/start\n"),
+        "{run:?}"
+    );
+    assert!(run.stderr.contains("ls: /data/starts"), "{run:?}");
+    starts("restart", "<aa>");
+    done("stop");
+    assert_eq!(done("ps --services"), "");
+    starts("start", "<aaa>");
+    write(".env", "MARK=b");
+    done("stop");
+    starts("up -d", "<aaab>");
+    done("down");
+    starts("up -d", "<aaabb>");
+    done("down -v");
+    assert_eq!(
+        cluster
+            .pontoon("get pods,pvc -n day -o name".split(' '))
+            .ok(),
+        ""
+    );
+}

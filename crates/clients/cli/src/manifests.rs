@@ -18,7 +18,6 @@ use crate::{
 use pontoon_api::decode::SyntaxError;
 use pontoon_api::manifest::{self, Place};
 use pontoon_client::ClientError;
-use pontoon_compose::internal::Rerun;
 use pontoon_types::internal::check_pasted;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -158,11 +157,8 @@ impl FileArgs {
             None
         } else {
             let mut args = self.compose.clone();
-            match self.flags.pull {
-                Some(policy) => args.images = policy.into(),
-                // Only the verbs that apply or plan have the flag. The others name what exists.
-                None => args.rerun = Rerun::Nothing,
-            }
+            // Only the verbs that apply or plan have the flag. The others name what exists.
+            args.images = self.flags.pull.map(Into::into).unwrap_or_default();
             Some(Box::pin(compose::read(session, console, &composed, &args)).await?)
         };
         // A project without services is only its namespace, and would prune everything.

@@ -3,7 +3,9 @@
 use crate::{Client, ClientError, failover::Call, limits, sign_in::Signed};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
-use pontoon_wire::internal::pontoon::v1::{ExecOverrides, ExecWithInput, pods_client::PodsClient};
+use pontoon_wire::internal::pontoon::v1::{
+    ExecOverrides, ExecWithInput, LogChunk, pods_client::PodsClient,
+};
 use pontoon_wire::pontoon::v1::{
     ExecInput, ExecOutput, ExecStart, ForwardData, ForwardStart, LogsRequest, TerminalSize,
     exec_input, exec_output, forward_data,
@@ -78,9 +80,20 @@ impl Client {
         request: LogsRequest,
     ) -> Result<impl Stream<Item = Result<Bytes, ClientError>> + Send + Unpin + use<>, ClientError>
     {
+        let chunks = self.log_chunks(request).await?;
+        Ok(chunks.map(|chunk| chunk.map(|chunk| chunk.data)))
+    }
+
+    /// As [`Client::logs`], and each piece names its stream.
+    #[doc(hidden)]
+    pub async fn log_chunks(
+        &self,
+        request: LogsRequest,
+    ) -> Result<impl Stream<Item = Result<LogChunk, ClientError>> + Send + Unpin + use<>, ClientError>
+    {
         let send = |to, request| async move { PodsClient::new(to).logs(request).await };
         let chunks = self.call(Call::ReadStream, request, send).await?;
-        Ok(chunks.map(|chunk| chunk.map(|chunk| chunk.data).map_err(ClientError::from)))
+        Ok(chunks.map(|chunk| chunk.map_err(ClientError::from)))
     }
 
     /// Runs a command in a container.

@@ -2,13 +2,13 @@
 
 use super::{NodeService, Tunnel};
 use bytes::Bytes;
-use futures::Stream;
+use futures::{Stream, TryStreamExt as _, stream::BoxStream};
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_objects::VerbError;
 use pontoon_state::Object;
 use pontoon_wire::internal::node::v1 as wire;
-use pontoon_wire::internal::pontoon::v1::ExecOverrides;
+use pontoon_wire::internal::pontoon::v1::{ExecOverrides, LogChunk};
 use std::pin::Pin;
 use std::time::Duration;
 use wire::open_tunnel::Request;
@@ -66,6 +66,17 @@ impl NodeService {
     /// 400 when the container is not one of the pod's or has no log, 503 when its node is not
     /// connected.
     pub async fn logs(&self, pod: &Object, options: LogOptions) -> Result<LogStream, VerbError> {
+        let chunks = self.log_chunks(pod, options).await?;
+        Ok(Box::pin(chunks.map_ok(|chunk| chunk.data)))
+    }
+
+    /// As [`Self::logs`], and each piece names its stream.
+    #[doc(hidden)]
+    pub async fn log_chunks(
+        &self,
+        pod: &Object,
+        options: LogOptions,
+    ) -> Result<BoxStream<'static, Result<LogChunk, VerbError>>, VerbError> {
         let (node, typed) = placed(pod)?;
         for (name, number, least) in [
             ("tailLines", options.tail_lines, 0),
@@ -91,7 +102,7 @@ impl NodeService {
         let tunnel = self.open(&node, Request::Logs(request)).await?;
         let (send, mut receive, permit) = tunnel.split();
         let first = match tokio::time::timeout(FIRST_FRAME, receive.recv()).await {
-            Ok(Some(frame)) => match bytes_of(frame) {
+            Ok(Some(frame)) => match chunk_of(frame) {
                 Some(Err(error)) => return Err(error),
                 Some(Ok(bytes)) => Some(bytes),
                 None => return Ok(Box::pin(futures::stream::empty())),
@@ -105,7 +116,7 @@ impl NodeService {
                 yield Ok(first);
             }
             while let Some(frame) = receive.recv().await {
-                match bytes_of(frame) {
+                match chunk_of(frame) {
                     None => return,
                     Some(Err(error)) => {
                         yield Err(error);
@@ -289,13 +300,14 @@ fn exec_tunnel(
 }
 
 /// The bytes of a frame, its error, or `None` when it ends the stream.
-fn bytes_of(frame: wire::TunnelFrame) -> Option<Result<Bytes, VerbError>> {
+fn chunk_of(frame: wire::TunnelFrame) -> Option<Result<LogChunk, VerbError>> {
+    let is_stderr = matches!(frame.frame, Some(Frame::Stderr(_)));
     match frame.frame {
-        Some(Frame::Stdout(bytes) | Frame::Stderr(bytes)) => Some(Ok(bytes)),
+        Some(Frame::Stdout(data) | Frame::Stderr(data)) => Some(Ok(LogChunk { data, is_stderr })),
         Some(Frame::Error(error)) => Some(Err(VerbError::BadRequest(error))),
         Some(Frame::Lost(why)) => Some(Err(VerbError::Unavailable(why))),
         Some(Frame::ExitCode(_)) => None,
-        _ => Some(Ok(Bytes::new())),
+        _ => Some(Ok(LogChunk::default())),
     }
 }
 

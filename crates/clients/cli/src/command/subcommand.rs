@@ -201,7 +201,7 @@ impl Subcommand {
             Self::History(args) => Box::pin(args.run(session()?, console)),
             Self::Undo(args) => Box::pin(args.run(session()?, console)),
             Self::Cp(args) => Box::pin(args.run(session()?, console)),
-            Self::Compose(args) => Box::pin(args.run(session()?, console)),
+            Self::Compose(args) => Box::pin(args.run(session(), surroundings.version, console)),
             Self::Complete(args) => Box::pin(args.run(invocation, console)),
         };
         running.await

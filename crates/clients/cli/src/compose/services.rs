@@ -1,6 +1,6 @@
 //! A project as `pontoon compose` reads it: it finds the files, and works on some of the services.
 
-use super::{ComposeArgs, Here, ImageLookup, Project, load, read, refused};
+use super::{ComposeArgs, Here, ImageLookup, Project, docker, load, read, refused};
 use crate::{console::Console, error::CliError, files, limits, session::Session};
 use pontoon_compose::internal::{
     CommandChoices, OneOff, OneOffObjects, OwnVolumes, Rerun, ServiceGraph, find_files, is_unused,
@@ -179,17 +179,28 @@ impl Project {
         }
     }
 
-    /// Lets the next build make nothing.
-    pub(crate) fn forbid_builds(&mut self) -> Result<(), CliError> {
-        let mut builds = std::mem::take(&mut self.manifests.builds).into_iter();
-        match builds.find(|it| it.image.is_none() && !self.target.images.contains_key(&it.service))
-        {
-            Some(build) => Err(refused(build.at.says(format!(
-                "{} runs no built image yet; leave out --no-build",
-                build.service
-            )))),
-            None => Ok(()),
+    /// Lets the next build make only what is missing, or nothing.
+    pub(crate) async fn reuse_builds(&mut self, may_build: bool) -> Result<(), CliError> {
+        let (model, graph) = (self.model.json(), self.graph());
+        for mut build in std::mem::take(&mut self.manifests.builds) {
+            let policy = &model["services"][graph.key(&build.service)]["pull_policy"];
+            let local = docker::last_built(&build).await;
+            match (self.target.images.get(&build.service), local) {
+                _ if may_build && policy == "build" => {}
+                (Some(running), local) if local.as_ref().is_none_or(|it| it == running) => continue,
+                // Docker's image may be older than one that another machine has applied.
+                (Some(_), _) | (None, None) if may_build => {}
+                (_, Some(_)) => build.arguments.clear(),
+                (_, None) if build.image.is_some() => continue,
+                (_, None) => {
+                    let message =
+                        format!("{} is not built yet; leave out --no-build", build.service);
+                    return Err(refused(build.at.says(message)));
+                }
+            }
+            self.manifests.builds.push(build);
         }
+        Ok(())
     }
 
     /// The objects of a run. It changes the model, so the project must not be rendered again.

@@ -4,6 +4,7 @@
 //! that create nothing find a project's objects by their labels, and render no manifests.
 
 mod config;
+mod cp;
 mod down;
 mod exec;
 mod images;
@@ -17,7 +18,9 @@ mod startup;
 mod tests;
 mod up;
 
-use crate::{compose::services::ProjectFlags, console::Console, error::CliError, session::Session};
+use crate::{
+    compose::services::ProjectFlags, console::Console, error::CliError, exit, session::Session,
+};
 use futures::future::LocalBoxFuture;
 use pontoon_compose::internal::CommandChoices;
 
@@ -29,7 +32,20 @@ pub(crate) struct ComposeOptions {
     #[arg(long = "ansi", alias = "progress", hide = true)]
     _style: Vec<String>,
     #[command(subcommand)]
-    command: ComposeCommand,
+    command: AnyCommand,
+}
+
+#[derive(Debug, clap::Subcommand)]
+#[allow(clippy::large_enum_variant, reason = "a process has one")]
+enum AnyCommand {
+    #[command(flatten)]
+    OfProject(ComposeCommand),
+    /// Print the version of this program.
+    Version {
+        /// Print only the number.
+        #[arg(long)]
+        short: bool,
+    },
 }
 
 #[derive(Debug, clap::Subcommand)]
@@ -57,6 +73,10 @@ enum ComposeCommand {
     Stop(lifecycle::StopArgs),
     /// Start services that were stopped or have exited.
     Start(lifecycle::StartArgs),
+    /// Remove stopped services. Their data stays.
+    Rm(down::RmArgs),
+    /// Copy files and directories to or from a running service.
+    Cp(cp::CpArgs),
     /// Print the merged files.
     Config(config::ConfigArgs),
 }
@@ -64,14 +84,24 @@ enum ComposeCommand {
 impl ComposeOptions {
     pub(crate) async fn run(
         self,
-        session: &Session,
+        session: Result<&Session, CliError>,
+        version: &str,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        let command = match self.command {
+            AnyCommand::OfProject(command) => command,
+            AnyCommand::Version { short } => {
+                let prefix = if short { "" } else { "Pontoon version v" };
+                console.line(&format!("{prefix}{version}"))?;
+                return Ok(exit::OK);
+            }
+        };
+        let session = session?;
         let sources = self
             .project
-            .sources(session, console, self.command.choices())
+            .sources(session, console, command.choices())
             .await?;
-        let running: LocalBoxFuture<'_, Result<u8, CliError>> = match &self.command {
+        let running: LocalBoxFuture<'_, Result<u8, CliError>> = match &command {
             ComposeCommand::Up(args) => Box::pin(args.run(session, console, &sources)),
             ComposeCommand::Down(args) => Box::pin(args.run(session, console, &sources)),
             ComposeCommand::Ps(args) => Box::pin(args.run(session, console, &sources)),
@@ -83,6 +113,8 @@ impl ComposeOptions {
             ComposeCommand::Restart(args) => Box::pin(args.run(session, console, &sources)),
             ComposeCommand::Stop(args) => Box::pin(args.run(session, console, &sources)),
             ComposeCommand::Start(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Rm(args) => Box::pin(args.run(session, console, &sources)),
+            ComposeCommand::Cp(args) => Box::pin(args.run(session, console, &sources)),
             ComposeCommand::Config(args) => return args.run(session, console, &sources),
         };
         running.await
@@ -100,7 +132,10 @@ impl ComposeCommand {
             Self::Restart(args) => args.stop.services.clone(),
             Self::Stop(args) => args.services.clone(),
             Self::Start(args) => args.services.clone(),
-            Self::Ps(_) | Self::Logs(_) | Self::Exec(_) | Self::Config(_) => Vec::new(),
+            Self::Rm(args) => args.services.clone(),
+            Self::Cp(_) | Self::Ps(_) | Self::Logs(_) | Self::Exec(_) | Self::Config(_) => {
+                Vec::new()
+            }
         };
         let scale = match self {
             Self::Up(args) => args.scale.clone(),

@@ -5,7 +5,7 @@ use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    manifests::{FileArgs, VerbFlags},
+    manifests::{FileArgs, PullPolicy, VerbFlags},
     output::lines,
     session::{Found, Session},
 };
@@ -22,10 +22,11 @@ pub struct DiffArgs {
 
 impl DiffArgs {
     pub(crate) async fn run(
-        self,
+        mut self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        self.files.flags.pull.get_or_insert(PullPolicy::Policy);
         let files = Box::pin(self.files.open(session, console)).await?;
         let set = files.set(session, &self.files.flags)?;
         let manifests = files.manifests(session).await?;

@@ -10,7 +10,7 @@ use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    manifests::{FileArgs, VerbFlags, printed},
+    manifests::{FileArgs, PullPolicy, VerbFlags, printed},
     output::{json, lines},
     session::Session,
 };
@@ -32,10 +32,11 @@ pub struct PlanArgs {
 
 impl PlanArgs {
     pub(crate) async fn run(
-        self,
+        mut self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        self.files.flags.pull.get_or_insert(PullPolicy::Policy);
         let format = self.files.flags.output.as_deref();
         if format == Some("yaml") {
             let files = Box::pin(self.files.open(session, console)).await?;

@@ -118,6 +118,7 @@ impl RunArgs {
             container: &self.name,
             stdin: self.stdin,
             tty: self.tty,
+            separates_errors: false,
             pod,
         };
         let done = match created {

@@ -4,16 +4,21 @@
 //! its own Secrets, network policy and anonymous volumes.
 
 use super::Model;
+use super::own_volumes::anonymous_volumes;
 use super::services::{references, service_of, used_by};
 use crate::budget::Budget;
 use crate::limits::LOADED_PER_BYTE;
 use crate::long_form::Origin;
 use crate::merge::{merge, settle};
 use crate::node::{Content, Node, Place, Result};
-use crate::render::{PROJECT_LABEL, SERVICE_LABEL, WRITES_CLAIM, WRITES_PATH};
+use crate::render::{PROJECT_LABEL, SERVICE_LABEL, WRITER_LABEL, WRITES_CLAIM, WRITES_PATH};
 use crate::running::{service, text};
 use crate::units::{digest, label};
 use crate::{Machine, Manifests};
+use pontoon_types::internal::{
+    container_dns::NAMES, restart::RESTART, traffic::SHARE_NETWORK,
+    volume_annotations::REPLICA_VOLUMES,
+};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -182,24 +187,23 @@ fn pod(workload: &Value, name: &str) -> Value {
     metadata["labels"][SERVICE_LABEL] = json!(name);
     if let Some(labels) = metadata["labels"].as_object_mut() {
         labels.retain(|key, _| {
-            ![WRITES_CLAIM, WRITES_PATH, "compose.pontoon/writer"]
+            ![WRITES_CLAIM, WRITES_PATH, WRITER_LABEL]
                 .into_iter()
                 .any(|it| key.starts_with(it))
         });
     }
     // The service's name must lead to the service, as in `run db psql -h db`.
-    if let Some(names) = metadata["annotations"].get_mut("pontoon/dns-names") {
+    if let Some(names) = metadata["annotations"].get_mut(NAMES) {
         *names = json!(name);
     }
     if spec["hostname"].as_str() == service(workload) {
         remove(&mut spec, "", "hostname");
     }
-    for key in ["pontoon/restart", "pontoon/share-network"] {
+    for key in [RESTART, SHARE_NETWORK] {
         remove(&mut metadata, "/annotations", key);
     }
-    let anonymous =
-        remove(&mut metadata, "/annotations", "pontoon/replica-volumes").unwrap_or_default();
-    let anonymous = BTreeSet::from_iter(anonymous.as_str().unwrap_or_default().split(','));
+    remove(&mut metadata, "/annotations", REPLICA_VOLUMES);
+    let anonymous = anonymous_volumes(workload);
     for volume in spec
         .get_mut("volumes")
         .and_then(Value::as_array_mut)

@@ -3,7 +3,9 @@
 use super::Model;
 use crate::Manifests;
 use crate::running::{list, service, text};
-use crate::units::{label, unique_label};
+use crate::units::label;
+use pontoon_types::internal::volume_annotations::REPLICA_VOLUMES;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The PVCs of some services' volumes. External volumes and bind mounts are not among them.
@@ -34,6 +36,7 @@ impl OwnVolumes {
             let types = BTreeMap::from_iter(
                 written.filter_map(|it| it.word("target").ok().zip(it.word("type").ok())),
             );
+            let anonymous = anonymous_volumes(workload);
             // A pod's volume has the name of its PVC.
             for mount in list(workload, "/spec/template/spec/containers/0/volumeMounts") {
                 let (name, target) = (text(mount, "/name"), text(mount, "/mountPath"));
@@ -41,7 +44,7 @@ impl OwnVolumes {
                 if !claims.contains(name) || written.is_some_and(|it| it != "volume") {
                     continue;
                 }
-                if name == unique_label(&format!("{key}{target}")) {
+                if anonymous.contains(name) {
                     own.anonymous.insert(name.to_owned());
                 } else if written.is_some() {
                     own.named.insert(name.to_owned());
@@ -61,4 +64,9 @@ impl OwnVolumes {
             || self.anonymous.contains(claim)
             || numbered.is_some_and(|it| self.anonymous.contains(it.0))
     }
+}
+
+pub(super) fn anonymous_volumes(workload: &Value) -> BTreeSet<&str> {
+    let names = workload["spec"]["template"]["metadata"]["annotations"][REPLICA_VOLUMES].as_str();
+    names.unwrap_or_default().split_terminator(',').collect()
 }

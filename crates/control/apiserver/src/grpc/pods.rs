@@ -150,7 +150,7 @@ impl Pods for Front {
             timestamps: sent.timestamps,
         };
         let nodes = self.server.nodes.used_by(&caller.identity);
-        let mut chunks = nodes.logs(&pod, options).await?;
+        let mut chunks = nodes.log_chunks(&pod, options).await?;
         let stopping = self.server.stopping.clone();
         Ok(Response::new(Box::pin(async_stream::stream! {
             let _permit = permit;
@@ -164,7 +164,7 @@ impl Pods for Front {
                 };
                 match next {
                     None => return,
-                    Some(Ok(data)) => yield Ok(wire::LogChunk { data }),
+                    Some(Ok(chunk)) => yield Ok(chunk),
                     Some(Err(error)) => {
                         yield Err(error.into());
                         return;

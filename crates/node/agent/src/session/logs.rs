@@ -6,7 +6,7 @@ use crate::pods::view::{Attempt, PodView};
 use bytes::{Bytes, BytesMut};
 use jiff::Timestamp;
 use pontoon_runtime::internal::Changes;
-use pontoon_runtime::log::{files_of, parse_entry};
+use pontoon_runtime::log::{LogStream, files_of, parse_entry};
 use pontoon_wire::node::v1::LogsTunnel;
 use std::collections::BTreeMap;
 use std::io;
@@ -67,6 +67,8 @@ pub(crate) struct Reader {
     /// Rotation has deleted the file that is read, and perhaps those after it.
     is_overtaken: bool,
     last_time: Timestamp,
+    /// Whether the latest piece is of standard error. No piece has both streams.
+    pub(crate) is_stderr: bool,
     follow: Option<Follow>,
 }
 
@@ -139,6 +141,7 @@ impl Reader {
             inside_line: false,
             is_overtaken: false,
             last_time: Timestamp::UNIX_EPOCH,
+            is_stderr: false,
             follow,
         };
         if reader.next_file()
@@ -166,10 +169,9 @@ impl Reader {
             if self.left == Some(0) {
                 return Ok(some(chunk));
             }
-            let whole = self.read_line().await?;
+            let whole = self.line.ends_with(b"\n") || self.read_line().await?;
             if whole {
-                self.take_line(&mut chunk);
-                if chunk.len() >= LOG_CHUNK_BYTES {
+                if !self.take_line(&mut chunk) || chunk.len() >= LOG_CHUNK_BYTES {
                     return Ok(some(chunk));
                 }
                 continue;
@@ -206,15 +208,22 @@ impl Reader {
         }
     }
 
-    fn take_line(&mut self, chunk: &mut BytesMut) {
+    /// False if the line stays for the next piece, because it is of the other stream.
+    fn take_line(&mut self, chunk: &mut BytesMut) -> bool {
         let line = std::mem::take(&mut self.line);
         let Some(entry) = parse_entry(&line) else {
-            return;
+            return true;
         };
         self.last_time = entry.at;
         if self.options.since.is_some_and(|since| entry.at < since) {
-            return;
+            return true;
         }
+        let is_stderr = entry.stream == LogStream::Stderr;
+        if is_stderr != self.is_stderr && !chunk.is_empty() {
+            self.line = line;
+            return false;
+        }
+        self.is_stderr = is_stderr;
         let before = chunk.len();
         if self.options.timestamps && !self.inside_line {
             chunk.extend_from_slice(format!("{:.9} ", entry.at).as_bytes());
@@ -225,6 +234,7 @@ impl Reader {
         }
         self.inside_line = entry.partial;
         self.apply_limit(chunk, before);
+        true
     }
 
     fn mark_gap(&mut self, chunk: &mut BytesMut) {

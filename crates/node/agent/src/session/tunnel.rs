@@ -252,6 +252,7 @@ async fn serve_logs(
     let carried = async {
         loop {
             match reader.next().await {
+                Ok(Some(chunk)) if reader.is_stderr => send(up, Frame::Stderr(chunk)).await?,
                 Ok(Some(chunk)) => send(up, Frame::Stdout(chunk)).await?,
                 Ok(None) => return Ok(Frame::ExitCode(0)),
                 Err(error) => return Ok(Frame::Error(error.to_string())),

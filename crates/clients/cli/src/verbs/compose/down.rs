@@ -1,9 +1,9 @@
-//! `compose down`. The namespace always stays.
+//! `compose down` and `compose rm`. The namespace always stays.
 //!
 //! `--volumes` deletes a PVC only if it has the project's label, the files call it a volume that is
 //! not external, and nothing that stays mounts it. A PVC that stands for a bind mount stays.
 
-use super::lifecycle::StopArgs;
+use super::lifecycle::{StopArgs, spare_unchecked};
 use super::scope::{Scope, Services, WORKLOADS, belongs, has_ended, is_one_off, uid};
 use crate::compose::{ImageLookup, Project, services::Sources};
 use crate::session::{Found, Session};
@@ -11,7 +11,7 @@ use crate::{
     console::Console, error::CliError, exit, fields, limits, subjects::Subject, verbs::written,
     watching,
 };
-use pontoon_compose::internal::{Rerun, is_unused, service_of, used_by};
+use pontoon_compose::internal::{Rerun, ServiceState, is_unused, service_of, stop_patch, used_by};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -27,6 +27,63 @@ pub(super) struct DownArgs {
     /// Also remove services that have left the files, and pods of `run` that still run.
     #[arg(long)]
     remove_orphans: bool,
+}
+
+#[derive(Debug, clap::Args)]
+pub(super) struct RmArgs {
+    /// The services; all by default.
+    #[arg(value_name = "SERVICE")]
+    pub services: Vec<String>,
+    /// Do not ask.
+    #[arg(short, long)]
+    force: bool,
+    /// Also remove those that run.
+    #[arg(short, long)]
+    stop: bool,
+}
+
+impl RmArgs {
+    pub async fn run(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        sources: &Sources,
+    ) -> Result<u8, CliError> {
+        let scope = Scope::open(session, console, sources).await?;
+        let workloads = scope.workloads(&scope.choose(&self.services)?).await?;
+        let pods = scope.list(&["pods"]).await?;
+        let (mut exited, mut active) = (BTreeSet::new(), BTreeSet::new());
+        for pod in pods.iter().map(|it| &it.value).filter(|it| !is_one_off(it)) {
+            match ServiceState::of(pod) {
+                ServiceState::Exited(_) => exited.insert(service_of(pod)),
+                _ => active.insert(service_of(pod)),
+            };
+        }
+        let mut services = Services::new();
+        for Found { value, .. } in &workloads {
+            let name = service_of(value);
+            let is_over = stop_patch(value).is_none() || exited.contains(&name);
+            if self.stop || (is_over && !active.contains(&name)) {
+                services.extend(name.map(str::to_owned));
+            }
+        }
+        if services.is_empty() {
+            console.note("No service is stopped.");
+            return Ok(exit::OK);
+        }
+        spare_unchecked(&scope, &services).await?;
+        let names = Vec::from_iter(services.iter().map(|it| scope.graph.key(it))).join(", ");
+        if !self.force && !console.confirm(&format!("Remove {names}?")).await? {
+            return Err(CliError::hinted(
+                "nothing was removed",
+                "--force does not ask",
+            ));
+        }
+        for group in scope.graph.stop_order() {
+            remove(&scope, console, &(&group & &services), None).await?;
+        }
+        Ok(exit::OK)
+    }
 }
 
 impl DownArgs {
@@ -46,6 +103,7 @@ impl DownArgs {
         let earlier = if self.volumes {
             read(session, console, sources).await.ok()
         } else {
+            spare_unchecked(&scope, &services).await?;
             None
         };
         Box::pin(self.remove_runs(&scope, console, &services)).await?;

@@ -59,26 +59,8 @@ impl ExecArgs {
             ));
         }
         let scope = Scope::open(session, console, sources).await?;
-        let (services, mut pods) = (
-            scope.choose(&[key.to_owned()])?,
-            scope.list(&["pods"]).await?,
-        );
-        pods.retain(|it| {
-            belongs(&it.value, &services)
-                && matches!(ServiceState::of(&it.value), ServiceState::Running(_))
-        });
-        let Some(pod) = pods.get(self.index.get() - 1) else {
-            let message = match pods.len() {
-                0 => format!("service {key:?} is not running"),
-                _ => format!("service {key:?} has no running replica {}", self.index),
-            };
-            return Err(CliError::hinted(
-                message,
-                "`pontoon compose ps -a` shows its state",
-            ));
-        };
         let args = exec::ExecArgs {
-            target: fields::name(&pod.value).to_owned(),
+            target: running_pod(&scope, key, self.index).await?,
             container: None,
             stdin: process.interactive,
             tty: process.has_terminal(console),
@@ -114,4 +96,31 @@ impl ProcessArgs {
         let terminal = console.terminal();
         self.tty && !self.no_tty && self.interactive && terminal.input && terminal.output
     }
+}
+
+/// The name of a service's pod, counted from the oldest.
+pub(super) async fn running_pod(
+    scope: &Scope<'_>,
+    key: &str,
+    index: NonZeroUsize,
+) -> Result<String, CliError> {
+    let (services, mut pods) = (
+        scope.choose(&[key.to_owned()])?,
+        scope.list(&["pods"]).await?,
+    );
+    pods.retain(|it| {
+        belongs(&it.value, &services)
+            && matches!(ServiceState::of(&it.value), ServiceState::Running(_))
+    });
+    let Some(pod) = pods.get(index.get() - 1) else {
+        let message = match pods.len() {
+            0 => format!("service {key:?} is not running"),
+            _ => format!("service {key:?} has no running replica {index}"),
+        };
+        return Err(CliError::hinted(
+            message,
+            "`pontoon compose ps -a` shows its state",
+        ));
+    };
+    Ok(fields::name(&pod.value).to_owned())
 }

@@ -5,7 +5,9 @@ use super::startup::WaitFlags;
 use crate::compose::{ImageLookup, MoveInFlags, services::Sources};
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError, exit, session::Session};
-use pontoon_compose::internal::{Rerun, restart_patch, start_patch, stop_patch};
+use pontoon_compose::internal::{
+    Rerun, restart_patch, start_patch, stop_patch, unchecked_services,
+};
 use serde_json::Value;
 
 #[derive(Debug, clap::Args)]
@@ -44,13 +46,9 @@ impl StopArgs {
         sources: &Sources,
     ) -> Result<u8, CliError> {
         let scope = Scope::open(session, console, sources).await?;
-        stop(
-            &scope,
-            console,
-            &scope.choose(&self.services)?,
-            self.timeout,
-        )
-        .await?;
+        let services = scope.choose(&self.services)?;
+        spare_unchecked(&scope, &services).await?;
+        stop(&scope, console, &services, self.timeout).await?;
         Ok(exit::OK)
     }
 }
@@ -89,6 +87,7 @@ impl RestartArgs {
         if !self.no_deps {
             scope.graph.add_restarted(&mut services);
         }
+        spare_unchecked(&scope, &services).await?;
         if self.stop.timeout.is_some() {
             stop(&scope, console, &services, self.stop.timeout).await?;
         }
@@ -208,4 +207,26 @@ async fn check(
         Box::pin(project.check_machine(scope.session, console, MoveInFlags::default())).await?;
     }
     Ok(())
+}
+
+/// An earlier release left the data of an image's VOLUME in the container, where it ends with the pod.
+pub(super) async fn spare_unchecked(
+    scope: &Scope<'_>,
+    services: &Services,
+) -> Result<(), CliError> {
+    let workloads = scope
+        .workloads(services)
+        .await?
+        .into_iter()
+        .map(|it| it.value);
+    let running = Vec::from_iter(workloads.filter(|it| stop_patch(it).is_some()));
+    let Some(name) = unchecked_services(&running).into_iter().next() else {
+        return Ok(());
+    };
+    Err(CliError::hinted(
+        format!(
+            "an earlier release started {name}, so its container may hold the data of a VOLUME"
+        ),
+        "`pontoon compose up -d` checks that; `pontoon delete` removes a workload without a check",
+    ))
 }

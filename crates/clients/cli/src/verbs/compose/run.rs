@@ -124,6 +124,7 @@ impl RunArgs {
             container: service_of(&pod.value).unwrap_or_default(),
             stdin,
             tty,
+            separates_errors: true,
             pod: &pod,
         };
         let done = if self.detach {

@@ -50,6 +50,7 @@ async fn commands_touch_only_the_services_that_they_name() {
         (SHOP, "up -d --remove-orphans tool", "db\ntool\nweb\n"),
         (&*without_web, "up -d --remove-orphans", "db\ntool\n"),
         (SHOP, "down", "tool\n"),
+        (SHOP, "rm -f tool", ""),
     ] {
         assert_eq!(compose(&at, file, words).await.output, "");
         assert_eq!(
@@ -140,4 +141,32 @@ fn a_failure_counts_only_where_it_is_waited_for() {
     let pod = json!({"status": {"phase": "Failed", "containerStatuses": [{"state": {"terminated": {"exitCode": 3}}}]}});
     assert!(has_reached(&pod, Goal::Started).unwrap());
     assert!(has_reached(&pod, Goal::Healthy).is_err());
+}
+
+#[tokio::test]
+async fn containers_of_an_earlier_release_keep_their_data() {
+    let at = Harness::new().await;
+    let labels = json!({"compose.pontoon/project": "shop", "compose.pontoon/service": "db"});
+    let pod = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "db", "image": "db"}]}});
+    let old = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "db", "labels": labels},
+        "spec": {"selector": {"matchLabels": labels}, "template": pod}});
+    assert_eq!(
+        at.run_with("apply -n default -f -", &old.to_string())
+            .await
+            .code,
+        0
+    );
+    let ready = json!({"status": {"replicas": 1, "readyReplicas": 1}});
+    let done = at
+        .run(&format!(
+            "patch -n default deploy/db --subresource status --type merge -p {ready}"
+        ))
+        .await;
+    assert_eq!(done.code, 0, "{done:?}");
+    for verb in ["stop", "restart", "down", "rm -sf"] {
+        let done = at
+            .run_with(&format!("compose -n default -f - {verb}"), SHOP)
+            .await;
+        assert!(done.failed().contains("an earlier release started db"));
+    }
 }

@@ -57,9 +57,9 @@ pub(super) struct UpArgs {
 // What `up` and `run` share.
 #[derive(Debug, clap::Args)]
 pub(super) struct CreateFlags {
-    /// Build images, which is the default. Only a changed image replaces pods.
-    #[arg(id = "build", long = "build")]
-    _build: bool,
+    /// Build images, also those that were built before.
+    #[arg(long)]
+    build: bool,
     /// Build no image.
     #[arg(long, conflicts_with = "build")]
     no_build: bool,
@@ -232,8 +232,8 @@ impl CreateFlags {
         Box::pin(project.check(session, console, self.remove_orphans)).await?;
         Box::pin(project.check_machine(session, console, move_in)).await?;
         project.choose_builds(services, &[]);
-        if self.no_build {
-            project.forbid_builds()?;
+        if !self.build {
+            Box::pin(project.reuse_builds(!self.no_build)).await?;
         }
         if move_in.take_over {
             Box::pin(project.take_over(session, console, move_in)).await?;

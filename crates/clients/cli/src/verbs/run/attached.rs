@@ -35,6 +35,8 @@ pub(in crate::verbs) struct Program<'a> {
     pub container: &'a str,
     pub stdin: bool,
     pub tty: bool,
+    /// Whether its standard error goes to ours, and not to standard output.
+    pub separates_errors: bool,
     pub pod: &'a Found,
 }
 
@@ -173,11 +175,16 @@ impl Program<'_> {
             follow,
             ..LogsRequest::default()
         };
-        let mut chunks = self.session.client.logs(request).await?;
+        let mut chunks = self.session.client.log_chunks(request).await?;
         let mut length = 0;
         while let Some(chunk) = chunks.next().await.transpose()? {
-            console.bytes(&chunk[skip.saturating_sub(length).min(chunk.len())..])?;
-            length += chunk.len();
+            let new = &chunk.data[skip.saturating_sub(length).min(chunk.data.len())..];
+            if chunk.is_stderr && self.separates_errors {
+                console.error_bytes(new)?;
+            } else {
+                console.bytes(new)?;
+            }
+            length += chunk.data.len();
         }
         Ok(length)
     }

@@ -172,3 +172,20 @@ async fn a_follower_that_rotation_overtakes_is_told_and_gets_no_joined_line() {
         format!("\n[pontoon: rotation may have removed lines here]\n{rest}")
     );
 }
+
+#[tokio::test]
+async fn no_piece_mixes_the_streams() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("0.log");
+    let lines = ["stdout F a", "stdout P b", "stderr F c", "stdout F d"];
+    std::fs::write(
+        &path,
+        lines.map(|it| format!("{:.9} {it}\n", at(0))).concat(),
+    )
+    .unwrap();
+    let mut reader = Reader::begin(path, options(), None).await.unwrap();
+    for (text, is_stderr) in [("a\nb", false), ("c\n", true), ("d\n", false)] {
+        assert_eq!(reader.next().await.unwrap().unwrap(), text);
+        assert_eq!(reader.is_stderr, is_stderr);
+    }
+}
