@@ -1,8 +1,10 @@
 //! Compose files in `apply` and `plan`: gives `pontoon-compose` this machine's files, and what it
 //! must know of the cluster.
 
+mod container_data;
 mod docker;
 mod images;
+mod members;
 mod move_in;
 mod servers;
 pub(crate) mod services;
@@ -12,10 +14,11 @@ use crate::{console::Console, error::CliError, fields, files, limits, resources:
 use futures::{StreamExt as _, stream};
 pub(crate) use images::ImageLookup;
 use k8s_openapi::api::core::v1::Node;
+use members::Members;
 pub(crate) use move_in::MoveInFlags;
 use pontoon_client::api::Patch;
 use pontoon_compose::internal::Rerun;
-use pontoon_compose::internal::{FileAccess, StoredProject};
+use pontoon_compose::internal::{FileAccess, ServiceGraph, StoredProject};
 use pontoon_compose::{Choices, Entry, Machine, Manifests, Model, PROJECT_LABEL, Remark, Target};
 use pontoon_compose::{Place, internal::SecretVersions};
 use pontoon_types::internal::PASTED_BYTES;
@@ -23,6 +26,8 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
+
+const CLAIMS: &str = "persistentvolumeclaims";
 
 // What `docker compose` takes beside its files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
@@ -58,6 +63,8 @@ pub(crate) struct Project {
     unread_images: BTreeSet<String>,
     /// The project's workloads in the cluster.
     running: Vec<Value>,
+    /// By kind and name, the workloads of which the account cannot tell whether they exist.
+    unread: BTreeSet<(String, String)>,
     manifests: Manifests,
 }
 
@@ -139,27 +146,27 @@ impl Project {
         let mut target = target(session).await?;
         let name = model.name.clone();
         let namespace = target.namespace.as_ref().unwrap_or(&name).clone();
-        let mut running = Vec::new();
-        for kind in ["deployments", "daemonsets", "jobs"] {
-            running.extend(
-                visible(session, kind, &namespace, format!("{PROJECT_LABEL}={name}")).await?,
-            );
+        let services = Vec::from_iter(ServiceGraph::of(&model).choose(&[]).unwrap_or_default());
+        let (mut running, mut unread) = (Vec::new(), BTreeSet::new());
+        for (plural, kind) in [("deployments", "Deployment"), ("daemonsets", "DaemonSet")] {
+            let members =
+                Box::pin(Members::read(session, plural, &namespace, &name, &services)).await?;
+            running.extend(members.found);
+            unread.extend(members.unread.into_iter().map(|it| (kind.to_owned(), it)));
         }
+        running.extend(
+            visible(
+                session,
+                "jobs",
+                &namespace,
+                format!("{PROJECT_LABEL}={name}"),
+            )
+            .await?,
+        );
         target.images = pontoon_compose::built_images(&running);
         target.port_nodes.note_workloads(&running);
         target.secrets = Some(SecretVersions::new(&namespace, &running));
-        let claims = visible(
-            session,
-            "persistentvolumeclaims",
-            &namespace,
-            format!("{PROJECT_LABEL}={name}"),
-        )
-        .await?;
-        target.stored = StoredProject::new(&running, &claims);
-        target.claims = claims
-            .iter()
-            .map(|it| fields::name(it).to_owned())
-            .collect();
+        let claims = Box::pin(Members::read(session, CLAIMS, &namespace, &name, &[])).await?;
         let pods = visible(
             session,
             "pods",
@@ -173,13 +180,32 @@ impl Project {
             model,
             target,
             running,
+            unread,
             pods,
             rerun: Rerun::Nothing,
             image_lookup,
             unread_images: BTreeSet::new(),
             manifests: Manifests::default(),
         };
+        project.note_claims(&claims.found);
         Box::pin(project.inspect_images(session, warnings)).await?;
+        if !claims.is_listed {
+            project.render(session, &mut BTreeSet::new())?;
+            let names = Vec::from_iter(
+                project
+                    .of_kind("PersistentVolumeClaim")
+                    .map(|it| fields::name(&it.0).to_owned()),
+            );
+            let claims = Box::pin(Members::read(
+                session,
+                CLAIMS,
+                &project.namespace,
+                &project.name,
+                &names,
+            ))
+            .await?;
+            project.note_claims(&claims.found);
+        }
         project.render(session, warnings)?;
         if project.of_kind("Secret").next().is_some() {
             let versions = Box::pin(project.secret_versions(session, warnings)).await?;
@@ -191,6 +217,14 @@ impl Project {
             project.spare_claims(session).await?;
         }
         Ok(project)
+    }
+
+    fn note_claims(&mut self, claims: &[Value]) {
+        self.target.stored = StoredProject::new(&self.running, claims);
+        self.target.claims = claims
+            .iter()
+            .map(|it| fields::name(it).to_owned())
+            .collect();
     }
 
     fn render(
@@ -266,7 +300,7 @@ impl Project {
     /// In a shared namespace, two applications may both call a volume `data`.
     async fn spare_claims(&self, session: &Session) -> Result<(), CliError> {
         let labels = format!("{PROJECT_LABEL}!={}", self.name);
-        let others = visible(session, "persistentvolumeclaims", &self.namespace, labels).await?;
+        let others = visible(session, CLAIMS, &self.namespace, labels).await?;
         let others = BTreeSet::from_iter(others.iter().map(fields::name));
         for (object, Place { file, line, .. }) in self.of_kind("PersistentVolumeClaim") {
             let name = fields::name(object);
@@ -334,6 +368,11 @@ impl Project {
             }
             cluster.extend(found);
         }
+        // The user may have read these by name. Those that were listed too give no second warning.
+        cluster.extend_from_slice(&self.running);
+        for warning in Box::pin(self.spare_container_data(session)).await? {
+            console.note(&format!("Warning: {warning}"));
+        }
         for warning in self
             .manifests
             .fit_among(&self.model, &cluster, prunes)
@@ -357,17 +396,19 @@ impl Project {
         session: &Session,
         console: &mut Console,
     ) -> Result<(), CliError> {
-        if self.manifests.builds.is_empty() {
-            return Box::pin(self.settle_images(session, console)).await;
+        if !self.manifests.builds.is_empty() {
+            self.target.images = Box::pin(docker::build_all(
+                session,
+                console,
+                &self.manifests.builds,
+                &self.target.images,
+            ))
+            .await?;
         }
-        self.target.images = Box::pin(docker::build_all(
-            session,
-            console,
-            &self.manifests.builds,
-            &self.target.images,
-        ))
-        .await?;
-        Box::pin(self.settle_images(session, console)).await
+        Box::pin(self.settle_images(session, console)).await?;
+        self.spare_unread_workloads()?;
+        // The images may have added volumes.
+        Box::pin(self.spare_container_data(session)).await.map(drop)
     }
 
     /// Says where the project runs and answers.

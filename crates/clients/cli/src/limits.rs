@@ -14,6 +14,9 @@ pub const APPLY_BYTES: usize = 4 << 20;
 /// enough for a busy one.
 pub const READS: usize = 32;
 
+/// For a container to say whether a directory has a file. The first one ends the search.
+pub(crate) const CONTAINER_SEARCH: Duration = Duration::from_secs(15);
+
 /// Images that are looked up at once. Each takes one of the caller's streams to a node.
 pub(crate) const IMAGE_LOOKUPS: usize = 8;
 

@@ -57,7 +57,7 @@ pub mod internal {
     pub use crate::resume::Rerun;
     pub use crate::secret_versions::SecretVersions;
     pub use crate::service_state::{Health, ServiceState, restart_patch, start_patch, stop_patch};
-    pub use crate::stored::StoredProject;
+    pub use crate::stored::{ContainerData, StoredProject};
 }
 
 pub use machine::{Entry, Machine};

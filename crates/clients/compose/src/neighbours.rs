@@ -1,5 +1,6 @@
 //! What stays in the cluster beside a project's next version, and holds its volumes or ports.
 
+use crate::image::IMAGE_UNKNOWN;
 use crate::node::{Place, Remark, Result};
 use crate::render::{HOSTNAME_LABEL, PART_LABEL, WRITER_LABEL, WRITES_PATH};
 use crate::running::{list, service, text, writes};
@@ -164,7 +165,9 @@ impl<'a> NextVersion<'a> {
             next.parts.extend(labelled(&new.0, PART_LABEL));
             next.names.insert(named(&new.0));
             let annotations = &new.0["spec"]["template"]["metadata"]["annotations"];
-            if annotations.get("compose.pontoon/image-unknown").is_some() {
+            // The apply looks again after a build.
+            let image = service(&new.0).and_then(|it| manifests.images.get(it));
+            if annotations.get(IMAGE_UNKNOWN).is_some() && image.is_none_or(|it| !it.awaits_build) {
                 next.unknown_images
                     .extend(service(&new.0).map(|it| (it, &new.1)));
             }

@@ -1,8 +1,10 @@
 //! Where a project in the cluster has its data.
 
 use crate::running::{list, service, text};
+use crate::{Manifests, Place, Remark};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 /// On a pod template: the paths at which a VOLUME has a volume, in JSON. The containers of a
 /// template without it have that data in their writable layer.
@@ -34,6 +36,40 @@ pub(crate) struct StoredClaim {
     pub is_bound: bool,
 }
 
+/// Each VOLUME that a service has in its container's writable layer, and that gets an empty volume.
+#[derive(Debug)]
+pub struct ContainerData {
+    /// The service's DNS label.
+    pub service: String,
+    /// In the container.
+    pub paths: Vec<String>,
+    /// The paths of the container's mounts, whose files are safe.
+    pub mounts: BTreeSet<String>,
+    /// The service's line.
+    pub at: Place,
+    workload: String,
+}
+
+impl ContainerData {
+    /// Says how to keep the data, or to give it up.
+    #[must_use]
+    pub fn refusal(&self) -> Remark {
+        let (service, workload) = (&self.service, &self.workload);
+        let folder = format!("./{service}-data");
+        let members = shell_words::join(self.paths.iter().map(|it| format!(".{it}")));
+        let mounts = Vec::from_iter(self.paths.iter().map(|it| format!("{folder}{it}:{it}")));
+        self.at.says(format!(
+            "{service} has {} only in its running container, and a new pod would start without that data.\n\
+             To keep it, let the program save and stop writing. Then run on a node, in the project's directory:\n  \
+             mkdir {folder} && pontoon exec {workload} -- tar -cf - -C / {members} | sudo tar -xpf - --numeric-owner -C {folder}\n\
+             and add to the volumes of {service}: {}\n\
+             To give the data up, run: pontoon delete {workload}",
+            self.paths.join(" and "),
+            mounts.join(", "),
+        ))
+    }
+}
+
 impl StoredProject {
     /// From the project's objects in the cluster.
     #[must_use]
@@ -56,6 +92,31 @@ impl StoredProject {
             claims: claims.collect(),
         }
     }
+
+    /// What an apply of `next` would leave behind in the containers that it replaces.
+    #[must_use]
+    pub fn container_data(&self, next: &Manifests) -> Vec<ContainerData> {
+        let found = next.objects.iter().filter_map(|(workload, at)| {
+            let name = service(workload)?;
+            let old = self
+                .services
+                .get(name)
+                .filter(|it| it.has_data_in_container)?;
+            let mut paths = Vec::from_iter(StoredService::of(workload).image_volumes);
+            paths.retain(|path| {
+                let mut around = Path::new(path).ancestors().filter_map(Path::to_str);
+                !around.any(|it| old.mount_paths.contains(it))
+            });
+            (!paths.is_empty()).then(|| ContainerData {
+                service: name.to_owned(),
+                paths,
+                mounts: old.mount_paths.clone(),
+                at: at.clone(),
+                workload: old.workload.clone(),
+            })
+        });
+        found.collect()
+    }
 }
 
 impl StoredService {
@@ -67,7 +128,9 @@ impl StoredService {
         Self {
             workload: named(workload),
             has_data_in_container: has_data_in_container(workload),
-            mount_paths: mounts.map(|it| text(it, "/mountPath").to_owned()).collect(),
+            mount_paths: mounts
+                .map(|it| text(it, "/mountPath").trim_end_matches('/').to_owned())
+                .collect(),
             image_volumes: recorded
                 .and_then(|it| serde_json::from_str(it).ok())
                 .unwrap_or_default(),

@@ -77,7 +77,6 @@ impl<'a> Renderer<'a> {
         let paths = BTreeSet::from_iter(declared.chain(kept).filter(|it| it.as_str() != "/"));
         let (mut mounts, mut own) = (mounted(draft), Vec::new());
         let mut passed_on = self.inherit_image_volumes(draft, &mut mounts)?;
-        let mut endangered = Vec::new();
         for path in paths {
             self.budget.pay(&node.at, 4 * MAP_BYTES + path.len())?;
             if mounts.contains_key(path) {
@@ -86,9 +85,6 @@ impl<'a> Renderer<'a> {
             if let Some(outer) = self.outer_mount_with_data(draft, &mounts, path) {
                 self.warn(node, format!("the image's VOLUME {path} stays a part of the mount at {outer}, which may have its data; list {path} under volumes to give it a new volume"));
                 continue;
-            }
-            if stored.is_some_and(|it| it.has_data_in_container && !it.mount_paths.contains(path)) {
-                endangered.push(path.as_str());
             }
             if let Some(stored) = stored
                 && draft.image.is_some_and(|it| !it.volumes.contains(path))
@@ -107,9 +103,6 @@ impl<'a> Renderer<'a> {
             mounts.insert(path.clone(), (volume.clone(), String::new()));
             draft.attach(volume, "", json!({"mountPath": path}));
             own.push(path);
-        }
-        if let Some(stored) = stored.filter(|_| !endangered.is_empty()) {
-            return node.refuse(rescue_advice(draft, &stored.workload, &endangered));
         }
         draft.annotations[IMAGE_VOLUMES] = json!(json!(own).to_string());
         self.image_mounts.insert(key, passed_on);
@@ -172,19 +165,4 @@ impl<'a> Renderer<'a> {
         };
         has_data.then_some(outer.as_str())
     }
-}
-
-fn rescue_advice(draft: &Draft<'_>, workload: &str, paths: &[&str]) -> String {
-    let (key, folder) = (draft.key, format!("./{}-data", draft.name));
-    let members = shell_words::join(paths.iter().map(|it| format!(".{it}")));
-    let mounts = Vec::from_iter(paths.iter().map(|it| format!("{folder}{it}:{it}")));
-    format!(
-        "{key} has {} only in its running container, and a new pod would start without that data.\n\
-         To keep it, let the program save and stop writing. Then run on a node, in the project's directory:\n  \
-         mkdir {folder} && pontoon exec {workload} -- tar -cf - -C / {members} | sudo tar -xpf - --numeric-owner -C {folder}\n\
-         and add to the volumes of {key}: {}\n\
-         To give the data up, run: pontoon delete {workload}",
-        paths.join(" and "),
-        mounts.join(", "),
-    )
 }

@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use std::{collections::BTreeSet, io, path::Path};
 
 const CLAIM: &str = "PersistentVolumeClaim";
-const PLAIN: &str = "services: {a: {image: i}}";
 
 /// The image of the service `a` has these volumes.
 fn apply(file: &str, volumes: &[&str], stored: StoredProject) -> Result<Manifests, Remark> {
@@ -117,17 +116,33 @@ fn it_is_filled_passed_on_and_kept_when_the_image_drops_it() {
 }
 
 #[test]
-fn data_in_a_container_stops_the_apply_until_it_is_moved() {
-    let mut old = all(&first(PLAIN, &[]), "Deployment");
-    old[0]["spec"]["template"]["metadata"]["annotations"][IMAGE_VOLUMES] = Value::Null;
-    let next = |file: &str| apply(file, &["/data"], StoredProject::new(&old, &[]));
-    assert!(
-        next(PLAIN)
-            .unwrap_err()
-            .message
-            .contains("./a-data/data:/data")
+fn data_in_a_container_is_reported_until_it_is_moved() {
+    let file = |keys: &str| format!("services: {{a: {{image: i, {keys}}}}}");
+    let (moved, outer, inner) = (
+        "volumes: ['./a-data/srv/data:/srv/data']",
+        "volumes: ['./x:/srv']",
+        "volumes: ['./x:/srv/data/inner']",
     );
-    next("services: {a: {image: i, volumes: ['./a-data/data:/data']}}").unwrap();
+    for (before, after, count) in [
+        ("", "", 1),
+        ("", moved, 0),
+        (outer, outer, 0),
+        ("tmpfs: [/srv]", "tmpfs: [/srv]", 0),
+        (inner, inner, 1),
+    ] {
+        let mut old = all(&first(&file(before), &[]), "Deployment");
+        old[0]["spec"]["template"]["metadata"]["annotations"][IMAGE_VOLUMES] = Value::Null;
+        let old = StoredProject::new(&old, &[]);
+        let found = old.container_data(&apply(&file(after), &["/srv/data"], old.clone()).unwrap());
+        assert_eq!(found.len(), count, "{after}");
+        for data in found {
+            assert!(
+                data.refusal()
+                    .message
+                    .contains("./a-data/srv/data:/srv/data")
+            );
+        }
+    }
 }
 
 #[test]

@@ -17,6 +17,17 @@ const DATA: &str = "data";
 const FAILED: &str = "size-failed";
 
 impl LocalVolumes {
+    /// Frees what an interrupted conversion has left, also if the size is not wanted any more.
+    pub(crate) fn drop_conversion(&self, name: &str, home: &Home) -> io::Result<()> {
+        let draft = self.draft(name);
+        if draft.try_exists()? {
+            // After the switch the draft may have the old files, so the switch must be on the disk.
+            syncfs(&home.lock)?;
+            remove(&draft)?;
+        }
+        Ok(())
+    }
+
     /// Says why if the volume stays as it is.
     ///
     /// # Errors
@@ -40,7 +51,6 @@ impl LocalVolumes {
                 .map(|it| it.to_string()));
         }
         if subvolume.exists() {
-            remove(&self.draft(name))?;
             return Ok(subvolume.limit(bytes).err().map(|it| it.to_string()));
         }
         if !self.makes_images() && !subvolume.is_possible() {
@@ -56,7 +66,7 @@ impl LocalVolumes {
             ));
         }
         let converted = self.convert(name, home, bytes);
-        remove(&self.draft(name))?;
+        self.drop_conversion(name, home)?;
         if converted.is_err() {
             // A full disk must not keep the pod from starting.
             let _ = fs::write(failed, bytes.to_string());
@@ -66,21 +76,27 @@ impl LocalVolumes {
 
     fn convert(&self, name: &str, home: &Home, bytes: u64) -> io::Result<()> {
         let (path, old) = (self.draft(name), home.data());
-        if crate::files::measure(&old).bytes > bytes {
+        let used = crate::files::measure(&old).bytes;
+        if used > bytes {
             return Err(io::Error::other("its files take more than that"));
         }
         remove(&path)?;
         crate::files::make_directory(&path, 0o700)?;
         let draft = Home::lock(&path, FlockOperation::LockExclusive)?;
         if Subvolume(&draft).is_possible() {
+            // An image reserves its space itself.
+            self.room.make(used)?;
             Subvolume(&draft).make()?;
         } else if let Some(why) = Image(&draft).make(bytes, &self.room)? {
             return Err(io::Error::other(why));
         }
         draft.fill(Some(bytes), &self.room, |data| {
-            crate::moves::copy(&old, data).map(|()| Filled::Whole)
+            // A sync reports the errors since its file was opened.
+            let root = File::open(data)?;
+            crate::moves::copy(&old, data)?;
+            syncfs(&root)?;
+            Ok(Filled::Whole)
         })?;
-        syncfs(File::open(draft.data())?)?;
         if Image(&draft).exists() {
             Image(&draft).unmount()?;
             File::open(Image(&draft).file())?.sync_all()?;
@@ -93,13 +109,14 @@ impl LocalVolumes {
 }
 
 impl Home {
-    /// Removes the directory that the image has replaced.
+    /// Removes the directory that the image has replaced, once that is on the disk and mounts.
     fn drop_directory(&self) -> io::Result<()> {
         let old = self.path.join(DATA);
         if old.is_symlink() {
             return Ok(());
         }
-        self.lock.sync_all()?;
+        syncfs(&self.lock)?;
+        fs::metadata(self.attach()?)?;
         pontoon_runtime::tree::remove(&old)?;
         symlink("mount/data", old)
     }

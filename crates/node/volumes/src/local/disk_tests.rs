@@ -297,14 +297,23 @@ fn a_directory_gets_a_size_with_its_data_or_stays_as_it_is() {
     node.sh("cd volumes/a/data; echo 1 >row; ln row same; chown 7:8 . row; chmod 700 . row");
     let enforce = |mebibytes: u64| {
         let home = node.volumes.open("a").unwrap();
+        node.volumes.drop_conversion("a", &home).unwrap();
         node.volumes.enforce_size("a", &home, mebibytes * MIB)
     };
     assert!(enforce(512).unwrap().is_some(), "the disk is too small");
     node.sh("mkdir -p pods/p/volumes; ln -s $(pwd -P)/volumes/a/data pods/p/volumes/a");
     assert!(enforce(32).is_err() && !node.volumes.has_image("a"));
     node.sh("rm -r pods/p");
-    for _ in 0..2 {
+    // What a power cut leaves during the copy, after the switch, and before the link.
+    for left in [
+        "mkdir -p .a/mount; echo half >.a/image",
+        "mkdir .a; rm a/data; mkdir a/data; echo old >a/data/same",
+        "rm a/data",
+        "true",
+    ] {
+        node.sh(&format!("cd volumes; {left}"));
         assert_eq!(enforce(32).unwrap(), None);
+        assert!(!node.volumes.draft("a").exists());
     }
     assert!(node.volumes.has_image("a"));
     node.volumes.mount("a").unwrap();

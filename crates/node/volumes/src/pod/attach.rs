@@ -64,6 +64,7 @@ fn attach_one(
         .map_err(disk(name))?;
     if let Some(home) = &home {
         own.admit(home, found).map_err(disk(name))?;
+        own.drop_conversion(name, home).map_err(disk(name))?;
         own.reserve_again(home).map_err(disk(name))?;
         if let Some(bytes) = enforced_size(found).filter(|_| !link.is_symlink())
             && let Some(why) = own.enforce_size(name, home, bytes).map_err(disk(name))?

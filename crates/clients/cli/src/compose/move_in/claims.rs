@@ -18,6 +18,7 @@ pub(super) const KIND: &str = "persistentvolumeclaims";
 /// An annotation: [`PARTIAL`], and then the time at which the copy was verified.
 pub(super) const MARK: &str = "compose.pontoon/take-over";
 const PARTIAL: &str = "copying";
+const NO_IMAGE: &str = "compose.invalid/take-over:none";
 
 pub(super) struct Claims<'a> {
     pub session: &'a Session,
@@ -56,7 +57,7 @@ impl Claims<'_> {
         for name in &self.names {
             self.create(KIND, &self.manifest(name)).await?;
         }
-        self.release().await?;
+        self.remove_earlier_holder().await?;
         self.create("pods", &self.pod()).await
     }
 
@@ -144,17 +145,34 @@ impl Claims<'_> {
         Ok(())
     }
 
-    /// Deletes the pod.
+    /// Deletes the pod. It does not wait, because the project is down meanwhile.
     pub(super) async fn release(&self) -> Result<(), CliError> {
         let (session, namespace) = (self.session, &self.project.namespace);
         let pods = session.builtin("pods");
+        let Some(pod) = Box::pin(session.find_in(&pods, namespace, &self.holder)).await? else {
+            return Ok(());
+        };
+        if fields::text(&pod.value, "/spec/containers/0/image") != NO_IMAGE {
+            return Err(CliError::usage(format!(
+                "the pod {} does not belong to a take-over",
+                self.holder
+            )));
+        }
         let target = pods.target(namespace, &self.holder);
         match Box::pin(session.client.delete(target, DeleteOptions::default())).await {
-            Ok(_) => {}
-            Err(error) if error.is_not_found() => return Ok(()),
-            Err(error) => return Err(error.into()),
+            Err(error) if !error.is_not_found() => Err(error.into()),
+            _ => Ok(()),
         }
-        let pod = Subject::new(&pods, namespace, &self.holder);
+    }
+
+    async fn remove_earlier_holder(&self) -> Result<(), CliError> {
+        self.release().await?;
+        let session = self.session;
+        let pod = Subject::new(
+            &session.builtin("pods"),
+            &self.project.namespace,
+            &self.holder,
+        );
         if Box::pin(watching::until_gone(session, &pod, "", Some(VOLUME_WAIT))).await? {
             return Ok(());
         }
@@ -208,10 +226,12 @@ impl Claims<'_> {
         for (position, claim) in self.names.iter().enumerate() {
             let name = format!("volume-{position}");
             volumes.push(json!({"name": name, "persistentVolumeClaim": {"claimName": claim}}));
-            mounts.push(json!({"name": name, "mountPath": format!("/volumes/{name}")}));
+            mounts.push(
+                json!({"name": name, "mountPath": format!("/volumes/{name}"), "readOnly": true}),
+            );
         }
         let container = json!({
-            "name": "holder", "image": "compose.invalid/take-over:none", "imagePullPolicy": "Never",
+            "name": "holder", "image": NO_IMAGE, "imagePullPolicy": "Never",
             "volumeMounts": mounts,
             "resources": {"limits": {"cpu": "10m", "memory": "16Mi"}},
             "securityContext": {

@@ -97,27 +97,52 @@ impl Project {
             patterns,
             holder: claims::holder_name(&plan.survey.footprint.project),
         };
+        let done = Box::pin(self.stop_and_copy(console, plan, &claims, &sources)).await;
+        // The project can start beside this pod.
+        if !sources.is_empty()
+            && let Err(error) = Box::pin(claims.release()).await
+        {
+            console.note(&format!(
+                "Warning: the pod {} was not deleted: {error}",
+                claims.holder
+            ));
+        }
+        done
+    }
+
+    /// After a failure, Docker runs what it ran before.
+    async fn stop_and_copy(
+        &self,
+        console: &mut Console,
+        plan: &Plan<'_>,
+        claims: &Claims<'_>,
+        sources: &[&Transfer<'_>],
+    ) -> Result<(), CliError> {
         let mut jobs = Vec::new();
         if !sources.is_empty() {
             console.note("Preparing the volumes. Docker has not been stopped yet.");
-            jobs = Box::pin(prepare(&claims, &sources)).await?;
+            jobs = Box::pin(prepare(claims, sources)).await?;
         }
         // Before the stop, so that an interrupted command has printed it too.
-        self.tell_way_back(session, console, plan);
-        Box::pin(stop(console, plan)).await?;
-        let starts = Box::pin(last_starts(plan)).await?;
-        for job in &jobs {
-            job.run(console, "Copying", tree::copy).await?;
-            job.run(console, "Verifying", tree::verify).await?;
+        self.tell_way_back(claims.session, console, plan);
+        let mut done = Box::pin(copy_at_rest(console, plan, &jobs)).await;
+        if done.is_ok() {
+            done = Box::pin(claims.mark_verified()).await;
+        } else {
+            // The copies may have filled the disk that Docker needs.
+            for job in &jobs {
+                if let Err(error) = tree::clear(&job.to) {
+                    console.note(&format!(
+                        "Warning: an incomplete copy stays in {}: {error}",
+                        job.to.display()
+                    ));
+                }
+            }
         }
-        if Box::pin(last_starts(plan)).await? != starts {
-            return Err(CliError::hinted(
-                "Docker started a container of the project during the copy",
-                REPEAT,
-            ));
+        if done.is_err() {
+            Box::pin(start_again(console, plan)).await;
         }
-        Box::pin(claims.mark_verified()).await?;
-        Box::pin(claims.release()).await
+        done
     }
 
     fn tell_way_back(&self, session: &Session, console: &mut Console, plan: &Plan<'_>) {
@@ -309,6 +334,50 @@ async fn prepare<'a>(
         });
     }
     Ok(jobs)
+}
+
+async fn copy_at_rest(
+    console: &mut Console,
+    plan: &Plan<'_>,
+    jobs: &[Job<'_>],
+) -> Result<(), CliError> {
+    Box::pin(stop(console, plan)).await?;
+    let starts = Box::pin(last_starts(plan)).await?;
+    for job in jobs {
+        job.run(console, "Copying", tree::copy).await?;
+        job.run(console, "Verifying", tree::verify).await?;
+    }
+    if Box::pin(last_starts(plan)).await? != starts {
+        return Err(CliError::hinted(
+            "Docker started a container of the project during the copy",
+            REPEAT,
+        ));
+    }
+    Ok(())
+}
+
+/// Undoes [`stop`]. A container that fails does not hold the others back.
+async fn start_again(console: &mut Console, plan: &Plan<'_>) {
+    for container in &plan.survey.engine.containers {
+        if plan.survey.owns(container)
+            && let Some(policy) = container.restart()
+            && let Err(error) = engine::ask(&["update", "--restart", &policy, &container.id]).await
+        {
+            console.note(&format!(
+                "Warning: {} did not get its restart policy back: {error}",
+                container.name()
+            ));
+        }
+    }
+    for (_, container) in &plan.containers {
+        if container.state.running {
+            let name = container.name();
+            console.note(&format!("Starting the Docker container {name} again."));
+            if let Err(error) = engine::run(&["start", &container.id]).await {
+                console.note(&format!("Warning: {name} did not start: {error}"));
+            }
+        }
+    }
 }
 
 async fn stop(console: &mut Console, plan: &Plan<'_>) -> Result<(), CliError> {

@@ -2,7 +2,7 @@
 //! content of its claims. Containers of Docker get both, so compose files count on them.
 
 use super::Driver;
-use k8s_openapi::api::core::v1::{Container, Pod};
+use k8s_openapi::api::core::v1::{Container, Pod, Volume};
 use pontoon_runtime::SandboxId;
 use pontoon_runtime::runc::account::{Account, Accounts};
 use pontoon_runtime::runc::volumes::read_below;
@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 const USER: &str = "pontoon/user";
 /// Volumes of the pod, with commas between them.
 const FILL: &str = "pontoon/fill-volumes";
+const PROJECT_LABEL: &str = "compose.pontoon/project";
 
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
@@ -93,6 +94,7 @@ impl Driver {
             if names.split(',').any(|it| it.trim() == volume.name)
                 && (volume.persistent_volume_claim.is_some() || volume.empty_dir.is_some())
                 && !mounts::is_read_only(volume)
+                && (mount.read_only != Some(true) || self.is_of_own_project(pod, volume))
                 && mount.sub_path.is_none()
                 && mount.sub_path_expr.is_none()
             {
@@ -103,6 +105,18 @@ impl Driver {
             }
         }
         all
+    }
+
+    /// Docker fills a volume also through a read-only mount. The PVC's label allows that.
+    fn is_of_own_project(&self, pod: &Pod, volume: &Volume) -> bool {
+        let references = self.snapshot().references;
+        let source = volume.persistent_volume_claim.as_ref();
+        let Some(claim) = source.and_then(|it| references.claims.get(&it.claim_name)) else {
+            return false;
+        };
+        let [owner, user] =
+            [&claim.metadata, &pod.metadata].map(|it| it.labels.as_ref()?.get(PROJECT_LABEL));
+        owner.is_some() && owner == user
     }
 
     pub(super) async fn image_root(

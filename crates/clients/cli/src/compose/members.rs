@@ -1,0 +1,59 @@
+//! Reads a project's objects, also for an account that may not list them.
+
+use super::stored;
+use crate::{error::CliError, limits, session::Session};
+use futures::{StreamExt as _, stream};
+use pontoon_compose::PROJECT_LABEL;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// A project's objects of one kind.
+#[derive(Default)]
+pub(super) struct Members {
+    pub found: Vec<Value>,
+    pub is_listed: bool,
+    /// The names that the account cannot read in any way.
+    pub unread: BTreeSet<String>,
+}
+
+impl Members {
+    /// Without the right to list, it finds those that have one of `names`.
+    pub(super) async fn read(
+        session: &Session,
+        kind: &str,
+        namespace: &str,
+        project: &str,
+        names: &[String],
+    ) -> Result<Self, CliError> {
+        let (labels, mut members) = (format!("{PROJECT_LABEL}={project}"), Self::default());
+        match Box::pin(session.select(kind, namespace, &labels, "")).await {
+            Ok(all) => {
+                members.found.extend(all.into_iter().map(|it| it.value));
+                members.is_listed = true;
+                return Ok(members);
+            }
+            Err(error) if error.is_forbidden() => {}
+            Err(error) => return Err(error),
+        }
+        let resource = session.builtin(kind);
+        let reads = Vec::from_iter(
+            names
+                .iter()
+                .map(|name| Box::pin(stored(session, &resource, namespace, name))),
+        );
+        let mut answers = stream::iter(reads).buffered(limits::READS).enumerate();
+        while let Some((position, answer)) = answers.next().await {
+            match answer {
+                Ok(Some(it)) if it.value["metadata"]["labels"][PROJECT_LABEL] == project => {
+                    members.found.push(it.value)
+                }
+                Ok(_) => {}
+                Err(error) if error.is_forbidden() => {
+                    members.unread.insert(names[position].clone());
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(members)
+    }
+}
