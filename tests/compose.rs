@@ -156,6 +156,15 @@ fn a_built_image_runs_as_the_named_user_and_follows_its_files() {
             cluster.pontoon("exec -n built deploy/app -- /etc/busybox id".split(' '))
         });
     }
+    let exec = |flags: &str, program: &str| {
+        let line = format!("exec -n built deploy/app {flags} -- /etc/busybox {program}");
+        cluster.pontoon(line.split(' '))
+    };
+    answers("uid=0", || exec("--user 0", "id"));
+    answers("uid=4321(app) gid=7", || exec("--user app:7", "id"));
+    answers("/etc", || exec("--workdir /etc", "pwd"));
+    answers("ASKED=yes", || exec("--env ASKED=yes", "env"));
+    assert!(exec("--user stranger", "id").failed().contains("stranger"));
     let again = up();
     assert!(again.contains("deployment.apps/app unchanged"), "{again}");
 

@@ -354,6 +354,13 @@ impl Project {
         console: &mut Console,
         prunes: bool,
     ) -> Result<(), CliError> {
+        let asked = pontoon_client::internal::compose_obstacle(&session.client, &self.namespace);
+        if let Some(why) = Box::pin(asked).await? {
+            return Err(CliError::hinted(
+                format!("the cluster is too old for this compose project; {why}"),
+                "nothing was changed. Until then, use the pontoon command of the older release",
+            ));
+        }
         let mut cluster = visible(session, "nodes", "", String::new()).await?;
         for (kind, labels) in [
             ("deployments", PROJECT_LABEL),

@@ -74,6 +74,7 @@ impl Manifests {
         prunes: bool,
     ) -> Result<BTreeSet<Remark>> {
         let (mut warnings, next) = (BTreeSet::new(), NextVersion::of(self));
+        warnings.extend(self.port_warnings(cluster));
         let inactive = BTreeSet::from_iter(model.inactive.iter().map(|it| label(it)));
         let nodes = cluster.iter().flat_map(|it| list(it, "/status/addresses"));
         let nodes = BTreeSet::from_iter(nodes.map(|it| text(it, "/address")));
@@ -149,6 +150,7 @@ impl Manifests {
                 );
             }
         }
+        warnings.extend(self.lost_restarts(cluster));
         Ok(warnings)
     }
 }

@@ -30,7 +30,9 @@ pub(super) async fn build_all(
             console.note(&format!("Warning: {warning}"));
             continue;
         }
-        console.note(&format!("Building {}.", build.service));
+        if !build.arguments.is_empty() {
+            console.note(&format!("Building {}.", build.service));
+        }
         let failed = |error: io::Error| {
             refused(
                 build
@@ -75,7 +77,26 @@ async fn archive(build: &Build, file: &Path) -> io::Result<String> {
         tokio::fs::write(&path, text).await?;
         command.arg("--file").arg(path);
     }
-    run(command.args(&build.arguments)).await?;
+    // Without even a context, the last build is used again.
+    if !build.arguments.is_empty() {
+        run(command.args(&build.arguments)).await?;
+    }
+    let (id, name) = identify(build).await?;
+    save(id, name, file).await
+}
+
+/// The name that nodes would have for the image of this machine's last build.
+pub(super) async fn last_built(build: &Build) -> Option<String> {
+    let mut listing = docker(&["images", "--quiet", &build.repository]);
+    // Docker would print an error for a missing image.
+    if run(listing.stderr(Stdio::null())).await.ok()?.is_empty() {
+        return None;
+    }
+    identify(build).await.ok().map(|it| it.1)
+}
+
+/// The id of the last build, and its name.
+async fn identify(build: &Build) -> io::Result<(String, String)> {
     let id = run(&mut docker(&[
         "image",
         "inspect",
@@ -88,6 +109,10 @@ async fn archive(build: &Build, file: &Path) -> io::Result<String> {
         build.repository,
         id.trim_start_matches("sha256:")
     );
+    Ok((id, name))
+}
+
+async fn save(id: String, name: String, file: &Path) -> io::Result<String> {
     run(&mut docker(&["tag", &id, &name])).await?;
     run(docker(&["save", &name, "--output"]).arg(file)).await?;
     // With this tag, `docker image prune` would keep every version.

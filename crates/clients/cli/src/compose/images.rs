@@ -1,7 +1,7 @@
 //! Asks the cluster for the images of a project. A service keeps what is known of its image until an
 //! answer replaces that, so an outage changes no pod.
 
-use super::{Here, Project, refused, stored};
+use super::{Here, Project, refused};
 use crate::{console::Console, error::CliError, limits, session::Session};
 use futures::{StreamExt as _, stream};
 use pontoon_client::ClientError;
@@ -80,10 +80,6 @@ impl Project {
         let without_images = self.uses(session);
         self.target.image_configs = recorded;
         let mut uses = without_images.or_else(|_| self.uses(session))?;
-        if self.running.is_empty() {
-            let workloads = Box::pin(self.unlisted_workloads(session, &uses)).await?;
-            self.target.image_configs = recorded_images(&workloads);
-        }
         uses.retain(|(service, image, _)| {
             let is_settled = image.is_exact() && self.known(service, image).is_some();
             !image.awaits_build && !is_settled
@@ -197,30 +193,6 @@ impl Project {
             Box::pin(inspect_image(&session.client, query)).await?;
         }
         Ok(())
-    }
-
-    /// An account that may not list workloads reads them by name.
-    async fn unlisted_workloads(
-        &self,
-        session: &Session,
-        uses: &[Use],
-    ) -> Result<Vec<Value>, CliError> {
-        let (labels, mut workloads) = (format!("{PROJECT_LABEL}={}", self.name), Vec::new());
-        for kind in ["deployments", "daemonsets"] {
-            let listed = Box::pin(session.select(kind, &self.namespace, &labels, "")).await;
-            if !listed.is_err_and(|error| error.is_forbidden()) {
-                continue;
-            }
-            let resource = session.builtin(kind);
-            for (service, ..) in uses {
-                match Box::pin(stored(session, &resource, &self.namespace, service)).await {
-                    Ok(found) => workloads.extend(found.map(|it| it.value)),
-                    Err(error) if error.is_forbidden() => break,
-                    Err(error) => return Err(error),
-                }
-            }
-        }
-        Ok(workloads)
     }
 
     fn uses(&self, session: &Session) -> Result<Vec<Use>, CliError> {

@@ -8,6 +8,7 @@ mod cp;
 mod down;
 mod exec;
 mod images;
+mod in_place;
 mod lifecycle;
 mod logs;
 mod ps;

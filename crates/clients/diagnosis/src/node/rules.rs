@@ -127,5 +127,6 @@ fn ignored_features(node: &Node, pod: &Pod) -> Option<Features> {
         &info.container_runtime_version,
         declares,
     );
-    Some(Features::used_by(&pod.spec).intersection(lacking)).filter(|it| !it.is_empty())
+    let used = Features::used_by(&pod.spec).with_annotations(pod.annotations.keys());
+    Some(used.intersection(lacking)).filter(|it| !it.is_empty())
 }

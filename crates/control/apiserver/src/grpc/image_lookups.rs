@@ -9,7 +9,9 @@ use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
 use pontoon_api::kinds;
 use pontoon_node_service::internal::inspect_image;
+use pontoon_objects::internal::compose_versions::check_cluster;
 use pontoon_wire::internal::pontoon::v1::image_lookups_server::{ImageLookups, ImageLookupsServer};
+use pontoon_wire::internal::pontoon::v1::{CheckedVersions, VersionsQuery};
 use pontoon_wire::internal::pontoon::v1::{ImageQuery, InspectedImage};
 use tonic::{Request, Response, Status};
 
@@ -23,6 +25,16 @@ pub(super) fn service(front: Front) -> ImageLookupsServer<Front> {
 #[tonic::async_trait]
 impl ImageLookups for Front {
     type InspectStream = BoxStream<'static, Result<InspectedImage, Status>>;
+
+    async fn check_versions(&self, request: Request<VersionsQuery>) -> Answer<CheckedVersions> {
+        let caller = caller(&request)?;
+        let query = request.into_inner();
+        Box::pin(self.permit_deployment(&caller, &query.namespace)).await?;
+        let obstacle = check_cluster(&self.verbs.replica.view()).err();
+        Ok(Response::new(CheckedVersions {
+            obstacle: obstacle.unwrap_or_default(),
+        }))
+    }
 
     async fn inspect(&self, request: Request<ImageQuery>) -> Answer<Self::InspectStream> {
         let caller = caller(&request)?;

@@ -171,9 +171,20 @@ impl ImageBackups {
             return Ok(());
         }
         let _place = self.downloads.acquire().await;
+        let image = LoadedImage {
+            name: name.to_owned(),
+            digest: copy.digest.clone(),
+        };
         if let Err(error) = self.download(images, name, copy).await {
             let message = format!("its copy in the backup target cannot be restored: {error}");
             return Err(RuntimeError::Unavailable { message });
+        }
+        // A compose file that is applied anew asks for the first name.
+        if let Some(first) = pontoon_wire::internal::unpinned_name(name)
+            && !images.has(first).await?
+            && let Err(error) = images.add_name(&image, first).await
+        {
+            tracing::warn!(image = first, %error, "a restored image has only its pinned name");
         }
         tracing::info!(image = name, "restored an image from the backup target");
         self.retry.notify_one();

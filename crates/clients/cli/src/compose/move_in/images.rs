@@ -39,7 +39,7 @@ pub(super) async fn bring(
         console.note(&format!("Docker does not have {name}, so nodes pull it."));
         return Ok(());
     }
-    // A loaded image hides its registry from later updates, so the same one is rather pulled.
+    // A loaded image takes room in backups, so the same one is rather pulled.
     let digests =
         engine::ask(&["image", "inspect", "--format={{.RepoDigests}}", "--", &name]).await;
     let same = same_in_registry(project, image, &digests.map_err(docker_failed)?);
@@ -88,6 +88,13 @@ fn same_in_registry(project: &Project, image: &str, digests: &str) -> Option<Str
     digests
         .contains(reference.split_once('@')?.1)
         .then(|| reference.clone())
+}
+
+/// Whether Docker has the image from a registry.
+pub(super) async fn was_pulled(image: &str) -> bool {
+    let digests =
+        engine::ask(&["image", "inspect", "--format={{.RepoDigests}}", "--", image]).await;
+    digests.is_ok_and(|it| it.contains('@'))
 }
 
 const fn all_nodes() -> PlaceArgs {

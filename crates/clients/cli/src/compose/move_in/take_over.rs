@@ -46,6 +46,11 @@ impl Project {
             Box::pin(images::bring(self, session, console, &plan, image)).await?;
         }
         Box::pin(self.build(session, console)).await?;
+        for image in plan.images() {
+            if images::was_pulled(image).await {
+                Box::pin(self.mark_stand_in(session, image)).await?;
+            }
+        }
         Box::pin(self.rehearse(session)).await?;
         // The images may have added volumes.
         let survey = Box::pin(self.survey(session, console, flags)).await?;

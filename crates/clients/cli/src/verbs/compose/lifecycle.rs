@@ -1,12 +1,13 @@
 //! `compose stop`, `start` and `restart`. They change workloads as they are, and apply no file.
 
+use super::in_place;
 use super::scope::{Scope, Services, belongs, has_ended};
 use super::startup::WaitFlags;
 use crate::compose::{ImageLookup, MoveInFlags, services::Sources};
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError, exit, session::Session};
 use pontoon_compose::internal::{
-    Rerun, restart_patch, start_patch, stop_patch, unchecked_services,
+    Rerun, ServiceState, restart_patch, service_of, start_patch, stop_patch, unchecked_services,
 };
 use serde_json::Value;
 
@@ -88,12 +89,15 @@ impl RestartArgs {
             scope.graph.add_restarted(&mut services);
         }
         spare_unchecked(&scope, &services).await?;
-        if self.stop.timeout.is_some() {
-            stop(&scope, console, &services, self.stop.timeout).await?;
-        }
+        let restart = in_place::restart(&scope, console, &services, self.stop.timeout, |_| true);
+        Box::pin(restart).await?;
         let now = session.now().to_string();
         patch(&scope, console, &services, "Restarting", |it| {
-            restart_patch(it, &now)
+            if in_place::is_possible(&it["spec"]["template"]) {
+                start_patch(it)
+            } else {
+                restart_patch(it, &now)
+            }
         })
         .await?;
         let workloads = scope.workloads(&services).await?;
@@ -131,12 +135,16 @@ pub(super) async fn start(
     console: &mut Console,
     services: &Services,
 ) -> Result<(), CliError> {
-    let pods = Vec::from_iter(scope.list(&["pods"]).await?.into_iter().map(|it| it.value));
-    let now = scope.session.now().to_string();
-    patch(scope, console, services, "Starting", |it| {
-        start_patch(it, &pods, &now)
-    })
-    .await
+    // What is stopped gets new pods, which may exit at once and must not run twice.
+    let mut others = services.clone();
+    for workload in scope.workloads(services).await? {
+        if start_patch(&workload.value).is_some() {
+            others.remove(service_of(&workload.value).unwrap_or_default());
+        }
+    }
+    patch(scope, console, services, "Starting", start_patch).await?;
+    let exited = |it| matches!(it, ServiceState::Exited(_));
+    Box::pin(in_place::restart(scope, console, &others, None, exited)).await
 }
 
 /// Sends the merge patch that `change` gives for each workload of the services.
@@ -192,9 +200,7 @@ async fn check(
             scope.key(&job.value)
         ));
     }
-    let has_stopped = workloads
-        .iter()
-        .any(|it| start_patch(&it.value, &[], "").is_some());
+    let has_stopped = workloads.iter().any(|it| start_patch(&it.value).is_some());
     if has_stopped && !sources.is_empty() {
         let project = sources
             .project(

@@ -258,7 +258,7 @@ pub(super) async fn apply(
     if manifests.is_empty() {
         return Ok(());
     }
-    let (session, now) = (scope.session, scope.session.now().to_string());
+    let session = scope.session;
     let set = Set {
         namespace: scope.namespace.clone(),
         name: scope.name.clone(),
@@ -283,10 +283,7 @@ pub(super) async fn apply(
         .iter()
         .filter(|it| it.resource.kind == "DaemonSet");
     let global = Services::from_iter(global.map(|it| it.name().to_owned()));
-    lifecycle::patch(scope, console, &global, "Starting", |it| {
-        start_patch(it, &[], &now)
-    })
-    .await
+    lifecycle::patch(scope, console, &global, "Starting", start_patch).await
 }
 
 fn ignore_other_dependencies(manifests: &mut [Manifest]) {
