@@ -9,6 +9,8 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 VENV := $(TARGET)/venv
 # An S3 server for tests: rclone 1.65 or later. RCLONE=PATH names one that is installed.
 RCLONE ?= $(TARGET)/s3/bin/rclone
+# DOCKER_COMPOSE=PATH names a Docker Compose 5.5 that is installed.
+DOCKER_COMPOSE ?= $(TARGET)/docker-compose/bin/docker-compose
 # DENY=PATH names a cargo-deny that is installed.
 DENY ?= $(TARGET)/deny/bin/cargo-deny
 # SEMVER=PATH names a cargo-semver-checks that is installed.
@@ -92,6 +94,17 @@ differences: needs-node build clients ## Compares answers with those of the kube
 	unshare --net sh -c 'ip link set lo up && exec "$$@"' - \
 	  $(VENV)/bin/python -B tests/differences/compare.py $(TARGET)/debug/pontoon $(KUBE) $(TARGET)/differences.jsonl $(KINDS)
 
+COMPARED = --program $(or $(PONTOON_BIN),$(TARGET)/debug/pontoon) --compose $(DOCKER_COMPOSE) --out $(TARGET)/$@ $(ARGS)
+
+.PHONY: test-compose
+test-compose: needs-compose $(if $(PONTOON_BIN),,build) clients $(DOCKER_COMPOSE) ## Compares small compose files under Docker and Pontoon, as root. ARGS="--reuse names" runs a part
+	$(VENV)/bin/python -B -m unittest discover -s tests/compose/differential
+	$(VENV)/bin/python -B tests/compose/differential/main.py $(COMPARED)
+
+.PHONY: test-compose-apps
+test-compose-apps: needs-compose-apps $(if $(PONTOON_BIN),,build) clients $(DOCKER_COMPOSE) ## Takes real applications through an update, a reboot and a restore, as root. ARGS=--help lists the options
+	PYTHONPATH=tests/compose/differential $(VENV)/bin/python -B tests/compose/applications/run.py $(COMPARED)
+
 .PHONY: quick
 quick: needs-compiler ## Gives a first test result without RocksDB or root. CRATES="api controllers" chooses the crates
 	$(CARGO) test --lib $(addprefix -p pontoon-,$(or $(CRATES),scheduler lifecycle diagnosis))
@@ -101,8 +114,8 @@ test-unit: needs-unit $(NEXTEST) ## Runs the tests of all crates that need no cl
 	$(RUN_TESTS) --test-threads $(SLOTS) --lib $(TESTS)
 
 # Add new Python files here. Tests need no types.
-LINTED_PYTHON := chaos/campaign/year tests/compat tests/testdata/backups
-TYPED_PYTHON := tests/compat/signatures.py
+LINTED_PYTHON := chaos/campaign/year tests/compat tests/compose/differential tests/compose/applications tests/testdata/backups
+TYPED_PYTHON := tests/compat/signatures.py tests/compose/differential tests/compose/applications
 
 .PHONY: lint
 lint: needs-build clients ## Checks format, lints and types, and changes nothing
@@ -278,6 +291,10 @@ $(TARGET)/guest/initramfs: tests/guest/build.sh tests/guest/init.sh | needs-gues
 $(TARGET)/s3/bin/rclone:
 	@command -v micromamba >/dev/null || { echo "Debian 12's rclone cannot serve S3: install micromamba, or set RCLONE to rclone 1.65 or later" >&2; exit 1; }
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/s3 --channel conda-forge rclone
+
+$(TARGET)/docker-compose/bin/docker-compose:
+	@command -v micromamba >/dev/null || { echo "Debian 12's Docker Compose is too old: install micromamba, or set DOCKER_COMPOSE" >&2; exit 1; }
+	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/docker-compose --channel conda-forge docker-compose=5.5
 
 # conda-forge has it built. Compiling it takes some minutes.
 $(TARGET)/deny/bin/cargo-deny: | needs-compiler

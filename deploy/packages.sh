@@ -49,6 +49,12 @@ groups() {
       engines) # Debian's packages would replace those that came from Docker's repository.
         { has containerd && has runc; } || need containerd runc
         has dockerd || need docker.io:dockerd ;;
+      compose)
+        groups node engines
+        need iptables curl busybox-static:busybox ;;
+      compose-apps)
+        groups compose
+        need mmdebstrap ;;
       unit)
         groups build cluster registry
         need minisign
