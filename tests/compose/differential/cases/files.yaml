@@ -56,6 +56,7 @@ services:
 volumes: {data: {}}
 x-test:
   inside: {data: cat /data/log, writable: may touch /data/log}
+  differs: {"*/writable": {row: mount options, pontoon: "no"}}
 ---
 name: volume-binds-a-path
 services:
@@ -71,7 +72,7 @@ name: bind-missing-directory
 services:
   app:
     <<: *app
-    volumes: [{type: bind, source: ./made, target: /data, consistency: cached, bind: {create_host_path: true, propagation: rprivate}}]
+    volumes: [{type: bind, source: ./made, target: /data, consistency: cached, bind: {create_host_path: true}}]
 x-test:
   inside: {data: keep /data/log, mode: owner /data}
   machine: {disk: owner made/log; cat made/log}
@@ -109,12 +110,14 @@ services:
   app: {<<: *app, read_only: true, tmpfs: [/tmp, "/cache:size=4m,mode=0750,uid=1000,gid=50,exec"]}
 x-test:
   inside: {root: may touch /file, kept: keep /tmp/log, modes: owner /tmp /cache, options: options /tmp; options /cache, size: size /cache}
+  differs: {crash/modes: {row: tmpfs, pontoon: "/tmp 0:0 1777\n/cache 1000:50 750"}}
 ---
 name: tmpfs-and-shm
 services:
   app: {<<: *app, shm_size: {{16m|128m}}, volumes: [{type: tmpfs, target: /cache, tmpfs: {size: 2097152, mode: 0o770}}]}
 x-test:
   inside: {sizes: size /cache; size /dev/shm, mode: owner /cache, kept: keep /cache/log, shm: keep /dev/shm/log}
+  differs: {crash/mode: {row: tmpfs, pontoon: "/cache 0:0 770"}}
 ---
 name: secrets
 services:

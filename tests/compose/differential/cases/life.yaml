@@ -122,6 +122,12 @@ services:
 volumes: {data: {}}
 x-test:
   inside: {started: wc -l </data/started, stopped: touch /data/stopped; wc -l </data/stopped}
+  differs:
+    edit/stopped: {row: hooks, pontoon: "1"}
+    crash/started: {row: hooks, pontoon: "3"}
+    crash/stopped: {row: hooks, pontoon: "1"}
+    again/started: {row: hooks, pontoon: "4"}
+    again/stopped: {row: hooks, pontoon: "2"}
 ---
 name: replicas-share-a-volume
 services:

@@ -12,7 +12,7 @@ x-test:
     dots: ask db.internal.test
     network: ask my_db.names_default
     server: nslookup -type=a my_db. 127.0.0.11 | grep -c ^Name
-    own: may httpd -p app:8001
+    own: ip -o address | grep -cF " $(ping -c1 app | awk -F'[()]' 'NR == 1 { print $2 }')/"
 ---
 name: container-name-and-links
 services:

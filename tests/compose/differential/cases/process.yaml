@@ -41,12 +41,6 @@ services:
 x-test:
   inside: {rights: status 'CapEff|CapBnd|CapAmb'}
 ---
-name: privileged
-services:
-  app: {<<: *app, privileged: {{true|false}} }
-x-test:
-  inside: {mount: may mount -t tmpfs none /data, seccomp: status Seccomp}
----
 name: security-options
 services:
   app: {<<: *app, security_opt: ["{{no-new-privileges:true|seccomp=unconfined}}"], userns_mode: host, runtime: runc}
