@@ -2,6 +2,7 @@
 services:
   hello:
     image: example.test/shop/api:1
+    restart: unless-stopped
     command: python3 -m http.server 8000 --directory /site
     expose: [8000]
     read_only: true

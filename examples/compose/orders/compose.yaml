@@ -9,15 +9,15 @@ x-database: &database
 services:
   web:
     image: example.test/shop/web:1
+    restart: unless-stopped
     ports: ["8080:80"]
     volumes: ["./nginx.conf:/etc/nginx/nginx.conf:ro"]
     networks: [front]
-    depends_on:
-      # nginx looks the name up only when it starts.
-      api: {condition: service_started, restart: true}
+    depends_on: [api]
 
   api:
     image: example.test/shop/api:1
+    restart: unless-stopped
     environment: *database
     networks: [front, back]
     mem_limit: 128m
@@ -35,6 +35,7 @@ services:
 
   db:
     image: example.test/shop/db:1
+    restart: unless-stopped
     environment: *database
     volumes: ["data:/data"]
     networks: [back]

@@ -11,6 +11,7 @@ services:
 
   page_server:
     image: example.test/shop/api:1
+    restart: unless-stopped
     user: shop
     command: python3 -m http.server 8000 --directory /pages
     volumes: ["pages:/pages:ro"]
