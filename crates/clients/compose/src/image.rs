@@ -1,5 +1,6 @@
 //! What an image's configuration adds to a service.
 
+use crate::render::SERVICE_LABEL;
 use crate::running::{BUILT, list, service, text};
 use crate::{Manifests, Place};
 use serde_json::{Value, json};
@@ -148,14 +149,19 @@ pub fn recorded_images(running: &[Value]) -> BTreeMap<String, ImageConfig> {
     running.into_iter().filter_map(recorded).collect()
 }
 
-/// The services with ready pods whose image neither an apply nor a node has checked for volumes.
+/// The services with running containers whose image neither an apply nor a node has checked for volumes.
 #[must_use]
-pub fn unchecked_services(running: &[Value]) -> BTreeSet<&str> {
+pub fn unchecked_services<'a>(running: &'a [Value], pods: &[Value]) -> BTreeSet<&'a str> {
+    let started: BTreeSet<&str> = (pods.iter())
+        .filter(|pod| pod["status"]["containerStatuses"][0]["state"]["running"].is_object())
+        .filter_map(|pod| pod["metadata"]["labels"][SERVICE_LABEL].as_str())
+        .collect();
     let is_unchecked = |workload: &&Value| {
-        let is_positive = |key: &&str| workload["status"][*key].as_u64() > Some(0);
-        ["readyReplicas", "numberReady", "ready"]
+        // The user may not see pods.
+        let is_ready = ["readyReplicas", "numberReady", "ready"]
             .iter()
-            .any(is_positive)
+            .any(|key| workload["status"][*key].as_u64() > Some(0));
+        (is_ready || service(workload).is_some_and(|it| started.contains(it)))
             && annotations(workload)[IMAGE].is_null()
             && annotations(workload)[IMAGE_UNKNOWN].is_null()
     };

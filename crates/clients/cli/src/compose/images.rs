@@ -214,7 +214,7 @@ impl Project {
 
     /// Services of one image share a query, so that they get the same digest.
     fn lookups(&self, uses: Vec<Use>, registry: impl Fn(&ImageUse) -> RegistryUse) -> Vec<Lookup> {
-        let unchecked = unchecked_services(&self.running);
+        let unchecked = unchecked_services(&self.running, &self.pods);
         let siblings: BTreeMap<&str, &str> = (self.target.image_configs.values())
             .map(|it| (it.name.as_str(), it.reference.as_str()))
             .collect();
@@ -272,7 +272,7 @@ impl Project {
             .buffered(limits::IMAGE_LOOKUPS)
             .collect()
             .await;
-        let unchecked = unchecked_services(&self.running);
+        let unchecked = unchecked_services(&self.running, &self.pods);
         let earlier: BTreeMap<String, ImageConfig> = (self.target.image_configs.values())
             .filter(|it| !it.reference.is_empty())
             .map(|it| (it.reference.clone(), it.clone()))

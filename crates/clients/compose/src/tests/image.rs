@@ -59,3 +59,17 @@ fn an_unknown_image_keeps_the_volumes_of_its_predecessor() {
     assert!(recorded["a"].volumes.contains("/data"));
     assert_eq!(template(&rendered("db:2", recorded), "a"), pod);
 }
+
+#[test]
+fn an_unhealthy_container_of_an_earlier_release_may_have_data_too() {
+    let metadata = json!({"labels": {"compose.pontoon/service": "db"}});
+    let running = [json!({"spec": {"template": {"metadata": metadata}}})];
+    for (state, count) in [("running", 1), ("waiting", 0)] {
+        let status = json!({"containerStatuses": [{"state": {state: {}}}]});
+        let pods = [json!({"metadata": metadata, "status": status})];
+        assert_eq!(
+            crate::image::unchecked_services(&running, &pods).len(),
+            count
+        );
+    }
+}

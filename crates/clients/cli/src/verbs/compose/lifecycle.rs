@@ -226,7 +226,8 @@ pub(super) async fn spare_unchecked(
         .into_iter()
         .map(|it| it.value);
     let running = Vec::from_iter(workloads.filter(|it| stop_patch(it).is_some()));
-    let Some(name) = unchecked_services(&running).into_iter().next() else {
+    let pods = Vec::from_iter(scope.list(&["pods"]).await?.into_iter().map(|it| it.value));
+    let Some(name) = unchecked_services(&running, &pods).into_iter().next() else {
         return Ok(());
     };
     Err(CliError::hinted(
