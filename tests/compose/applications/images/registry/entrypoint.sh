@@ -1,0 +1,4 @@
+#!/bin/bash
+set -eu
+[[ $1 != *.yml ]] || set -- docker-registry serve "$@"
+exec "$@"
