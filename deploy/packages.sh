@@ -54,7 +54,7 @@ groups() {
         need iptables curl busybox-static:busybox ;;
       compose-apps)
         groups compose
-        need mmdebstrap ;;
+        need openssl ;;
       unit)
         groups build cluster registry
         need minisign
