@@ -58,6 +58,15 @@ pub(super) fn volume(draft: &mut Draft<'_>, target: &str, node: &Node) -> Result
     memory(target, node.get("tmpfs.size"))
 }
 
+/// The mount for `shm_size`.
+pub(super) fn shared_memory(draft: &mut Draft<'_>, limit: &Node) -> Result<()> {
+    let target = "/dev/shm";
+    let volume = memory(target, Some(limit))?;
+    annotate(draft, target, "noexec,nosuid");
+    draft.attach(volume, "", json!({"mountPath": target}));
+    Ok(())
+}
+
 pub(super) fn memory(target: &str, limit: Option<&Node>) -> Result<Value> {
     let mut source = json!({"medium": "Memory"});
     if let Some(limit) = limit {

@@ -21,6 +21,7 @@ fn dockers_options_become_annotations_that_the_server_accepts() {
         ("pids_limit: 5", PIDS_LIMIT, "5"),
         ("deploy: {resources: {limits: {pids: 6}}}", PIDS_LIMIT, "6"),
         ("group_add: [video, 7]", GROUPS, "video"),
+        ("shm_size: 1g", TMPFS, ":noexec,nosuid"),
         ("tmpfs: [/a, /b]", TMPFS, ":noexec,nosuid"),
         (
             "tmpfs: ['/a:exec,mode=700,uid=5,size=1m']",
