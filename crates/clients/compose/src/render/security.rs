@@ -189,6 +189,10 @@ fn id(name: &str) -> Option<u32> {
 fn user(draft: &mut Draft<'_>, context: &mut Value) -> Result<()> {
     let written = draft.service.word("user")?;
     let (user, group) = written.split_once(':').unwrap_or((written, ""));
+    // With a group, Docker leaves out the user's memberships in /etc/group.
+    if !group.is_empty() {
+        draft.pod["securityContext"]["supplementalGroupsPolicy"] = json!("Strict");
+    }
     match (id(user), id(group)) {
         _ if user.is_empty() && group.is_empty() => {}
         (Some(uid), Some(gid)) => {

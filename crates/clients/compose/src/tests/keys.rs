@@ -72,3 +72,16 @@ fn only_hardware_ties_a_service_to_its_node() {
         assert_eq!(pod["spec"]["volumes"][0]["hostPath"]["path"], "/dev");
     }
 }
+
+#[test]
+fn a_users_group_replaces_the_groups_of_the_image() {
+    for (keys, policy) in [
+        ("user: app", None),
+        ("user: 'app:video'", Some("Strict")),
+        ("user: '1000:44'", Some("Strict")),
+    ] {
+        let pod = template(&convert(keys, ""), "a");
+        let found = &pod["spec"]["securityContext"]["supplementalGroupsPolicy"];
+        assert_eq!(found.as_str(), policy, "{keys}");
+    }
+}
