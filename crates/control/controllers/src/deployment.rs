@@ -253,7 +253,7 @@ impl<'a> Rollout<'a> {
         if !plan.writes.is_empty() {
             return Ok(plan);
         }
-        if self.is_paused() || self.is_scaling() {
+        if self.is_paused() || (self.is_scaling() && !self.would_repeat_host_name(&revisions)) {
             self.scale(&mut plan, &revisions)?;
             if self.is_paused() && plan.writes.is_empty() {
                 self.clean_up(&mut plan, &revisions)?;

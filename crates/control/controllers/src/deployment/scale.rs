@@ -13,6 +13,16 @@ impl Rollout<'_> {
             .any(|set| sized_for(set).is_some_and(|size| size != self.replicas()))
     }
 
+    /// Whether scaling would add pods with a fixed host name, only for `Recreate` to stop them.
+    pub(super) fn would_repeat_host_name(&self, revisions: &Revisions<'_>) -> bool {
+        self.is_recreate()
+            && revisions.old.iter().any(|set| {
+                let pod = set.template().and_then(|it| it.spec.as_ref());
+                (1..self.replicas()).contains(&set.desired())
+                    && pod.is_some_and(|it| it.hostname.is_some())
+            })
+    }
+
     /// One step of scaling.
     pub(crate) fn scale(
         &self,

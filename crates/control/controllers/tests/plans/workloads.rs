@@ -175,6 +175,24 @@ fn a_set_that_is_gone_back_to_counts_with_the_pods_it_has_and_not_with_those_its
 }
 
 #[test]
+fn recreate_does_not_grow_an_old_set_that_has_a_host_name() {
+    let mut named = plain();
+    named["hostname"] = json!("web");
+    let mut old = set(1, named.clone());
+    old["metadata"]["ownerReferences"] = json!([owner("Deployment", "web", true)]);
+    old["metadata"]["labels"] = json!({"app": "web"});
+    old["metadata"]["annotations"] = json!({"deployment.kubernetes.io/desired-replicas": "1"});
+    for (template, size) in [(plain(), 0), (named, 2)] {
+        let mut deployment = object("apps/v1", "Deployment", "web", json!({}));
+        deployment["spec"] = set(2, template)["spec"].clone();
+        deployment["spec"]["strategy"] = json!({"type": "Recreate"});
+        let world = World::of([deployment, old.clone()]);
+        let plan = world.plan(&DeploymentController, "deployments.apps/default/web");
+        assert_eq!(written(&plan, 0)["spec"]["replicas"], size);
+    }
+}
+
+#[test]
 fn a_refusal_that_differs_only_in_the_name_of_the_pod_is_not_written_again() {
     let refused = |set: &Value, message| {
         let world = World::of([set.clone()]);
