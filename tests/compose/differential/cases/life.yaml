@@ -140,7 +140,10 @@ x-test:
 name: scale
 services:
   app: *app
-  worker: {<<: *worker, scale: {{1|2}} }
+  worker: {<<: *worker, scale: {{2|3}} }
+  single: {<<: *single, scale: {{1|2}} }
+x-test:
+  differs: {edit/starts of single: {row: scaling, pontoon: TERM start start}}
 ---
 name: swarm-constraints
 services:

@@ -78,7 +78,8 @@ name: ulimits
 services:
   app: {<<: *app, ulimits: {core: 0, nofile: {soft: {{500|600}}, hard: 1000}}}
 x-test:
-  inside: {main: grep -E 'core|open' /proc/$(main)/limits, exec: ulimit -n}
+  # Under Docker with runc 1.1.5, the soft limit of an exec is sometimes the hard one.
+  inside: {main: grep -E 'core|open' /proc/$(main)/limits, exec: ulimit -Hn}
 ---
 name: limits
 services:
