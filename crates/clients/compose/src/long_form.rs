@@ -29,6 +29,10 @@ impl Origin<'_> {
                 if section == "services" {
                     node.entries_mut()
                         .try_for_each(|(key, value)| self.attribute(key, value))?;
+                } else if section == "volumes"
+                    && let Some(options) = node.get_mut("driver_opts")
+                {
+                    self.bound_device(options)?;
                 }
             }
         }
@@ -94,6 +98,19 @@ impl Origin<'_> {
         self.budget.pay(&node.at, path.as_os_str().len())?;
         node.content = Content::Text(path.display().to_string());
         Ok(())
+    }
+
+    /// Other devices, such as `:/export` of NFS, are no paths.
+    fn bound_device(&self, options: &mut Node) -> Result<()> {
+        let device = options.word("device")?;
+        if options.word("o")? != "bind" || device.is_empty() || device.starts_with('/') {
+            return Ok(());
+        }
+        // A pasted file has no directory, and its `./etc` must not become the node's `/etc`.
+        if self.directory.parent().is_none() {
+            return options.refuse("without a project directory, device must be an absolute path");
+        }
+        self.resolve(options, "device")
     }
 
     fn mount(&self, node: &mut Node) -> Result<()> {

@@ -217,3 +217,22 @@ fn a_later_size_changes_no_immutable_field_and_replaces_the_pods() {
         );
     }
 }
+
+#[test]
+fn a_volume_binds_a_path_that_counts_from_the_project() {
+    let file = |options: &str| {
+        format!(
+            "services: {{a: {{image: i, volumes: ['v:/v']}}}}\nvolumes: {{v: {{driver_opts: {{{options}}}}}}}"
+        )
+    };
+    for (device, path) in [("./data", "/shop/data"), ("/srv/data/", "/srv/data/")] {
+        let made = first(&file(&format!("o: bind, device: {device}")), &[]);
+        let pod = template(&made, "a");
+        let expected = json!({"path": path, "type": "Directory"});
+        assert_eq!(pod["spec"]["volumes"][0]["hostPath"], expected);
+        assert_eq!(pod["metadata"]["annotations"]["pontoon/fill-volumes"], "v");
+    }
+    for options in ["o: bind, device: ''", "type: nfs, device: ':/export'"] {
+        assert!(apply(&file(options), &[], StoredProject::default()).is_err());
+    }
+}

@@ -92,7 +92,7 @@ impl Driver {
         );
         for (mount, volume) in mounts::mounted(pod, container) {
             if names.split(',').any(|it| it.trim() == volume.name)
-                && (volume.persistent_volume_claim.is_some() || volume.empty_dir.is_some())
+                && can_be_filled(volume)
                 && !mounts::is_read_only(volume)
                 && (mount.read_only != Some(true) || self.is_of_own_project(pod, volume))
                 && mount.sub_path.is_none()
@@ -135,6 +135,14 @@ impl Driver {
     }
 }
 
+/// A pod that may mount a host path for writing could put the files there itself.
+fn can_be_filled(volume: &Volume) -> bool {
+    let host_type = volume.host_path.as_ref().and_then(|it| it.type_.as_deref());
+    volume.persistent_volume_claim.is_some()
+        || volume.empty_dir.is_some()
+        || host_type == Some("Directory")
+}
+
 fn account(image: &Path, user: &str) -> io::Result<Account> {
     let root = OwnedFd::from(std::fs::File::open(image)?);
     let users = read_below(&root, Path::new("/etc/passwd"))?;
@@ -144,4 +152,24 @@ fn account(image: &Path, user: &str) -> io::Result<Account> {
         groups: &groups,
     };
     accounts.resolve(None, user).map_err(io::Error::other)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use k8s_openapi::api::core::v1::HostPathVolumeSource;
+
+    #[test]
+    fn a_host_path_is_filled_only_if_it_is_an_existing_directory() {
+        for (kind, expected) in [("Directory", true), ("", false), ("File", false)] {
+            let volume = Volume {
+                host_path: Some(HostPathVolumeSource {
+                    path: "/srv/data".to_owned(),
+                    type_: Some(kind.to_owned()),
+                }),
+                ..Volume::default()
+            };
+            assert_eq!(can_be_filled(&volume), expected, "{kind}");
+        }
+    }
 }
