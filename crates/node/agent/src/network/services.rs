@@ -432,13 +432,19 @@ impl State {
         name: &Name,
         known: &pontoon_services::Service,
     ) -> Vec<EndpointSlice> {
-        let spec = known.object().spec;
-        let unready_too = spec.and_then(|s| s.publish_not_ready_addresses) == Some(true);
+        let service = known.object();
+        let prefers_ready = traffic::has(&service, PREFER_READY);
+        let unready_too = service.spec.and_then(|s| s.publish_not_ready_addresses) == Some(true);
         (self.endpoints).expanded((name, known), node.as_str(), |pod, mut conditions| {
-            if let Some(standing) = self.local.get(&pod).filter(|_| !unready_too) {
+            if let Some(standing) = self
+                .local
+                .get(&pod)
+                .filter(|_| !unready_too || prefers_ready)
+            {
                 // The cluster may have heard of a deletion first.
                 conditions.terminating |= *standing == Standing::Leaving;
-                conditions.ready = *standing == Standing::Ready && !conditions.terminating;
+                conditions.ready =
+                    unready_too || (*standing == Standing::Ready && !conditions.terminating);
                 conditions.serving = *standing != Standing::Unready;
             }
             conditions

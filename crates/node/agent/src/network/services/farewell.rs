@@ -6,7 +6,8 @@
 use super::{Services, Standing, State};
 use crate::limits::FAREWELL_MAX;
 use crate::network::Network;
-use pontoon_services::PodId;
+use pontoon_services::{Name, PodId};
+use pontoon_types::internal::traffic::{self, PREFER_READY};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -83,8 +84,13 @@ impl Services {
 impl State {
     /// `None` while new connections may still go to the pod, as the servers say.
     fn left(&self, pod: PodId) -> Option<u64> {
-        let is_served =
-            (self.endpoints.services_of(pod)).any(|(_, it)| it.ready && !it.terminating);
+        // In such a service, a pod that stops for a shutdown stays ready, and only ceases to serve.
+        let prefers_ready = |name: &Name| {
+            let known = self.table.get(name);
+            known.is_some_and(|it| traffic::has(&it.object(), PREFER_READY))
+        };
+        let is_served = (self.endpoints.services_of(pod))
+            .any(|(name, it)| it.ready && !it.terminating && (it.serving || !prefers_ready(name)));
         (!is_served).then_some(self.progress.revision)
     }
 }

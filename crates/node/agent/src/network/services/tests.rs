@@ -302,3 +302,25 @@ async fn all_ports_lead_to_the_best_pods_even_if_none_is_healthy() {
         assert_eq!(stage.await_endpoints().await, [format!("10.1.1.{best}:0")]);
     }
 }
+
+#[tokio::test]
+async fn a_pod_that_is_not_deleted_leaves_a_service_that_prefers_ready_ones() {
+    let (stage, mut service) = (Stage::new(), service("None"));
+    service.metadata.annotations = Some([(PREFER_READY.to_owned(), "true".to_owned())].into());
+    service.spec.as_mut().unwrap().publish_not_ready_addresses = Some(true);
+    let told = |serving: [bool; 2]| {
+        let mut told = slices(true);
+        for (endpoint, serving) in told[0].endpoints.iter_mut().flatten().zip(serving) {
+            endpoint.conditions.as_mut().unwrap().serving = Some(serving);
+        }
+        told
+    };
+    stage.upsert(service.clone(), told([true, true]), 1);
+    stage.services.set_standing("u1", Standing::Leaving);
+    assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
+    let left = stage.services.left("u1");
+    tokio::pin!(left);
+    assert!(futures::poll!(&mut left).is_pending());
+    stage.upsert(service, told([false, true]), 2);
+    assert!(futures::poll!(&mut left).is_ready());
+}
