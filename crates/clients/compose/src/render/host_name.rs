@@ -10,14 +10,18 @@ use serde_json::{Value, json};
 impl Renderer<'_> {
     /// Pods that run side by side keep their own names, because programs tell peers apart by them.
     pub(super) fn host_name(
-        &self,
+        &mut self,
         draft: &mut Draft<'_>,
         metadata: &mut Value,
         is_single: bool,
     ) -> Result<()> {
         let service = draft.service;
         match service.word("hostname")? {
-            _ if service.word("network_mode")? == "host" => {}
+            _ if service.word("network_mode")? == "host" => {
+                if let Some(name) = service.get("hostname") {
+                    self.warn(name, "hostname is ignored with network_mode: host");
+                }
+            }
             "" if is_single => {
                 draft.pod["hostname"] = json!(draft.name);
                 metadata["annotations"][HOST_NAME] = json!(draft.name);
