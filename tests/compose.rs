@@ -240,4 +240,16 @@ fn dockers_commands_keep_an_images_volume_until_it_is_given_up() {
             .ok(),
         ""
     );
+
+    // An image that the cluster can get is not built.
+    let (image, archive) = ("example.test/day:1", format!("{directory}/day.tar"));
+    let _ = engines.docker(&format!("tag compose.invalid/day/app {image}"));
+    let _ = engines.docker(&format!("save -o {archive} {image}"));
+    let _ = engines.docker(&format!("rmi {image} compose.invalid/day/app"));
+    let _ = cluster.pontoon(["image", "load", &archive]).ok();
+    write(
+        "compose.override.yaml",
+        &format!("services: {{app: {{image: '{image}'}}}}"),
+    );
+    starts("up -d", "<b>");
 }

@@ -87,12 +87,17 @@ async fn archive(build: &Build, file: &Path) -> io::Result<String> {
 
 /// The name that nodes would have for the image of this machine's last build.
 pub(super) async fn last_built(build: &Build) -> Option<String> {
-    let mut listing = docker(&["images", "--quiet", &build.repository]);
     // Docker would print an error for a missing image.
-    if run(listing.stderr(Stdio::null())).await.ok()?.is_empty() {
+    if !has_image(&build.repository).await {
         return None;
     }
     identify(build).await.ok().map(|it| it.1)
+}
+
+pub(super) async fn has_image(name: &str) -> bool {
+    let mut listing = docker(&["images", "--quiet", "--", name]);
+    let ids = run(listing.stderr(Stdio::null())).await;
+    ids.is_ok_and(|it| !it.is_empty())
 }
 
 /// The id of the last build, and its name.

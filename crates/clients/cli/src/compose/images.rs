@@ -1,7 +1,7 @@
 //! Asks the cluster for the images of a project. A service keeps what is known of its image until an
 //! answer replaces that, so an outage changes no pod.
 
-use super::{Here, Project, refused};
+use super::{Here, Project, docker, refused};
 use crate::{console::Console, error::CliError, limits, session::Session};
 use futures::{StreamExt as _, stream};
 use pontoon_client::ClientError;
@@ -193,6 +193,28 @@ impl Project {
             Box::pin(inspect_image(&session.client, query)).await?;
         }
         Ok(())
+    }
+
+    /// Whether a node or a registry has the `image` of a service that could also be built.
+    pub(super) async fn find_image(
+        &mut self,
+        session: &Session,
+        service: &str,
+    ) -> Result<bool, CliError> {
+        let mut uses = image_uses(&self.manifests);
+        uses.retain(|it| it.0 == service);
+        let Some(image) = uses.first().map(|it| it.1.clone()) else {
+            return Ok(false);
+        };
+        // A registry may have a stranger's image under the name of one that Docker has built.
+        let is_new = self.known(service, &image).is_none();
+        if is_new && docker::has_image(&image.name).await {
+            return Ok(false);
+        }
+        let lookups = self.lookups(uses, |it| self.image_lookup.registry(it));
+        self.look_up(session, lookups, &mut BTreeSet::new()).await?;
+        self.unread_images.remove(service);
+        Ok(self.known(service, &image).is_some())
     }
 
     fn uses(&self, session: &Session) -> Result<Vec<Use>, CliError> {

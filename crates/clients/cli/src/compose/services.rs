@@ -180,11 +180,26 @@ impl Project {
     }
 
     /// Lets the next build make only what is missing, or nothing.
-    pub(crate) async fn reuse_builds(&mut self, may_build: bool) -> Result<(), CliError> {
+    pub(crate) async fn reuse_builds(
+        &mut self,
+        session: &Session,
+        may_build: bool,
+    ) -> Result<(), CliError> {
         let (model, graph) = (self.model.json(), self.graph());
-        for mut build in std::mem::take(&mut self.manifests.builds) {
+        let builds = std::mem::take(&mut self.manifests.builds);
+        let running = builds
+            .iter()
+            .filter(|it| self.target.images.contains_key(&it.service));
+        let built: BTreeSet<String> = running.filter_map(|it| it.image.clone()).collect();
+        for mut build in builds {
             let policy = &model["services"][graph.key(&build.service)]["pull_policy"];
             let local = docker::last_built(&build).await;
+            let may_pull = policy != "build"
+                && local.is_none()
+                && build.image.as_ref().is_some_and(|it| !built.contains(it));
+            if may_build && may_pull && Box::pin(self.find_image(session, &build.service)).await? {
+                continue;
+            }
             match (self.target.images.get(&build.service), local) {
                 _ if may_build && policy == "build" => {}
                 (Some(running), local) if local.as_ref().is_none_or(|it| it == running) => continue,

@@ -31,7 +31,13 @@ impl Renderer<'_> {
                 continue;
             }
             let mapping = device(&text).map_err(|why| node.at.says(why))?;
-            self.place_at_device(draft, node, &mapping.source);
+            // A privileged container has whichever devices the node has.
+            let is_implied =
+                mapping.source == mapping.target && draft.service.flag("privileged")?;
+            self.place_at_device(draft, node, &mapping.source, is_implied);
+            if is_implied {
+                continue;
+            }
             by_target.insert(mapping.target, text);
         }
         if !by_target.is_empty() {
@@ -43,7 +49,13 @@ impl Renderer<'_> {
         Ok(())
     }
 
-    fn place_at_device(&mut self, draft: &mut Draft<'_>, node: &Node, path: &str) {
+    fn place_at_device(
+        &mut self,
+        draft: &mut Draft<'_>,
+        node: &Node,
+        path: &str,
+        is_implied: bool,
+    ) {
         let target = self.target;
         if !VIRTUAL.contains(&path) && draft.node().is_none() && !draft.is_global() {
             // Constraints may name the machine by a label.
@@ -58,9 +70,14 @@ impl Renderer<'_> {
         if local.is_some_and(|local| draft.node().is_none_or(|it| it == local))
             && matches!(self.machine.entry(Path::new(path)), Ok(Entry::Missing))
         {
+            let effect = if is_implied {
+                "starts without"
+            } else {
+                "waits for"
+            };
             self.warn(
                 node,
-                format!("the device {path} does not exist; the service waits for it"),
+                format!("the device {path} does not exist; the service {effect} it"),
             );
         }
     }

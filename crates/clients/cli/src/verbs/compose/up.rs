@@ -233,7 +233,7 @@ impl CreateFlags {
         Box::pin(project.check_machine(session, console, move_in)).await?;
         project.choose_builds(services, &[]);
         if !self.build {
-            Box::pin(project.reuse_builds(!self.no_build)).await?;
+            Box::pin(project.reuse_builds(session, !self.no_build)).await?;
         }
         if move_in.take_over {
             Box::pin(project.take_over(session, console, move_in)).await?;
