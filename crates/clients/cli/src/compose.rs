@@ -390,6 +390,13 @@ impl Project {
         Ok(())
     }
 
+    /// Refuses to apply only `services` if one of the others would hold them back.
+    pub(crate) fn check_part(&self, services: &BTreeSet<String>) -> Result<(), CliError> {
+        self.manifests
+            .fit_in_part(&self.running, services)
+            .map_err(refused)
+    }
+
     /// In place of [`Project::build`], for verbs that only look.
     pub(crate) fn skip_builds(&self, console: &mut Console) {
         for build in &self.manifests.builds {

@@ -2,7 +2,7 @@
 
 use crate::image::IMAGE_UNKNOWN;
 use crate::node::{Place, Remark, Result};
-use crate::render::{HOSTNAME_LABEL, PART_LABEL, WRITER_LABEL, WRITES_PATH};
+use crate::render::{HOSTNAME_LABEL, PART_LABEL, WRITER_LABEL, WRITES_PATH, peer_label};
 use crate::running::{list, service, text, writes};
 use crate::stored::{has_data_in_container, is_at_rest, named};
 use crate::{Manifests, Model, PROJECT_LABEL, units::label};
@@ -36,6 +36,17 @@ fn project(object: &Value) -> Option<(&str, &str)> {
 
 fn writer(workload: &Value) -> Option<&str> {
     workload["spec"]["template"]["metadata"]["labels"][WRITER_LABEL].as_str()
+}
+
+/// Whether the file of one had the other as a writer of this place. Earlier releases do not ask that.
+fn are_peers(old: &Value, new: &Value, key: &str) -> bool {
+    let [a, b] = [old, new].map(|it| &it["spec"]["template"]["metadata"]["labels"]);
+    let knows = |one: &Value, other: &Value| {
+        other[key]
+            .as_str()
+            .is_some_and(|it| one[peer_label(key, it)].is_string())
+    };
+    writer(old).is_some() && (knows(a, b) || knows(b, a))
 }
 
 /// Whether a label that both have means the same data.
@@ -153,6 +164,32 @@ impl Manifests {
         warnings.extend(self.lost_restarts(cluster));
         Ok(warnings)
     }
+
+    /// For an apply of only these `services`, beside which the project's other workloads stay.
+    ///
+    /// # Errors
+    /// When one of them would wait for ever for a volume.
+    #[doc(hidden)]
+    pub fn fit_in_part(&self, running: &[Value], services: &BTreeSet<String>) -> Result<()> {
+        let is_applied = |it: &Value| service(it).is_some_and(|name| services.contains(name));
+        let mut next = NextVersion::of(self);
+        for writers in next.writers.values_mut() {
+            writers.retain(|it| is_applied(&it.0));
+        }
+        for old in running {
+            if next.replaces(old)
+                && !is_applied(old)
+                && !is_at_rest(old)
+                && let Some((new, at)) = next.rival_of(old)
+            {
+                let [name, other] = [new, old].map(|it| service(it).unwrap_or_default());
+                return Err(at.says(format!(
+                    "{name} cannot start while an earlier version of {other} writes to the same volume. Update both: pontoon compose up -d"
+                )));
+            }
+        }
+        Ok(())
+    }
 }
 
 impl<'a> NextVersion<'a> {
@@ -210,7 +247,9 @@ impl<'a> NextVersion<'a> {
         };
         writes(old).find_map(|key| {
             let mut writers = self.writers.get(key.as_str())?.iter().copied();
-            writers.find(|it| succeeds(&it.0) && share_data(old, &it.0, key))
+            writers.find(|it| {
+                succeeds(&it.0) && share_data(old, &it.0, key) && !are_peers(old, &it.0, key)
+            })
         })
     }
 }

@@ -40,7 +40,7 @@ pub use build::Build;
 use pontoon_types::internal::memory_of;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
-pub(crate) use writers::{WRITER_LABEL, WRITES_CLAIM, WRITES_PATH};
+pub(crate) use writers::{WRITER_LABEL, WRITES_BESIDE, WRITES_CLAIM, WRITES_PATH, peer_label};
 
 /// The label with the project's name, on all its objects.
 pub const PROJECT_LABEL: &str = "compose.pontoon/project";

@@ -11,7 +11,9 @@ use crate::limits::LOADED_PER_BYTE;
 use crate::long_form::Origin;
 use crate::merge::{merge, settle};
 use crate::node::{Content, Node, Place, Result};
-use crate::render::{PROJECT_LABEL, SERVICE_LABEL, WRITER_LABEL, WRITES_CLAIM, WRITES_PATH};
+use crate::render::{
+    PROJECT_LABEL, SERVICE_LABEL, WRITER_LABEL, WRITES_BESIDE, WRITES_CLAIM, WRITES_PATH,
+};
 use crate::running::{service, text};
 use crate::units::{digest, label};
 use crate::{Machine, Manifests};
@@ -187,7 +189,7 @@ fn pod(workload: &Value, name: &str) -> Value {
     metadata["labels"][SERVICE_LABEL] = json!(name);
     if let Some(labels) = metadata["labels"].as_object_mut() {
         labels.retain(|key, _| {
-            ![WRITES_CLAIM, WRITES_PATH, WRITER_LABEL]
+            ![WRITES_CLAIM, WRITES_PATH, WRITES_BESIDE, WRITER_LABEL]
                 .into_iter()
                 .any(|it| key.starts_with(it))
         });

@@ -2,7 +2,7 @@
 //!
 //! A pod has a label for each place that it writes to, and anti-affinities to:
 //! - the other versions of its service, and the earlier pod of its replica;
-//! - the writers of its project that its file does not have, as after a renamed service;
+//! - the writers of its project, unless the file of one has the other, which a rename rules out;
 //! - a writer of the same name and image in another project, as after a renamed project.
 //!
 //! So the scheduler also holds a pod back after a rename, an undo or a deletion, which the strategy
@@ -22,6 +22,14 @@ pub(crate) const WRITES_CLAIM: &str = "claim.compose.pontoon/";
 pub(crate) const WRITES_PATH: &str = "path.compose.pontoon/";
 /// The label that a writer keeps when its project is renamed. A pod without it shares with no other project.
 pub(crate) const WRITER_LABEL: &str = "compose.pontoon/writer";
+
+/// Begins the label for another writer that the pod's file has.
+pub(crate) const WRITES_BESIDE: &str = "peer.compose.pontoon/";
+
+/// It lets a pod join a `peer` that was applied without knowing of it.
+pub(crate) fn peer_label(place: &str, peer: &str) -> String {
+    format!("{WRITES_BESIDE}{}", digest(&format!("{place} {peer}")))
+}
 
 /// A claim may be a share, so all nodes count as one.
 fn topology(place: &str) -> &'static str {
@@ -87,8 +95,16 @@ impl Renderer<'_> {
             for (key, mount) in writes {
                 let peers = &writers[key.as_str()];
                 self.budget
-                    .pay(&mount.at, 4 * MAP_BYTES + peers.len() * NODE_BYTES)?;
-                avoid(draft, other_writers(key, &project, peers));
+                    .pay(&mount.at, 5 * MAP_BYTES + 2 * peers.len() * NODE_BYTES)?;
+                let mut strangers = other_writers(key, &project, peers);
+                push(
+                    &mut strangers["labelSelector"]["matchExpressions"],
+                    json!({"key": peer_label(key, own), "operator": "DoesNotExist"}),
+                );
+                avoid(draft, strangers);
+                for peer in peers.iter().filter(|it| **it != own) {
+                    draft.labels[peer_label(key, peer)] = json!("true");
+                }
                 if key.starts_with(WRITES_PATH) {
                     let mut term = other_writers(key, &namesakes, &[own]);
                     term["namespaceSelector"] = json!({});

@@ -65,11 +65,28 @@ fn a_writer_avoids_all_others_but_those_of_its_file() {
     let peer = &pg["metadata"]["labels"][key];
     assert_ne!(&db["metadata"]["labels"][key], peer);
     let terms = &db["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
-    let expected = json!([{"key": key, "operator": "Exists"}, {"key": key, "operator": "NotIn", "values": [db["metadata"]["labels"][key], peer]}]);
+    let knows_db = crate::render::peer_label(key, db["metadata"]["labels"][key].as_str().unwrap());
+    assert!(pg["metadata"]["labels"][&knows_db].is_string());
+    let expected = json!([{"key": key, "operator": "Exists"}, {"key": key, "operator": "NotIn", "values": [db["metadata"]["labels"][key], peer]}, {"key": knows_db, "operator": "DoesNotExist"}]);
     assert_eq!(
         terms[0]["labelSelector"],
         json!({"matchLabels": {"compose.pontoon/project": "shop"}, "matchExpressions": expected})
     );
+}
+
+#[test]
+fn a_writer_joins_or_stays_beside_those_that_its_file_has() {
+    let tool = DB.replace("db", "tool");
+    let both = format!("{DB}, {tool}");
+    let running = all(&version("shop", DB).0, "Deployment");
+    let only_tool = BTreeSet::from(["tool".to_owned()]);
+    let fit = |new: &str| version("shop", new).0.fit_in_part(&running, &only_tool);
+    fit(&both).unwrap();
+    let moved = fit(&format!("db: {{image: i}}, {tool}")).unwrap_err();
+    assert!(moved.message.contains("an earlier version of db"));
+    let inactive = both.replace("tool: {", "tool: {profiles: [t], ");
+    said(&both, "shop", &inactive, false).unwrap();
+    said(&both, "shop", &both.replace("tool", "jobs"), false).unwrap_err();
 }
 
 #[test]

@@ -76,6 +76,7 @@ impl RunArgs {
         }
 
         let needed = &services - &named;
+        project.check_part(&needed)?;
         let mut shared = project.objects_of(&needed);
         let claims = Vec::from_iter(objects.claims.iter().filter(|claim| {
             !shared.iter().any(|it| {
