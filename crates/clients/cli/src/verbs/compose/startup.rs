@@ -7,7 +7,10 @@ use crate::diagnosis::{self, Faults};
 use crate::{error::CliError, fields, limits, session::Found, subjects::Subject, watching};
 use pontoon_compose::internal::{Health, ServiceState, service_selector};
 use serde_json::Value;
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 pub(super) const START_AFTER: &str = "pontoon/start-after";
 
@@ -80,8 +83,37 @@ impl WaitFlags {
                 return Err(Box::pin(diagnosis::timed_out(scope.session, workload, message)).await);
             }
         }
-        Ok(())
+        Box::pin(warn_of_sizes(scope, note)).await
     }
+}
+
+/// A pod starts also if its node could not give a volume its size. Only an Event tells.
+async fn warn_of_sizes(scope: &Scope<'_>, note: &mut dyn FnMut(&str)) -> Result<(), CliError> {
+    let only = "involvedObject.kind=Pod,type=Warning";
+    let events = match Box::pin(scope.session.select("events", &scope.namespace, "", only)).await {
+        Err(error) if error.is_forbidden() => return Ok(()),
+        answer => answer?,
+    };
+    if events.is_empty() {
+        return Ok(());
+    }
+    let failures = BTreeMap::from_iter(events.iter().filter_map(|it| size_failure(&it.value)));
+    for pod in scope.list(&["pods"]).await? {
+        if let Some(message) = failures.get(uid(&pod.value)) {
+            note(&format!("Warning: {}: {message}", scope.key(&pod.value)));
+        }
+    }
+    Ok(())
+}
+
+/// The pod's uid, and the message.
+pub(super) fn size_failure(event: &Value) -> Option<(&str, &str)> {
+    (event["reason"] == "SizeNotEnforced").then(|| {
+        (
+            fields::text(event, "/involvedObject/uid"),
+            fields::text(event, "/message"),
+        )
+    })
 }
 
 /// What a workload waits for: each `KIND/NAME` with its condition.
