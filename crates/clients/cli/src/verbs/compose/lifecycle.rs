@@ -1,7 +1,7 @@
 //! `compose stop`, `start` and `restart`. They change workloads as they are, and apply no file.
 
 use super::in_place;
-use super::scope::{Scope, Services, belongs, has_ended};
+use super::scope::{Scope, Services, belongs, has_ended, is_deleted};
 use super::startup::WaitFlags;
 use crate::compose::{ImageLookup, MoveInFlags, services::Sources};
 use crate::verbs::written::{self, DryRun};
@@ -124,10 +124,15 @@ pub(super) async fn stop(
     {
         patch(scope, console, &group, "Stopping", stop_patch).await?;
         scope
-            .until_no_pod(grace_seconds, |it| belongs(it, &group) && !has_ended(it))
+            .until_no_pod(grace_seconds, |it| belongs(it, &group) && delays_stop(it))
             .await?;
     }
     Ok(())
+}
+
+/// A deleted pod ends a moment before it goes, and `ps` and `rm` would still see it.
+pub(super) fn delays_stop(pod: &Value) -> bool {
+    !has_ended(pod) || is_deleted(pod)
 }
 
 pub(super) async fn start(

@@ -141,6 +141,14 @@ fn a_size_that_is_not_enforced_is_told() {
 }
 
 #[test]
+fn a_stop_waits_until_a_killed_pod_is_gone() {
+    let mut pod = json!({"status": {"phase": "Failed"}});
+    assert!(!super::lifecycle::delays_stop(&pod));
+    pod["metadata"]["deletionTimestamp"] = json!("2026-01-02T00:00:00Z");
+    assert!(super::lifecycle::delays_stop(&pod));
+}
+
+#[test]
 fn a_failure_counts_only_where_it_is_waited_for() {
     let job =
         json!({"kind": "Job", "status": {"conditions": [{"type": "Failed", "status": "True"}]}});
