@@ -32,6 +32,8 @@ pub struct ServiceFootprint {
     pub image: Option<String>,
     /// Its `restart`; empty without one.
     pub restart: String,
+    /// How many pods it has at once; 1 for a global service.
+    pub replicas: u64,
     /// The node to which it is tied.
     pub node: Option<String>,
     /// Whether it has `network_mode: host`.
@@ -98,6 +100,10 @@ impl Footprint {
                 at: node.at.clone(),
                 image: node.get("build").is_none().then(|| image.to_owned()),
                 restart: node.word("restart")?.to_owned(),
+                replicas: ["replicas", "parallelism"]
+                    .into_iter()
+                    .find_map(|it| workload["spec"][it].as_u64())
+                    .unwrap_or(1),
                 node: host.as_str().map(str::to_owned),
                 has_host_network: node.word("network_mode")? == "host",
                 is_deployed: old.is_some(),

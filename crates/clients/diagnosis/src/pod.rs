@@ -22,6 +22,9 @@ use crate::{
     wording::{Evidence, Probe, State},
 };
 
+/// No node has it. Its pod only holds the PVCs that `--take-over` fills.
+const TAKE_OVER_IMAGE: &str = "compose.invalid/take-over:none";
+
 /// Why a pod is as it is.
 pub(crate) fn verdict(look: &Lookup<'_>, pod: &Pod) -> Verdict {
     let mut own = own_state(look, pod);
@@ -85,6 +88,12 @@ fn troubled(look: &Lookup<'_>, pod: &Pod) -> Option<Verdict> {
     let status = pod.statuses().find(|it| it.cannot_start())?;
     let (container, message) = (&status.name, status.waiting_message());
     Some(match status.waiting_reason() {
+        _ if pod
+            .container(container)
+            .is_some_and(|it| it.image.text() == TAKE_OVER_IMAGE) =>
+        {
+            Verdict::unhealthy(State::TakeOverUnfinished).because(Evidence::RepeatTakeOver)
+        }
         // The image is the one thing that a pod itself may change.
         _ if let Some(error) = status.pull_error() => {
             Verdict::unhealthy(State::image_pull_failed(container))

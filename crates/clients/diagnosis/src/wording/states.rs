@@ -51,6 +51,7 @@ codes! {
     StartOrderPending = "waits for its turn to start ({START_AFTER}).";
     StartOrderWaiting(message) = "waits for its turn to start: {message}.";
     HeldBack = "is held back: this cluster is a trial restore.";
+    TakeOverUnfinished = "holds the volumes of a take-over from Docker, which has not finished.";
     SchedulingGated = "waits: it has scheduling gates.";
     Unschedulable = "waits for a node: no node fits.";
     OtherSchedulerPending(scheduler) = "waits for a node: the scheduler {scheduler} has not placed it.";

@@ -91,6 +91,21 @@ fn mark(survey: &mut Survey, value: &str) {
 }
 
 #[test]
+fn the_preview_names_the_replicas_and_volumes_that_stay_behind() {
+    let (db, mut tool) = (
+        container(&json!({})),
+        container(&json!({"Name": "my_shop_data"})),
+    );
+    tool["State"]["Running"] = json!(false);
+    tool["Config"]["Labels"]["com.docker.compose.service"] = json!("tool");
+    let containers = [db.clone(), db, tool];
+    let lines = survey("scale: 1", &containers).plan().unwrap().omissions();
+    assert!(lines[0].contains("1 of the 2 replicas of db") && lines[1].contains("my_shop_data"));
+    let whole = survey("scale: 2\n    volumes: ['data:/d']", &containers);
+    assert!(whole.plan().unwrap().omissions().is_empty());
+}
+
+#[test]
 fn a_listener_is_found_with_its_process() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();

@@ -313,6 +313,40 @@ impl Plan<'_> {
                 path.display()
             ));
         }
+        lines.extend(self.omissions());
+        lines
+    }
+
+    /// The replicas and volumes that Docker has, and the files do not ask for.
+    pub(super) fn omissions(&self) -> Vec<String> {
+        let (survey, mut lines) = (self.survey, Vec::new());
+        for service in &survey.footprint.services {
+            let (key, replicas) = (&service.key, service.replicas);
+            let count = survey.containers_of(service).count() as u64;
+            if count > replicas {
+                lines.push(format!(
+                    "  runs {replicas} of the {count} replicas of {key}. To keep all, set scale: {count}"
+                ));
+            }
+        }
+        let active =
+            BTreeSet::from_iter(survey.footprint.services.iter().map(|it| it.key.as_str()));
+        let planned = self.copies.iter().chain(&self.kept);
+        let mut told = BTreeSet::from_iter(planned.map(|it| &it.volume.name));
+        for container in &survey.engine.containers {
+            let key = container.service();
+            if !survey.owns(container) || key.is_empty() || active.contains(key) {
+                continue;
+            }
+            for mount in container.mounts() {
+                if survey.engine.volumes.contains_key(&mount.name) && told.insert(&mount.name) {
+                    lines.push(format!(
+                        "  does not copy the volume {}. To copy it, add the file or --profile of {key}",
+                        mount.name
+                    ));
+                }
+            }
+        }
         lines
     }
 
