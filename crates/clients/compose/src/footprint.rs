@@ -119,7 +119,7 @@ impl Footprint {
     }
 }
 
-fn docker_name(model: &Model) -> &str {
+pub(crate) fn docker_name(model: &Model) -> &str {
     model.docker_name.trim_start_matches(['_', '-'])
 }
 

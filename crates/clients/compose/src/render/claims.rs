@@ -1,15 +1,42 @@
 //! The PVC of a volume. One that exists keeps its class and does not shrink.
 
 use super::Renderer;
+use crate::footprint::docker_name;
 use crate::node::{Node, Result};
-use crate::units::size;
+use crate::units::{label, size};
 use pontoon_types::internal::volume_annotations::{ENFORCED_SIZE, bytes};
 use serde_json::json;
 
 /// Like Docker's volumes, those of this class reserve nothing and have no limit.
 const DIRECTORY_CLASS: &str = "pontoon-directory";
 
+fn usual_name(key: &str, volume: &Node) -> Result<String> {
+    Ok(label(volume.get("name").map_or(Ok(key), Node::text)?))
+}
+
 impl Renderer<'_> {
+    /// In Docker, the key `data` and `name: PROJECT_data` are one volume, so each finds the other's PVC.
+    pub(super) fn claim_name(&self, key: &str, volume: &Node) -> Result<String> {
+        let (usual, claims) = (usual_name(key, volume)?, &self.target.claims);
+        let prefix = format!("{}_", docker_name(self.model));
+        let earlier = match volume.get("name") {
+            Some(name) => name.text()?.strip_prefix(prefix.as_str()).map(label),
+            None => Some(label(&format!("{prefix}{key}"))),
+        };
+        let Some(earlier) = earlier.filter(|it| claims.contains(it) && !claims.contains(&usual))
+        else {
+            return Ok(usual);
+        };
+        for (key, other) in self.model.root.entries("volumes") {
+            if usual_name(key, other)? == earlier {
+                return volume.refuse(format!(
+                    "the PVC {earlier} may have the data of this volume or of {key}; give the new one another name"
+                ));
+            }
+        }
+        Ok(earlier)
+    }
+
     /// Gives the size that the node puts on a plain directory when no pod uses it.
     pub(super) fn add_claim(&mut self, volume: &Node, name: &str) -> Result<Option<String>> {
         let limit = volume.get("x-pontoon.size").map(size).transpose()?;

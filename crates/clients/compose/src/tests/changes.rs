@@ -90,6 +90,27 @@ fn a_writer_joins_or_stays_beside_those_that_its_file_has() {
 }
 
 #[test]
+fn a_volume_keeps_its_claim_while_its_name_in_docker_stays() {
+    for (stored, volume, claim) in [
+        ("v", "name: shop_v", "v"),
+        ("shop-v", "", "shop-v"),
+        ("v", "name: w", "w"),
+    ] {
+        let text = format!("services: {{{DB}}}\nvolumes: {{v: {{{volume}}}}}");
+        let model = Files(&[]).model(&[&text]).unwrap();
+        let target = Target {
+            claims: [stored.to_owned()].into(),
+            ..Target::default()
+        };
+        let made = render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap();
+        assert!(
+            made.find("PersistentVolumeClaim", claim).is_some(),
+            "{text}"
+        );
+    }
+}
+
+#[test]
 fn only_the_version_that_gives_up_a_volume_does_not_roll() {
     let mut running = all(&version("shop", DB).0, "Deployment");
     for (image, strategy) in [("i", "Recreate"), ("i", "Recreate"), ("j", "RollingUpdate")] {
