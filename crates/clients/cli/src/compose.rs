@@ -174,6 +174,9 @@ impl Project {
             format!("{PROJECT_LABEL}={name}"),
         )
         .await?;
+        for object in running.iter().chain(&claims.found) {
+            model.check_spelling(object).map_err(refused)?;
+        }
         let mut project = Self {
             name,
             namespace,

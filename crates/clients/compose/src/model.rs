@@ -4,6 +4,7 @@ pub(crate) mod discovery;
 pub(crate) mod one_off;
 pub(crate) mod own_volumes;
 pub(crate) mod services;
+mod spelling;
 
 use crate::budget::Budget;
 use crate::limits::{DEPTH_LEVELS, LOADED_PER_BYTE, PROJECT_BYTES, PROJECT_FILES};

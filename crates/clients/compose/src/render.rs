@@ -271,6 +271,7 @@ impl<'a> Renderer<'a> {
         metadata["name"] = json!(name);
         metadata["namespace"] = json!(self.namespace);
         metadata["labels"][PROJECT_LABEL] = json!(self.model.name);
+        self.model.record_spelling(kind, metadata);
         self.budget.pay(&from.at, memory_of(&object))?;
         let key = (kind.to_owned(), name.to_owned());
         let position = *self.positions.entry(key).or_insert(self.out.objects.len());

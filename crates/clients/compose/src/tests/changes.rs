@@ -111,6 +111,19 @@ fn a_volume_keeps_its_claim_while_its_name_in_docker_stays() {
 }
 
 #[test]
+fn a_project_of_another_spelling_is_refused() {
+    for (one, other) in [("my_app", "my-app"), ("my-app", "my_app")] {
+        let ((made, own), (_, other)) = (version(one, DB), version(other, DB));
+        let workload = all(&made, "Deployment").remove(0);
+        own.check_spelling(&workload).unwrap();
+        other.check_spelling(&workload).unwrap_err();
+        other
+            .check_spelling(&json!({"kind": "Deployment"}))
+            .unwrap();
+    }
+}
+
+#[test]
 fn only_the_version_that_gives_up_a_volume_does_not_roll() {
     let mut running = all(&version("shop", DB).0, "Deployment");
     for (image, strategy) in [("i", "Recreate"), ("i", "Recreate"), ("j", "RollingUpdate")] {

@@ -51,8 +51,16 @@ impl<'a> Scope<'a> {
             namespace: namespace.clone(),
             graph: ServiceGraph::of(&model),
         };
+        let workloads = match scope.list(&WORKLOADS).await {
+            Err(error) if error.is_forbidden() && !sources.is_empty() => Vec::new(),
+            answer => answer?,
+        };
+        for workload in &workloads {
+            model
+                .check_spelling(&workload.value)
+                .map_err(|it| CliError::usage(it.to_string()))?;
+        }
         if sources.is_empty() {
-            let workloads = scope.list(&WORKLOADS).await?;
             scope.graph = ServiceGraph::of_objects(workloads.iter().map(|it| &it.value));
         }
         Ok(scope)
