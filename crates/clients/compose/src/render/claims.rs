@@ -40,6 +40,16 @@ impl Renderer<'_> {
     /// Gives the size that the node puts on a plain directory when no pod uses it.
     pub(super) fn add_claim(&mut self, volume: &Node, name: &str) -> Result<Option<String>> {
         let limit = volume.get("x-pontoon.size").map(size).transpose()?;
+        if limit
+            .as_deref()
+            .and_then(bytes)
+            .is_some_and(|it| it < 1 << 20)
+        {
+            self.warn(
+                volume.need("x-pontoon.size")?,
+                "this size is less than 1m; a number without a unit counts bytes",
+            );
+        }
         let chosen = volume.get("x-pontoon.class").map(Node::text).transpose()?;
         let mut request = limit.as_deref().unwrap_or("1Gi");
         let mut class = chosen.or(limit.is_none().then_some(DIRECTORY_CLASS));

@@ -3,6 +3,7 @@
 use super::{Draft, Renderer, push};
 use crate::node::{Node, Result};
 use crate::{budget::Budget, long_form, units};
+use pontoon_types::internal::volume_annotations::bytes;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -161,6 +162,14 @@ fn resources(service: &Node, container: &mut Value) -> Result<()> {
             .map_or(Ok("0".to_owned()), units::size)
     };
     let quota = number(service.get("cpu_quota"), 0.0)? / number(service.get("cpu_period"), 1e5)?;
+    if let Some(limit) = deployed("limits.memory").or(service.get("mem_limit"))
+        && bytes(&memory("limits.memory", "mem_limit")?)
+            .is_some_and(|it| (1..6 << 20).contains(&it))
+    {
+        return limit.refuse(
+            "a memory limit is at least 6m, as in Docker; a number without a unit counts bytes",
+        );
+    }
     let cores = deployed("limits.cpus")
         .or(service.get("cpus"))
         .or(service.get("cpu_count"));

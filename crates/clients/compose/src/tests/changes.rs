@@ -124,6 +124,26 @@ fn a_project_of_another_spelling_is_refused() {
 }
 
 #[test]
+fn a_forgotten_unit_is_noticed() {
+    for (limit, fits) in [("512", false), ("6m", true), ("0", true)] {
+        assert_eq!(
+            Files(&[])
+                .convert(&format!("mem_limit: {limit}"), "", None)
+                .is_ok(),
+            fits
+        );
+    }
+    let text = format!("services: {{{DB}}}\nvolumes: {{v: {{x-pontoon: {{size: 10}}}}}}");
+    let (model, mut warnings) = (Files(&[]).model(&[&text]).unwrap(), BTreeSet::new());
+    render(&Files(&[]), &model, &Target::default(), &mut warnings).unwrap();
+    assert!(
+        warnings
+            .iter()
+            .any(|it| it.message.contains("counts bytes"))
+    );
+}
+
+#[test]
 fn only_the_version_that_gives_up_a_volume_does_not_roll() {
     let mut running = all(&version("shop", DB).0, "Deployment");
     for (image, strategy) in [("i", "Recreate"), ("i", "Recreate"), ("j", "RollingUpdate")] {

@@ -93,8 +93,11 @@ impl DownArgs {
         console: &mut Console,
         sources: &Sources,
     ) -> Result<u8, CliError> {
-        if self.volumes {
-            sources.need_files()?;
+        if self.volumes && sources.is_empty() {
+            return Err(CliError::hinted(
+                "there is no compose file here, and --volumes needs it to tell volumes from bind mounts",
+                "go to the project's directory, write `pontoon compose -f FILE`, or leave --volumes out",
+            ));
         }
         let scope = Scope::open(session, console, sources).await?;
         let (services, orphans) = (scope.choose(&self.stop.services)?, orphans(&scope).await?);
