@@ -67,7 +67,7 @@ pub(super) fn shared_memory(draft: &mut Draft<'_>, limit: &Node) -> Result<()> {
     Ok(())
 }
 
-pub(super) fn memory(target: &str, limit: Option<&Node>) -> Result<Value> {
+fn memory(target: &str, limit: Option<&Node>) -> Result<Value> {
     let mut source = json!({"medium": "Memory"});
     if let Some(limit) = limit {
         source["sizeLimit"] = json!(size(limit)?);

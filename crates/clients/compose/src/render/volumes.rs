@@ -95,11 +95,7 @@ impl<'a> Renderer<'a> {
             .get("shm_size")
             .filter(|_| !mounts.contains_key("/dev/shm"))
         {
-            draft.attach(
-                tmpfs::memory("/dev/shm", Some(limit))?,
-                "",
-                json!({"mountPath": "/dev/shm"}),
-            );
+            tmpfs::shared_memory(draft, limit)?;
         }
         draft
             .service
@@ -168,7 +164,7 @@ impl<'a> Renderer<'a> {
             }
             return options.refuse("driver_opts can only bind a path, with o: bind; make a claim for this storage, and set external: true");
         }
-        let name = label(volume.get("name").map_or(Ok(key), Node::text)?);
+        let name = self.claim_name(key, volume)?;
         if volume.get("x-pontoon").is_none() && !self.target.claims.contains(&name) {
             self.warn(self.model.root.need("volumes")?, "a volume without a size cannot be frozen for backups; give that of a database x-pontoon: {size: 10g}");
         }

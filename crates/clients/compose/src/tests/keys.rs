@@ -62,6 +62,13 @@ fn what_docker_refuses_is_refused_with_its_line() {
 }
 
 #[test]
+fn a_privileged_service_waits_only_for_devices_that_it_renames() {
+    let keys = "privileged: true, devices: ['/dev/a:/dev/a', /dev/b, '/dev/c:/dev/d']";
+    let pod = template(&convert(keys, ""), "a");
+    assert_eq!(pod["metadata"]["annotations"][DEVICES], "/dev/c:/dev/d");
+}
+
+#[test]
 fn only_hardware_ties_a_service_to_its_node() {
     for (keys, is_tied) in [
         ("devices: [/dev/ttyUSB0]", true),

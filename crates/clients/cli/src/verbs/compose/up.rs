@@ -90,6 +90,7 @@ impl UpArgs {
         let scope = Scope::of(session, &project);
         let named = scope.choose(&self.services)?;
         let services = self.creating.with_dependencies(&scope, &named);
+        project.check_part(&services)?;
         let decisive = match &self.exit_code_from {
             Some(_) => scope.choose(self.exit_code_from.as_slice())?,
             None if self.abort_on_container_exit => named.clone(),
