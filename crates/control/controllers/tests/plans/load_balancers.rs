@@ -195,8 +195,9 @@ fn localhost_needs_the_annotation_the_right_to_host_ports_and_no_source_ranges()
         ("true", "privileged", json!(["192.0.2.0/24"]), false),
     ] {
         let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {
-            "name": "default", "labels": {"pod-security.kubernetes.io/enforce": level}}});
+            "name": "shop", "labels": {"pod-security.kubernetes.io/enforce": level}}});
         let mut web = service("web", 8080, 1);
+        web["metadata"]["namespace"] = json!("shop");
         web["metadata"]["annotations"] = json!({"pontoon/every-node": asks});
         web["spec"]["loadBalancerSourceRanges"] = ranges;
         let made = plan([node(1, "True"), namespace, web]);

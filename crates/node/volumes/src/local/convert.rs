@@ -11,6 +11,10 @@ use rustix::fs::{CWD, FlockOperation, RenameFlags, renameat_with, syncfs};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::symlink;
+use std::path::Path;
+
+/// Copies a directory into an empty one, and compares them.
+type VerifiedCopy = fn(&Path, &Path) -> io::Result<()>;
 
 const DATA: &str = "data";
 /// Has the size that could not be given. Pods do not wait for another attempt at it.
@@ -37,6 +41,7 @@ impl LocalVolumes {
         name: &str,
         home: &Home,
         bytes: u64,
+        copy: VerifiedCopy,
     ) -> io::Result<Option<String>> {
         let (image, subvolume) = (Image(home), Subvolume(home));
         let is_used = self.is_used(&home.path)? || home.is_lent();
@@ -65,7 +70,7 @@ impl LocalVolumes {
                 "it gets its size when the other pods and backups that use it have stopped",
             ));
         }
-        let converted = self.convert(name, home, bytes);
+        let converted = self.convert(name, home, bytes, copy);
         self.drop_conversion(name, home)?;
         if converted.is_err() {
             // A full disk must not keep the pod from starting.
@@ -74,7 +79,7 @@ impl LocalVolumes {
         Ok(converted.err().map(|it| it.to_string()))
     }
 
-    fn convert(&self, name: &str, home: &Home, bytes: u64) -> io::Result<()> {
+    fn convert(&self, name: &str, home: &Home, bytes: u64, copy: VerifiedCopy) -> io::Result<()> {
         let (path, old) = (self.draft(name), home.data());
         let used = crate::files::measure(&old).bytes;
         if used > bytes {
@@ -93,7 +98,7 @@ impl LocalVolumes {
         draft.fill(Some(bytes), &self.room, |data| {
             // A sync reports the errors since its file was opened.
             let root = File::open(data)?;
-            crate::moves::copy(&old, data)?;
+            copy(&old, data)?;
             syncfs(&root)?;
             Ok(Filled::Whole)
         })?;

@@ -298,7 +298,8 @@ fn a_directory_gets_a_size_with_its_data_or_stays_as_it_is() {
     let enforce = |mebibytes: u64| {
         let home = node.volumes.open("a").unwrap();
         node.volumes.drop_conversion("a", &home).unwrap();
-        node.volumes.enforce_size("a", &home, mebibytes * MIB)
+        node.volumes
+            .enforce_size("a", &home, mebibytes * MIB, crate::moves::copy)
     };
     assert!(enforce(512).unwrap().is_some(), "the disk is too small");
     node.sh("mkdir -p pods/p/volumes; ln -s $(pwd -P)/volumes/a/data pods/p/volumes/a");

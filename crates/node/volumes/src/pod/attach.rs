@@ -67,7 +67,9 @@ fn attach_one(
         own.drop_conversion(name, home).map_err(disk(name))?;
         own.reserve_again(home).map_err(disk(name))?;
         if let Some(bytes) = enforced_size(found).filter(|_| !link.is_symlink())
-            && let Some(why) = own.enforce_size(name, home, bytes).map_err(disk(name))?
+            && let Some(why) = own
+                .enforce_size(name, home, bytes, crate::moves::copy)
+                .map_err(disk(name))?
         {
             not_enforced(format!("the PVC {claim} did not get its size: {why}"));
         }
