@@ -207,6 +207,9 @@ impl Project {
                 &names,
             ))
             .await?;
+            for claim in &claims.found {
+                project.model.check_spelling(claim).map_err(refused)?;
+            }
             project.note_claims(&claims.found);
         }
         project.render(session, warnings)?;
@@ -365,6 +368,13 @@ impl Project {
             ));
         }
         let mut cluster = visible(session, "nodes", "", String::new()).await?;
+        if cluster.len() > 1 {
+            let local = pontoon_api::volume::local::NODE.to_owned();
+            let volumes = visible(session, "persistentvolumes", "", local).await?;
+            self.manifests
+                .fit_volumes(&cluster, &volumes)
+                .map_err(refused)?;
+        }
         for (kind, labels) in [
             ("deployments", PROJECT_LABEL),
             ("daemonsets", PROJECT_LABEL),

@@ -39,6 +39,7 @@ mod stored;
 mod tests;
 mod units;
 mod variables;
+mod volume_nodes;
 mod yaml;
 
 /// What the command needs, and no release promises.

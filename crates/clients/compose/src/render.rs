@@ -3,6 +3,7 @@
 //! To translate another key, read it in the module of its subject and move it in `keys.rs`.
 
 mod address;
+mod anchor;
 mod anonymous;
 mod binds;
 mod build;
@@ -37,6 +38,7 @@ use crate::secret_versions::SecretVersions;
 use crate::stored::StoredProject;
 use crate::{Machine, Model, units::label};
 pub use build::Build;
+pub(crate) use placement::{GROUP_LABEL, REQUIRED};
 use pontoon_types::internal::memory_of;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

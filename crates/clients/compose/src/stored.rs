@@ -10,6 +10,9 @@ use std::path::Path;
 /// template without it have that data in their writable layer.
 pub(crate) const IMAGE_VOLUMES: &str = "compose.pontoon/image-volumes";
 
+/// The volume of a pod that only ties it to the node of a PVC.
+pub(crate) const ANCHOR: &str = "pontoon-anchor";
+
 /// The workloads and PVCs that a project has.
 #[derive(Debug, Clone, Default)]
 pub struct StoredProject {
@@ -22,6 +25,8 @@ pub struct StoredProject {
 pub(crate) struct StoredService {
     /// The words for its workload in a command.
     pub workload: String,
+    /// The PVC of its [`ANCHOR`].
+    pub anchor: Option<String>,
     pub has_data_in_container: bool,
     pub mount_paths: BTreeSet<String>,
     pub image_volumes: BTreeSet<String>,
@@ -127,6 +132,10 @@ impl StoredService {
         let is_public = |item: &Value| item["mode"].as_u64().is_none_or(|it| it & 0o004 != 0);
         Self {
             workload: named(workload),
+            anchor: list(template, "/spec/volumes")
+                .iter()
+                .find(|it| it["name"] == ANCHOR)
+                .map(|it| text(it, "/persistentVolumeClaim/claimName").to_owned()),
             has_data_in_container: has_data_in_container(workload),
             mount_paths: mounts
                 .map(|it| text(it, "/mountPath").trim_end_matches('/').to_owned())

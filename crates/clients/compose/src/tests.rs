@@ -9,6 +9,7 @@ mod image;
 mod keys;
 mod life;
 mod names;
+mod placement;
 
 use crate::{Choices, Entry, Machine, Manifests, Model, Remark, Target, is_compose, load, render};
 use serde_json::{Value, json};

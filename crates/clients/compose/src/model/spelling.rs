@@ -6,16 +6,14 @@ use crate::node::Result;
 use pontoon_types::internal::restart::SERVICE_VARIABLES;
 use serde_json::{Value, json};
 
-/// On workloads and PVCs: the project's name in Docker, if that is not its name in the cluster.
+/// The project's name in Docker: on PVCs, and on workloads if that is not its name in the cluster.
 const SPELLING: &str = "compose.pontoon/project-name";
 
 impl Model {
     pub(crate) fn record_spelling(&self, kind: &str, metadata: &mut Value) {
-        if docker_name(self) != self.name
-            && matches!(
-                kind,
-                "Deployment" | "DaemonSet" | "Job" | "PersistentVolumeClaim"
-            )
+        if kind == "PersistentVolumeClaim"
+            || (docker_name(self) != self.name
+                && matches!(kind, "Deployment" | "DaemonSet" | "Job"))
         {
             metadata["annotations"][SPELLING] = json!(docker_name(self));
         }

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const ARCH_LABEL: &str = "kubernetes.io/arch";
 const SERVER_LABEL: &str = "node-role.kubernetes.io/control-plane";
-const GROUP_LABEL: &str = "compose.pontoon/volumes-with";
-pub(super) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+pub(crate) const GROUP_LABEL: &str = "compose.pontoon/volumes-with";
+pub(crate) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 
 fn architecture(name: &str) -> String {
     name.to_lowercase()
@@ -111,6 +111,9 @@ impl Renderer<'_> {
                 .iter()
                 .find_map(|&it| drafts[it].node())
                 .map(str::to_owned);
+            if node.is_none() {
+                self.anchor(drafts, &group);
+            }
             for position in group {
                 let draft = &mut drafts[position];
                 if let Some(node) = &node {

@@ -65,7 +65,7 @@ fn a_writer_avoids_all_others_but_those_of_its_file() {
     let peer = &pg["metadata"]["labels"][key];
     assert_ne!(&db["metadata"]["labels"][key], peer);
     let terms = &db["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
-    let knows_db = crate::render::peer_label(key, db["metadata"]["labels"][key].as_str().unwrap());
+    let knows_db = render::peer_label(key, db["metadata"]["labels"][key].as_str().unwrap());
     assert!(pg["metadata"]["labels"][&knows_db].is_string());
     let expected = json!([{"key": key, "operator": "Exists"}, {"key": key, "operator": "NotIn", "values": [db["metadata"]["labels"][key], peer]}, {"key": knows_db, "operator": "DoesNotExist"}]);
     assert_eq!(
@@ -117,6 +117,9 @@ fn a_project_of_another_spelling_is_refused() {
         let workload = all(&made, "Deployment").remove(0);
         own.check_spelling(&workload).unwrap();
         other.check_spelling(&workload).unwrap_err();
+        let claim = all(&made, "PersistentVolumeClaim").remove(0);
+        own.check_spelling(&claim).unwrap();
+        other.check_spelling(&claim).unwrap_err();
         other
             .check_spelling(&json!({"kind": "Deployment"}))
             .unwrap();
