@@ -309,7 +309,9 @@ async fn an_agent_killed_at_any_moment_runs_no_attempt_twice() {
         mark.display()
     ));
     let state = hand_over(&mut case, &spec);
-    for round in 0..12 {
+    // A busy machine needs later deaths to start anything.
+    let is_enough = || fs::read_to_string(&mark).is_ok_and(|it| it.lines().count() >= 4);
+    for round in (0..100).take_while(|round| *round < 12 || !is_enough()) {
         // Deaths spread over the time that starts and stops take.
         run_and_kill(&state, "opened", Duration::from_millis(7 * round));
     }
