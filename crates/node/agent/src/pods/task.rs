@@ -14,6 +14,7 @@ use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use pontoon_lifecycle::internal::{PodObjects, References};
 use pontoon_lifecycle::{Action, Exit, Input, Machine, Phase};
 use pontoon_runtime::{ContainerState, ContainerStatus, SandboxId};
+use pontoon_types::{internal::restart::RESTART, volume::annotation};
 use resize::{Amounts, sizes};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
@@ -93,6 +94,9 @@ pub(crate) struct PodTask {
     actions: JoinSet<()>,
     /// Ends that were seen before the start they belong to was answered.
     early: BTreeMap<(String, u32), Exit>,
+    /// The agent kills the containers of a lost sandbox, and `pontoon/restart` would take those
+    /// exits as final. They are dropped, and the loss then ends the containers as interrupted.
+    drops_exits: bool,
     /// `None` once the pod has been ready.
     assigned_at: Option<Duration>,
     /// What the pod asks for while the node has no room for it.
@@ -143,6 +147,7 @@ impl PodTask {
             answers,
             actions: JoinSet::new(),
             early: BTreeMap::new(),
+            drops_exits: false,
             assigned_at: Some(node.host.monotonic()),
             wanted: None,
             shutdown: None,
@@ -375,6 +380,7 @@ impl PodTask {
         if self.driver.sandbox.lock().as_ref() != Some(&id) || self.machine.is_ending() {
             return;
         }
+        self.drops_exits = annotation(&self.driver.snapshot().pod.metadata, RESTART).is_some();
         let (driver, answers) = (Arc::clone(&self.driver), self.answers.clone());
         self.actions.spawn(async move {
             // No process of the dead sandbox may run at the same time as the next sandbox.
@@ -422,6 +428,11 @@ impl PodTask {
     }
 
     fn feed(&mut self, mut input: Input) {
+        match input {
+            Input::ContainerExited { .. } if self.drops_exits => return,
+            Input::SandboxLost => self.drops_exits = false,
+            _ => {}
+        }
         if let Input::ContainerExited {
             container,
             attempt,
