@@ -82,6 +82,9 @@ fn subvolumes_of_btrfs_are_paused_together_and_one_alone_gets_a_snapshot() {
     node.start_writer(|_| true);
     node.assert_pauses();
     node.sources.remove(0);
+    // Like a power cut, a snapshot keeps the order only of writes that are synced.
+    File::create(node.sources[0].data.join("durable")).unwrap();
+    node.await_writes();
     let outcome = node.back_up(LONG);
     assert!(outcome.inconsistency.is_none() && outcome.longest_pause.is_zero());
 }

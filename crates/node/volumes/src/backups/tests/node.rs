@@ -28,10 +28,14 @@ pub(super) const LONG: Duration = Duration::from_secs(600);
 pub(super) const IMAGE: Option<u64> = Some(64 << 20);
 
 /// When its input has ended, it writes each number to the first and the last file of each directory.
+/// It syncs them where there is a file `durable`.
 const WRITER: &str = r#"
 read -r go
 while i=$((i + 1)); do
-  for data; do for name in a z; do printf %09d $i 1<>"$data/$name" || exit; done; done
+  for data; do for name in a z; do
+    printf %09d $i 1<>"$data/$name" || exit
+    [ ! -e "$data/durable" ] || sync "$data/$name"
+  done; done
   sleep 0.005
 done
 "#;
