@@ -16,7 +16,7 @@ trap 'rm -rf work' EXIT
 modules=(virtio_pci virtio_blk 9pnet_virtio 9p crc32c_generic ext4 overlay loop veth tun)
 # Those of nodes. Loading takes seconds, so only a guest that asks for them gets them.
 node_modules=(wireguard vxlan bridge nf_tables nf_conntrack_netlink nft_chain_nat nft_ct nft_fib_inet nft_masq nft_nat
-  nft_numgen nft_reject_ipv4 sch_tbf)
+  nft_limit nft_numgen nft_reject_ipv4 sch_tbf)
 
 download() (
   # Linux 6.12 has id-mapped tmpfs. Debian 12 offers it beside its own 6.1.

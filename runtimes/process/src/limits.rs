@@ -19,6 +19,10 @@ pub const SHIM_KILL_SECONDS: u64 = 10;
 /// system takes this long.
 pub const SHIM_START_SECONDS: u64 = 30;
 
+/// The processor time for which a start may wait under a small cpu limit, in seconds. It needs tens
+/// of milliseconds, and many times that on a slow or emulated processor.
+pub(crate) const SHIM_START_CPU_SECONDS: u64 = 3;
+
 /// Largest report of a shim or request to it, in bytes: an environment is at most this large by `execve`'s own limit
 /// of 128 KiB per string and 2 MiB in all.
 pub const SHIM_REPORT_BYTES: u64 = 4 * 1024 * 1024;

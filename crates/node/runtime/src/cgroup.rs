@@ -167,6 +167,9 @@ impl Cgroups {
                 )),
             }
         }
+        if container.is_some() {
+            limits::kill_together(&group);
+        }
         let warnings = limits::write(&group, bounds, &failures);
         (group, warnings)
     }

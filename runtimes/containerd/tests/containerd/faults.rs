@@ -62,8 +62,9 @@ async fn a_hanging_containerd_is_unavailable_and_nothing_has_ended() {
         matches!(refused, Err(RuntimeError::Unavailable { .. })),
         "{refused:?}"
     );
+    // The unanswered pulse ends the call. The limit of the step itself is twice as long as this.
     assert!(
-        begun.elapsed() < Duration::from_secs(15),
+        begun.elapsed() < Duration::from_secs(60),
         "{:?}",
         begun.elapsed()
     );

@@ -206,6 +206,6 @@ fn unenforced(limits: &ResourceLimits) -> Vec<String> {
     ];
     let asked = asked.into_iter().filter(|(limit, _)| limit.is_some());
     asked
-        .map(|(_, what)| format!("{what} is not enforced: the agent may not make control groups"))
+        .map(|(_, what)| format!("{what} is not enforced: the agent may not make cgroups"))
         .collect()
 }

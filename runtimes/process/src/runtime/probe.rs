@@ -57,10 +57,10 @@ pub(super) fn capabilities(
     let limit = |controller: &str, what: &str| {
         let failure = match cgroups {
             Some(cgroups) => cgroups.probe(controller),
-            None => Some("the agent was given no control groups, which takes root".to_owned()),
+            None => Some("the agent was given no cgroups, which takes root".to_owned()),
         };
         match failure {
-            None => Support::Yes(format!("{controller} control groups")),
+            None => Support::Yes(format!("{controller} cgroups")),
             Some(why) => Support::No(format!("{what} are not enforced: {why}")),
         }
     };
@@ -131,7 +131,7 @@ pub(super) fn capabilities(
         (Capability::RunAsUser, set_user),
         (
             Capability::Stats,
-            Support::Yes("control groups or /proc".to_owned()),
+            Support::Yes("cgroups or /proc".to_owned()),
         ),
     ])
     .with(Protection::DeviceEdits, device_edits())

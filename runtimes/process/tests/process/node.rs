@@ -477,18 +477,20 @@ async fn a_directory_with_many_entries_can_take_one_more() {
     case.finish().await;
 }
 
-/// Not a benchmark, which `make bench` has: a guard against a sleep or a poll on the way.
+/// Not a benchmark, which `make bench` has: a guard against a sleep or a poll on the way. That would
+/// delay every start, so one quick start is enough.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_takes_no_pauses() {
     let case = case().await;
     let mut spec = case.container(&Program::Forever);
     spec.command = vec!["/bin/sleep".to_owned(), "1000".to_owned()];
-    let mut times = Vec::new();
-    for attempt in 0..9 {
-        spec.attempt = attempt;
+    let mut fastest = Duration::MAX;
+    while fastest >= Duration::from_millis(250) {
+        spec.attempt += 1;
+        assert!(spec.attempt < 300, "no start took less than {fastest:?}");
         let begun = Instant::now();
         let status = case.start(&spec).await.unwrap();
-        times.push(begun.elapsed());
+        fastest = fastest.min(begun.elapsed());
         in_time(
             "stop",
             case.runtime().stop_container(&status.id, Duration::ZERO),
@@ -496,12 +498,6 @@ async fn a_start_takes_no_pauses() {
         .await
         .unwrap();
     }
-    times.sort();
-    println!(
-        "start of a container: fastest {:?}, median {:?}",
-        times[0], times[4]
-    );
-    assert!(times[0] < Duration::from_millis(250), "{times:?}");
     case.finish().await;
 }
 

@@ -172,7 +172,8 @@ fn admit(member: &Member, file: &File) -> io::Result<()> {
     let (size, free) = (member.size, disk.f_bfree.saturating_mul(disk.f_frsize));
     // A file system without a size of its own reports no blocks.
     if size > free && disk.f_blocks > 0 {
-        let message = format!("it has a file of {size} bytes, and the node has room for {free}");
+        let message =
+            format!("it has a file of {size} bytes, and the node has disk space for {free}");
         return Err(io::Error::new(io::ErrorKind::StorageFull, message));
     }
     Ok(())

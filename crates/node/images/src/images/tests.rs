@@ -25,6 +25,11 @@ struct Node {
 
 impl Node {
     fn new() -> Self {
+        Self::with_silence(SILENCE_TIME)
+    }
+
+    /// It gives up a registry that sends nothing for so long.
+    fn with_silence(silence: Duration) -> Self {
         let place = tempfile::tempdir().expect("a directory");
         let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
         let library = Arc::new(library);
@@ -33,7 +38,6 @@ impl Node {
             logins: Some(place.path().join("config.json")),
             state: place.path().join("state"),
         };
-        let silence = Duration::from_millis(400);
         Self {
             images: Images::with_silence(Arc::clone(&library), settings, silence),
             library,

@@ -46,8 +46,8 @@ impl Group {
     /// When the kernel has no such limits, or refuses them for every disk.
     pub fn limit_disk_io(&self, most: DiskIo) -> io::Result<()> {
         let found = self.directory_of("io").or(self.directory_of("blkio"));
-        let (hierarchy, directory) = found
-            .ok_or_else(|| io::Error::other("the node offers no io or blkio control group"))?;
+        let (hierarchy, directory) =
+            found.ok_or_else(|| io::Error::other("the node offers no io or blkio cgroup"))?;
         let mut outcome = Err(io::Error::other("the node has no disks in /sys/block"));
         // A disk may go meanwhile, and some drivers take no limits.
         for disk in disks().keys() {

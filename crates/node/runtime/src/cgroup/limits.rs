@@ -31,21 +31,20 @@ pub fn quota_micros(millis: u64) -> u64 {
 /// Writes every limit asked for; returns a sentence for each that could not be.
 pub(super) fn write(group: &Group, bounds: &ResourceLimits, failures: &[String]) -> Vec<String> {
     let mut warnings = Vec::new();
-    let mut enforce =
-        |what: String, controller: &str, write: &dyn Fn(bool, &Path) -> io::Result<()>| {
-            let outcome = match group.directory_of(controller) {
-                Some((hierarchy, directory)) => {
-                    write(hierarchy.unified, directory).map_err(|error| error.to_string())
-                }
-                None if failures.is_empty() => {
-                    Err(format!("the node offers no {controller} control group"))
-                }
-                None => Err(failures.join("; ")),
-            };
-            if let Err(why) = outcome {
-                warnings.push(format!("{what} is not enforced: {why}"));
+    let mut enforce = |what: String,
+                       controller: &str,
+                       write: &dyn Fn(bool, &Path) -> io::Result<()>| {
+        let outcome = match group.directory_of(controller) {
+            Some((hierarchy, directory)) => {
+                write(hierarchy.unified, directory).map_err(|error| error.to_string())
             }
+            None if failures.is_empty() => Err(format!("the node offers no {controller} cgroup")),
+            None => Err(failures.join("; ")),
         };
+        if let Err(why) = outcome {
+            warnings.push(format!("{what} is not enforced: {why}"));
+        }
+    };
     if let Some(bytes) = bounds.memory_limit_bytes {
         enforce(
             format!("memory limit of {bytes} bytes"),
@@ -94,6 +93,16 @@ pub(super) fn write(group: &Group, bounds: &ResourceLimits, failures: &[String])
     warnings
 }
 
+/// An OOM kill takes the whole container and no other of its pod, as in Kubernetes on version 2.
+pub(super) fn kill_together(container: &Group) {
+    if let Some((hierarchy, directory)) = container.directory_of("memory")
+        && hierarchy.unified
+    {
+        // Kernels before 4.19 lack the file, and kill one process.
+        let _ = fs::write(directory.join("memory.oom.group"), "1");
+    }
+}
+
 fn share(unified: bool, directory: &Path, millis: u64) -> io::Result<()> {
     let shares = shares(millis);
     if unified {
@@ -117,9 +126,7 @@ fn memory(unified: bool, directory: &Path, bytes: u64) -> io::Result<()> {
     };
     if unified {
         fs::write(directory.join("memory.max"), bytes.to_string())?;
-        if_present("memory.swap.max", "0".to_owned())?;
-        // The whole container dies, not one process of it: Kubernetes' behaviour on version 2.
-        return if_present("memory.oom.group", "1".to_owned());
+        return if_present("memory.swap.max", "0".to_owned());
     }
     fs::write(directory.join("memory.limit_in_bytes"), bytes.to_string())?;
     if_present("memory.memsw.limit_in_bytes", bytes.to_string())

@@ -60,6 +60,18 @@ const BOUNDS: ResourceLimits = ResourceLimits {
 };
 
 #[test]
+fn an_oom_kill_at_the_pods_limit_takes_one_whole_container() {
+    let root = tempfile::tempdir().unwrap();
+    let cgroups = unified(root.path());
+    cgroups.create("pod-0", None, &BOUNDS);
+    cgroups.create("pod-0", Some("main-0"), &ResourceLimits::UNLIMITED);
+    let pod = root.path().join("pontoon/pod-0");
+    assert!(!pod.join("memory.oom.group").exists());
+    let of_container = fs::read_to_string(pod.join("main-0/memory.oom.group"));
+    assert_eq!(of_container.unwrap(), "1");
+}
+
+#[test]
 fn on_version_2_controllers_are_passed_down_to_where_processes_are_and_no_further() {
     let root = tempfile::tempdir().unwrap();
     let (group, warnings) = unified(root.path()).create("pod-0", Some("main-0"), &BOUNDS);

@@ -244,7 +244,7 @@ pub trait Services: Backend {
         let group = self.group(container);
         let group = group.ok_or_else(|| container.not_running())?;
         let (cpu, memory, pids) = blocking(move || group.usage()).await?;
-        let why = "the node has no control group that counts its usage";
+        let why = "the node has no cgroup that counts its usage";
         let missing = || unavailable(&container.id, why);
         Ok(ContainerStats {
             at: Timestamp::now(),

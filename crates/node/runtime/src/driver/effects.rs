@@ -41,7 +41,7 @@ pub async fn remove_group(group: Group, patience: Duration) {
     let begun = Instant::now();
     while !group.remove() {
         if begun.elapsed() >= patience {
-            return tracing::warn!(?group, "a control group is left behind");
+            return tracing::warn!(?group, "a cgroup is left behind");
         }
         sleep(CGROUP_REMOVE_PAUSE).await;
     }

@@ -31,7 +31,7 @@ pub fn capabilities(cgroups: &Cgroups, roots: &str) -> Capabilities {
     let mut counted = true;
     for (capability, controller, what) in limits {
         let support = match cgroups.probe(controller) {
-            None => Support::Yes(format!("the {controller} control group")),
+            None => Support::Yes(format!("the {controller} cgroup")),
             Some(why) => {
                 counted &= capability == Capability::PidsLimit;
                 Support::No(format!("{what} are not enforced: {why}"))
@@ -40,8 +40,8 @@ pub fn capabilities(cgroups: &Cgroups, roots: &str) -> Capabilities {
         entries.push((capability, support));
     }
     let stats = match counted {
-        true => Support::Yes("control groups".to_owned()),
-        false => Support::No("usage is not measured: control groups are missing".to_owned()),
+        true => Support::Yes("cgroups".to_owned()),
+        false => Support::No("usage is not measured: cgroups are missing".to_owned()),
     };
     entries.push((Capability::Stats, stats));
     Capabilities::new(entries).with(Protection::AppArmor, apparmor::support())

@@ -98,12 +98,14 @@ async fn half_a_blob_of_a_liar_does_not_spoil_the_rest() {
 
 #[tokio::test]
 async fn a_registry_that_hangs_is_given_up() {
-    let (_mock, node) = spoiled(|_, reply| Reply {
+    let (mock, _) = spoiled(|_, reply| Reply {
         cut: Some(0),
         hang: true,
         ..reply
     })
     .await;
+    let node = Node::with_silence(Duration::from_millis(400));
+    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
     let message = node.pull("ex.org/a").await.expect_err("silence");
     assert!(
         message.contains("sent nothing for 0.4 seconds"),
