@@ -10,7 +10,7 @@ use crate::compression;
 use crate::encoding::Encoded;
 use crate::key::Key;
 use crate::level;
-use crate::limits::{COMPRESSED_BYTES, COMPRESSED_COMMAND_BYTES};
+use crate::limits::{COMPRESSED_BYTES, TRANSACTION_BYTES};
 use crate::requests::RequestTag;
 use crate::tally::Addition;
 use crate::view::View;
@@ -286,8 +286,8 @@ impl Command {
         prost::Message::encode_to_vec(&durable::Command { body: Some(body) }).into()
     }
 
-    /// The stored form, compressed if that is worth the time and the cluster of this view reads it.
-    /// A command that is too large stays so.
+    /// The smallest stored form that the cluster of this view reads. A command that is too large
+    /// stays so.
     #[must_use]
     pub fn encode_for(&self, view: &View) -> Bytes {
         let plain = self.encode();
@@ -297,8 +297,8 @@ impl Command {
             }
             Write::Delete(_) | Write::Add(..) => true,
         };
-        let suits = COMPRESSED_COMMAND_BYTES.contains(&plain.len())
-            && level::compresses(view)
+        let suits = level::compresses(view)
+            && (*COMPRESSED_BYTES.start()..=TRANSACTION_BYTES).contains(&plain.len())
             && matches!(self, Self::Transact(it) if it.writes.iter().all(suits));
         let compressed = suits.then(|| compression::compress(&plain));
         compressed.flatten().unwrap_or(plain)

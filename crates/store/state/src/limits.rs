@@ -80,11 +80,6 @@ pub const JOURNAL_VALUE_CHARGE_BYTES: u64 = 96;
 /// other writes.
 pub(crate) const COMPRESSED_BYTES: std::ops::RangeInclusive<usize> = 256..=64 << 10;
 
-/// Sizes of the commands that are compressed. A smaller one would save some hundred bytes, which the
-/// log writes only once, for about 5 % of the processor time of its request.
-pub(crate) const COMPRESSED_COMMAND_BYTES: std::ops::RangeInclusive<usize> =
-    1_280..=TRANSACTION_BYTES;
-
 /// The most that data shrinks. The limits of log and memtables count stored bytes, and must still
 /// bound the work of a start.
 pub(crate) const COMPRESSION_RATIO: usize = 16;

@@ -56,7 +56,7 @@ impl Store {
 
 fn put(resource: &str, name: u8, value: usize) -> Command {
     let object =
-        json!({"metadata": {"name": name.to_string()}, "value": value, "text": TEXT.repeat(80)});
+        json!({"metadata": {"name": name.to_string()}, "value": value, "text": TEXT.repeat(40)});
     let key = Key::new(resource, "n", &name.to_string());
     Command::Transact(Transaction::default().put(key, encode(&object).unwrap()))
 }
@@ -74,20 +74,12 @@ fn objects_are_compressed_from_the_level_on_but_secrets_never() {
         let mut versions = versions.filter(|(key, _)| key.starts_with(resource.as_bytes()));
         for stored in [entry, versions.next().unwrap().1] {
             assert_eq!(
-                stored.len() < 80 * TEXT.len(),
+                stored.len() < 40 * TEXT.len(),
                 is_compressed,
                 "{level} {resource}"
             );
         }
     }
-}
-
-#[test]
-fn a_small_command_is_not_compressed() {
-    let object = encode(&json!({"metadata": {"name": "a"}, "text": TEXT.repeat(40)})).unwrap();
-    let key = Key::new("configmaps", "n", "a");
-    let command = Command::Transact(Transaction::default().put(key, object));
-    assert_eq!(Store::at(COMPRESSION).run(&command), command.encode());
 }
 
 proptest! {
