@@ -74,9 +74,49 @@ fn members(json: &mut Vec<u8>, all: &Map<String, Value>, except: &[&str]) {
 }
 
 fn member(json: &mut Vec<u8>, name: &str, value: &Value) {
-    serde_json::to_writer(&mut *json, name).expect("a string always encodes");
+    write_text(json, name);
     json.push(b':');
-    serde_json::to_writer(&mut *json, value).expect("a JSON value always encodes");
+    write_json(json, value);
+}
+
+/// Appends the same bytes as `serde_json::to_writer`, which looks each byte of a string up in a table.
+#[doc(hidden)]
+pub fn write_json(json: &mut Vec<u8>, value: &Value) {
+    match value {
+        Value::String(text) => write_text(json, text),
+        Value::Object(all) => {
+            json.push(b'{');
+            members(json, all, &[]);
+            json.push(b'}');
+        }
+        Value::Array(items) => {
+            json.push(b'[');
+            for (index, item) in items.iter().enumerate() {
+                if index > 0 {
+                    json.push(b',');
+                }
+                write_json(json, item);
+            }
+            json.push(b']');
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => {
+            serde_json::to_writer(json, value).expect("a JSON value always encodes");
+        }
+    }
+}
+
+fn write_text(json: &mut Vec<u8>, text: &str) {
+    // Without an early exit, the compiler tests many bytes at once. RFC 8259, section 7, has the set.
+    let needs_escapes = text.bytes().fold(false, |found, byte| {
+        found | (byte < 0x20) | (byte == b'"') | (byte == b'\\')
+    });
+    if needs_escapes {
+        serde_json::to_writer(json, text).expect("a string always encodes");
+    } else {
+        json.push(b'"');
+        json.extend_from_slice(text.as_bytes());
+        json.push(b'"');
+    }
 }
 
 /// Inserts `revision` into an [`Encoded`] object. `None` when there is no brace before `splice`.
@@ -127,7 +167,34 @@ pub fn without_revision(json: &Bytes, revision: Revision) -> Option<Encoded> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use proptest::prelude::*;
     use serde_json::json;
+
+    fn any_json() -> impl Strategy<Value = Value> {
+        let text = || prop_oneof!["[a-z]{0,70}", "[a-z]{0,40}[\\x00-\\xff][a-z]{0,40}", ".*"];
+        let leaf = prop_oneof![
+            Just(Value::Null),
+            any::<bool>().prop_map(Value::from),
+            any::<i64>().prop_map(Value::from),
+            any::<f64>().prop_map(Value::from),
+            text().prop_map(Value::from),
+        ];
+        leaf.prop_recursive(3, 32, 4, move |inner| {
+            prop_oneof![
+                prop::collection::vec(inner.clone(), 0..4).prop_map(Value::from),
+                prop::collection::vec((text(), inner), 0..4).prop_map(Value::from_iter),
+            ]
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn json_is_written_as_serde_json_writes_it(value in any_json()) {
+            let mut written = Vec::new();
+            write_json(&mut written, &value);
+            prop_assert_eq!(String::from_utf8(written).unwrap(), value.to_string());
+        }
+    }
 
     #[test]
     fn the_revision_lands_in_the_metadata() {

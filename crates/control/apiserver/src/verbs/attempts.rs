@@ -4,6 +4,7 @@
 //! Raft with the request, so it is kept as text, in one allocation.
 
 use pontoon_api::Body;
+use pontoon_state::encoding::write_json;
 use serde_json::Value;
 
 /// Well below the 128 levels that `serde_json` parses.
@@ -25,7 +26,7 @@ impl Attempts {
     pub(super) fn new(body: Body) -> Self {
         let spare = if round_trips(&body, TEXT_LEVELS) {
             let mut text = Vec::with_capacity(TEXT_BYTES);
-            serde_json::to_writer(&mut text, &*body).expect("a JSON value can be encoded");
+            write_json(&mut text, &body);
             Spare::Text(text)
         } else {
             Spare::Tree(Value::clone(&body))
