@@ -9,7 +9,7 @@ use pontoon_api::decode::{self, Document};
 use pontoon_api::limits::BODY_BYTES;
 use pontoon_api::{Descriptor, Kind, Scope};
 use pontoon_custom::CustomKind;
-use pontoon_state::Object;
+use pontoon_state::{Object, RawJson};
 use pontoon_wire::pontoon::v1 as wire;
 use serde::Deserialize;
 use tonic::{Request, Status};
@@ -169,9 +169,9 @@ pub(super) fn object(descriptor: &Descriptor, object: &Object) -> wire::Object {
     }
 }
 
-/// JSON of an object as a message; what routing needs is read from it.
+/// JSON that this server has encoded, as a message. What routing needs is read from it.
 pub(super) fn from_json(json: Bytes) -> wire::Object {
-    let head: Head = serde_json::from_slice(&json).unwrap_or_default();
+    let head: Head = RawJson::new(&json).decode().unwrap_or_default();
     let metadata = head.metadata;
     wire::Object {
         api_version: head.api_version,
