@@ -11,8 +11,8 @@ use crate::events::Events;
 use crate::heartbeats::Heartbeats;
 use crate::limits::{
     BACKLOG_PAUSE, BACKLOG_WRITES_PER_TURN, BYTES_IN_FLIGHT, COMPACTION_PERIOD, FAILURE_PAUSE,
-    FULL_PASS, HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL, PLANS_PER_TURN, PROPOSALS_IN_FLIGHT,
-    REASONS_PAUSE, TRACES, WRITES_PER_TURN,
+    FULL_PASS, HISTORY_KEPT, IDLE_TURNS, PLACEMENTS_PER_PROPOSAL, PLANS_PER_TURN,
+    PROPOSALS_IN_FLIGHT, REASONS_PAUSE, TRACES, WRITES_PER_TURN,
 };
 use crate::metrics;
 use crate::pacing::{self, Pacing};
@@ -28,7 +28,8 @@ use pontoon_controllers::{Context, Controller, EventNote, Liveness};
 use pontoon_leader::internal::{self as leader, Runner, StepError, Task};
 use pontoon_objects::{NoWebhooks, Webhooks, Writer};
 use pontoon_state::{
-    Command, Object, Outcome, ProposeError, Refusal, Replica, Transaction, View, Watch,
+    ChangeSet, Command, Object, Outcome, ProposeError, Refusal, Replica, Transaction, View, Watch,
+    WatchEnd,
 };
 use pontoon_telemetry::internal::spans;
 use pontoon_telemetry::trace;
@@ -248,6 +249,7 @@ impl<'a> Leading<'a> {
         let period = COMPACTION_PERIOD.min(self.owner.history_kept / 4);
         let mut compaction = tokio::time::interval_at(Instant::now() + period, period);
         let mut ended = Vec::new();
+        let mut idle_turns = 0_usize;
         loop {
             ended.extend(std::iter::from_fn(|| self.proposals.try_join_next()));
             if ended.iter().flatten().any(needs_pause) {
@@ -259,6 +261,9 @@ impl<'a> Leading<'a> {
             }
             ended.drain(..).for_each(|proposed| self.ended(proposed));
             self.queue.release(self.now());
+            let is_idle =
+                self.queue.len() == 0 && self.proposals.is_empty() && !self.scheduling.has_work();
+            idle_turns = if is_idle { idle_turns + 1 } else { 0 };
             self.work();
             if self.has_room() && (self.queue.len() > 0 || self.scheduling.has_work()) {
                 // More to plan: let others run, then go on.
@@ -273,7 +278,7 @@ impl<'a> Leading<'a> {
             }
             let due = self.due(Instant::now());
             tokio::select! {
-                sets = watch.next() => match sets {
+                sets = next_changes(&mut watch, idle_turns) => match sets {
                     Ok(sets) => self.observe(&sets),
                     Err(error) => {
                         tracing::warn!(%error, "the change feed ended: controllers start over");
@@ -330,7 +335,7 @@ impl<'a> Leading<'a> {
         }
     }
 
-    fn observe(&mut self, sets: &[Arc<pontoon_state::ChangeSet>]) {
+    fn observe(&mut self, sets: &[Arc<ChangeSet>]) {
         let (view, now) = (self.owner.replica.view(), self.now());
         let mut audience = Audience::new(&self.owner.controllers, &view);
         for set in sets {
@@ -708,6 +713,18 @@ impl<'a> Leading<'a> {
         let replica = self.owner.replica.clone();
         self.proposals
             .spawn(async move { (Purpose::Aside, compact(&*replica, target).await) });
+    }
+}
+
+/// Writes that concern no controller would wake the loop's thread for each batch.
+async fn next_changes(
+    watch: &mut Watch,
+    idle_turns: usize,
+) -> Result<Vec<Arc<ChangeSet>>, WatchEnd> {
+    if idle_turns < IDLE_TURNS {
+        watch.next().await
+    } else {
+        leader::coalesced_changes(watch).await
     }
 }
 

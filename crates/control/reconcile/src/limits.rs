@@ -130,3 +130,7 @@ pub(crate) const BACKLOG_PAUSE: Duration = Duration::from_millis(40);
 
 /// [`WRITES_PER_TURN`] after such a rest: about as many pods as may be in flight.
 pub(crate) const BACKLOG_WRITES_PER_TURN: usize = 128;
+
+/// Turns in a row without work, after which the loop lets changes gather for some milliseconds. The
+/// Events behind a pod's start are fewer, so its next step is not delayed.
+pub(crate) const IDLE_TURNS: usize = 32;

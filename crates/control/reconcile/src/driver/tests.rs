@@ -168,6 +168,51 @@ fn pod() -> Value {
     json!({"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [{"name": "c", "image": "i"}]}, "status": {"phase": "Pending"}})
 }
 
+/// Counts the batches of changes that the loop takes in.
+struct Turns(Arc<AtomicUsize>);
+
+impl Controller for Turns {
+    fn name(&self) -> &'static str {
+        "turns"
+    }
+
+    fn ignores(&self, _view: &View, _resource: &str, _namespace: &str) -> bool {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        true
+    }
+
+    fn wakes(&self, _change: &Change, _view: &View, _wake: &mut dyn FnMut(Key)) {}
+
+    fn keys(&self, _view: &View) -> Vec<Key> {
+        Vec::new()
+    }
+
+    fn plan(&self, _view: &View, _key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
+        Ok(Plan::default())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn writes_that_concern_nobody_share_a_turn_and_hardly_delay_the_next_plan() {
+    let turns = Arc::new(AtomicUsize::new(0));
+    let fixture = Fixture::with(vec![Box::new(Copier), Box::new(Turns(turns.clone()))]).await;
+    for n in 0..300 {
+        let template = json!({"apiVersion": "v1", "kind": "PodTemplate"});
+        let name = format!("t{n}");
+        fixture
+            .put("podtemplates", "default", &name, template)
+            .await;
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    let turns = turns.load(Ordering::Relaxed);
+    assert!((IDLE_TURNS..150).contains(&turns), "{turns} turns");
+    let written = Instant::now();
+    fixture.config_map("a").await;
+    fixture.until(|view| view.get(&secret("a")).is_some()).await;
+    assert!(written.elapsed() <= Duration::from_millis(12));
+    fixture.finish().await;
+}
+
 #[tokio::test]
 async fn a_change_is_planned_and_written_and_a_removed_result_is_made_again() {
     let fixture = Fixture::start().await;
