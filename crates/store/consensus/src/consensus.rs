@@ -1,6 +1,7 @@
 //! One replica: opened, served, asked, shut down.
 
 use crate::agreement::{self, Agreement};
+use crate::batcher::Batcher;
 use crate::config::Config;
 use crate::disk::{Disk, RaftLog, StateDisk};
 use crate::fit::fit;
@@ -83,6 +84,7 @@ impl OpenError {
 /// One replica of the store. Implements `state`'s [`Replica`].
 pub struct Consensus {
     pub(crate) raft: Raft,
+    pub(crate) batcher: Batcher,
     pub(crate) feed: Arc<Feed>,
     pub(crate) applied: AppliedView,
     pub(crate) peers: Arc<Peers>,
@@ -215,8 +217,10 @@ impl Consensus {
         ));
         let (reads, waiting) = mpsc::channel(WAITING_READS);
         let (parcels, forwarded) = mpsc::channel(FORWARD_PROPOSALS);
+        let (batcher, batching) = Batcher::new(&raft);
         let consensus = Arc::new(Self {
             raft,
+            batcher,
             feed,
             applied,
             peers,
@@ -248,6 +252,7 @@ impl Consensus {
         keepers.spawn(membership::drive(weak(), consensus.leadership.clone()));
         keepers.spawn(membership::observe(weak(), failed.clone()));
         keepers.spawn(health::keep(weak(), failed));
+        keepers.spawn(batching);
         keepers.spawn(forward::carry(weak(), forwarded));
         keepers.spawn(read::confirm(weak(), waiting));
         keepers.spawn(agreement::compare(weak(), config.tuning.compare));
@@ -293,6 +298,7 @@ impl Consensus {
     pub fn service(&self) -> Service {
         Service {
             raft: self.raft.clone(),
+            batcher: self.batcher.clone(),
             peers: self.peers.clone(),
             state: self.store.clone(),
             space: Arc::downgrade(&self.space),

@@ -61,6 +61,8 @@ pub(crate) async fn carry(replica: Weak<Consensus>, mut parcels: mpsc::Receiver<
             parcel = parcels.recv(), if courier.waiting.len() < FORWARD_PROPOSALS => {
                 let Some(parcel) = parcel else { return };
                 courier.waiting.push_back(parcel);
+                // Requests that are ready to run share the message.
+                tokio::task::yield_now().await;
                 while courier.waiting.len() < FORWARD_PROPOSALS && let Ok(parcel) = parcels.try_recv() {
                     courier.waiting.push_back(parcel);
                 }

@@ -23,6 +23,7 @@
 //!   claims to be.
 
 mod agreement;
+mod batcher;
 mod beside;
 mod compat;
 mod config;

@@ -19,6 +19,21 @@ pub const READS_PER_ROUND: usize = WAITING_READS;
 /// wait for room.
 pub const FORWARD_PROPOSALS: usize = 1_024;
 
+/// Proposals that wait for a leader's next batch; more wait for room. One append holds so many.
+pub(crate) const BATCH_PROPOSALS: usize = 1_024;
+
+/// Batches that a leader has under way before the next one waits: one is synced while another is
+/// applied.
+pub(crate) const BATCHES_IN_FLIGHT: usize = 2;
+
+/// The longest that a batch waits for an earlier one. So distant followers or a slow disk cost a
+/// write no second round trip.
+pub(crate) const BATCH_WAIT: Duration = Duration::from_millis(10);
+
+/// Bytes of a command that its proposer keeps decoded for `apply`. A larger one would double the
+/// memory of its wait.
+pub(crate) const KEPT_COMMAND_BYTES: usize = 4 << 10;
+
 /// Messages with proposals that are under way to a leader at once: enough that the way does not
 /// count, few enough that under load each carries many.
 pub const FORWARDS: usize = 8;

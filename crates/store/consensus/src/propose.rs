@@ -5,19 +5,17 @@
 //! committed, and is not to come any more once an entry of a later term is applied. If neither is
 //! seen in time, the outcome is indeterminate.
 
+use crate::batcher::LeadError;
 use crate::consensus::Consensus;
 use crate::durable::At;
 use crate::forward::{Destination, Parcel};
-use crate::limits::{PROPOSE_DEADLINE, RETRY_PAUSE};
+use crate::limits::{KEPT_COMMAND_BYTES, PROPOSE_DEADLINE, RETRY_PAUSE};
 use crate::messages::{Answer, Forward, LogReport, Request};
 use crate::metrics;
 use crate::peers::Lane;
-use crate::stopped::unless_stopped;
-use crate::types::{Proposal, Raft};
+use crate::types::Proposal;
 use crate::waiters::Waiter;
 use bytes::Bytes;
-use openraft::errors::ClientWriteError;
-use openraft::impls::ProgressResponder;
 use pontoon_state::limits::TRANSACTION_BYTES;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Command, Outcome, ProposeError};
@@ -28,32 +26,6 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::Instrument as _;
-
-/// A leader gave no outcome.
-pub(crate) enum LeadError {
-    /// Certainly not done.
-    NotDone(String),
-    /// Perhaps done.
-    Unknown(String),
-}
-
-/// Proposes at this replica, which should be the leader of `term`. In another term nothing is done.
-/// Returns the position of the entry once it is applied here.
-pub(crate) async fn lead(raft: &Raft, proposal: Proposal, term: u64) -> Result<At, LeadError> {
-    let (responder, answered) = ProgressResponder::complete_only();
-    let write = raft.write(proposal).with_leader(term).responder(responder);
-    let sent = unless_stopped(raft, write).await;
-    sent.and_then(|sent| sent.map_err(|fatal| fatal.to_string()))
-        .map_err(LeadError::Unknown)?;
-    match answered.await {
-        Ok(Ok(done)) => Ok(At::from(done.log_id)),
-        Ok(Err(ClientWriteError::ForwardToLeader(elsewhere))) => {
-            Err(LeadError::NotDone(elsewhere.to_string()))
-        }
-        Ok(Err(error)) => Err(LeadError::Unknown(error.to_string())),
-        Err(_) => Err(LeadError::Unknown("Raft has stopped".into())),
-    }
-}
 
 enum Attempt {
     Done(Outcome),
@@ -85,9 +57,12 @@ impl Consensus {
         if let Command::Transact(transaction) = &command {
             trace::adopt(&span, &transaction.trace);
         }
-        drop(command);
+        let decoded = (bytes.len() <= KEPT_COMMAND_BYTES).then_some(command);
         let begun = Instant::now();
-        let result = self.propose_bytes(bytes).instrument(span.clone()).await;
+        let result = self
+            .propose_bytes(bytes, decoded)
+            .instrument(span.clone())
+            .await;
         self.proposal_metrics.seconds.record(begun.elapsed());
         let label = match &result {
             Ok(_) => {
@@ -103,14 +78,19 @@ impl Consensus {
         result
     }
 
-    async fn propose_bytes(&self, command: Bytes) -> Result<Outcome, ProposeError> {
+    async fn propose_bytes(
+        &self,
+        command: Bytes,
+        decoded: Option<Command>,
+    ) -> Result<Outcome, ProposeError> {
         if command.len() > TRANSACTION_BYTES {
             return Err(ProposeError::TooLarge {
                 size: command.len(),
                 limit: TRANSACTION_BYTES,
             });
         }
-        let Some(mut waiter) = self.waiters.register() else {
+        let decoded = decoded.map(|decoded| (command.clone(), decoded));
+        let Some(mut waiter) = self.waiters.register(decoded) else {
             return Err(ProposeError::Unavailable(
                 "too many proposals wait for their outcome".into(),
             ));
@@ -180,15 +160,15 @@ impl Consensus {
             };
         }
         if seeded::makes(Bug::AckBeforeCommit) {
-            let (raft, proposal) = (self.raft.clone(), proposal.clone());
-            tokio::spawn(async move { lead(&raft, proposal, term).await.is_ok() });
+            let (batcher, proposal) = (self.batcher.clone(), proposal.clone());
+            tokio::spawn(async move { batcher.lead(proposal, term).await.is_ok() });
             return Attempt::Done(Outcome::Committed {
                 revision: self.feed.view().revision().next(),
                 objects: Vec::new(),
             });
         }
         tokio::select! {
-            led = lead(&self.raft, proposal.clone(), term) => match led {
+            led = self.batcher.lead(proposal.clone(), term) => match led {
                 Ok(at) => {
                     record(at);
                     outcome_of_committed(waiter)

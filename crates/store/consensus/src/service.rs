@@ -4,6 +4,7 @@
 //! must be the member whose certificate the connection showed.
 
 use crate::agreement::Agreement;
+use crate::batcher::{Batcher, LeadError};
 use crate::disk::{RaftLog, SnapshotData, StateDisk};
 use crate::durable::{At, VoteForm, read_whole};
 use crate::health;
@@ -15,7 +16,6 @@ use crate::messages::{
 };
 use crate::metrics;
 use crate::peers::Peers;
-use crate::propose;
 use crate::read;
 use crate::space::Space;
 use crate::state_machine::{Progress, blocking};
@@ -42,6 +42,7 @@ use tonic::{Request, Response, Status, Streaming};
 #[derive(Clone)]
 pub struct Service {
     pub(crate) raft: Raft,
+    pub(crate) batcher: Batcher,
     pub(crate) peers: Arc<Peers>,
     pub(crate) state: Arc<dyn StateDisk>,
     pub(crate) space: Weak<Space>,
@@ -249,10 +250,10 @@ impl Service {
             if let Err(unknown) = Command::decode(proposal.command.clone()) {
                 return Answer::Refused(unknown.to_string());
             }
-            match propose::lead(&self.raft, proposal, term).await {
+            match self.batcher.lead(proposal, term).await {
                 Ok(at) => Answer::Committed(at),
-                Err(propose::LeadError::NotDone(detail)) => Answer::Refused(detail),
-                Err(propose::LeadError::Unknown(detail)) => Answer::Unknown(detail),
+                Err(LeadError::NotDone(detail)) => Answer::Refused(detail),
+                Err(LeadError::Unknown(detail)) => Answer::Unknown(detail),
             }
         });
         let mut answers = futures::future::join_all(led).await;

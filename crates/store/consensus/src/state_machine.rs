@@ -72,7 +72,7 @@ struct Decoded {
 }
 
 impl Decoded {
-    fn new(entry: LogEntry) -> io::Result<Self> {
+    fn new(entry: LogEntry, waiters: &Waiters) -> io::Result<Self> {
         let mut decoded = Self {
             id: entry.log_id,
             origin: None,
@@ -83,7 +83,8 @@ impl Decoded {
             EntryPayload::Blank => {}
             EntryPayload::Membership(membership) => decoded.membership = Some(membership),
             EntryPayload::Normal(proposal) => {
-                let command = Command::decode(proposal.command);
+                let kept = waiters.take_decoded(&proposal);
+                let command = kept.map_or_else(|| Command::decode(proposal.command), Ok);
                 decoded.command = Some(
                     command.map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))?,
                 );
@@ -332,7 +333,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut batch = Batch::default();
         while let Some(entry) = entries.next().await {
             let (entry, responder) = entry?;
-            let decoded = Decoded::new(entry)?;
+            let decoded = Decoded::new(entry, &self.waiters)?;
             let alone = decoded.stands_alone();
             if alone || batch.entries.len() >= APPLY_ENTRIES {
                 self.apply_batch(std::mem::take(&mut batch))?;

@@ -4,9 +4,10 @@
 //! computed here: the answer to a forwarded proposal need not travel, and a lost reply loses nothing.
 
 use crate::limits::WAITING_PROPOSALS;
-use crate::types::Origin;
+use crate::types::{Origin, Proposal};
+use bytes::Bytes;
 use parking_lot::Mutex;
-use pontoon_state::Outcome;
+use pontoon_state::{Command, Outcome};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,9 +18,22 @@ use tokio::sync::oneshot;
 pub(crate) struct Waiters {
     node: u64,
     next: AtomicU64,
-    waiting: Mutex<HashMap<u64, oneshot::Sender<Outcome>>>,
+    waiting: Mutex<HashMap<u64, Waiting>>,
     /// Counts snapshots that took the place of entries.
     obscured: AtomicU64,
+}
+
+struct Waiting {
+    outcome: oneshot::Sender<Outcome>,
+    /// The command's durable form, and the command.
+    decoded: Option<(Bytes, Command)>,
+}
+
+// Commands hold Secrets.
+impl std::fmt::Debug for Waiting {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Waiting").finish_non_exhaustive()
+    }
 }
 
 /// One that waits. It is forgotten when dropped.
@@ -48,7 +62,7 @@ impl Waiters {
     }
 
     /// A new proposal; `None` when too many wait.
-    pub(crate) fn register(self: &Arc<Self>) -> Option<Waiter> {
+    pub(crate) fn register(self: &Arc<Self>, decoded: Option<(Bytes, Command)>) -> Option<Waiter> {
         let token = self.next.fetch_add(1, Ordering::Relaxed);
         let (sender, outcome) = oneshot::channel();
         let obscured = self.obscured.load(Ordering::Acquire);
@@ -56,7 +70,13 @@ impl Waiters {
         if waiting.len() >= WAITING_PROPOSALS {
             return None;
         }
-        waiting.insert(token, sender);
+        waiting.insert(
+            token,
+            Waiting {
+                outcome: sender,
+                decoded,
+            },
+        );
         Some(Waiter {
             waiters: self.clone(),
             origin: Origin {
@@ -73,13 +93,26 @@ impl Waiters {
         self.obscured.fetch_add(1, Ordering::AcqRel);
     }
 
+    /// The command of a proposal that waits here, so that `apply` need not decode it. Only the very
+    /// same bytes get it: a token alone could be an earlier run's.
+    pub(crate) fn take_decoded(&self, proposal: &Proposal) -> Option<Command> {
+        if proposal.origin.node != self.node {
+            return None;
+        }
+        let mut waiting = self.waiting.lock();
+        let (bytes, command) = waiting.get_mut(&proposal.origin.token)?.decoded.take()?;
+        drop(waiting);
+        debug_assert!(Command::decode(bytes.clone()).is_ok_and(|it| it == command));
+        (bytes == proposal.command).then_some(command)
+    }
+
     /// An entry with `origin` was applied here.
     pub(crate) fn complete(&self, origin: Origin, outcome: Outcome) {
         if origin.node == self.node
-            && let Some(sender) = self.waiting.lock().remove(&origin.token)
+            && let Some(waiting) = self.waiting.lock().remove(&origin.token)
         {
             // Whoever waited may have given up meanwhile.
-            let _ = sender.send(outcome);
+            let _ = waiting.outcome.send(outcome);
         }
     }
 }
@@ -94,5 +127,29 @@ impl Waiter {
 impl Drop for Waiter {
     fn drop(&mut self) {
         self.waiters.waiting.lock().remove(&self.origin.token);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use pontoon_types::Revision;
+
+    #[test]
+    fn only_an_entry_with_the_same_origin_and_bytes_gets_the_kept_command() {
+        let waiters = Waiters::new(1, 0);
+        let [own, other] = [1, 2].map(|revision| Command::Compact(Revision(revision)));
+        for (node, entry, expected) in [(1, &own, Some(&own)), (2, &own, None), (1, &other, None)] {
+            let waiter = waiters.register(Some((own.encode(), own.clone()))).unwrap();
+            let proposal = Proposal {
+                origin: Origin {
+                    node,
+                    ..waiter.origin
+                },
+                command: entry.encode(),
+            };
+            assert_eq!(waiters.take_decoded(&proposal).as_ref(), expected);
+        }
     }
 }

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod agreement;
+mod batches;
 mod cluster;
 mod corruption;
 mod disks;

@@ -5,6 +5,7 @@
 )]
 
 use bytes::Bytes;
+use parking_lot::{Condvar, Mutex};
 use pontoon_consensus::Disk;
 use pontoon_consensus::disk::{RaftLog, Room};
 use pontoon_storage::log::Flushed;
@@ -19,6 +20,9 @@ use std::time::Duration;
 pub struct Weather {
     available: AtomicU64,
     slow_ms: AtomicU64,
+    appends: AtomicU64,
+    is_stalled: Mutex<bool>,
+    resumed: Condvar,
 }
 
 impl Default for Weather {
@@ -26,6 +30,9 @@ impl Default for Weather {
         Self {
             available: AtomicU64::new(u64::MAX),
             slow_ms: AtomicU64::new(0),
+            appends: AtomicU64::new(0),
+            is_stalled: Mutex::new(false),
+            resumed: Condvar::new(),
         }
     }
 }
@@ -39,6 +46,17 @@ impl Weather {
     /// So many milliseconds of the last ten seconds went into slow syncs.
     pub fn slow(&self, milliseconds: u64) {
         self.slow_ms.store(milliseconds, Ordering::Relaxed);
+    }
+
+    /// Whether syncs hang.
+    pub fn stall(&self, is_stalled: bool) {
+        *self.is_stalled.lock() = is_stalled;
+        self.resumed.notify_all();
+    }
+
+    /// How often entries were appended.
+    pub fn appends(&self) -> u64 {
+        self.appends.load(Ordering::Relaxed)
     }
 
     /// The same disk under this weather.
@@ -85,7 +103,15 @@ impl RaftLog for Weathered {
     }
 
     fn append(&self, records: Vec<Record>, flushed: Flushed) -> Result<(), StorageError> {
-        self.log.append(records, flushed)
+        let weather = self.weather.clone();
+        weather.appends.fetch_add(1, Ordering::Relaxed);
+        let synced = move |result| {
+            let mut is_stalled = weather.is_stalled.lock();
+            weather.resumed.wait_while(&mut is_stalled, |it| *it);
+            drop(is_stalled);
+            flushed(result);
+        };
+        self.log.append(records, Box::new(synced))
     }
 
     fn truncate_after(&self, last: Option<u64>) -> Result<(), StorageError> {
