@@ -165,6 +165,9 @@ fix: needs-build ## Formats the code, and applies the suggestions of clippy
 	$(CARGO) clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	$(CARGO) fmt --all
 
+# Before a command that builds the optimised program: it then has the layout of a release.
+ORDERED = deploy/release/order.sh $(TARGET)/release/pontoon
+
 # All commands name the same packages. So dependencies get the same features and are built once.
 MEASURED := -p pontoon -p pontoon-agent -p pontoon-campaign -p pontoon-dns -p pontoon-gateway -p pontoon-scheduler -p pontoon-state -p pontoon-tests
 
@@ -181,7 +184,7 @@ bench: ## Measures speed and memory (docs/reference/benchmarks.md). BENCH="write
 
 .PHONY: bench-pontoon
 bench-pontoon: needs-bench clients $(BENCH_PEER) $(if $(findstring --guest,$(BENCH)),guest)
-	$(CARGO) build --release $(MEASURED) --bin pontoon --bin chaos-nodes $(CRATE_BENCHES) --bench cluster
+	$(ORDERED) $(CARGO) build --release $(MEASURED) --bin pontoon --bin chaos-nodes $(CRATE_BENCHES) --bench cluster
 	$(if $(CRATE_BENCHES),$(CARGO) bench $(MEASURED) $(CRATE_BENCHES))
 	$(if $(filter layers,$(BENCH)),python3 -B -m unittest discover -s tests/benches/layers)
 	KUBE=$(abspath $(KUBE)) KUBE_ETCD=$(abspath $(KUBE_ETCD)) $(CARGO) bench $(MEASURED) --bench cluster -- $(filter-out mirror,$(BENCH))
@@ -300,7 +303,7 @@ build: needs-build ## Builds target/debug/pontoon
 	$(CARGO) build -p pontoon
 
 .PHONY: release
-release: $(if $(filter program,$(or $(PARTS),program)),needs-build,needs-compiler) needs-release ## Builds what people download, in target/dist. ARCH=arm64 cross-builds; PARTS=client builds only the client
+release: $(if $(filter program,$(or $(PARTS),program)),needs-build needs-order,needs-compiler) needs-release ## Builds what people download, in target/dist. ARCH=arm64 cross-builds; PARTS=client builds only the client
 	CARGO="$(CARGO)" deploy/release/build.sh $(TARGET)
 
 .PHONY: test-install
@@ -317,7 +320,7 @@ $(TARGET)/fresh/disk: tests/install/image.sh | needs-fresh-machine
 
 .PHONY: package
 package: needs-build needs-package ## Builds a Debian package with systemd units, and the container image, in target/package
-	$(CARGO) build --release -p pontoon
+	$(ORDERED) $(CARGO) build --release -p pontoon
 	mkdir -p $(TARGET)/package
 	PONTOON=$(abspath $(TARGET))/release/pontoon deploy/debian/build.sh $(TARGET)/package
 	@if docker info >/dev/null 2>&1; then \

@@ -71,12 +71,13 @@ groups() {
         groups unit python grpc engines databases
         need prometheus chromium chromium-driver:chromedriver ;;
       bench)
-        groups build cluster registry engines databases
+        groups build cluster registry engines databases order
         need valgrind binutils:c++filt # the group `layers`
         need etcd-server:etcd nginx-light:nginx haproxy ;; # measured beside Pontoon
+      order) need valgrind binutils:readelf curl ;; # deploy/release/order.sh
       release) need binutils:readelf python3 minisign ;;
       package)
-        groups release
+        groups release order
         need dpkg-dev:dpkg-shlibdeps nftables:nft busybox-static:busybox ca-certificates:/etc/ssl/certs ;;
       arm64)
         need g++-aarch64-linux-gnu:aarch64-linux-gnu-g++

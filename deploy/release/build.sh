@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # build.sh TARGET_DIRECTORY: builds the programs that people download, and packs them into its dist/.
-# ARCH=arm64 cross-builds. PARTS=client or PARTS=program builds only one.
+# ARCH=arm64 cross-builds. PARTS=client or PARTS=program builds only one. ORDER=no skips order.sh.
 set -euo pipefail
 target=$(realpath -m "${1:?usage: build.sh TARGET_DIRECTORY}")
 cd "$(dirname "$0")/../.."
@@ -49,7 +49,9 @@ for part in ${PARTS:-program client}; do
       # libgcc_s stays shared, because its archive needs glibc 2.35.
       echo "INPUT(\"$("${tools}g++" -print-file-name=libstdc++.a)\")" >"$link/libstdc++.so"
       "${tools}gcc" -O2 -fPIC -c deploy/release/arc4random.c -o "$link/arc4random.o"
-      ${CARGO:-cargo} rustc "${options[@]}" -p pontoon --bin pontoon -- -L "native=$link" -C "link-arg=$link/arc4random.o"
+      # A program for another processor cannot be traced here.
+      [ "$arch" = "$native" ] || export ORDER=no
+      deploy/release/order.sh "$built/pontoon" ${CARGO:-cargo} rustc "${options[@]}" -p pontoon --bin pontoon -- -L "native=$link" -C "link-arg=$link/arc4random.o"
       programs+=("PONTOON=$built/pontoon") ;;
     client)
       ${CARGO:-cargo} build "${options[@]}" -p pontoon-remote

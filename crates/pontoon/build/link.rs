@@ -5,6 +5,18 @@ use std::{env, fs, path::PathBuf, process::Command};
 /// Keeps one copy of identical functions, which generic code makes in each crate (ADR 24).
 pub const FOLD_IDENTICAL_CODE: &str = "-Wl,--icf=all";
 
+/// Puts the functions that `file` names first, in its order (ADR 58). Only LLD can.
+pub fn order_symbols(file: &str) {
+    // The list also has functions of shared libraries.
+    const QUIET: &str = "-Wl,--no-warn-symbol-ordering";
+    if accepts(QUIET) {
+        // `-Wl` would split the path at a comma.
+        for option in [QUIET, "-Xlinker", &format!("--symbol-ordering-file={file}")] {
+            println!("cargo::rustc-link-arg-bins={option}");
+        }
+    }
+}
+
 /// Whether an empty program links with this option. LLD and mold fold code, and GNU ld does not.
 pub fn accepts(option: &str) -> bool {
     let variable = |name| env::var(name).expect("cargo sets it");

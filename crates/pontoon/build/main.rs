@@ -30,4 +30,9 @@ fn main() {
     {
         println!("cargo::rustc-link-arg-bins={}", link::FOLD_IDENTICAL_CODE);
     }
+    println!("cargo::rerun-if-env-changed=PONTOON_SYMBOL_ORDER");
+    if let Ok(file) = env::var("PONTOON_SYMBOL_ORDER") {
+        println!("cargo::rerun-if-changed={file}");
+        link::order_symbols(&file);
+    }
 }
