@@ -2,7 +2,7 @@
 
 use crate::server::{self, Mode, Server};
 use anyhow::{Context as _, Result, ensure};
-use std::{fs, path::Path, process::Command, time::Duration};
+use std::{fs, path::Path, process::Command};
 use tempfile::TempDir;
 
 const FLAGS: &[&str] = &[
@@ -13,8 +13,6 @@ const FLAGS: &[&str] = &[
     // Demangling would merge all instances of a generic function, and so their callers.
     "--demangle=no",
 ];
-
-const BACKUP_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Killed when dropped.
 #[derive(Debug)]
@@ -44,17 +42,9 @@ impl Callgrind {
         })
     }
 
-    /// Waits for the local backup that a new server makes after a minute. The next one comes an
-    /// hour later.
+    /// See [`server::wait_for_backup`].
     pub async fn wait_for_backup(&self) -> Result<()> {
-        let backups = self.directory.path().join("data/backups");
-        let written = async {
-            while !fs::read_dir(&backups).is_ok_and(|mut files| files.next().is_some()) {
-                tokio::time::sleep(Duration::from_millis(250)).await;
-            }
-        };
-        let waited = tokio::time::timeout(BACKUP_TIMEOUT, written).await;
-        waited.context("the server made no local backup")
+        server::wait_for_backup(&self.directory).await
     }
 
     /// Switches instrumentation on. Valgrind then translates all code again.

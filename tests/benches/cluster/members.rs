@@ -61,6 +61,14 @@ impl Members {
         &self.servers[nth]
     }
 
+    /// See [`server::wait_for_backup`].
+    pub async fn wait_for_backups(&self) -> Result<()> {
+        for directory in &self.directories {
+            server::wait_for_backup(directory).await?;
+        }
+        Ok(())
+    }
+
     /// Which server leads.
     pub async fn leader(&self) -> Result<usize> {
         for (nth, server) in self.servers.iter().enumerate() {

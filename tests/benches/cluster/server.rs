@@ -26,6 +26,9 @@ const READY_TIMEOUT: Duration = Duration::from_secs(90);
 /// For pods' grace and the store's last flush.
 const STOP_TIMEOUT: Duration = Duration::from_secs(40);
 
+/// For the first local backup, also under valgrind.
+const BACKUP_TIMEOUT: Duration = Duration::from_mins(3);
+
 /// Where data lies: in the target directory, that is, on a disk and not in memory.
 pub fn scratch() -> PathBuf {
     PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
@@ -70,6 +73,19 @@ pub fn directory() -> Result<TempDir> {
     Ok(tempfile::Builder::new()
         .prefix("bench-")
         .tempdir_in(scratch())?)
+}
+
+/// Waits for the local backup that a new server makes after a minute. The next one comes an hour
+/// later, so a load of seconds would pay for far more than its share.
+pub async fn wait_for_backup(directory: &TempDir) -> Result<()> {
+    let backups = directory.path().join("data/backups");
+    let written = async {
+        while !fs::read_dir(&backups).is_ok_and(|mut files| files.next().is_some()) {
+            tokio::time::sleep(Duration::from_millis(250)).await;
+        }
+    };
+    let waited = tokio::time::timeout(BACKUP_TIMEOUT, written).await;
+    waited.context("the server made no local backup")
 }
 
 /// A cluster that answers. Dropped without [`Server::stop`] it is killed, and may leave pods.

@@ -102,7 +102,7 @@ pub async fn measure(members: usize, effort: Effort, report: &mut Report) -> Res
     Ok(())
 }
 
-/// Only the writes of 128 and 1,024 clients.
+/// Only the writes of 128 and 1,024 clients. They end before a server's first local backup.
 pub async fn measure_writes(members: usize, effort: Effort, report: &mut Report) -> Result<()> {
     let etcd = only_writes::<Etcd>(members, effort).await.context("etcd")?;
     let pontoon = only_writes::<Members>(members, effort).await;
@@ -137,6 +137,7 @@ async fn connect<C: Cluster>(cluster: &C, members: usize) -> Result<Vec<C::Store
 
 async fn all<C: Cluster>(members: usize, effort: Effort) -> Result<Measured> {
     let cluster = C::start(members).await?;
+    cluster.settle().await?;
     let connections = connect(&cluster, members).await?;
     let measured = loads(&connections, &cluster.pids(), effort).await?;
     cluster.stop().await?;

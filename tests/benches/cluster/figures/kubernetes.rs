@@ -113,6 +113,7 @@ async fn create_namespace(rest: &mut Rest) -> Result<()> {
 async fn pontoon(identity: Identity, effort: Effort) -> Result<Vec<Row>> {
     let directory = server::directory()?;
     let server = Server::start(Mode::Server, &directory).await?;
+    server::wait_for_backup(&directory).await?;
     let admin = Caller::administrator(vec![server.kubeconfig.clone()]);
     objects::namespace(&mut admin.rest().await?).await?;
     let rows = measure(&admin, &[server.pid()], identity, effort).await?;

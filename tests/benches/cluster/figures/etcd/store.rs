@@ -71,6 +71,10 @@ pub trait Cluster: Sized {
 
     /// Starts one that takes writes.
     fn start(members: usize) -> impl Future<Output = Result<Self>> + Send;
+    /// Waits for the work that follows a start only once.
+    fn settle(&self) -> impl Future<Output = Result<()>> + Send {
+        async { Ok(()) }
+    }
     /// Of its processes.
     fn pids(&self) -> Vec<u32>;
     /// Which member leads.
@@ -117,6 +121,10 @@ impl Cluster for Members {
         let cluster = Self::start(members).await?;
         objects::namespace(&mut cluster.server(0).rest().await?).await?;
         Ok(cluster)
+    }
+
+    async fn settle(&self) -> Result<()> {
+        self.wait_for_backups().await
     }
 
     fn pids(&self) -> Vec<u32> {
