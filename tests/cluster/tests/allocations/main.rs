@@ -23,14 +23,14 @@ const SIZES: [usize; 2] = [1_000, 100_000];
 #[rustfmt::skip]
 #[allow(clippy::unreadable_literal, reason = "the test prints these lines")]
 const BUDGETS: &[(&str, [Cost; 2])] = &[
-    ("REST: create a ConfigMap", [[358, 75393], [362, 77967]]),
-    ("REST: create a ConfigMap with a token", [[403, 81875], [407, 84409]]),
-    ("REST: create a Pod", [[718, 135068], [734, 141157]]),
-    ("gRPC: create a ConfigMap", [[362, 75664], [367, 78213]]),
-    ("gRPC: create a Pod", [[724, 138287], [741, 144302]]),
-    ("gRPC: create a ConfigMap in an Exchange", [[337, 63990], [341, 66535]]),
-    ("REST: patch a Pod's status", [[1466, 226438], [1480, 230897]]),
-    ("agent: report a Pod's status", [[380, 88625], [393, 92486]]),
+    ("REST: create a ConfigMap", [[348, 73827], [352, 76386]]),
+    ("REST: create a ConfigMap with a token", [[393, 80315], [398, 82845]]),
+    ("REST: create a Pod", [[703, 130634], [720, 136732]]),
+    ("gRPC: create a ConfigMap", [[351, 74032], [356, 76585]]),
+    ("gRPC: create a Pod", [[708, 133837], [724, 139832]]),
+    ("gRPC: create a ConfigMap in an Exchange", [[326, 62421], [330, 64976]]),
+    ("REST: patch a Pod's status", [[1456, 221467], [1470, 225926]]),
+    ("agent: report a Pod's status", [[370, 83605], [383, 87480]]),
     ("REST: get a Pod", [[59, 18589], [59, 18595]]),
     ("REST: get a Pod with a token", [[82, 22876], [82, 22876]]),
     ("gRPC: get a Pod", [[70, 23328], [70, 23328]]),
