@@ -25,6 +25,7 @@ const [selector, text] = arguments;
 const found = [...document.querySelectorAll(selector)].filter((it) => it.checkVisibility());
 return found.find((it) => text === null || it.textContent.trim() === text);
 """
+FOLLOW = f"const link = (() => {{{FIND}}})(); link?.focus(); link?.click(); return Boolean(link)"
 TEXTS = "return [...document.querySelectorAll(arguments[0])].filter((it) => it.checkVisibility()).map((it) => it.textContent)"
 
 
@@ -118,8 +119,8 @@ class Story(unittest.TestCase):
         self.wait(clicked)
 
     def follow(self, text, selector="main a"):
-        """Opens a link by the keyboard: a click can miss it while the page fills."""
-        self.find(selector, text).send_keys(Keys.ENTER)
+        """Finds and opens a link in one step: a live page can replace it in between."""
+        self.wait(lambda: self.script(FOLLOW, selector, text))
         self.complete()
 
     def press(self, *keys):

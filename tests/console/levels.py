@@ -4,6 +4,18 @@ from browser import Story, main
 from cluster import apply, deployment, manifest, run, service
 
 BADGES = "return [...document.querySelectorAll('.finding > .state')].map((it) => [it.textContent, getComputedStyle(it).color])"
+# Two updates in one turn, so that none of the server's comes between.
+REPLACE_LINK = """
+let socket;
+WebSocket.prototype.send = function () { socket = this; };
+dispatchEvent(new PopStateEvent("popstate"));
+const show = (...parts) => socket.onmessage({ data: JSON.stringify({ type: "page", parts }) });
+const undo = '<p><a href="/history/7">Undo</a></p>';
+show(undo);
+const link = document.querySelector("main a");
+show('<p>Affects <a href="/shop">shop</a></p>', undo);
+return link.getAttribute("href");
+"""
 
 
 class Levels(Story):
@@ -34,6 +46,11 @@ class Levels(Story):
         self.click("Show again", ".finding[id*=greedy] button")
         self.click("Close", "dialog button")
         self.see("1 failing", within=".verdict .ill")
+
+    def test_an_update_does_not_turn_a_link_into_another(self):
+        self.complete()
+        self.assertEqual(self.script(REPLACE_LINK), "/history/7")
+        self.load("/")
 
     def test_the_change_behind_a_fault_leads_to_its_undo(self):
         apply(deployment("shop", '[ -z "$BAD" ] && exec sleep 1000'))

@@ -198,7 +198,8 @@ function go(address, replaces = false) {
 const isEdited = () => [...main.querySelectorAll("#editor textarea, #new-key, .values :checked")].some((it) => it.checked || it.value !== it.defaultValue);
 const mayLeave = () => !isEdited() || confirm("Discard the text that you have not applied?");
 const parse = (html) => element("template", { innerHTML: html }).content;
-const key = (node) => node.getAttribute?.("id") ?? null;
+// A link or form never turns into another one, because it may have the focus or a pressed mouse button.
+const key = (node) => node.getAttribute?.("id") ?? node.getAttribute?.("href")?.split("?")[0] ?? node.dataset?.ask ?? null;
 
 // Changes only what differs, so focus, selection, scrolling and typed text stay.
 function merge(parent, wanted) {

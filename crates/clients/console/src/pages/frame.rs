@@ -148,7 +148,7 @@ pub fn navigation(view: &View<'_>) -> Markup {
         @if view.may_apply() { (item("/apply", "Deploy")) }
         @if !forwards.is_empty() { p.group { "Forwarded ports" } }
         @for forward in forwards.iter() {
-            form.forward data-ask="stop-forward" {
+            form.forward id={ "forward-" (forward.local.port()) } data-ask="stop-forward" {
                 input type="hidden" name="local" value=(forward.local.to_string());
                 a href=(format!("http://{}/", forward.local)) target="_blank" rel="noopener noreferrer" { (forward.address.name) ":" (forward.port) }
                 button { "Stop" }
