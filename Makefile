@@ -165,29 +165,31 @@ fix: needs-build ## Formats the code, and applies the suggestions of clippy
 	$(CARGO) clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	$(CARGO) fmt --all
 
-# Before a command that builds the optimised program: it then has the layout of a release.
-ORDERED = deploy/release/order.sh $(TARGET)/release/pontoon
+# The program of `make release`, unpacked. Benchmarks and campaigns run this one.
+.PHONY: program
+program: needs-build needs-order
+	CARGO="$(CARGO)" PARTS=program PACK=no deploy/release/build.sh $(TARGET)
 
-# All commands name the same packages. So dependencies get the same features and are built once.
-MEASURED := -p pontoon -p pontoon-agent -p pontoon-campaign -p pontoon-dns -p pontoon-gateway -p pontoon-scheduler -p pontoon-state -p pontoon-tests
+# Builds a driver of that program. With `-p pontoon`, the libraries have its features and are built once.
+DRIVER = $(CARGO) build --release -p pontoon -p pontoon-benches -p pontoon-campaign --bin
 
-# The group `mirror` has a program of its own. Options alone, such as --quick, name all groups.
-BENCH_GROUPS = $(or $(filter-out --%,$(BENCH)),all mirror)
+# The groups `crates` and `mirror` have programs of their own. Options alone, such as --quick, name all groups.
+BENCH_GROUPS = $(or $(filter-out --%,$(BENCH)),all crates mirror)
 BENCH_PEER = $(if $(filter all kubernetes kubernetes-peer,$(BENCH_GROUPS)),$(KUBE) $(KUBE_ETCD))
-# The groups for profiling and for Kubernetes run without the benchmarks of single crates.
-CRATE_BENCHES = $(if $(filter-out kubernetes% layers load-%,$(BENCH_GROUPS)),--bench throughput --bench apply --bench queries --bench requests --bench signals)
 
 .PHONY: bench
 bench: ## Measures speed and memory (docs/reference/benchmarks.md). BENCH="writes --quick" measures a part
-	$(if $(filter-out mirror,$(BENCH_GROUPS)),$(MAKE) bench-pontoon)
-	$(if $(filter mirror,$(BENCH_GROUPS)),$(MAKE) bench-mirror)
+	$(MAKE) $(if $(filter-out crates mirror,$(BENCH_GROUPS)),bench-pontoon) $(addprefix bench-,$(filter crates mirror,$(BENCH_GROUPS)))
 
 .PHONY: bench-pontoon
-bench-pontoon: needs-bench clients $(BENCH_PEER) $(if $(findstring --guest,$(BENCH)),guest)
-	$(ORDERED) $(CARGO) build --release $(MEASURED) --bin pontoon --bin chaos-nodes $(CRATE_BENCHES) --bench cluster
-	$(if $(CRATE_BENCHES),$(CARGO) bench $(MEASURED) $(CRATE_BENCHES))
+bench-pontoon: needs-bench clients $(if $(PONTOON),,program) $(BENCH_PEER) $(if $(findstring --guest,$(BENCH)),guest)
+	$(DRIVER) bench-cluster --bin chaos-nodes
 	$(if $(filter layers,$(BENCH)),python3 -B -m unittest discover -s tests/benches/layers)
-	KUBE=$(abspath $(KUBE)) KUBE_ETCD=$(abspath $(KUBE_ETCD)) $(CARGO) bench $(MEASURED) --bench cluster -- $(filter-out mirror,$(BENCH))
+	KUBE=$(abspath $(KUBE)) KUBE_ETCD=$(abspath $(KUBE_ETCD)) $(TARGET)/release/bench-cluster $(filter-out crates mirror,$(BENCH))
+
+.PHONY: bench-crates
+bench-crates: needs-build
+	$(CARGO) bench $(addprefix -p pontoon-,agent dns gateway scheduler state) $(addprefix --bench ,signals queries requests throughput apply)
 
 .PHONY: bench-mirror
 bench-mirror: needs-compiler needs-node needs-guest $(UML)-bench/linux
@@ -232,17 +234,17 @@ fuzz-images: needs-build ## Fuzzes the readers of images: each of READERS="layer
 	    -max_total_time=$(or $(FUZZ_SECONDS),60) -timeout=20 -rss_limit_mb=512 -verbosity=0 -print_final_stats=1 || exit; \
 	done
 
-# Optimised, because a run with more operations can find more faults.
-CHAOTIC := -p pontoon -p pontoon-campaign
+# Campaigns test the program that PONTOON_BIN names, or else that of a release.
+TESTED = $(if $(PONTOON_BIN),,program)
 
 .PHONY: chaos
-chaos: needs-build needs-chaos ## Injects faults into five real servers for ten minutes, as root. CHAOS="--servers 3 --seconds 60 --some" changes the run
-	$(CARGO) build --release $(CHAOTIC)
+chaos: needs-build needs-chaos $(TESTED) ## Injects faults into five real servers for ten minutes, as root. CHAOS="--servers 3 --seconds 60 --some" changes the run
+	$(DRIVER) chaos
 	$(TARGET)/release/chaos $(or $(CHAOS),--servers 5 --seconds 600) --out $(TARGET)/chaos
 
 .PHONY: chaos-nodes
-chaos-nodes: needs-build needs-chaos ## Breaks the machines of three real nodes for ten minutes, then their disks, as root. CHAOS="--seed 1 --faults power,cut" changes the run
-	$(CARGO) build --release $(CHAOTIC)
+chaos-nodes: needs-build needs-chaos $(TESTED) ## Breaks the machines of three real nodes for ten minutes, then their disks, as root. CHAOS="--seed 1 --faults power,cut" changes the run
+	$(DRIVER) chaos-nodes
 	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS)
 	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS) disks
 
@@ -251,11 +253,10 @@ chaos-backups: needs-build needs-cluster needs-databases ## Backs busy databases
 	PONTOON_SEED=$(SEED) PONTOON_FREEZE=$(FREEZE) PONTOON_BACKUPS=$(or $(BACKUPS),$(if $(filter no,$(FREEZE)),10,100)) \
 	  $(CARGO) test --workspace --profile $(PROFILE) --test stories --test command_line backup_campaign:: -- --nocapture
 
-# Cargo builds the programs for these tests, with the libraries of `make test`.
 .PHONY: chaos-year
-chaos-year: needs-build needs-cluster needs-registry ## Plays years of deploys, upgrades and faults on three machines, as root. SEED=1 STEPS=300 KINDS=drain,month change the run; STEPS=each plays each kind once
-	$(CARGO) test --workspace --profile $(PROFILE) --no-run --test short $(if $(PONTOON_BIN),,--test command_line)
-	$(TARGET)/$(patsubst dev,debug,$(PROFILE))/chaos-year --out $(TARGET)/chaos $(addprefix --seed=,$(SEED)) $(addprefix --kinds=,$(KINDS)) \
+chaos-year: needs-build needs-cluster needs-registry $(TESTED) ## Plays years of deploys, upgrades and faults on three machines, as root. SEED=1 STEPS=300 KINDS=drain,month change the run; STEPS=each plays each kind once
+	$(DRIVER) chaos-year
+	$(TARGET)/release/chaos-year --out $(TARGET)/chaos $(addprefix --seed=,$(SEED)) $(addprefix --kinds=,$(KINDS)) \
 	  $(if $(filter each,$(STEPS)),--each,$(addprefix --steps=,$(STEPS)))
 
 .PHONY: chaos-mirror
@@ -273,8 +274,8 @@ chaos-apps: ## Breaks a site in four ways that no status shows, and checks `why`
 	$(MAKE) chaos-year STEPS=each KINDS=app-errors,deleted-service,blocking-policy,full-volume
 
 .PHONY: power-cuts
-power-cuts: needs-build needs-chaos ## Cuts the power of three real servers as often as possible for ten minutes, as root
-	$(CARGO) build --release $(CHAOTIC)
+power-cuts: needs-build needs-chaos $(TESTED) ## Cuts the power of three real servers as often as possible for ten minutes, as root
+	$(DRIVER) chaos
 	$(TARGET)/release/chaos --servers 3 --seconds 600 --dense --faults power-cut,power-cut-all --out $(TARGET)/chaos $(CHAOS)
 
 # The old version has a target directory of its own, so that neither build replaces the other.
@@ -311,16 +312,14 @@ test-install: needs-fresh-machine $(if $(DIST),,release) guest $(TARGET)/fresh/d
 	tests/install/run.sh $(TARGET)/guest/qemu $(TARGET)/fresh $(or $(DIST),$(TARGET)/dist)
 
 .PHONY: test-failover
-test-failover: needs-build needs-node needs-python images guest $(TARGET)/fresh/disk ## Cuts the power of PostgreSQL's machine in a cluster of three emulated ones, as root
-	$(if $(PONTOON_BIN),,$(CARGO) build --release -p pontoon)
+test-failover: needs-build needs-node needs-python images guest $(TARGET)/fresh/disk $(TESTED) ## Cuts the power of PostgreSQL's machine in a cluster of three emulated ones, as root
 	TARGET=$(TARGET) python3 -B tests/failover/story.py
 
 $(TARGET)/fresh/disk: tests/install/image.sh | needs-fresh-machine
 	tests/install/image.sh $(TARGET)/fresh
 
 .PHONY: package
-package: needs-build needs-package ## Builds a Debian package with systemd units, and the container image, in target/package
-	$(ORDERED) $(CARGO) build --release -p pontoon
+package: needs-package program ## Builds a Debian package with systemd units, and the container image, in target/package
 	mkdir -p $(TARGET)/package
 	PONTOON=$(abspath $(TARGET))/release/pontoon deploy/debian/build.sh $(TARGET)/package
 	@if docker info >/dev/null 2>&1; then \

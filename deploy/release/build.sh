@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # build.sh TARGET_DIRECTORY: builds the programs that people download, and packs them into its dist/.
-# ARCH=arm64 cross-builds. PARTS=client or PARTS=program builds only one. ORDER=no skips order.sh.
+# ARCH=arm64 cross-builds. PARTS=client or PARTS=program builds only one. ORDER=no skips order.sh, and PACK=no the packing.
 set -euo pipefail
 target=$(realpath -m "${1:?usage: build.sh TARGET_DIRECTORY}")
 cd "$(dirname "$0")/../.."
@@ -59,4 +59,4 @@ for part in ${PARTS:-program client}; do
     *) echo "PARTS has program and client, not $part" >&2; exit 2 ;;
   esac
 done
-env -u PONTOON -u CLIENT "${programs[@]}" deploy/release/pack.sh "$target/dist"
+[ "${PACK:-}" = no ] || env -u PONTOON -u CLIENT "${programs[@]}" deploy/release/pack.sh "$target/dist"

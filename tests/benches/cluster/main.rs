@@ -1,6 +1,6 @@
 //! How fast a cluster is, and what it costs: the figures of docs/reference/benchmarks.md.
 //!
-//! `cargo bench -p pontoon-tests --bench cluster -- [FILTER...] [--quick] [--guest]`. Each figure warms up, is
+//! `make bench BENCH="[FILTER...] [--quick] [--guest]"`. Each figure warms up, is
 //! repeated, and is printed with its spread; percentiles are over all samples. Nothing here judges
 //! by exit code: a slow machine is a number, not a failure.
 //!
@@ -31,17 +31,12 @@ use report::Report;
 const WORKERS: usize = 2;
 
 fn main() -> Result<()> {
-    // Cargo adds `--bench` to what a person typed.
-    let given: Vec<String> = std::env::args()
-        .skip(1)
-        .filter(|argument| argument != "--bench")
-        .collect();
+    let given: Vec<String> = std::env::args().skip(1).collect();
+    let binary = server::binary()?;
     // Groups that use the harness of the tests must measure the same program as the others.
-    if let Some(program) = std::env::var_os("PONTOON")
-        && std::env::var_os("PONTOON_BIN").as_ref() != Some(&program)
-    {
+    if std::env::var_os("PONTOON_BIN").is_none_or(|named| named != binary) {
         let mut again = std::process::Command::new(std::env::current_exe()?);
-        let again = again.args(&given).env("PONTOON_BIN", program);
+        let again = again.args(&given).env("PONTOON_BIN", binary);
         return Err(std::os::unix::process::CommandExt::exec(again).into());
     }
     if given.iter().any(|argument| argument == "--guest") && !pontoon_test_guest::is_inside() {
@@ -59,7 +54,6 @@ fn main() -> Result<()> {
         .filter(|argument| !argument.starts_with("--"))
         .collect();
     let isolated = isolation::enter();
-    let binary = server::binary()?;
     machine::describe(&binary, &isolated);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(WORKERS)

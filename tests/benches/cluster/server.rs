@@ -31,7 +31,8 @@ const BACKUP_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Where data lies: in the target directory, that is, on a disk and not in memory.
 pub fn scratch() -> PathBuf {
-    PathBuf::from(env!("CARGO_TARGET_TMPDIR"))
+    let this = std::env::current_exe().expect("a running program has a path");
+    this.with_file_name("tmp")
 }
 
 /// The binary that was built beside this one, or the one that `PONTOON` names.
@@ -44,12 +45,7 @@ pub fn binary() -> Result<PathBuf> {
 
 /// A program that was built beside this one.
 pub fn built(name: &str) -> Result<PathBuf> {
-    let this = std::env::current_exe()?;
-    let profile = this
-        .parent()
-        .and_then(Path::parent)
-        .context("no target directory")?;
-    let binary = profile.join(name);
+    let binary = std::env::current_exe()?.with_file_name(name);
     ensure!(
         binary.exists(),
         "{} is missing: build it first",

@@ -1,6 +1,6 @@
 //! Instructions and allocations of an operation in each layer, as callgrind counts them.
 //!
-//! The dumps stay in the directory that `DUMPS` names, or in `target/tmp/layers`. The server's clock
+//! The dumps stay in the directory that `DUMPS` names, or in `target/release/tmp/layers`. The server's clock
 //! is not slowed with its code. So timers weigh more than in a native run, and requests can count as
 //! slow and leave the runtime's workers.
 
