@@ -3,13 +3,16 @@
 use crate::Target;
 use crate::error::VerbError;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use memchr::memmem::Finder;
 use pontoon_api::kind::Refusal;
 use pontoon_api::limits::OBJECT_BYTES;
 use pontoon_api::validation::{FieldError, Path};
 use pontoon_state::encoding::Encoded;
 use pontoon_state::{Key, Meta, encode};
+use pontoon_types::internal::RESERVED_KEY;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 /// How the refusal of one large object begins.
 pub const OBJECT_TOO_LARGE: &str = "Request entity too large: the object has";
@@ -17,7 +20,7 @@ pub const OBJECT_TOO_LARGE: &str = "Request entity too large: the object has";
 /// Lays an object out for the store.
 ///
 /// # Errors
-/// 413 when it is larger than an object may be.
+/// 413 when it is larger than an object may be, and 400 when it could not be read again.
 pub fn encoded(object: &Value) -> Result<Encoded, VerbError> {
     let encoded = encode(object).map_err(|error| VerbError::BadRequest(error.to_string()))?;
     if encoded.json.len() > OBJECT_BYTES {
@@ -26,7 +29,17 @@ pub fn encoded(object: &Value) -> Result<Encoded, VerbError> {
             encoded.json.len()
         )));
     }
+    if has_reserved_key(&encoded.json) {
+        return Err(VerbError::BadRequest(format!(
+            "reserved key {RESERVED_KEY} rename it"
+        )));
+    }
     Ok(encoded)
+}
+
+pub(crate) fn has_reserved_key(json: &[u8]) -> bool {
+    static FINDER: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(RESERVED_KEY));
+    FINDER.find(json).is_some()
 }
 
 /// As [`encoded`]. An object that fits only without its managed fields loses them, as in Kubernetes.
@@ -181,9 +194,19 @@ pub fn fit_type(target: &Target, body: &mut Value) -> Result<(), VerbError> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn the_reserved_key_is_refused_as_a_key_and_kept_as_text() {
+        let with = |data: Value| encoded(&json!({"metadata": {"name": "a"}, "data": data}));
+        let map = json!({"$serde_json::private::RawValue": "[1]"});
+        assert!(with(map.to_string().into()).is_ok());
+        assert!(matches!(with(json!([map])), Err(VerbError::BadRequest(_))));
+    }
+
     #[test]
     fn a_timestamp_drops_the_fraction_of_its_second() {
         let time = jiff::Timestamp::constant(61, 999_999_999);
-        assert_eq!(super::timestamp(time), "1970-01-01T00:01:01Z");
+        assert_eq!(timestamp(time), "1970-01-01T00:01:01Z");
     }
 }

@@ -22,6 +22,9 @@ pub use crate::resource::STORED_NAMES;
 /// and GCC put after it. No other escape matches, so none can hide text.
 pub const COLOUR_CODE: &str = r"\x1b\[[0-9;:]*[mK]";
 
+/// A key as it stands in compact JSON. `serde_json::Value` reads its value as JSON text, in place of the map.
+pub const RESERVED_KEY: &str = r#""$serde_json::private::RawValue":"#;
+
 /// The annotation that `pontoon ack` writes.
 pub const ACKNOWLEDGED: &str = "pontoon/acknowledged";
 

@@ -49,17 +49,16 @@ impl Attempts {
     }
 }
 
-/// Whether parsing its text is sure to give the same value. The parser may round a float, and it
-/// gives a meaning to names that begin with `$serde_json`.
+/// Whether parsing its text is sure to give the same value. The parser gives a meaning to
+/// names that begin with `$serde_json`.
 fn round_trips(value: &Value, levels: usize) -> bool {
     let inner = |value: &Value| levels > 0 && round_trips(value, levels - 1);
     match value {
-        Value::Number(number) => !number.is_f64(),
         Value::Array(items) => items.iter().all(inner),
         Value::Object(members) => members
             .iter()
             .all(|(name, value)| !name.starts_with('$') && inner(value)),
-        Value::Null | Value::Bool(_) | Value::String(_) => true,
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => true,
     }
 }
 

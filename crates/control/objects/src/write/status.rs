@@ -4,7 +4,7 @@
 //! goes through `amend`.
 
 use super::{Current, Draft};
-use crate::json::bind;
+use crate::json::{bind, has_reserved_key};
 use crate::{Target, VerbError};
 use jiff::Timestamp;
 use pontoon_api::limits::OBJECT_BYTES;
@@ -95,7 +95,8 @@ impl Draft<'_> {
             let json = replaced(object.raw(), changes).into();
             without_revision(&json, object.revision).filter(|it| it.json.len() <= OBJECT_BYTES)
         };
-        self.put_or_amend(target, object, encode(), |object| {
+        let encoded = encode().filter(|_| !has_reserved_key(status.as_bytes()));
+        self.put_or_amend(target, object, encoded, |object| {
             status.decode().map(|status| object["status"] = status)
         })
     }
