@@ -5,7 +5,8 @@ mod wal;
 use crate::damage;
 use crate::error::StorageError;
 use crate::limits::{
-    STATE_CACHE_BYTES, STATE_FRESH_TABLES, STATE_TABLE_AGE, STATE_WRITE_BUFFER_BYTES,
+    STATE_CACHE_BYTES, STATE_FILTER_BITS, STATE_FRESH_TABLES, STATE_TABLE_AGE,
+    STATE_WRITE_BUFFER_BYTES,
 };
 use pontoon_state::Family;
 use rocksdb::{
@@ -36,12 +37,16 @@ fn common() -> Options {
     options
 }
 
-fn blocks(cache_bytes: usize) -> BlockBasedOptions {
+fn blocks(family: Family, cache: &Cache) -> BlockBasedOptions {
     let mut blocks = BlockBasedOptions::default();
-    blocks.set_block_cache(&Cache::new_lru_cache(cache_bytes));
+    blocks.set_block_cache(cache);
     blocks.set_cache_index_and_filter_blocks(true);
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(true);
     blocks.set_format_version(5);
+    if family == Family::Versions {
+        // Fresh tables overlap. Without a filter, a watch of the past reads a block of each for every event.
+        blocks.set_bloom_filter(STATE_FILTER_BITS, false);
+    }
     blocks
 }
 
@@ -69,14 +74,16 @@ pub(crate) fn open_state(path: &Path) -> Result<DB, StorageError> {
     options.set_db_write_buffer_size(STATE_WRITE_BUFFER_BYTES);
     // Writes have no write-ahead log, so all families reach the disk at the same instant.
     options.set_atomic_flush(true);
-    let blocks = blocks(STATE_CACHE_BYTES);
+    let cache = Cache::new_lru_cache(STATE_CACHE_BYTES);
     // Keys ascend in a few places at once, such as the journal and the request IDs. A memtable
     // begins its search at the last key that had the same first two bytes.
     let hinted = Options::default()
         .get_options_from_string("memtable_insert_with_hint_prefix_extractor=capped:2")?;
     let families = Family::ALL.map(|family| {
         let mut options = hinted.clone();
-        options.set_block_based_table_factory(&blocks);
+        options.set_block_based_table_factory(&blocks(family, &cache));
+        // The last level needs no filters, and they would crowd the cache.
+        options.set_optimize_filters_for_hits(true);
         options.set_compression_type(compression(family));
         options.set_write_buffer_size(STATE_WRITE_BUFFER_BYTES / 2);
         options.set_level_zero_file_num_compaction_trigger(STATE_FRESH_TABLES);

@@ -447,6 +447,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::{Identity, SealError};
+    use rocksdb::perf;
 
     #[derive(Debug)]
     struct Plain;
@@ -473,8 +474,7 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_scan_of_the_history_does_not_fill_the_cache() {
+    fn open() -> (tempfile::TempDir, DataDir, Arc<StateStore>) {
         let home = tempfile::tempdir().unwrap();
         let identity = Identity {
             cluster: "c".into(),
@@ -482,6 +482,31 @@ mod tests {
         };
         let data = DataDir::open(home.path(), &identity).unwrap();
         let store = StateStore::open(&data, Arc::new(Plain)).unwrap();
+        (home, data, store)
+    }
+
+    #[test]
+    fn a_version_is_found_without_reading_the_large_values_of_newer_tables() {
+        let (_home, _data, store) = open();
+        for (keys, size) in [(["b", "c"], 10), (["a", "d"], 200_000)] {
+            let mut batch = Batch::default();
+            for key in keys {
+                batch.put(Family::Versions, key.into(), vec![0; size]);
+            }
+            store.write(batch).unwrap();
+            store.sync().unwrap();
+        }
+        perf::set_perf_stats(perf::PerfStatsLevel::EnableCount);
+        let mut counters = perf::PerfContext::default();
+        counters.reset();
+        assert!(store.get(Family::Versions, b"c").unwrap().is_some());
+        let read = counters.metric(perf::PerfMetric::BlockReadByte);
+        assert!((1..10_000).contains(&read), "{read} bytes");
+    }
+
+    #[test]
+    fn a_scan_of_the_history_does_not_fill_the_cache() {
+        let (_home, _data, store) = open();
         let live = store.generation().unwrap();
         let family = live.family(Family::History);
         for key in 0..1_000_u32 {

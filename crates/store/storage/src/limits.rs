@@ -61,6 +61,9 @@ pub(crate) const STATE_TABLE_AGE: Duration = Duration::from_mins(20);
 /// of the past come here.
 pub const STATE_CACHE_BYTES: usize = 8 << 20;
 
+/// Bits of a Bloom filter for each version. One table in a hundred is then read in vain.
+pub(crate) const STATE_FILTER_BITS: f64 = 10.0;
+
 /// Values looked at in one step of sealing anew, and bytes of them: writes wait for a step, some
 /// milliseconds.
 pub const RESEAL_VALUES: usize = 256;

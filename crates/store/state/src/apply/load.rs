@@ -269,6 +269,15 @@ impl<K: Kv> Past<K> {
             _ => Ok(None),
         }
     }
+
+    /// The version that exactly this revision wrote. A scan would read a block of every table, and a
+    /// block is as large as its largest value.
+    fn version(&self, key: &[u8], revision: Revision) -> Result<Option<Arc<Object>>, KvError> {
+        let json = self.kv.get(Family::Versions, &version_key(key, revision))?;
+        json.filter(|json| !json.is_empty())
+            .map(|json| object(key, revision, json).map(Arc::new))
+            .transpose()
+    }
 }
 
 impl<K: Kv> History for Past<K> {
@@ -280,7 +289,7 @@ impl<K: Kv> History for Past<K> {
         let (entries, _) = whole_revisions(self.kv.as_ref(), after, None, PAGE)?;
         let mut sets: Vec<ChangeSet> = Vec::new();
         for (position, step) in entries {
-            let key = Step::decode(&step).key;
+            let Step { key, effect } = Step::decode(&step);
             let revision = history_revision(&position)?;
             if sets.last().is_none_or(|set| set.revision != revision) {
                 if sets.len() == limit {
@@ -292,8 +301,12 @@ impl<K: Kv> History for Past<K> {
                     trace: "".into(),
                 });
             }
-            let before = self.version_at(key, Revision(revision.0 - 1))?;
-            let after = self.version_at(key, revision)?;
+            let before = match effect.map(|effect| effect.replaced) {
+                Some(Some(replaced)) => self.version(key, replaced)?,
+                Some(None) => None,
+                None => self.version_at(key, Revision(revision.0 - 1))?,
+            };
+            let after = self.version(key, revision)?;
             if let Some(set) = sets
                 .last_mut()
                 .filter(|_| before.is_some() || after.is_some())

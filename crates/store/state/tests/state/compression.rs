@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use pontoon_state::apply::History as _;
-use pontoon_state::kv::{Family, Kv as _};
+use pontoon_state::kv::{Batch, Family, Kv, KvError, Pair};
 use pontoon_state::level::{COMPRESSION, TENANTS};
 use pontoon_state::records::{Member, Record as _, Wish};
 use pontoon_state::{Command, Entry, Key, Machine, MemKv, Transaction, encode};
@@ -80,6 +80,45 @@ fn objects_are_compressed_from_the_level_on_but_secrets_never() {
             );
         }
     }
+}
+
+struct WithoutScansOfVersions(Arc<MemKv>);
+
+impl Kv for WithoutScansOfVersions {
+    fn get(&self, family: Family, key: &[u8]) -> Result<Option<Bytes>, KvError> {
+        self.0.get(family, key)
+    }
+
+    fn scan(
+        &self,
+        family: Family,
+        from: &[u8],
+        until: Option<&[u8]>,
+        limit: usize,
+    ) -> Result<Vec<Pair>, KvError> {
+        assert_ne!(family, Family::Versions);
+        self.0.scan(family, from, until, limit)
+    }
+
+    fn write(&self, batch: Batch) -> Result<(), KvError> {
+        self.0.write(batch)
+    }
+}
+
+#[test]
+fn past_changes_are_read_by_key_from_the_level_on() {
+    let mut store = Store::at(COMPRESSION);
+    let start = store.1.view().revision();
+    let delete = Transaction::default().delete(Key::new("configmaps", "n", "1"));
+    store.run(&put("configmaps", 1, 1));
+    store.run(&put("configmaps", 1, 2));
+    store.run(&Command::Transact(delete));
+    let kv = Arc::new(WithoutScansOfVersions(store.0));
+    let past = Machine::fork(&store.1.view(), kv).past();
+    let sets = past.changes_after(start, 10).unwrap();
+    let changes = sets.iter().flat_map(|set| &set.changes);
+    let sides = changes.map(|it| (it.before.is_some(), it.after.is_some()));
+    assert!(sides.eq([(false, true), (true, true), (true, false)]));
 }
 
 proptest! {
