@@ -72,12 +72,12 @@ test-crashes: ## Kills `pontoon dev` KILLS=50 times under writes, as root
 test-all: test test-crashes test-emulated compat upgrades sim ## Also runs the suites in emulated machines, compat, upgrades and the simulation
 
 .PHONY: test-emulated
-test-emulated: needs-build needs-cluster needs-registry needs-engines guest $(NEXTEST) ## Runs the runtimes with control groups v2, in emulated machines
+test-emulated: needs-build needs-cluster needs-registry needs-engines guest $(NEXTEST) ## Runs the runtimes with cgroup v2, in emulated machines
 	$(RUN_TESTS) --profile emulated --test process --test containerd
 	@.ci/suites passed $@
 
 .PHONY: test-guest
-test-guest: needs-build needs-cluster needs-registry needs-engines guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
+test-guest: needs-build needs-cluster needs-registry needs-engines guest ## Runs the whole suites of the runtimes with cgroup v2. CASES="limits:: stop::" runs a part
 	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test process --test containerd version_2 -- --nocapture
 
 .PHONY: test-doors

@@ -66,7 +66,7 @@ impl From<Error> for Status {
 /// Logs an object that cannot be read, where one object must not end the work for all.
 pub(crate) fn readable<T>(decoded: Result<T, DecodeError>) -> Option<T> {
     if let Err(error) = &decoded {
-        tracing::error!(%error, cause = %error.source, "backups pass over an object");
+        tracing::error!(%error, cause = %error.source, "backups skip an object");
     }
     decoded.ok()
 }

@@ -12,9 +12,9 @@ codes! {
     NotChecked(error) = "Not checked: {error}";
 
     // Servers.
-    ServersReady(voters: usize) = "{voters} vote and are ready.";
+    ServersReady(voters: usize) = "Ready voters: {voters}.";
     MemberSilent(member: u64, address) =
-        "The leader does not hear member {member}. Start it, or open the way to {address}.";
+        "The leader cannot reach member {member}. Start it, or allow traffic to {address}.";
     MemberNotVoting(member: u64) = "Member {member} does not vote yet.";
     MixedVersions(member: u64, version, other) =
         "Member {member} runs {version}, and another {other}. Finish the upgrade. If it was undone, repeat `pontoon cluster upgrade --undo`.";
@@ -57,7 +57,7 @@ codes! {
     Cordoned(node, command: Command) = "Node {node} gets no new pods until `{command}`.";
     PathsWork = "Every node reaches other nodes' pods, services and DNS.";
     PathsUntested(nodes: usize, total: usize, paths: Vec<NetworkPath>) =
-        "Not checked: {nodes} of {total} nodes report no test of the way to {}.", list(paths);
+        "Not checked: {nodes} of {total} nodes report no connectivity test for {}.", list(paths);
     Encrypted = "Nodes encrypt the packets of pods, apart from those between pods with hostNetwork.";
     EncryptionUnconfirmed(nodes: usize, total: usize, first) = "Encryption between nodes is on. \
         {nodes} of {total} nodes do not confirm it, and may send in the clear. The first is {first}.";

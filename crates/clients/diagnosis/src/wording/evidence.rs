@@ -330,7 +330,7 @@ codes! {
     NodeTimeout = "its node did not answer in time";
     Unsupported = "this command cannot";
     Failed(error) = "{error}";
-    Untested(paths: Vec<NetworkPath>) = "it reports no test of the way to {}", list(paths);
+    Untested(paths: Vec<NetworkPath>) = "it reports no connectivity test for {}", list(paths);
     NoRecentReport = "it has sent none lately";
     ServerTooOld = "the server is too old to measure them";
     TooManySignals = "there are more than are kept";
