@@ -1,6 +1,6 @@
 //! Several servers that hold one cluster.
 
-use crate::server::{self, Mode, Server};
+use crate::server::{self, Mode, PEERS, Server};
 use anyhow::{Context as _, Result, bail};
 use pontoon_client::Client;
 use pontoon_wire::pontoon::v1::{CreateTokenRequest, Role};
@@ -26,10 +26,8 @@ impl Members {
     /// The same with more arguments for the founder.
     pub async fn start_with(count: usize, settings: &[&str]) -> Result<Self> {
         let directory = server::directory()?;
-        // Clients connect from 127.0.0.1, and could take a port there while its server is down.
-        let peers = ["--peer-listen", "127.0.0.2:0"];
         let founder =
-            Server::start_with(Mode::Server, &directory, &[&peers, settings].concat()).await?;
+            Server::start_with(Mode::Server, &directory, &[&PEERS, settings].concat()).await?;
         let url = founder.kubeconfig.server.clone();
         let client = founder.grpc()?;
         let (mut servers, mut directories) = (vec![founder], vec![directory]);
@@ -42,7 +40,7 @@ impl Members {
                 .await?
                 .token;
             let directory = server::directory()?;
-            let more = [peers[0], peers[1], "--join", &url, "--token", &token];
+            let more = [PEERS[0], PEERS[1], "--join", &url, "--token", &token];
             servers.push(Server::start_with(Mode::Server, &directory, &more).await?);
             directories.push(directory);
         }

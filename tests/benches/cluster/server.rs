@@ -29,6 +29,9 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(40);
 /// For the first local backup, also under valgrind.
 const BACKUP_TIMEOUT: Duration = Duration::from_mins(3);
 
+/// Clients connect from 127.0.0.1, and could take a port there while its server is down.
+pub const PEERS: [&str; 2] = ["--peer-listen", "127.0.0.2:0"];
+
 /// Where data lies: in the target directory, that is, on a disk and not in memory.
 pub fn scratch() -> PathBuf {
     let this = std::env::current_exe().expect("a running program has a path");
@@ -109,7 +112,7 @@ impl Server {
     /// Starts a killed server again, at its address.
     pub async fn restart(&mut self, directory: &TempDir) -> Result<()> {
         let address = self.kubeconfig.server.replace("https://", "");
-        *self = Self::start_at(&binary()?, Mode::Server, directory, &address, &[]).await?;
+        *self = Self::start_at(&binary()?, Mode::Server, directory, &address, &PEERS).await?;
         Ok(())
     }
 
