@@ -189,7 +189,7 @@ fn a_backup_outlives_its_leader_and_tells_of_a_target_that_is_full_or_gone() {
     }
     site.join("n1");
     open_shop(&site, 1);
-    site.until("cluster check", "Ready voters: 3");
+    site.until("cluster check", "3 vote and are ready");
     let target = site.path("target");
     fs::create_dir(&target).unwrap();
     let mount = || {

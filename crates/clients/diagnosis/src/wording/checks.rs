@@ -12,7 +12,7 @@ codes! {
     NotChecked(error) = "Not checked: {error}";
 
     // Servers.
-    ServersReady(voters: usize) = "Ready voters: {voters}.";
+    ServersReady(voters: usize) = "{voters} vote and are ready.";
     MemberSilent(member: u64, address) =
         "The leader cannot reach member {member}. Start it, or allow traffic to {address}.";
     MemberNotVoting(member: u64) = "Member {member} does not vote yet.";
