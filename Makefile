@@ -126,7 +126,7 @@ test-unit: needs-unit $(NEXTEST) ## Runs the tests of all crates that need no cl
 	$(RUN_TESTS) --test-threads $(SLOTS) --lib $(TESTS)
 
 # Add new Python files here. Tests need no types.
-LINTED_PYTHON := examples/grpc tests/benches/layers tests/console/acting.py tests/console/levels.py tests/console/reading.py chaos/campaign/year tests/compat tests/compose/differential tests/compose/applications tests/testdata/backups tests/failover
+LINTED_PYTHON := examples/grpc tests/benches/layers tests/console/acting.py tests/console/levels.py tests/console/reading.py chaos/campaign/year tests/compat tests/compose/differential tests/compose/applications tests/testdata/backups tests/testdata/broken_watch.py tests/failover
 TYPED_PYTHON := examples/grpc tests/benches/layers tests/compat/signatures.py tests/compose/differential tests/compose/applications tests/failover
 CLIPPY := clippy --workspace --all-targets -- -D warnings
 

@@ -36,6 +36,8 @@ pub struct Resume {
     bookmarks: bool,
     /// Whether one object at most is watched: each of its revisions is one event.
     alone: bool,
+    /// Whether the client may lack events of the revision that it has named. The server then repeats them (ADR 60).
+    lacks_start: bool,
 }
 
 #[derive(Deserialize)]
@@ -104,6 +106,7 @@ impl Resume {
             again: 0,
             bookmarks,
             alone: false,
+            lacks_start: bookmarks,
         }
     }
 
@@ -147,6 +150,7 @@ impl Resume {
             return Verdict::Drop;
         }
         self.whole = Some(revision);
+        self.lacks_start = false;
         if revision > self.last {
             self.last = revision;
             self.told = 0;
@@ -171,7 +175,7 @@ impl Resume {
         let Some(whole) = self.whole else {
             return Verdict::Pass;
         };
-        if revision <= whole || revision < self.last {
+        if (revision <= whole && !self.lacks_start) || revision < self.last {
             return Verdict::Drop;
         }
         if revision == self.last {
@@ -271,6 +275,17 @@ mod tests {
         assert_eq!(resume.again(), Some(12));
         assert_eq!(resume.line(added(13).as_bytes()), Verdict::Pass);
         assert_eq!(resume.again(), Some(12));
+    }
+
+    #[test]
+    fn a_transaction_that_servers_repeat_at_the_start_reaches_a_client_with_bookmarks_once() {
+        let event = br#"{"type":"ADDED","object":{"metadata":{"resourceVersion":"7"}}}"#;
+        assert_eq!(Resume::new(Some(7), false).line(event), Verdict::Drop);
+        let mut resume = Resume::new(Some(7), true);
+        assert_eq!(resume.line(event), Verdict::Pass);
+        assert_eq!(resume.again(), Some(7));
+        assert_eq!(resume.line(event), Verdict::Drop);
+        assert_eq!(resume.line(event), Verdict::Pass);
     }
 
     #[test]

@@ -12,6 +12,7 @@ use crate::verbs::EventKind;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pontoon_api::Revision;
+use pontoon_state::internal::marker;
 use pontoon_state::{Change, ChangeSet, Object, Replica, WatchEnd};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::sync::{Arc, OnceLock};
@@ -290,6 +291,11 @@ impl Frames {
 
     pub(crate) fn revision(&self) -> Revision {
         self.set.revision
+    }
+
+    /// The revision of the transaction, if this is its marker.
+    pub(crate) fn marked(&self) -> Option<Revision> {
+        marker::marked(&self.set)
     }
 
     /// The changes of the set, with their places.

@@ -76,6 +76,8 @@ struct Stage<'a, K> {
     ledger: &'a mut Ledger,
     /// Whether the cluster had the level for it before this batch.
     compresses: bool,
+    /// Nobody watches a fork, so it needs no transaction markers.
+    is_fork: bool,
     batch: Batch,
     /// The places of forgotten requests. They are deleted together: a memtable is slow when writes
     /// alternate between two distant keys.
@@ -157,6 +159,7 @@ impl<K: Kv> Machine<K> {
             view: self.view.clone(),
             ledger: &mut self.ledger,
             compresses: level::compresses(&self.view),
+            is_fork: self.packer.is_none(),
             batch: Batch {
                 // A usual entry has a version, its history, two requests and an entry of the journal.
                 operations: Vec::with_capacity(5 * (entries.len() + 1)),

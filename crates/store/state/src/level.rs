@@ -19,7 +19,7 @@ use crate::records::{self, Member, Record as _, Wish};
 use crate::{Precondition, View};
 
 /// This program's level.
-pub const LEVEL: u32 = 9;
+pub const LEVEL: u32 = 10;
 
 /// The level from which on a transaction may have
 /// [`TRANSACTION_WRITES`](crate::limits::TRANSACTION_WRITES).
@@ -79,17 +79,22 @@ pub fn of(view: &View) -> u32 {
     lowest.0
 }
 
-/// Whether the cluster has the level [`COMPRESSION`]. A view without members says no: it may be that of a
-/// new server, which has not applied the records of older ones yet.
+/// Whether the cluster is known to have the level [`COMPRESSION`].
 #[must_use]
 pub fn compresses(view: &View) -> bool {
-    struct Compresses(bool);
+    is_reached(view, COMPRESSION)
+}
+
+/// A view without members says no: it may be that of a new server, which has not applied the records of
+/// older ones yet.
+pub(crate) fn is_reached(view: &View, level: u32) -> bool {
+    struct Known(Option<u32>);
     let known = view.derived(&[Member::RESOURCE], |view, _| {
         let members = records::members(view);
         let has_members = members.iter().any(|(_, it)| it.wish != Wish::Removed);
-        Compresses(has_members && of(view) >= COMPRESSION)
+        Known(has_members.then(|| of(view)))
     });
-    known.0
+    known.0 >= Some(level)
 }
 
 /// Whether a program of this level can use a state.

@@ -33,6 +33,8 @@ pub mod encoding;
 pub mod epoch;
 pub mod feed;
 mod index;
+#[doc(hidden)]
+pub mod internal;
 pub mod invariant;
 pub mod journal;
 pub mod key;

@@ -10,7 +10,7 @@ use super::table::Maker;
 use super::websocket::{self, Handshake};
 use crate::error::VerbError;
 use crate::fanout::line_of_text;
-use crate::limits::ABORT_DELAY;
+use crate::limits::{ABORT_DELAY, WATCH_CHUNK_BYTES};
 use crate::request::{Freshness, Target};
 use crate::respond;
 use crate::server::ApiServer;
@@ -49,7 +49,13 @@ pub(super) async fn watch(
     let handshake = handshake(&mut asked)?;
     let permit = server.gates.watch(&asked.caller.identity)?;
     let ended = server.admit_watch().await?;
-    let mut events = server.verbs.watch(&asked.caller, &target, options).await?;
+    // Python's client asks for no bookmarks, but takes an HTTP chunk whole or not at all (ADR 60).
+    let joins = form == Form::JSON && !options.bookmarks && handshake.is_none();
+    let mut chunk = Vec::new();
+    let mut events = server
+        .verbs
+        .watch_resumable(&asked.caller, &target, options)
+        .await?;
     let world = server.verbs.world.clone();
     let mut first = true;
     // A revision is not told by halves: who goes on elsewhere does so behind the last one seen.
@@ -75,7 +81,14 @@ pub(super) async fn watch(
                 },
             };
             first = false;
-            yield line;
+            if joins && !(whole && chunk.is_empty()) {
+                chunk.extend_from_slice(&line);
+                if whole || chunk.len() > WATCH_CHUNK_BYTES {
+                    yield Bytes::from(std::mem::take(&mut chunk));
+                }
+            } else {
+                yield line;
+            }
             if last {
                 return;
             }

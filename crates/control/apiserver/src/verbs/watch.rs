@@ -1,5 +1,7 @@
 //! watch: changes of a collection, from any retained revision, in order, none twice, none missing.
 
+mod resume;
+
 use super::Verbs;
 use super::pin::PinnedNamespace;
 use crate::authorize::selecting;
@@ -14,6 +16,7 @@ use pontoon_api::Revision;
 use pontoon_objects::Catalogue;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Change, Object, View, Watch, WatchEnd};
+use resume::Resumption;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -76,6 +79,8 @@ struct Watcher {
     bookmarks: bool,
     source: Source,
     pinned: Option<PinnedNamespace>,
+    /// `None` for clients that know of transactions.
+    resumption: Option<Resumption>,
 }
 
 /// Where a watcher reads.
@@ -96,6 +101,27 @@ impl Verbs {
         caller: &Caller,
         target: &Target,
         options: WatchOptions,
+    ) -> Result<WatchStream, VerbError> {
+        self.start_watch(caller, target, options, None).await
+    }
+
+    /// Starts a watch for a client of Kubernetes, which resumes from the last revision that it has seen.
+    pub(crate) async fn watch_resumable(
+        self: &Arc<Self>,
+        caller: &Caller,
+        target: &Target,
+        options: WatchOptions,
+    ) -> Result<WatchStream, VerbError> {
+        let resumption = Some(Resumption::new(options.start));
+        self.start_watch(caller, target, options, resumption).await
+    }
+
+    async fn start_watch(
+        self: &Arc<Self>,
+        caller: &Caller,
+        target: &Target,
+        options: WatchOptions,
+        resumption: Option<Resumption>,
     ) -> Result<WatchStream, VerbError> {
         if !target.descriptor().verbs.contains(&Verb::Watch) {
             return Err(VerbError::MethodNotAllowed);
@@ -140,6 +166,7 @@ impl Verbs {
             bookmarks: options.bookmarks,
             source: Source::Feed(watch),
             pinned,
+            resumption,
         };
         Ok(Box::pin(watcher.events(
             present,
@@ -201,7 +228,7 @@ impl Watcher {
                 match next {
                     Ok(sets) => {
                         for frames in &sets {
-                            match self.of_set(frames).await {
+                            match self.resumed(frames).await {
                                 Ok(events) => for event in events {
                                     yield Ok(event);
                                 },
@@ -210,6 +237,9 @@ impl Watcher {
                                     return;
                                 }
                             }
+                        }
+                        if let Some(bookmark) = self.closing_bookmark() {
+                            yield Ok(bookmark);
                         }
                     }
                     Err(why) => {

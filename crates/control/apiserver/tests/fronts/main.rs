@@ -4,6 +4,7 @@
 mod access;
 mod accounts;
 mod audit;
+mod broken_watches;
 mod documents;
 mod exchange;
 mod golden;

@@ -6,6 +6,7 @@ use crate::change::{Change, ChangeSet};
 use crate::command::{Precondition, Transaction, Write};
 use crate::compression;
 use crate::encoding::{Encoded, is_stored, with_revision};
+use crate::internal::marker;
 use crate::journal::Note;
 use crate::key::Key;
 use crate::kv::{Family, Kv};
@@ -27,10 +28,21 @@ type PerWrite<T> = SmallVec<[T; 4]>;
 
 impl<K: Kv> Stage<'_, K> {
     pub(super) fn transact(&mut self, transaction: &Transaction, term: Term) -> Outcome {
-        match check(&self.view, transaction, term).and_then(|()| plan(&self.view, transaction)) {
-            Err(refusal) => Outcome::Refused(refusal),
-            Ok((planned, note)) => self.commit(planned, note, transaction),
+        let checked = check(&self.view, transaction, term);
+        let (planned, note) = match checked.and_then(|()| plan(&self.view, transaction)) {
+            Ok(planned) => planned,
+            Err(refusal) => return Outcome::Refused(refusal),
+        };
+        // The level is read for each transaction: replicas cut the log into different batches.
+        let marks = planned.len() > 1 + usize::from(note.is_some())
+            && !self.is_fork
+            && level::is_reached(&self.view, marker::LEVEL);
+        let place = self.changes.len();
+        let outcome = self.commit(planned, note, transaction);
+        if marks && (self.changes.get(place)).is_some_and(|set| marker::is_needed(set)) {
+            self.transact(&marker::after(self.view.revision), term);
         }
+        outcome
     }
 
     fn commit(

@@ -4,4 +4,5 @@
 mod compression;
 mod large_transactions;
 mod machine;
+mod markers;
 mod restore;
