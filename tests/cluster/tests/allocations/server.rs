@@ -79,7 +79,8 @@ impl Server {
             let puts = objects.fold(Transaction::default(), |all, (key, it)| all.put(key, it));
             self.commit(puts).await;
         }
-        assert_eq!(self.store.view().len(), size);
+        // The first transaction with several objects adds the marker record.
+        assert!((size..=size + 1).contains(&self.store.view().len()));
     }
 
     pub async fn commit(&self, transaction: Transaction) {
