@@ -1,8 +1,7 @@
 """Watches ConfigMaps after the revision in the first argument, through a relay that cuts each connection
-a little later than the last. Prints what the client has seen, without and with bookmarks."""
+twice as late as the last. Prints what the client has seen, without and with bookmarks."""
 
 import contextlib
-import itertools
 import select
 import socket
 import sys
@@ -12,15 +11,15 @@ from urllib.parse import urlsplit
 import urllib3
 from kubernetes import client, config, watch
 
-STEP_BYTES = 40_000
+BUDGETS = [40_000 << doublings for doublings in range(12)]
 
 
 def relay(listener, address):
-    for budget in itertools.count(STEP_BYTES, STEP_BYTES):
+    for budget in BUDGETS:
         with listener.accept()[0] as near, socket.create_connection(address) as far:
             while budget:
                 source = select.select([near, far], [], [])[0][0]
-                data = source.recv(budget)
+                data = source.recv(min(budget, 1 << 16))
                 if not data:
                     break
                 (far if source is near else near).sendall(data)
@@ -35,7 +34,7 @@ def names(revision, bookmarks):
     settings.host = f"https://{server.hostname}:{listener.getsockname()[1]}"
     maps = client.CoreV1Api(client.ApiClient(settings)).list_namespaced_config_map
     seen = set()
-    for cuts in range(50):
+    for cuts in range(len(BUDGETS)):
         with contextlib.suppress(urllib3.exceptions.HTTPError):
             options = {"resource_version": revision, "allow_watch_bookmarks": bookmarks, "timeout_seconds": 60}
             for event in watch.Watch().stream(maps, "default", label_selector="watched", **options):
