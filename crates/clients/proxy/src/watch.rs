@@ -9,6 +9,7 @@ use bytes::{Bytes, BytesMut};
 use http::{Response, StatusCode, header};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -67,14 +68,15 @@ impl Watching {
         }
     }
 
-    /// What another server is to be asked; `None` when nobody can go on.
-    fn again(&mut self) -> Option<Repeated> {
+    /// What another server is to be asked; `None` when nobody can go on. A stream that was cut may lack
+    /// the rest of a transaction, so it gets another second even after its timeout.
+    fn again(&mut self, is_cut: bool) -> Option<Repeated> {
         let revision = self.resume.again()?.to_string();
         let mut more = vec![("resourceVersion", revision.as_str())];
         let left = self
             .until
             .map(|until| until.saturating_duration_since(Instant::now()));
-        let left = left.map(|left| left.as_secs());
+        let left = left.map(|left| left.as_secs().max(u64::from(is_cut)));
         if left == Some(0) {
             return None;
         }
@@ -100,6 +102,8 @@ struct Lines {
     begun: BytesMut,
     /// Up to here there is no line's end.
     searched: usize,
+    /// Whether the body was given up before its server had ended it.
+    is_cut: bool,
 }
 
 impl Lines {
@@ -108,6 +112,7 @@ impl Lines {
             body,
             begun: BytesMut::new(),
             searched: 0,
+            is_cut: false,
         }
     }
 
@@ -128,8 +133,9 @@ impl Lines {
                 tracing::warn!("an event of a watch is too large");
                 return None;
             }
-            let frame = self.body.frame().await?.ok()?;
-            if let Ok(data) = frame.into_data() {
+            let frame = self.body.frame().await?;
+            self.is_cut = frame.is_err();
+            if let Ok(data) = frame.ok()?.into_data() {
                 self.begun.extend_from_slice(&data);
             }
         }
@@ -157,7 +163,10 @@ impl Forwarder {
                     let line = tokio::select! {
                         biased;
                         line = lines.next() => line,
-                        () = left.cancelled() => None,
+                        () = left.cancelled() => {
+                            lines.is_cut = true;
+                            None
+                        }
                         () = stopping.cancelled() => return,
                     };
                     let Some(line) = line else { break Broken::Left };
@@ -173,7 +182,7 @@ impl Forwarder {
                 if matches!(broken, Broken::Over) {
                     return;
                 }
-                let Some(asked) = watching.again() else { return };
+                let Some(asked) = watching.again(lines.is_cut) else { break };
                 match self.go_on(&asked, &stopping).await {
                     Ok((next, body)) => {
                         left = next;
@@ -184,8 +193,12 @@ impl Forwarder {
                         yield Ok(line);
                         return;
                     }
-                    Err(None) => return,
+                    Err(None) => break,
                 }
+            }
+            // After a clean end, a client would take a part of the initial objects, or of a transaction, for all.
+            if lines.is_cut {
+                yield Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
             }
         };
         Response::from_parts(parts, body::streamed(told))
@@ -221,4 +234,26 @@ fn is_events(answer: &Response<Incoming>) -> bool {
     let media = answer.headers().get(header::CONTENT_TYPE);
     let json = media.is_some_and(|media| media.as_bytes().starts_with(b"application/json"));
     answer.status() == StatusCode::OK && json
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn after_its_timeout_a_watch_goes_on_only_if_it_was_cut() {
+        let mut watching = Watching::new(Repeated {
+            method: http::Method::GET,
+            path: "/api/v1/pods".into(),
+            query: "watch=1&resourceVersion=7&timeoutSeconds=5".into(),
+            headers: http::HeaderMap::new(),
+            body: Bytes::new(),
+        });
+        watching.until = Some(Instant::now());
+        assert!(watching.again(false).is_none());
+        assert_eq!(
+            watching.again(true).map(|asked| asked.query).as_deref(),
+            Some("watch=1&allowWatchBookmarks=true&resourceVersion=7&timeoutSeconds=1")
+        );
+    }
 }
