@@ -26,6 +26,8 @@ PROFILE ?= dev
 SLOTS ?= $(shell echo $$((3 * $$(nproc))))
 # Always the whole workspace: another choice of packages changes the features of libraries, and builds them again.
 RUN_TESTS = PONTOON_VENV=$(abspath $(VENV)) $(NEXTEST) nextest run --workspace --cargo-profile $(PROFILE)
+# Drills that fill both cores for minutes. `make test` runs them only if TESTS names them.
+LONG := binary(stories) & test(/^(backup_campaign|maintenance)::|sixty_readers|^killed_agent::.*(docker|containerd)/) | test(one_seed_gives_one_trace)
 UML := $(TARGET)/uml
 # User-mode Linux 6.1 keeps 2,696 bytes of FPU state (arch/x86/um/user-offsets.c). A host with more refuses them.
 HAS_AMX = $(shell grep -s -m1 -o amx_tile /proc/cpuinfo)
@@ -51,9 +53,13 @@ images: ## Builds nginx, an API and PostgreSQL from Debian's packages into image
 test: SLOWDOWN ?= 2
 test: needs-test $(NEXTEST) ## Runs the tests: unit, property, scripted, and end to end with real clients. TESTS=word runs a part
 	$(MAKE) clients images $(if $(TESTS),,$(UML)/linux) & $(CARGO) test --workspace --profile $(PROFILE) --no-run; built=$$?; wait $$! && exit $$built
-	$(RUN_TESTS) --test-threads $(SLOTS) $(TESTS)
+	$(RUN_TESTS) --test-threads $(SLOTS) $(or $(TESTS),-E 'not ($(LONG))')
 	$(if $(TESTS),,$(CARGO) test --workspace --profile $(PROFILE) --doc --quiet)
 	$(if $(TESTS),,$(if $(HAS_AMX),@echo "NOT RUN: chaos-mirror. User-mode Linux 6.1 does not support CPUs with AMX" >&2,$(CHAOS_MIRROR)/short $(SHORT_MIRROR)))
+
+.PHONY: test-long
+test-long: ## Runs the long drills: backups under load, rolling upgrades, stalled readers and killed agents
+	$(MAKE) test TESTS="-E '$(LONG)'"
 
 # Cargo builds the program for `command_line`, its own test.
 .PHONY: stories
@@ -69,7 +75,7 @@ test-crashes: ## Kills `pontoon dev` KILLS=50 times under writes, as root
 	PONTOON_KILLS=$(or $(KILLS),50) $(MAKE) stories TESTS=crash::
 
 .PHONY: test-all
-test-all: test test-crashes test-emulated compat upgrades sim ## Also runs the suites in emulated machines, compat, upgrades and the simulation
+test-all: test test-long test-crashes test-emulated compat upgrades sim ## Also runs the long drills, the suites in emulated machines, compat, upgrades and the simulation
 
 .PHONY: test-emulated
 test-emulated: needs-build needs-cluster needs-registry needs-engines guest $(NEXTEST) ## Runs the runtimes with cgroup v2, in emulated machines
