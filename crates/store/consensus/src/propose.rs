@@ -162,6 +162,8 @@ impl Consensus {
         if seeded::makes(Bug::AckBeforeCommit) {
             let (batcher, proposal) = (self.batcher.clone(), proposal.clone());
             tokio::spawn(async move { batcher.lead(proposal, term).await.is_ok() });
+            // Simulated time must pass, or a task that writes until it sees its write never yields.
+            tokio::time::sleep(Duration::from_millis(1)).await;
             return Attempt::Done(Outcome::Committed {
                 revision: self.feed.view().revision().next(),
                 objects: Vec::new(),
