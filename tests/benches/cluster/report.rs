@@ -156,14 +156,14 @@ impl Report {
         let median = format!("{} {}", number(figure.values.median()), figure.unit.name());
         let (spread, verdict) = (figure.spread(), figure.verdict());
         let aim = if verdict.is_empty() { "-" } else { &verdict };
+        let peer = figure.peer.as_deref().unwrap_or("-");
         println!(
-            "{}: {median} (min/median/max {spread}) aim {aim}",
+            "{}: {median} (min/median/max {spread}) aim {aim}; peer {peer}",
             figure.name
         );
         self.rows.push(format!(
-            "| {} | {median} | {spread} | {aim} | {} |",
-            figure.name,
-            figure.peer.as_deref().unwrap_or("-")
+            "| {} | {median} | {spread} | {aim} | {peer} |",
+            figure.name
         ));
     }
 
@@ -176,7 +176,7 @@ impl Report {
 
     /// As docs/reference/benchmarks.md shows it.
     pub fn table(&self) -> String {
-        let head = "| what | median | min / median / max | aim | peer: Kubernetes 1.36.2*, or as named, in this run |\n|---|---|---|---|---|\n";
+        let head = "| what | median | min / median / max | aim | peer, in this run |\n|---|---|---|---|---|\n";
         format!("{head}{}\n", self.rows.join("\n"))
     }
 }

@@ -38,12 +38,12 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         server.stop().await?;
     }
     let name = format!("bind {pods} waiting pods on {nodes} hollow nodes, end to end");
-    report.add(
-        &Figure::new(&name, Unit::Milliseconds, times)
-            .aim(500.0)
-            .peer("25,500"),
-    );
-    report.add(&Figure::new(format!("{name}: rate"), Unit::PerSecond, rates).peer("196"));
+    report.add(&Figure::new(&name, Unit::Milliseconds, times).aim(500.0));
+    report.add(&Figure::new(
+        format!("{name}: rate"),
+        Unit::PerSecond,
+        rates,
+    ));
     report.add(&Figure::new(
         format!("of that, {nodes} nodes written"),
         Unit::Milliseconds,

@@ -44,8 +44,8 @@ async fn idle(mode: Mode, name: &str, effort: Effort, report: &mut Report) -> Re
     let memory = Figure::new(format!("{name}: resident, idle"), Unit::Megabytes, memory);
     let busy = Figure::new(format!("{name}: idle processor time"), Unit::Percent, busy);
     if mode == Mode::Server {
-        report.add(&memory.aim(60.0).peer("495"));
-        report.add(&busy.aim(0.5).peer("5.2"));
+        report.add(&memory.aim(60.0));
+        report.add(&busy.aim(0.5));
     } else {
         report.add(&memory);
         report.add(&busy);
@@ -70,11 +70,7 @@ async fn full(effort: Effort, report: &mut Report) -> Result<()> {
         server.stop().await?;
     }
     let name = format!("pontoon server: resident with {pods} pods");
-    report.add(
-        &Figure::new(&name, Unit::Megabytes, now)
-            .aim(250.0)
-            .peer("1,264 (18,000 objects)"),
-    );
+    report.add(&Figure::new(&name, Unit::Megabytes, now).aim(250.0));
     report.add(&Figure::new(
         format!("{name}, at most"),
         Unit::Megabytes,

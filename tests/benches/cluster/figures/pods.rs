@@ -130,7 +130,7 @@ pub async fn singly(
         up.clone(),
     );
     figure.aim = workload.aim;
-    report.add(&figure.latencies(up).peer("5,000 (its objective)"));
+    report.add(&figure.latencies(up));
     let name = format!("pod from delete (no grace) to seen gone, {workload}, one at a time");
     report.add(&Figure::new(name, Unit::Milliseconds, down));
     Ok(())

@@ -61,14 +61,14 @@ async fn gets(server: &Server, effort: Effort, report: &mut Report) -> Result<()
         Unit::PerSecond,
         load.rates,
     );
-    report.add(&figure.latencies(load.latencies).aim(17_230.0).peer("1,723"));
+    report.add(&figure.latencies(load.latencies).aim(17_230.0));
     let load = load::run(grpc, effort).await?;
     let figure = Figure::new(
         "get a ConfigMap by gRPC, 32 clients",
         Unit::PerSecond,
         load.rates,
     );
-    report.add(&figure.latencies(load.latencies).aim(17_230.0).peer("1,723"));
+    report.add(&figure.latencies(load.latencies).aim(17_230.0));
     Ok(())
 }
 
@@ -86,7 +86,7 @@ async fn list(server: &Server, pods: usize, effort: Effort, report: &mut Report)
     let name = format!("list {pods} pods by REST ({:.1} MB)", bytes as f64 / 1e6);
     let figure = Figure::new(name, Unit::Milliseconds, times);
     report.add(&if pods == 5_000 {
-        figure.aim(15.0).peer("270")
+        figure.aim(15.0)
     } else {
         figure
     });

@@ -33,11 +33,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let figure = |name, values| Figure::new(name, Unit::Milliseconds, values);
     let [api, node] = first;
     report.add(&figure("pontoon dev, empty directory: API ready", api));
-    report.add(
-        &figure("pontoon dev, empty directory: node Ready", node)
-            .aim(1_000.0)
-            .peer("5,000-7,000"),
-    );
+    report.add(&figure("pontoon dev, empty directory: node Ready", node).aim(1_000.0));
     // The node is Ready at once: that much is on disk.
     report.add(&figure("pontoon dev, restarted: API ready", again));
     Ok(())

@@ -60,7 +60,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         );
         let aimed = watchers == 100;
         report.add(&if aimed {
-            figure.aim(1.0).aim_p99(3.0).peer("8.6 (p99 16)")
+            figure.aim(1.0).aim_p99(3.0)
         } else {
             figure
         });

@@ -15,12 +15,8 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use pontoon_client::{Client, target};
 use pontoon_wire::pontoon::v1::WriteOptions;
 
-/// Clients at once; three times Kubernetes' rate at one, ten times above. Kubernetes was measured with 128.
-const CONFIG_MAPS: [(usize, f64, &str); 3] = [
-    (1, 630.0, "210"),
-    (16, 7_650.0, "765"),
-    (256, 10_950.0, "1,095 (128 clients)"),
-];
+/// Clients at once, and the rate that is aimed at.
+const CONFIG_MAPS: [(usize, f64); 3] = [(1, 630.0), (16, 7_650.0), (256, 10_950.0)];
 
 struct CreateByGrpc(Client);
 
@@ -38,13 +34,13 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let directory = server::directory()?;
     let server = Server::start(Mode::Server, &directory).await?;
     objects::namespace(&mut server.rest().await?).await?;
-    for (clients, aim, peer) in CONFIG_MAPS {
+    for (clients, aim) in CONFIG_MAPS {
         let load = rest(&server, Kind::ConfigMap, clients, effort).await?;
         let figure = figure(
             format!("create ConfigMaps by REST, {clients} clients"),
             load,
         );
-        report.add(&figure.aim(aim).peer(peer));
+        report.add(&figure.aim(aim));
         let mut grpc = Vec::new();
         for _ in 0..clients {
             grpc.push(CreateByGrpc(server.grpc()?));
@@ -54,14 +50,10 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
             format!("create ConfigMaps by gRPC, {clients} clients"),
             load,
         );
-        report.add(&figure.aim(aim).peer(peer));
+        report.add(&figure.aim(aim));
     }
     let load = rest(&server, Kind::Pod, 64, effort).await?;
-    report.add(
-        &figure("create Pods by REST, 64 clients".to_owned(), load)
-            .aim(7_250.0)
-            .peer("725"),
-    );
+    report.add(&figure("create Pods by REST, 64 clients".to_owned(), load).aim(7_250.0));
     server.stop().await
 }
 
