@@ -53,6 +53,7 @@ pub enum Figures {
     Etcd(usize),
     /// Only the writes of many clients, with so many members.
     EtcdWrites(usize),
+    EtcdMillion,
     Failover,
     Kubernetes,
     KubernetesSide(Side),
@@ -98,6 +99,7 @@ const ALL: &[(&str, Figures)] = &[
     ("disk", Figures::Disk),
     ("etcd-1", Figures::Etcd(1)),
     ("etcd-3", Figures::Etcd(3)),
+    ("etcd-million", Figures::EtcdMillion),
     ("etcd-failover", Figures::Failover),
     ("kubernetes", Figures::Kubernetes),
     ("moves", Figures::Moves),

@@ -87,6 +87,7 @@ fn run(
         Figures::EtcdWrites(members) => {
             runtime.block_on(figures::etcd::measure_writes(members, effort, report))
         }
+        Figures::EtcdMillion => runtime.block_on(figures::etcd::million::measure(effort, report)),
         Figures::Failover => runtime.block_on(figures::etcd::fail_over(effort, report)),
         Figures::Kubernetes => runtime.block_on(figures::kubernetes::compare(effort, report)),
         Figures::KubernetesSide(side) => {

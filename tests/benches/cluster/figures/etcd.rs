@@ -5,6 +5,7 @@
 //! connection is the leader's, the others go to the members in turn.
 
 mod failover;
+pub mod million;
 mod store;
 
 use crate::{
