@@ -42,7 +42,11 @@ pub fn describe(binary: &Path, isolated: &str) {
         .lines()
         .filter(|line| line.starts_with("processor"))
         .count();
-    let directory = crate::server::scratch();
+    // The first run has not created it yet, so `df` is asked for its parent.
+    let mut directory = crate::server::scratch();
+    if !directory.exists() {
+        directory.pop();
+    }
     println!(
         "commit: {}",
         output("git", &["describe", "--always", "--dirty", "--abbrev=12"])

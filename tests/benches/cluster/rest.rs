@@ -22,6 +22,7 @@ pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct Rest {
     sender: SendRequest<Full<Bytes>>,
+    kubeconfig: Box<Kubeconfig>,
     host: String,
     /// The user to impersonate.
     pub user: Option<&'static str>,
@@ -50,6 +51,7 @@ impl Rest {
         tokio::spawn(connection);
         Ok(Self {
             sender,
+            kubeconfig: Box::new(kubeconfig.clone()),
             host,
             user: None,
             authorization: None,
@@ -84,6 +86,10 @@ impl Rest {
             request
                 .headers_mut()
                 .insert(header::AUTHORIZATION, value.clone());
+        }
+        // The server closes an idle connection after 30 seconds.
+        if self.sender.is_closed() {
+            self.sender = Box::pin(Self::connect(&self.kubeconfig)).await?.sender;
         }
         self.sender.ready().await?;
         Ok(self.sender.send_request(request).await?)
