@@ -87,8 +87,8 @@ pub(crate) fn open_state(path: &Path) -> Result<DB, StorageError> {
         options.set_compression_type(compression(family));
         options.set_write_buffer_size(STATE_WRITE_BUFFER_BYTES / 2);
         options.set_level_zero_file_num_compaction_trigger(STATE_FRESH_TABLES);
-        options.set_level_zero_slowdown_writes_trigger(2 * STATE_FRESH_TABLES);
-        options.set_level_zero_stop_writes_trigger(3 * STATE_FRESH_TABLES);
+        options.set_level_zero_slowdown_writes_trigger(3 * STATE_FRESH_TABLES / 2);
+        options.set_level_zero_stop_writes_trigger(2 * STATE_FRESH_TABLES);
         options.set_ttl(STATE_TABLE_AGE.as_secs());
         ColumnFamilyDescriptor::new(family.name(), options)
     });

@@ -50,8 +50,9 @@ pub const SLOW_WINDOW: Duration = Duration::from_secs(10);
 pub const STATE_WRITE_BUFFER_BYTES: usize = 16 << 20;
 
 /// Flushed tables that are merged at once. Their keys are spread over all objects, so each merge
-/// rewrites the whole level below. Only reads of the past pay for more tables.
-pub(crate) const STATE_FRESH_TABLES: i32 = 24;
+/// rewrites the whole level below. With half as many, it also rewrites each entry of a busy journal
+/// just before that expires. More tables cost reads of the past, disk space and larger snapshots.
+pub(crate) const STATE_FRESH_TABLES: i32 = 48;
 
 /// Tables with writes of this age are merged after the next flush, however few they are. A quiet
 /// server would keep deleted objects for days, on disk and in the snapshots that it sends.
