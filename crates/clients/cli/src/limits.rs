@@ -103,6 +103,9 @@ pub(crate) const SPARE_PLACEMENT_WAIT: Duration = Duration::from_secs(5);
 /// Objects of one kind that the preview of a drain reads. Somebody waits for its dialog.
 pub(crate) const DRAIN_FORECAST_OBJECTS: usize = 10_000;
 
+/// A move of smaller volumes stops a pod about as long as its restart does, and gets no warning.
+pub(crate) const SLOW_MOVE_BYTES: u64 = 1 << 30;
+
 /// Between two attempts to evict a pod that a disruption budget holds.
 pub const EVICTION_PAUSE: Duration = Duration::from_secs(1);
 

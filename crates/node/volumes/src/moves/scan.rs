@@ -12,9 +12,9 @@ use jiff::Timestamp;
 use pontoon_wire::node::v1::file_change::Change;
 use pontoon_wire::node::v1::{FileAttributes, LinkFile, MakeFile, WriteBlock};
 use prost::Message as _;
+use ring::digest::{Context, SHA256, digest};
 use rustix::fs::{FileType, OFlags, SeekFrom};
 use rustix::io::Errno;
-use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs::{File, Metadata};
 use std::io;
@@ -98,26 +98,26 @@ impl Index {
     }
 
     pub(super) fn digest(&self) -> Bytes {
-        let mut hasher = Sha256::new();
+        let mut hasher = Context::new(&SHA256);
         self.root.hash(&mut hasher);
-        hasher.finalize().to_vec().into()
+        Bytes::copy_from_slice(hasher.finish().as_ref())
     }
 }
 
 impl Entry {
-    fn hash(&self, hasher: &mut Sha256) {
+    fn hash(&self, hasher: &mut Context) {
         let counts = [self.first.len(), self.blocks.len(), self.children.len()];
         for count in counts {
-            hasher.update((count as u64).to_le_bytes());
+            hasher.update(&(count as u64).to_le_bytes());
         }
-        hasher.update(self.attributes.encode_length_delimited_to_vec());
+        hasher.update(&self.attributes.encode_length_delimited_to_vec());
         let texts = self.first.iter().chain(self.children.keys());
         for text in texts.chain([&self.target]) {
             hasher.update(text);
-            hasher.update([0]);
+            hasher.update(&[0]);
         }
         for (offset, hash) in &self.blocks {
-            hasher.update(offset.to_le_bytes());
+            hasher.update(&offset.to_le_bytes());
             hasher.update(hash);
         }
         self.children.values().for_each(|child| child.hash(hasher));
@@ -283,7 +283,7 @@ impl Scan<'_> {
             if *data == ZEROS[..length] {
                 continue;
             }
-            let block = (offset, Sha256::digest(&*data).into());
+            let block = (offset, hash_block(data));
             blocks.push(block);
             if known.binary_search(&block).is_err() {
                 let data = Bytes::copy_from_slice(data);
@@ -298,6 +298,13 @@ impl Scan<'_> {
         blocks.shrink_to_fit();
         Ok(blocks)
     }
+}
+
+/// Stopped pods wait for this. `ring` has vector code for CPUs without SHA extensions, and `sha2` has none.
+fn hash_block(data: &[u8]) -> [u8; 32] {
+    let mut hash = [0; 32];
+    hash.copy_from_slice(digest(&SHA256, data).as_ref());
+    hash
 }
 
 /// A file that has shrunk meanwhile reads as zeros.

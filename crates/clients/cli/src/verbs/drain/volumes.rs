@@ -6,7 +6,7 @@ use crate::{
     console::Console,
     error::CliError,
     fields,
-    limits::EVICTION_PAUSE,
+    limits::{EVICTION_PAUSE, SLOW_MOVE_BYTES},
     output::sheet::align,
     progress::Progress,
     session::{Found, Session},
@@ -103,8 +103,26 @@ impl DrainArgs {
         if !moves.is_empty() {
             console.print(&align(&table, 0, 3))?;
         }
+        let warnings: Vec<String> = moves.iter().filter_map(downtime_warning).collect();
+        written::warn(console, &warnings);
+        if !warnings.is_empty() && self.nodes.dry_run.dry_run == DryRun::None {
+            let pontoon = session.program();
+            console.note(&format!("`{pontoon} uncordon {node}` abandons the moves"));
+        }
         Ok(moves)
     }
+}
+
+/// Only the source knows which files change, so the volumes' size stands in for them.
+fn downtime_warning(it: &VolumeMove) -> Option<String> {
+    (!it.pods.is_empty() && it.capacity_bytes >= SLOW_MOVE_BYTES).then(|| {
+        format!(
+            "the pods of {} ({}) are down during the final pass, which reads each recently changed \
+             file in full: expect several seconds for each GiB of such files",
+            subject(it),
+            HumanBytes(it.capacity_bytes)
+        )
+    })
 }
 
 fn subject(it: &VolumeMove) -> String {
@@ -179,4 +197,26 @@ pub(super) async fn follow(
             pontoon = session.program()
         ),
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_large_volume_with_pods_warns_of_downtime() {
+        let warning = |capacity_bytes, pods: &[&str]| {
+            downtime_warning(&VolumeMove {
+                namespace: "shop".to_owned(),
+                claims: vec!["data".to_owned(), "wal".to_owned()],
+                pods: pods.iter().map(ToString::to_string).collect(),
+                capacity_bytes,
+                ..VolumeMove::default()
+            })
+        };
+        let large = warning(1 << 30, &["db-0"]).unwrap_or_default();
+        assert!(large.contains("shop/data,wal (1.00 GiB) are down"));
+        assert_eq!(warning(256 << 20, &["db-0"]), None);
+        assert_eq!(warning(100 << 30, &[]), None);
+    }
 }
