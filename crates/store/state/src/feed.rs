@@ -251,14 +251,14 @@ impl Watch {
             }
             Pulled::Behind if self.live => Err(WatchEnd::Expired(self.cursor)),
             Pulled::Behind => {
-                let sets = self
-                    .feed
-                    .history
-                    .changes_after(self.cursor, WATCH_BATCH)
-                    .map_err(|error| match error {
-                        PastError::Compacted(_) => WatchEnd::Expired(self.cursor),
-                        error @ PastError::Kv(_) => WatchEnd::Store(error),
-                    })?;
+                let sets =
+                    self.feed
+                        .history
+                        .batch_after(self.cursor)
+                        .map_err(|error| match error {
+                            PastError::Compacted(_) => WatchEnd::Expired(self.cursor),
+                            error @ PastError::Kv(_) => WatchEnd::Store(error),
+                        })?;
                 // A snapshot has replaced the changes that memory should hold.
                 if sets.is_empty() {
                     return Err(WatchEnd::Expired(self.cursor));
@@ -297,7 +297,40 @@ impl Watch {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::{Replica as _, Solo};
+    use crate::{Key, Replica as _, Solo, Transaction, encode};
+    use futures::FutureExt as _;
+
+    #[test]
+    fn large_changes_come_from_the_store_in_small_batches_of_whole_transactions() {
+        let store = Solo::new();
+        for (round, size) in [300_000, 300_000, 900_000, 300_000, 300_000, 300_000]
+            .into_iter()
+            .enumerate()
+        {
+            let writes = ["a", "b"]
+                .into_iter()
+                .fold(Transaction::default(), |writes, resource| {
+                    let name = round.to_string();
+                    let object =
+                        serde_json::json!({"metadata": {"name": name}, "text": "x".repeat(size)});
+                    writes.put(Key::new(resource, "", &name), encode(&object).unwrap())
+                });
+            store
+                .propose(writes)
+                .now_or_never()
+                .unwrap()
+                .unwrap()
+                .committed()
+                .unwrap();
+        }
+        let feed = Arc::new(Feed::new(store.view(), store.history()));
+        let (mut watch, mut batches) = (feed.watch(Revision(0)).unwrap(), Vec::new());
+        while let Some(sets) = watch.poll().unwrap() {
+            assert!(sets.iter().all(|set| set.changes.len() == 2));
+            batches.push(sets.iter().map(|set| set.revision.0).collect::<Vec<_>>());
+        }
+        assert_eq!(batches, [vec![1, 2], vec![3], vec![4, 5], vec![6]]);
+    }
 
     #[test]
     fn compacted_changes_leave_memory_except_for_the_newest() {

@@ -33,6 +33,10 @@ pub const FEED_BYTES: usize = 32 << 20;
 /// Change sets that a watcher gets at once.
 pub const WATCH_BATCH: usize = 512;
 
+/// Bytes of objects after which a batch from the store ends. Each watcher has a copy of its own,
+/// and holds a thread while it reads.
+pub(crate) const WATCH_BATCH_BYTES: usize = 1 << 20;
+
 /// Requests with an id that are remembered. A client repeats a request within seconds. At 20,000
 /// such writes per second, these are the writes of the last thirteen seconds. Each needs about 80
 /// bytes of memory, 21 MB for all.

@@ -241,6 +241,11 @@ impl Watcher {
                         if let Some(bookmark) = self.closing_bookmark() {
                             yield Ok(bookmark);
                         }
+                        // A replay without events never waits, and would keep Raft from this thread.
+                        if matches!(self.source, Source::Feed(_)) {
+                            drop(sets);
+                            tokio::task::yield_now().await;
+                        }
                     }
                     Err(why) => {
                         // A stopping server closes its watches in silence: clients go on elsewhere.

@@ -8,6 +8,7 @@ use crate::digest::Digest;
 use crate::journal::Journal;
 use crate::key::Key;
 use crate::kv::{Family, Kv, KvError, Pair};
+use crate::limits::{WATCH_BATCH, WATCH_BATCH_BYTES};
 use crate::object::{Meta, Object};
 use crate::packing::Packer;
 use crate::requests;
@@ -213,6 +214,12 @@ pub trait History: Send + Sync {
         limit: usize,
     ) -> Result<Vec<Arc<ChangeSet>>, PastError>;
 
+    /// As many change sets after `after` as a watcher may hold at once.
+    #[doc(hidden)]
+    fn batch_after(&self, after: Revision) -> Result<Vec<Arc<ChangeSet>>, PastError> {
+        self.changes_after(after, WATCH_BATCH)
+    }
+
     /// The objects of a resource at `revision`, after the key `after`, at most `limit`.
     ///
     /// # Errors
@@ -278,13 +285,13 @@ impl<K: Kv> Past<K> {
             .map(|json| object(key, revision, json).map(Arc::new))
             .transpose()
     }
-}
 
-impl<K: Kv> History for Past<K> {
-    fn changes_after(
+    /// It ends with the set that reaches `limit` or `bytes`.
+    fn changes_within(
         &self,
         after: Revision,
         limit: usize,
+        mut bytes: usize,
     ) -> Result<Vec<Arc<ChangeSet>>, PastError> {
         let (entries, _) = whole_revisions(self.kv.as_ref(), after, None, PAGE)?;
         let mut sets: Vec<ChangeSet> = Vec::new();
@@ -292,7 +299,8 @@ impl<K: Kv> History for Past<K> {
             let Step { key, effect } = Step::decode(&step);
             let revision = history_revision(&position)?;
             if sets.last().is_none_or(|set| set.revision != revision) {
-                if sets.len() == limit {
+                bytes = bytes.saturating_sub(sets.last().map_or(0, ChangeSet::weight));
+                if sets.len() == limit || bytes == 0 {
                     break;
                 }
                 sets.push(ChangeSet {
@@ -316,6 +324,20 @@ impl<K: Kv> History for Past<K> {
         }
         self.still_there(after)?;
         Ok(sets.into_iter().map(Arc::new).collect())
+    }
+}
+
+impl<K: Kv> History for Past<K> {
+    fn changes_after(
+        &self,
+        after: Revision,
+        limit: usize,
+    ) -> Result<Vec<Arc<ChangeSet>>, PastError> {
+        self.changes_within(after, limit, usize::MAX)
+    }
+
+    fn batch_after(&self, after: Revision) -> Result<Vec<Arc<ChangeSet>>, PastError> {
+        self.changes_within(after, WATCH_BATCH, WATCH_BATCH_BYTES)
     }
 
     fn list_at(
