@@ -53,6 +53,9 @@ impl Inner {
             .map(|made| (made.spec.and_then(|it| it.claim_ref), made.metadata.uid))
             .map_err(|error| VerbError::Internal(error.to_string()))?;
         let whose = match claim.and_then(|it| it.namespace.zip(it.name)) {
+            _ if volume["metadata"]["labels"][local::FOUND].is_null() => {
+                "An interrupted move left this copy, and no PVC is known to have used it".to_owned()
+            }
             Some((namespace, claim)) => format!(
                 "It has the data of the PVC {namespace}/{claim}. To use it, create that PVC with spec.volumeName: {name}"
             ),
@@ -109,6 +112,11 @@ fn judge(view: &View, node: &str, name: &str) -> Result<Adoption, VerbError> {
     Ok(Adoption::Adopted)
 }
 
+/// A move's copy gets the uid of its claim only with the hand-over.
+fn is_unused_copy(name: &str, names: &Names) -> bool {
+    name.starts_with(pontoon_wire::MOVED_VOLUME_PREFIX) && names.claim_uid.is_empty()
+}
+
 /// The object for a volume that a node has found.
 pub(super) fn volume(
     node: &str,
@@ -134,7 +142,7 @@ pub(super) fn volume(
         "kind": "PersistentVolume",
         "metadata": {
             "name": name,
-            "labels": {local::NODE: node, local::FOUND: "true"},
+            "labels": {local::NODE: node},
             "annotations": {
                 volume::PROVISIONED_BY: local::DRIVER,
                 local::BYTES: bytes.to_string(),
@@ -155,6 +163,10 @@ pub(super) fn volume(
             "storageClassName": names.class,
         },
     });
+    // `why` offers a volume with this label in place of the present one.
+    if !is_unused_copy(name, names) {
+        found["metadata"]["labels"][local::FOUND] = json!("true");
+    }
     if !names.namespace_uid.is_empty() {
         found["metadata"]["annotations"][NAMESPACE_UID] = json!(names.namespace_uid);
     }
@@ -217,6 +229,26 @@ mod tests {
         ] {
             let case = format!("{name} beside {stored:?}");
             assert_eq!(judged(name, stored).await, expected, "{case}");
+        }
+    }
+
+    #[test]
+    fn the_copy_of_an_interrupted_move_is_kept_but_not_offered_as_newer() {
+        for (name, claim_uid, is_offered) in [
+            ("pvc-moved-x", "", false),
+            ("pvc-moved-x", UID, true),
+            ("pvc-x", "", true),
+        ] {
+            let mut names = Names::default();
+            (names.namespace, names.claim, names.claim_uid) =
+                ("shop".into(), "data".into(), claim_uid.into());
+            let found = volume("a", name, &names, "/", true);
+            assert_eq!(
+                found["metadata"]["labels"][local::FOUND] == "true",
+                is_offered,
+                "{name} {claim_uid}"
+            );
+            assert_eq!(found["spec"]["persistentVolumeReclaimPolicy"], "Retain");
         }
     }
 
