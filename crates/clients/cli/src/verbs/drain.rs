@@ -66,7 +66,7 @@ pub struct DrainArgs {
 pub(crate) struct DrainOptions {
     #[command(flatten)]
     pub(crate) args: DrainArgs,
-    /// Take local volumes to other nodes: copied while their pods run, then a short stop.
+    /// Take local volumes to other nodes: copied while their pods run, then a stop for the final pass.
     #[arg(id = "move-volumes", long)]
     pub(crate) move_volumes: bool,
     /// Do not start the replacements of the pods of Deployments first.

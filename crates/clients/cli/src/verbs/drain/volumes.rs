@@ -118,7 +118,7 @@ fn downtime_warning(it: &VolumeMove) -> Option<String> {
     (!it.pods.is_empty() && it.capacity_bytes >= SLOW_MOVE_BYTES).then(|| {
         format!(
             "the pods of {} ({}) are down during the final pass, which reads each recently changed \
-             file in full: expect several seconds for each GiB of such files",
+             file in full: expect about 2 to 15 seconds for each GiB of such files",
             subject(it),
             HumanBytes(it.capacity_bytes)
         )
