@@ -17,6 +17,7 @@ use pontoon_objects::internal::namespaces::{FORGOTTEN_CLAIM, NAMESPACE_UID};
 use pontoon_objects::internal::replication::ReplicatedVolume;
 use pontoon_state::{DecodeError, Key, Object, Summary, View};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// The length of a uid as text.
 const UID_BYTES: usize = 36;
@@ -49,11 +50,12 @@ impl Inner {
             Ok(made) => made,
             Err(other) => return Ok(other),
         };
-        let (claim, uid) = pontoon_api::decode::typed::<PersistentVolume>(&made)
-            .map(|made| (made.spec.and_then(|it| it.claim_ref), made.metadata.uid))
+        let (claim, metadata) = pontoon_api::decode::typed::<PersistentVolume>(&made)
+            .map(|made| (made.spec.and_then(|it| it.claim_ref), made.metadata))
             .map_err(|error| VerbError::Internal(error.to_string()))?;
+        let labels = metadata.labels.unwrap_or_default();
         let whose = match claim.and_then(|it| it.namespace.zip(it.name)) {
-            _ if volume["metadata"]["labels"][local::FOUND].is_null() => {
+            _ if !labels.contains_key(local::FOUND) => {
                 "An interrupted move left this copy, and no PVC is known to have used it".to_owned()
             }
             Some((namespace, claim)) => format!(
@@ -64,7 +66,7 @@ impl Inner {
         let message = format!(
             "node {node} has volume {name}, which the cluster had forgotten. {whose}. To delete the data, set its reclaim policy to Delete and delete it"
         );
-        let about = (name, uid.as_deref().unwrap_or(""));
+        let about = (name, metadata.uid.as_deref().unwrap_or(""));
         self.warn_of_volume(node, about, "VolumeFound", message)
             .await;
         Ok(Adoption::Adopted)
@@ -137,12 +139,17 @@ pub(super) fn volume(
         modes => json!(modes),
     };
     let only = json!({"key": "metadata.name", "operator": "In", "values": [node]});
+    let mut labels = BTreeMap::from([(local::NODE, node)]);
+    // `why` offers a volume with this label in place of the present one.
+    if !is_unused_copy(name, names) {
+        labels.insert(local::FOUND, "true");
+    }
     let mut found = json!({
         "apiVersion": "v1",
         "kind": "PersistentVolume",
         "metadata": {
             "name": name,
-            "labels": {local::NODE: node},
+            "labels": labels,
             "annotations": {
                 volume::PROVISIONED_BY: local::DRIVER,
                 local::BYTES: bytes.to_string(),
@@ -163,10 +170,6 @@ pub(super) fn volume(
             "storageClassName": names.class,
         },
     });
-    // `why` offers a volume with this label in place of the present one.
-    if !is_unused_copy(name, names) {
-        found["metadata"]["labels"][local::FOUND] = json!("true");
-    }
     if !names.namespace_uid.is_empty() {
         found["metadata"]["annotations"][NAMESPACE_UID] = json!(names.namespace_uid);
     }
