@@ -17,6 +17,7 @@ use crate::metrics::{self, ProposalMetrics};
 use crate::network::Network;
 use crate::peers::Peers;
 use crate::read::{self, Waiting};
+use crate::reclaim;
 use crate::service::Service;
 use crate::space::Space;
 use crate::state_machine::{AppliedView, Progress, StateMachine};
@@ -251,6 +252,7 @@ impl Consensus {
         let weak = || Arc::downgrade(&consensus);
         keepers.spawn(membership::drive(weak(), consensus.leadership.clone()));
         keepers.spawn(membership::observe(weak(), failed.clone()));
+        keepers.spawn(reclaim::keep(weak(), failed.clone()));
         keepers.spawn(health::keep(weak(), failed));
         keepers.spawn(batching);
         keepers.spawn(forward::carry(weak(), forwarded));

@@ -139,6 +139,16 @@ pub trait StateDisk: Kv + Debug {
     /// [`StorageError`].
     fn compact_files(&self) -> Result<(), StorageError>;
 
+    /// Compacts files that are mostly garbage, using at most `spare` bytes of the disk. Returns
+    /// whether a new snapshot would free space.
+    ///
+    /// # Errors
+    /// [`StorageError`].
+    #[doc(hidden)]
+    fn reclaim(&self, _spare: u64) -> Result<bool, StorageError> {
+        Ok(false)
+    }
+
     /// The last snapshot made or installed.
     fn current(&self) -> Option<SnapshotData>;
 

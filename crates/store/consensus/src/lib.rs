@@ -50,6 +50,7 @@ mod outgoing;
 mod peers;
 mod propose;
 mod read;
+mod reclaim;
 mod rollback;
 mod seal;
 mod server;

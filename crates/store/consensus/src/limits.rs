@@ -207,6 +207,15 @@ pub(crate) const DISK_FULL_KEPT: Duration = Duration::from_secs(1);
 /// follower, which needs what is behind it: a gigabyte.
 pub const HELD_LOGS: u64 = 16;
 
+/// How often the state's files are searched for garbage. A search can read all of them.
+pub(crate) const RECLAIM_PERIOD: Duration = Duration::from_mins(5);
+
+/// The same with less than [`TIGHT_BYTES`] free: as often as history expires.
+pub(crate) const RECLAIM_PERIOD_TIGHT: Duration = Duration::from_secs(30);
+
+/// Free space that RocksDB can use up before it compacts by itself.
+pub(crate) const TIGHT_BYTES: u64 = 2 << 30;
+
 /// How often the log's size is looked at: a fast disk takes some hundred megabytes in this time.
 pub const TRIM_PERIOD: Duration = Duration::from_secs(1);
 

@@ -113,6 +113,15 @@ impl Snapshot {
         same.then_some((file.size, file.crc32c))
     }
 
+    /// The size of the tables that have no other hard link, because the state has dropped them.
+    pub(crate) fn unshared_bytes(&self) -> u64 {
+        let tables = self.manifest.files.iter().filter(|it| is_table(&it.name));
+        tables
+            .filter(|it| fs::metadata(self.dir.join(&it.name)).is_ok_and(|it| it.nlink() == 1))
+            .map(|it| it.size)
+            .sum()
+    }
+
     /// Keeps for the next start that one of its files is not what was written: its tables are the
     /// state's as well.
     pub fn condemn(&self, reason: &str) {

@@ -4,6 +4,8 @@
 //! away is applied again from it. Before the log is purged, a checkpoint has made the state
 //! durable.
 
+pub(crate) mod reclaim;
+
 use crate::bad_block::{query_again, read_again};
 use crate::checkpoint::Snapshot;
 use crate::data_dir::{DataDir, replace_file, sync_dir};
@@ -209,14 +211,8 @@ impl StateStore {
     /// [`StorageError`] once it is closed.
     pub fn compact_files(&self) -> Result<(), StorageError> {
         let generation = self.generation()?;
-        let mut options = rocksdb::CompactOptions::default();
-        options.set_exclusive_manual_compaction(false);
-        options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
         for family in [Family::Versions, Family::Meta] {
-            let handle = generation.family(family);
-            generation
-                .db
-                .compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
+            generation.compact(family);
         }
         Ok(())
     }

@@ -30,6 +30,11 @@ pub mod data_dir;
 mod database;
 pub mod disk;
 pub mod error;
+#[doc(hidden)]
+pub mod internal {
+    //! What other crates of Pontoon need, and no release promises.
+    pub use crate::kv::reclaim::reclaim;
+}
 pub mod kv;
 pub mod limits;
 pub mod log;

@@ -58,6 +58,9 @@ pub(crate) const STATE_FRESH_TABLES: i32 = 48;
 /// server would keep deleted objects for days, on disk and in the snapshots that it sends.
 pub(crate) const STATE_TABLE_AGE: Duration = Duration::from_mins(20);
 
+/// The least garbage that is worth an extra compaction or snapshot, in bytes: one flush.
+pub(crate) const RECLAIM_BYTES: u64 = STATE_WRITE_BUFFER_BYTES as u64;
+
 /// RocksDB's block cache for the state, in bytes. The present is in memory as a view; only reads
 /// of the past come here.
 pub const STATE_CACHE_BYTES: usize = 8 << 20;

@@ -195,6 +195,11 @@ impl StateDisk for StateDirectory {
         self.store.compact_files()
     }
 
+    fn reclaim(&self, spare: u64) -> Result<bool, StorageError> {
+        let reclaimed = pontoon_storage::internal::reclaim(&self.store, &self.snapshots, spare);
+        self.damage.watch(reclaimed)
+    }
+
     fn current(&self) -> Option<SnapshotData> {
         let current = self.snapshots.current()?;
         Some(current)

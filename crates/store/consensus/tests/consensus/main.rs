@@ -11,6 +11,7 @@ mod keys;
 mod members;
 mod membership;
 mod partition;
+mod reclaim;
 mod records;
 mod rollback;
 mod single;

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use std::path::Path;
 use std::sync::Arc;
 
-fn open(root: &Path) -> (DataDir, Arc<StateStore>) {
+pub fn open(root: &Path) -> (DataDir, Arc<StateStore>) {
     let data = DataDir::open(
         root,
         &Identity {

@@ -6,5 +6,6 @@ mod kv;
 mod log;
 mod log_faults;
 mod log_keys;
+mod reclaim;
 mod sealed;
 mod vault;
