@@ -39,6 +39,7 @@ pub(crate) mod pulls;
 mod rehearsal;
 mod resize;
 mod sandbox;
+mod strays;
 pub(super) mod token_files;
 mod tokens;
 mod written;
@@ -261,6 +262,10 @@ impl Driver {
             reason: "CreateContainerError".to_owned(),
             message,
         };
+        if attempt > 0 {
+            let stopped = Box::pin(self.stop_strays(container, |it| it != attempt)).await;
+            stopped.map_err(|error| refused(format!("another attempt may still run: {error}")))?;
+        }
         let current = self.snapshot();
         let spec = container_spec(&current.pod, container)
             .ok_or_else(|| refused(format!("the pod has no container {container}")))?;

@@ -15,7 +15,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod, PodStatus};
 use pontoon_lifecycle::internal::{PodObjects, References, blame_fence, may_be_fenced};
 use pontoon_lifecycle::{Action, Exit, Input, Machine, Phase};
-use pontoon_runtime::{ContainerState, ContainerStatus, SandboxId};
+use pontoon_runtime::{ContainerId, ContainerState, ContainerStatus, SandboxId};
 use pontoon_telemetry::internal::spans;
 use pontoon_types::{internal::restart::RESTART, volume::annotation};
 use resize::{Amounts, sizes};
@@ -99,7 +99,7 @@ pub(crate) struct PodTask {
     answers: mpsc::Sender<Answer>,
     actions: JoinSet<()>,
     /// Ends that were seen before the start they belong to was answered.
-    early: BTreeMap<(String, u32), Exit>,
+    early: BTreeMap<(String, u32), (ContainerId, Exit)>,
     /// The agent kills the containers of a lost sandbox, and `pontoon/restart` would take those
     /// exits as final. They are dropped, and the loss then ends the containers as interrupted.
     drops_exits: bool,
@@ -193,6 +193,7 @@ impl PodTask {
             self.actions.spawn(Arc::clone(&self.driver.volumes).keep());
         }
         self.look_after_tokens();
+        self.stop_older_attempts();
         let mut retry = self.node.admission.retry_resizes.subscribe();
         self.feed(first);
         if let Some(message) = verdict {
@@ -254,6 +255,20 @@ impl PodTask {
         }
     }
 
+    /// Earlier releases could leave two attempts of a container running.
+    fn stop_older_attempts(&mut self) {
+        let attempts = self.driver.view.attempts().into_iter();
+        for (name, newest) in attempts.filter(|(_, it)| it.number > 0) {
+            let driver = Arc::clone(&self.driver);
+            self.actions.spawn(async move {
+                while let Err(error) = driver.stop_strays(&name, |it| it < newest.number).await {
+                    tracing::warn!(container = name, %error, "an older attempt may still run");
+                    tokio::time::sleep(pontoon_lifecycle::limits::STOP_RETRY).await;
+                }
+            });
+        }
+    }
+
     /// Renews the tokens in the pod's volumes.
     fn look_after_tokens(&mut self) {
         if token_files::wanted(self.machine.pod()).is_empty()
@@ -270,7 +285,7 @@ impl PodTask {
         match message {
             Message::Assign(assignment) => self.assign(*assignment),
             Message::Unassign => {
-                let grace = self.own_grace();
+                let grace = self.driver.own_grace();
                 self.feed(Input::Delete { grace });
             }
             Message::Input(input) => self.feed(*input),
@@ -301,12 +316,6 @@ impl PodTask {
             Message::Status(answer) => drop(answer.send(self.machine.reported().cloned())),
             Message::Discard { .. } => {}
         }
-    }
-
-    fn own_grace(&self) -> Duration {
-        let spec = self.machine.pod().spec.as_ref();
-        let seconds = spec.and_then(|s| s.termination_grace_period_seconds);
-        Duration::from_secs(seconds.and_then(|s| u64::try_from(s).ok()).unwrap_or(30))
     }
 
     fn assign(&mut self, mut assignment: Assignment) {
@@ -386,17 +395,27 @@ impl PodTask {
             return;
         };
         let exit = exit_of(exit);
-        self.driver.view.exited(&status.name, status.attempt);
+        let is_newest = self.is_newest(&status.name, &status.id);
+        if is_newest {
+            self.driver.view.exited(&status.name, status.attempt);
+        }
         let used = self.machine.attempt(&status.name);
         if used.is_none_or(|(used, _)| status.attempt > used) {
-            self.early.insert((status.name, status.attempt), exit);
-            return;
+            self.early
+                .insert((status.name, status.attempt), (status.id, exit));
+        } else if is_newest {
+            self.feed(Input::ContainerExited {
+                container: status.name,
+                attempt: status.attempt,
+                exit,
+            });
         }
-        self.feed(Input::ContainerExited {
-            container: status.name,
-            attempt: status.attempt,
-            exit,
-        });
+    }
+
+    /// Only its ID names an attempt. A new sandbox reuses the number of one that never started.
+    fn is_newest(&self, container: &str, id: &ContainerId) -> bool {
+        let newest = self.driver.view.attempt(container);
+        newest.is_some_and(|it| it.id == *id)
     }
 
     fn sandbox_lost(&mut self, id: SandboxId) {
@@ -416,7 +435,7 @@ impl PodTask {
             .map(|(container, attempt)| Action::StopContainer {
                 container,
                 attempt: attempt.number,
-                grace: self.own_grace(),
+                grace: self.driver.own_grace(),
             })
             .collect();
         let (driver, answers) = (Arc::clone(&self.driver), self.answers.clone());
@@ -464,7 +483,9 @@ impl PodTask {
             let early = self.early.remove(&(container.clone(), attempt));
             self.early
                 .retain(|(name, number), _| *name != container || *number > attempt);
-            if let Some(exit) = early {
+            if let Some((id, exit)) = early
+                && self.is_newest(&container, &id)
+            {
                 self.driver.view.exited(&container, attempt);
                 self.feed(Input::ContainerExited {
                     container,

@@ -1,6 +1,7 @@
 //! The agent as a server and a runtime see it, under paused time.
 #![allow(clippy::unwrap_used, missing_docs)]
 
+mod attempts;
 mod clock;
 mod enrol;
 mod forced_deletion;
