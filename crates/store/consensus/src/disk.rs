@@ -139,7 +139,7 @@ pub trait StateDisk: Kv + Debug {
     /// [`StorageError`].
     fn compact_files(&self) -> Result<(), StorageError>;
 
-    /// Compacts files that are mostly garbage, using at most `spare` bytes of the disk. Returns
+    /// Compacts files that have much garbage, using at most `spare` bytes of the disk. Returns
     /// whether a new snapshot would free space.
     ///
     /// # Errors

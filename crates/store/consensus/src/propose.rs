@@ -89,6 +89,7 @@ impl Consensus {
                 limit: TRANSACTION_BYTES,
             });
         }
+        let frees_space = matches!(decoded, Some(Command::Compact(_)));
         let decoded = decoded.map(|decoded| (command.clone(), decoded));
         let Some(mut waiter) = self.waiters.register(decoded) else {
             return Err(ProposeError::Unavailable(
@@ -107,7 +108,9 @@ impl Consensus {
             if let Some(lost) = self.still_no_majority().await {
                 return Err(ProposeError::Unavailable(lost.to_string()));
             }
-            let mut attempt = self.attempt(&proposal, &mut waiter, deadline).await;
+            let mut attempt = self
+                .attempt(&proposal, frees_space, &mut waiter, deadline)
+                .await;
             if let Attempt::Unknown(reason, term) = attempt {
                 attempt = self.find_in_log(&mut waiter, reason, term, deadline).await;
             }
@@ -137,6 +140,7 @@ impl Consensus {
     async fn attempt(
         &self,
         proposal: &Proposal,
+        frees_space: bool,
         waiter: &mut Waiter,
         deadline: Instant,
     ) -> Attempt {
@@ -152,7 +156,13 @@ impl Consensus {
             }
             return self.forward(leader, term, proposal, waiter, deadline).await;
         }
-        if let Err(full) = self.space.check(leader) {
+        // History expires within the reserve, or a disk that it has filled would stay full.
+        let room = if frees_space {
+            self.space.check_follower(leader, 0)
+        } else {
+            self.space.check(leader)
+        };
+        if let Err(full) = room {
             return if self.space.is_stuck() {
                 Attempt::DiskFull(full.lasting())
             } else {

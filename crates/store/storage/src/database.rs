@@ -15,8 +15,9 @@ use rocksdb::{
 };
 use std::path::Path;
 
-fn common() -> Options {
-    let mut options = Options::default();
+fn common() -> Result<Options, rocksdb::Error> {
+    // A compaction would preallocate 70 MiB however little it writes, and a crash would leave them.
+    let mut options = Options::default().get_options_from_string("allow_fallocate=false")?;
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_paranoid_checks(true);
@@ -34,7 +35,7 @@ fn common() -> Options {
     // No periodic dump of statistics: an idle server does not wake for it.
     options.set_stats_dump_period_sec(0);
     options.set_stats_persist_period_sec(0);
-    options
+    Ok(options)
 }
 
 fn blocks(family: Family, cache: &Cache) -> BlockBasedOptions {
@@ -67,10 +68,10 @@ pub(crate) fn unlogged() -> WriteOptions {
     options
 }
 
-/// Opens a generation of the state.
-pub(crate) fn open_state(path: &Path) -> Result<DB, StorageError> {
+/// Opens a generation of the state. While `is_paused`, RocksDB starts no compaction by itself.
+pub(crate) fn open_state(path: &Path, is_paused: bool) -> Result<DB, StorageError> {
     wal::cut(path)?;
-    let mut options = common();
+    let mut options = common()?;
     options.set_db_write_buffer_size(STATE_WRITE_BUFFER_BYTES);
     // Writes have no write-ahead log, so all families reach the disk at the same instant.
     options.set_atomic_flush(true);
@@ -89,6 +90,7 @@ pub(crate) fn open_state(path: &Path) -> Result<DB, StorageError> {
         options.set_level_zero_file_num_compaction_trigger(STATE_FRESH_TABLES);
         options.set_level_zero_slowdown_writes_trigger(3 * STATE_FRESH_TABLES / 2);
         options.set_level_zero_stop_writes_trigger(2 * STATE_FRESH_TABLES);
+        options.set_disable_auto_compactions(is_paused);
         options.set_ttl(STATE_TABLE_AGE.as_secs());
         ColumnFamilyDescriptor::new(family.name(), options)
     });

@@ -18,6 +18,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use pontoon_state::kv::{Batch, Pair};
 use pontoon_state::{Family, Kv, KvError, journal};
+use reclaim::{free_bytes, has_room};
 use rocksdb::{ColumnFamily, DB, Direction, FlushOptions, IteratorMode, ReadOptions, WriteBatch};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -50,6 +51,8 @@ pub struct Resealed {
 pub(crate) struct Generation {
     db: DB,
     number: u64,
+    /// Whether automatic compactions are off for lack of space.
+    is_paused: Mutex<bool>,
     // Behind `db`, so that it is dropped when the database is closed.
     remains: Remains,
 }
@@ -79,12 +82,14 @@ impl std::fmt::Debug for Generation {
 }
 
 impl Generation {
-    fn open(dir: &Path, number: u64) -> Result<Self, StorageError> {
+    fn open(dir: &Path, number: u64, available: u64) -> Result<Self, StorageError> {
         let path = dir.join(generation_name(number));
-        let db = database::open_state(&path)?;
+        let is_paused = !has_room(&path, available);
+        let db = database::open_state(&path, is_paused)?;
         Ok(Self {
             db,
             number,
+            is_paused: Mutex::new(is_paused),
             remains: Remains {
                 path,
                 retired: AtomicBool::new(false),
@@ -125,7 +130,7 @@ impl StateStore {
         sync_dir(&data.path(""))?;
         let number = live_generation(&dir)?;
         remove_others(&dir, number)?;
-        let live = Generation::open(&dir, number)?;
+        let live = Generation::open(&dir, number, free_bytes(&dir))?;
         // A state whose name is lost would be made anew, empty, beside a log that begins later.
         sync_dir(&dir)?;
         Ok(Arc::new(Self {
@@ -155,7 +160,7 @@ impl StateStore {
         fs::rename(&staged, &path)
             .map_err(|error| StorageError::io("renaming", &staged, &error))?;
         sync_dir(&self.dir)?;
-        let next = Arc::new(Generation::open(&self.dir, number)?);
+        let next = Arc::new(Generation::open(&self.dir, number, free_bytes(&self.dir))?);
         replace_file(&self.dir.join(LIVE), format!("{number}\n").as_bytes())?;
         if let Some(before) = self.live.write().replace(next) {
             before.remains.retired.store(true, Ordering::Release);
@@ -277,7 +282,8 @@ impl StateStore {
     }
 
     /// Whether the database still takes writes: a flush or compaction that failed in the background
-    /// ends that, and nobody is told before the next write.
+    /// ends that, and nobody is told before the next write. Call it often: it also pauses automatic
+    /// compactions that could fill the disk, and resumes them.
     ///
     /// # Errors
     /// [`StorageError`]: why it does not.
@@ -285,6 +291,7 @@ impl StateStore {
         let Ok(generation) = self.generation() else {
             return Ok(());
         };
+        generation.pace(free_bytes(&self.dir));
         let failures = generation
             .db
             .property_int_value("rocksdb.background-errors")?

@@ -61,6 +61,13 @@ pub(crate) const STATE_TABLE_AGE: Duration = Duration::from_mins(20);
 /// The least garbage that is worth an extra compaction or snapshot, in bytes: one flush.
 pub(crate) const RECLAIM_BYTES: u64 = STATE_WRITE_BUFFER_BYTES as u64;
 
+/// What one automatic compaction is expected to write at most, in bytes. It merges level 0 with the
+/// level below, and RocksDB aims at 256 MiB for each.
+pub(crate) const COMPACTION_BYTES: u64 = 1 << 30;
+
+/// Free space for the Raft log and for flushes during an automatic compaction, in bytes.
+pub(crate) const COMPACTION_MARGIN_BYTES: u64 = 128 << 20;
+
 /// RocksDB's block cache for the state, in bytes. The present is in memory as a view; only reads
 /// of the past come here.
 pub const STATE_CACHE_BYTES: usize = 8 << 20;

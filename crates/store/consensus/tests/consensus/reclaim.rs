@@ -1,7 +1,7 @@
 //! A server frees the space of expired history by itself.
 
 use crate::members::{Members, eventually, key, patient, put};
-use pontoon_consensus::limits::RESERVED_BYTES;
+use pontoon_consensus::limits::{FLOOR_BYTES, RESERVED_BYTES};
 use pontoon_state::{Command, Replica as _};
 use std::fs;
 use std::hash::{BuildHasher as _, RandomState};
@@ -32,9 +32,14 @@ async fn a_full_server_frees_expired_versions_in_its_state_and_its_snapshot() {
     replica.snapshot().await.unwrap();
     eventually("a large snapshot", || mebibytes(&snapshots) > 32).await;
     let last = replica.view().revision();
-    replica.submit(Command::Compact(last)).await.unwrap();
-    members.weather(1).leave(RESERVED_BYTES - 1);
-    assert!(replica.disk_trouble().is_some());
+    for (free, expires) in [(FLOOR_BYTES - 1, false), (RESERVED_BYTES - 1, true)] {
+        members.weather(1).leave(free);
+        // This also renews the measurement that proposals use.
+        assert!(replica.disk_trouble().is_some());
+        assert!(replica.propose(put("y", "")).await.is_err());
+        let expiry = replica.submit(Command::Compact(last)).await;
+        assert_eq!(expiry.is_ok(), expires, "{expiry:?}");
+    }
 
     eventually("a small state", || mebibytes(&state) < 2).await;
     eventually("a small snapshot", || mebibytes(&snapshots) < 2).await;

@@ -52,7 +52,7 @@ fn garbage_goes_and_one_new_snapshot_is_due() {
     snapshot("1");
     assert!(!reclaim(&store, &snapshots, u64::MAX).unwrap());
     delete(&store, 4..40);
-    assert!(reclaim(&store, &snapshots, 9 * MIB).unwrap());
+    assert!(reclaim(&store, &snapshots, 7 * MIB).unwrap());
     snapshot("2");
     assert!(!reclaim(&store, &snapshots, u64::MAX).unwrap());
 
@@ -70,7 +70,7 @@ fn nothing_is_written_for_little_garbage_or_without_space() {
     let snapshots = Snapshots::open(&data).unwrap();
     fill(&store);
     let before = tables(root.path());
-    for (kept, spare) in [(21, u64::MAX), (4, 7 * MIB)] {
+    for (kept, spare) in [(21, u64::MAX), (4, 3 * MIB)] {
         delete(&store, kept..40);
         reclaim(&store, &snapshots, spare).unwrap();
         assert_eq!(tables(root.path()), before, "{kept} MiB are live");
