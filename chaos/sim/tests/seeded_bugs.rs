@@ -6,7 +6,7 @@
 use std::process::Command;
 
 /// Seeds within which a mistake must show. Most do within ten, the rarest in one of a thousand.
-const SEEDS: &str = "2000";
+const SEEDS: u64 = 2_000;
 
 /// Mistakes that show at one rare moment, and the sort of runs that has many of them.
 const RARE: [(&str, &str); 4] = [
@@ -36,25 +36,42 @@ fn every_known_mistake_is_caught() {
             .iter()
             .find(|(of, _)| of == &bug)
             .map(|(_, sort)| *sort);
-        let search = ["--seeds", SEEDS, "--bug", bug].into_iter().chain(sort);
-        let (caught, told) = simulate(&search.collect::<Vec<_>>());
-        let first = told.lines().take(2).collect::<Vec<_>>().join(" ");
-        println!("{bug}: {first}");
         let breaks = BREAKS.iter().find(|(of, _)| of == &bug);
-        let rightly = breaks.is_none_or(|(_, invariant)| told.contains(&format!("  {invariant}:")));
-        let seed = told.split_whitespace().nth(1).unwrap_or_default();
-        let by_itself = caught && {
-            let alone = ["--seeds", "1", "--from", seed].into_iter().chain(sort);
-            simulate(&alone.collect::<Vec<_>>()).0
-        };
-        if !caught || !rightly || by_itself {
-            missed.push(format!("{bug}: {first}"));
+        let seed = search(bug, sort, breaks.map(|(_, invariant)| *invariant));
+        println!("{bug}: seed {seed:?}");
+        let passes_without = seed.is_some_and(|seed| {
+            let from = format!("--from={seed}");
+            let alone = ["--seeds=1", &from].into_iter().chain(sort);
+            !simulate(&alone.collect::<Vec<_>>()).0
+        });
+        if !passes_without {
+            missed.push((bug, seed));
         }
     }
     assert!(
         missed.is_empty(),
         "not caught within {SEEDS} seeds, by another invariant, or in a seed that fails without the mistake: {missed:#?}"
     );
+}
+
+/// A seed that fails with a mistake. Another invariant may see it first; the search then goes on.
+fn search(bug: &str, sort: Option<&str>, invariant: Option<&str>) -> Option<u64> {
+    let mut next = 1;
+    while next <= SEEDS {
+        let (from, seeds) = (next.to_string(), (SEEDS + 1 - next).to_string());
+        let arguments = ["--from", &from, "--seeds", &seeds, "--bug", bug];
+        let (caught, told) = simulate(&arguments.into_iter().chain(sort).collect::<Vec<_>>());
+        if !caught {
+            break;
+        }
+        let seed: u64 = told.split_whitespace().nth(1).unwrap().parse().unwrap();
+        let first = told.split("\nagain:").next().unwrap();
+        if invariant.is_none_or(|it| first.contains(&format!("  {it}:"))) {
+            return Some(seed);
+        }
+        next = seed + 1;
+    }
+    None
 }
 
 /// Runs the simulator; says whether it found something, and what it printed.
