@@ -19,7 +19,7 @@ use crate::records::{self, Member, Record as _, Wish};
 use crate::{Precondition, View};
 
 /// This program's level.
-pub const LEVEL: u32 = 10;
+pub const LEVEL: u32 = 11;
 
 /// The level from which on a transaction may have
 /// [`TRANSACTION_WRITES`](crate::limits::TRANSACTION_WRITES).

@@ -5,6 +5,7 @@ use super::{Action, Extent, Note};
 use crate::change::Change;
 use crate::key::Key;
 use crate::kv::{Batch, Family, Kv, KvError};
+use crate::level;
 use crate::limits::{
     JOURNAL_BYTES, JOURNAL_ENTRY_BYTES, JOURNAL_SEGMENT_BYTES, JOURNAL_SEGMENT_CHARGE_BYTES,
     JOURNAL_SEGMENT_MILLISECONDS, JOURNAL_VALUE_CHARGE_BYTES,
@@ -18,14 +19,16 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     segments: BTreeMap<u64, Segment>,
-    /// By user, then by tool.
-    shares: BTreeMap<String, BTreeMap<String, Share>>,
+    shares: Shares,
     bytes: u64,
     extent: Extent,
     /// Segments that differ from what the store has.
     unsaved: BTreeSet<u64>,
     saved_extent: Extent,
 }
+
+/// By user, then by tool.
+type Shares = BTreeMap<String, BTreeMap<String, Share>>;
 
 /// The segments of one user and tool.
 #[derive(Debug, Default)]
@@ -40,6 +43,7 @@ struct Writing<'a> {
     segment: &'a mut Segment,
     /// Bytes that its bodies may still take.
     room: usize,
+    is_short: bool,
 }
 
 impl Ledger {
@@ -66,6 +70,8 @@ impl Ledger {
             batch,
             segment,
             room: JOURNAL_ENTRY_BYTES,
+            // Read for each entry: sizes decide what is dropped, and replicas have different batches.
+            is_short: level::is_reached(view, stored::SHORT_LEVEL),
         };
         let mut items: Vec<_> = made.iter().map(|change| writing.change(change)).collect();
         let dependents = note.dependents.iter().filter_map(|key| Key::decode(key));
@@ -74,9 +80,14 @@ impl Ledger {
                 items.push(writing.item(Action::Cascaded, object, Some(object), None));
             }
         }
+        let mut author = note.author;
+        if writing.is_short {
+            author.user.clear();
+            author.tool.clear();
+        }
         let entry = stored::Entry {
             revision,
-            author: note.author,
+            author,
             items,
             is_partial: note.is_partial,
         };
@@ -86,7 +97,7 @@ impl Ledger {
         segment.last_revision = revision;
         segment.last_time = segment.last_time.max(time);
         let added = segment.bytes - bytes_before;
-        self.share(&entry.author.user, &entry.author.tool).bytes += added;
+        share_of(&mut self.shares, segment).bytes += added;
         self.bytes += added;
         self.unsaved.insert(id);
         self.extent.began.get_or_insert(time);
@@ -154,11 +165,6 @@ impl Ledger {
         self.segments.insert(segment.id, segment);
     }
 
-    fn share(&mut self, user: &str, tool: &str) -> &mut Share {
-        let share = self.shares.get_mut(user).and_then(|it| it.get_mut(tool));
-        share.expect("every segment is in a share")
-    }
-
     /// The oldest segment of the tool that holds most, of the user who holds most. The user is
     /// chosen first because a client can give itself any number of names.
     fn oldest_of_largest(&self) -> Option<u64> {
@@ -179,7 +185,7 @@ impl Ledger {
             batch.delete(Family::Meta, key);
         }
         self.bytes -= segment.bytes;
-        let share = self.share(&segment.user, &segment.tool);
+        let share = share_of(&mut self.shares, &segment);
         share.bytes -= segment.bytes;
         share.segments.remove(&id);
         let (next, is_last) = (
@@ -198,6 +204,12 @@ impl Ledger {
         }
         segment.last_time
     }
+}
+
+fn share_of<'a>(shares: &'a mut Shares, segment: &Segment) -> &'a mut Share {
+    let tools = shares.get_mut(&segment.user);
+    let share = tools.and_then(|it| it.get_mut(&segment.tool));
+    share.expect("every segment is in a share")
 }
 
 impl Writing<'_> {
@@ -223,7 +235,7 @@ impl Writing<'_> {
         stored::Item {
             key: object.key.encode().into(),
             action: action.into(),
-            uid: object.meta.uid.to_string(),
+            uid: stored::Uid::new(&object.meta.uid, self.is_short),
             before: before.and_then(|object| self.body(object)),
             after: after.and_then(|object| self.body(object)),
         }

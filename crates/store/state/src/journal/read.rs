@@ -148,7 +148,11 @@ impl Entries {
             let items = entry.items.into_iter().map(|it| item(segment.id, it));
             let entry = Entry {
                 revision,
-                author: entry.author,
+                author: Author {
+                    user: segment.user.clone(),
+                    tool: segment.tool.clone(),
+                    ..entry.author
+                },
                 items: items.collect::<Result<_, _>>()?,
                 is_partial: entry.is_partial,
                 cut: segment.cut,
@@ -179,10 +183,11 @@ impl Iterator for Entries {
 fn item(segment: u64, item: stored::Item) -> Result<Item, KvError> {
     let corrupt = || KvError::Corrupt(format!("the journal has an unknown item in {segment}"));
     let body = |index| Body { segment, index };
+    let uid = item.uid.map_or(Some(String::new()), stored::Uid::text);
     Ok(Item {
         key: Key::decode(&item.key).ok_or_else(corrupt)?,
         action: Action::try_from(item.action).map_err(|_| corrupt())?,
-        uid: item.uid,
+        uid: uid.ok_or_else(corrupt)?,
         before: item.before.map(body),
         after: item.after.map(body),
     })

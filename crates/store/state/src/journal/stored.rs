@@ -7,6 +7,11 @@ use super::{Action, Author, Extent, PREFIX};
 use crate::kv::{Family, Kv, KvError};
 use bytes::Bytes;
 use prost::Message;
+use uuid::Uuid;
+
+/// From this level on, an entry leaves its user and tool to its segment, and has UUIDs in binary.
+/// Values are encrypted one by one, so the engine cannot compress that away.
+pub(super) const SHORT_LEVEL: u32 = 11;
 
 pub(super) const EXTENT: [u8; 2] = [PREFIX, b'x'];
 
@@ -54,13 +59,40 @@ pub(super) struct Item {
     pub key: Bytes,
     #[prost(enumeration = "Action", tag = "2")]
     pub action: i32,
-    #[prost(string, tag = "3")]
-    pub uid: String,
+    #[prost(oneof = "Uid", tags = "3, 6")]
+    pub uid: Option<Uid>,
     /// Indexes of bodies in the segment.
     #[prost(uint32, optional, tag = "4")]
     pub before: Option<u32>,
     #[prost(uint32, optional, tag = "5")]
     pub after: Option<u32>,
+}
+
+#[derive(Clone, PartialEq, prost::Oneof)]
+pub(super) enum Uid {
+    #[prost(string, tag = "3")]
+    Text(String),
+    #[prost(bytes, tag = "6")]
+    Binary(Vec<u8>),
+}
+
+impl Uid {
+    /// An empty uid takes no field. A restored object can have any text, which must come back as it is.
+    pub(super) fn new(text: &str, is_short: bool) -> Option<Self> {
+        let is_exact = |it: &Uuid| it.hyphenated().encode_lower(&mut Uuid::encode_buffer()) == text;
+        match Uuid::try_parse(text) {
+            Ok(uuid) if is_short && is_exact(&uuid) => Some(Self::Binary(uuid.as_bytes().to_vec())),
+            _ => (!text.is_empty()).then(|| Self::Text(text.to_owned())),
+        }
+    }
+
+    /// `None` if it is corrupt.
+    pub(super) fn text(self) -> Option<String> {
+        match self {
+            Self::Text(text) => Some(text),
+            Self::Binary(bytes) => Some(Uuid::from_slice(&bytes).ok()?.to_string()),
+        }
+    }
 }
 
 pub(super) fn segment_key(id: u64) -> Vec<u8> {

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::limits::{JOURNAL_BYTES, JOURNAL_ENTRY_BYTES};
+use crate::records::{Member, Record as _, Wish};
 use crate::{Command, Kv as _, Machine, MemKv, Object, Outcome, Transaction, View, encode};
 use pontoon_types::{Revision, Term};
 use serde_json::json;
@@ -117,6 +118,65 @@ fn batches_and_restarts_do_not_change_what_is_stored() {
     assert_eq!(left, [(5, Some(4))]);
     assert_eq!(pairs(&one).len(), 5, "entry, two bodies, segment, extent");
     assert_eq!(Journal::new(one).extent().unwrap().expired, Some(4));
+}
+
+const UUID: &str = "0f8fad5b-d9cb-469f-a165-70867728950e";
+
+fn server_at(id: &str, level: u32) -> Command {
+    let member = Member {
+        wish: Wish::Voter,
+        peer_address: String::new(),
+        api_address: String::new(),
+        version: String::new(),
+        level,
+        since: String::new(),
+    };
+    Command::Transact(Transaction::default().put(Member::key(id), member.encoded(id)))
+}
+
+fn create(name: &str, uid: &str) -> Command {
+    let object = encode(&json!({"metadata": {"name": name, "uid": uid}})).unwrap();
+    let put = Transaction::default().put(key(name), object);
+    noted(put, &note("ann", "kubectl", 1))
+}
+
+#[test]
+fn entries_become_short_with_the_last_server_to_be_upgraded() {
+    let kv = Arc::new(MemKv::default());
+    let one_batch = [
+        server_at("1", stored::SHORT_LEVEL - 1),
+        server_at("2", stored::SHORT_LEVEL),
+        create("a", UUID),
+        server_at("1", stored::SHORT_LEVEL),
+        create("b", UUID),
+    ];
+    apply(&mut Machine::open(kv.clone()).unwrap(), &one_batch);
+    let released =
+        b"\x08\x03\x12\x10\x08\x01\x12\x03ann\x1a\x07kubectl\x1a\x36\x0a\x0econfigmaps\0n\0a\x1a\x24";
+    let values = pairs(&kv);
+    assert_eq!(values[0].1, [released, UUID.as_bytes()].concat());
+    assert_eq!(values[0].1.len() - values[1].1.len(), 34);
+    let read = all(&kv).into_iter();
+    let read = read.map(|it| (it.author, it.items[0].uid.clone()));
+    let expected = (note("ann", "kubectl", 1).author, UUID.to_owned());
+    assert_eq!(read.collect::<Vec<_>>(), vec![expected; 2]);
+}
+
+#[test]
+fn a_uid_of_any_spelling_comes_back_from_a_short_entry() {
+    let (upper, bare) = (UUID.to_uppercase(), UUID.replace('-', ""));
+    for uid in [
+        "",
+        "sixteen-letters!",
+        &upper,
+        &bare,
+        &format!("{{{UUID}}}"),
+    ] {
+        let kv = Arc::new(MemKv::default());
+        let commands = [server_at("1", stored::SHORT_LEVEL), create("a", uid)];
+        apply(&mut Machine::open(kv.clone()).unwrap(), &commands);
+        assert_eq!(all(&kv)[0].items[0].uid, uid);
+    }
 }
 
 #[test]
