@@ -146,6 +146,27 @@ fn begin(lan: &Lan) {
 }
 
 #[test]
+fn a_move_whose_destination_is_cordoned_goes_to_another_node() {
+    let mut lan = Lan::of_servers("192.168.78.200");
+    join(&mut lan, 1);
+    let here = lan.servers.directory().to_owned();
+    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
+    counts_on(&here);
+    join(&mut lan, 2);
+    begin(&lan);
+    until(&lan, WHY, "The disruption budget counter needs 1");
+    join(&mut lan, 3);
+    run(&lan, "cordon n2");
+    run(&lan, "delete pdb counter");
+    until(&lan, "get pod counter-0 -o jsonpath={.spec.nodeName}", "n3");
+    counts_on(&here);
+    eventually("the first copy is gone", || {
+        let left = volumes(&lan, 1);
+        left.is_empty().then_some(()).ok_or(format!("{left:?}"))
+    });
+}
+
+#[test]
 fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_source_in_use() {
     let mut lan = Lan::of_servers("192.168.78.200");
     join(&mut lan, 1);

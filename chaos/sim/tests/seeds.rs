@@ -53,6 +53,7 @@ fn seeds_that_found_bugs_find_no_more() {
             Some(sort @ ("bare" | "lean" | "storage")) => {
                 passes(&simulate(&["--sort", sort, "--seed", seed]));
             }
+            Some("any") => passes(&simulate(&["--seed", seed])),
             _ => passes(&simulate(&["--sort", "plain", "--seed", seed])),
         }
     }

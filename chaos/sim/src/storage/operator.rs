@@ -24,6 +24,7 @@ impl Storage {
             let asks = facts.requested("backup") == before
                 || (facts.was_cancelled() && !facts.is_requested("backup"));
             calls.extend(asks.then_some(Call::Backup));
+            calls.extend(self.reopen());
             return calls;
         }
         calls.extend((!facts.is_requested("backup") && chance.percent(5)).then_some(Call::Backup));
@@ -49,11 +50,22 @@ impl Storage {
         Some(Call::Write(format!("replace pod {name}"), write))
     }
 
+    fn is_cordoned(&self, node: &str) -> bool {
+        self.facts.nodes[node]["spec"]["unschedulable"] == true
+    }
+
+    /// Cordons that arrive late can close all nodes. A move then rightly waits.
+    fn reopen(&self) -> Option<Call> {
+        NODES.iter().all(|it| self.is_cordoned(it)).then(|| {
+            let uncordon = objects::cordon(&self.facts.nodes[NODES[0]], false);
+            Call::Write("uncordon".into(), uncordon)
+        })
+    }
+
     /// Drains one node after the other, and sometimes gives up.
     fn drain(&self, chance: &Chance) -> Option<Call> {
         let facts = &self.facts;
-        let is_cordoned = |it: &&str| facts.nodes[*it]["spec"]["unschedulable"] == true;
-        let Some(node) = NODES.into_iter().find(is_cordoned) else {
+        let Some(node) = NODES.into_iter().find(|it| self.is_cordoned(it)) else {
             let node = facts.node_of(chance.pick(&CLAIMS)?.0)?;
             let cordon = objects::cordon(&facts.nodes[node], true);
             return Some(Call::Write("cordon".into(), cordon));

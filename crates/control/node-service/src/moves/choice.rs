@@ -1,5 +1,6 @@
 //! Which claims move together, and to which node. It is pure.
 
+use super::steps::is_cordoned;
 use super::{Move, Part, Stage, claim_names, claimants, find, is_replicated};
 use crate::placement::{among, cluster, is_node, is_pinned, need, need_of_claim, nodes_that};
 use crate::unreadable::readable;
@@ -11,6 +12,7 @@ use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::volumes::{has_parameter, left_on};
 use pontoon_scheduler::volumes::{Need, Needs};
 use pontoon_scheduler::{Cluster, Decision, Queue, schedule};
+use pontoon_state::records::Record as _;
 use pontoon_state::{Object, Stored, View};
 use pontoon_wire::pontoon::v1::StartMovesRequest;
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,11 +25,7 @@ pub(super) fn choose(
     order: &StartMovesRequest,
     running: &[Move],
 ) -> Result<Vec<Move>, String> {
-    let mut cluster = cluster(view);
-    for moving in running {
-        // Its pods count at its destination. It checks their fit itself.
-        let _ = place(view, &mut cluster, moving, vec![is_node(&moving.to)]);
-    }
+    let mut cluster = cluster_after(view, running);
     let (mut moves, mut refusals) = (Vec::new(), Vec::new());
     for mut moving in groups(view, order, running) {
         // Replicated volumes switch over when their pods have left the cordoned node.
@@ -44,7 +42,7 @@ pub(super) fn choose(
             if is_wanted {
                 check_unshared(view, &moving, &replicated)?;
             }
-            let needs = || needs(view, order, &moving, &moves);
+            let needs = || needs(view, &order.avoid, &moving, &moves);
             let node = is_wanted.then(|| place(view, &mut cluster, &moving, needs()));
             node.transpose()
         });
@@ -66,6 +64,30 @@ pub(super) fn choose(
     } else {
         Err(refusals.join("\n  "))
     }
+}
+
+/// Another destination, if the present one was cordoned while the pods still run.
+pub(super) fn fallback(view: &View, moving: &Move) -> Option<String> {
+    if moving.stage != Stage::Copying || !is_cordoned(view, &moving.to) {
+        return None;
+    }
+    let mut others: Vec<Move> = Move::all(view).map(|(_, other)| other).collect();
+    others.retain(|other| !other.is_over() && other.name() != moving.name());
+    // Pods that tolerate a cordon must not go back and forth between cordoned nodes.
+    let is_open = |node: &Object| !is_cordoned(view, &node.key.name);
+    let mut needs = needs(view, &[], moving, &[]);
+    needs.push(nodes_that(view, is_open, "node(s) are cordoned"));
+    place(view, &mut cluster_after(view, &others), moving, needs).ok()
+}
+
+/// The cluster with the pods of these moves at their destinations.
+fn cluster_after(view: &View, running: &[Move]) -> Cluster {
+    let mut cluster = cluster(view);
+    for moving in running {
+        // Each checks the fit of its pods itself.
+        let _ = place(view, &mut cluster, moving, vec![is_node(&moving.to)]);
+    }
+    cluster
 }
 
 fn check_unshared(view: &View, moving: &Move, replicated: &[Part]) -> Result<(), String> {
@@ -188,9 +210,9 @@ fn is_wanted(view: &View, order: &StartMovesRequest, moving: &Move) -> Result<bo
 }
 
 /// What the volumes ask of a node. `earlier` are the moves that the same order has chosen.
-fn needs(view: &View, order: &StartMovesRequest, moving: &Move, earlier: &[Move]) -> Vec<Need> {
+fn needs(view: &View, avoid: &[String], moving: &Move, earlier: &[Move]) -> Vec<Need> {
     let stays = |node: &Object| {
-        let mut drained = order.avoid.iter().chain([&order.node]);
+        let mut drained = avoid.iter().chain([&moving.from]);
         drained.all(|name| **name != *node.key.name)
     };
     let keeps = |node: &Object| {

@@ -2,7 +2,7 @@
 //! attempt.
 
 use super::steps::{self, Verified};
-use super::{Counters, Move, MoveError, Nodes, Stage, Transfer, find};
+use super::{Counters, Move, MoveError, Nodes, Stage, Transfer, choice, find};
 use crate::limits::{
     MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL,
     MOVE_UNREACHABLE, MOVES_AT_ONCE,
@@ -144,9 +144,10 @@ impl Driver {
                 Some((moving, Some(why))) if !moving.is_over() => break why,
                 _ => return,
             };
-            let open = |_| self.nodes.connect(&moving.from, &moving.to);
+            let to = choice::fallback(&self.store.view(), &moving).unwrap_or(moving.to);
+            let open = |_| self.nodes.connect(&moving.from, &to);
             let why = match try_join_all((0..moving.parts.len()).map(open)).await {
-                Ok(transfers) => match Box::pin(self.attempt(transfers)).await {
+                Ok(transfers) => match Box::pin(self.attempt(&to, transfers)).await {
                     Ok(()) => return,
                     Err(why) => {
                         (failures, reached) = (failures + 1, Instant::now());
@@ -171,8 +172,13 @@ impl Driver {
         }
     }
 
-    async fn attempt(&self, mut transfers: Vec<Box<dyn Transfer>>) -> Result<(), MoveError> {
-        let moving = self.write(&steps::attempt).await?;
+    async fn attempt(
+        &self,
+        to: &str,
+        mut transfers: Vec<Box<dyn Transfer>>,
+    ) -> Result<(), MoveError> {
+        let step = |draft: &mut Draft<'_>, name: &str| steps::attempt(draft, name, to);
+        let moving = self.write(&step).await?;
         let counters = Counters::default();
         let reports = tokio::select! {
             reports = self.copy(&moving, &mut transfers, &counters) => reports?,
@@ -250,7 +256,7 @@ impl Driver {
         }
     }
 
-    /// Writes the progress, and evicts pods that came after the stop. Ends when the move must.
+    /// Writes the progress, and evicts pods that came after the stop. Ends when the attempt must.
     async fn supervise(&self, counters: &Counters) -> String {
         const STALLED: &str = "nothing happens: a pod does not end, or a disk does not answer";
         let (mut read, mut since) = (0, Instant::now());
@@ -261,6 +267,9 @@ impl Driver {
                 Some((_, Some(why))) => return why,
                 None => return "the move is gone".to_owned(),
             };
+            if let Some(other) = choice::fallback(&self.store.view(), &moving) {
+                return format!("node {} was cordoned; trying node {other}", moving.to);
+            }
             let now = counters.read_bytes.load(Relaxed);
             if std::mem::replace(&mut read, now) != now {
                 since = Instant::now();

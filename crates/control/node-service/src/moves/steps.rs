@@ -179,9 +179,11 @@ pub(super) fn begin(draft: &mut Draft<'_>, order: &StartMovesRequest) -> Result<
     Ok([running, fresh].concat())
 }
 
-/// Begins an attempt with a new, empty volume for each claim.
-pub(super) fn attempt(draft: &mut Draft<'_>, name: &str) -> Result<Move, Stop> {
+/// Begins an attempt with a new, empty volume for each claim. `to` is the node that will get the
+/// data. The destination changes only here, so a volume never names another node.
+pub(super) fn attempt(draft: &mut Draft<'_>, name: &str, to: &str) -> Result<Move, Stop> {
     let mut moving = sound(draft, name)?;
+    to.clone_into(&mut moving.to);
     drop_copies(draft, &moving);
     for part in &mut moving.parts {
         let source = draft.current(&core_target(PersistentVolume::RESOURCE, "", &part.source))?;

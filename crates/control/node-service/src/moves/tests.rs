@@ -124,7 +124,10 @@ impl Stage {
 
     /// Begins an attempt of the move `x`, and gives what its node would verify.
     fn attempt(&self) -> Vec<Verified> {
-        let moving = self.run(|draft| steps::attempt(draft, X)).unwrap();
+        let view = self.0.view();
+        let (moving, _) = Move::find(&view, X).unwrap();
+        let to = choice::fallback(&view, &moving).unwrap_or(moving.to);
+        let moving = self.run(|draft| steps::attempt(draft, X, &to)).unwrap();
         let verified = |part: Part| Verified {
             name: part.copy,
             directory: "/data".into(),
@@ -243,6 +246,31 @@ fn the_copies_of_an_attempt_that_was_cut_at_any_step_are_never_used() {
             .run(|draft| steps::hand_over(draft, X, &fresh))
             .unwrap();
     }
+}
+
+#[test]
+fn a_move_leaves_a_cordoned_destination_if_its_pods_run_and_another_node_suits() {
+    let stage = Stage::moving();
+    let cordon =
+        |node, is: bool| stage.edit("nodes", node, |it| it["spec"]["unschedulable"] = json!(is));
+    let node_of = |copies: &[Verified]| {
+        stage.get(VOLUMES, &copies[0].name)["metadata"]["labels"]["pontoon/node"].take()
+    };
+    cordon("b", true);
+    let first = stage.attempt();
+    assert_eq!(node_of(&first), "b", "the pod selects it");
+    stage.pod("db", &["x", "y"], json!({}));
+    assert_eq!(node_of(&stage.attempt()), "c");
+    assert!(node_of(&first).is_null());
+    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    assert!(
+        stage
+            .run(|draft| steps::hand_over(draft, X, &first))
+            .is_err()
+    );
+    cordon("b", false);
+    cordon("c", true);
+    assert_eq!(node_of(&stage.attempt()), "c", "the pod is stopped");
 }
 
 #[test]
