@@ -77,10 +77,12 @@ pub enum Kind {
     IdleReaders,
     /// A member comes back from an older copy of its disk.
     Rollback,
+    /// For a while, a member's connections break in the middle of a write.
+    Tear,
 }
 
 impl Kind {
-    /// The kinds that may overlap freely. A rollback may not, and has its own sort of runs.
+    /// The kinds that every seed chooses from. Rollbacks and tears have their own sorts of runs.
     pub const ALL: [Self; 25] = [
         Self::Kill,
         Self::PowerLoss,
@@ -119,6 +121,7 @@ enum Cure {
     Steady(u64),
     Heal(u64),
     Near,
+    Whole,
     Read(u64),
 }
 
@@ -278,6 +281,7 @@ impl Nemesis {
                 }
             }
             Cure::Near => far(members, setting, Duration::ZERO),
+            Cure::Whole => setting.net.tear(None),
             Cure::Read(id) => {
                 if let Some(member) = members.get(id) {
                     member.idle_readers.store(false, Ordering::Relaxed);
@@ -370,6 +374,10 @@ impl Nemesis {
             }
             Kind::Rotate => rotate(&members[&victim], members),
             Kind::Lossy => setting.net.lose(self.chance.below(12)),
+            Kind::Tear => {
+                setting.net.tear(Some(victim));
+                self.last(now, Cure::Whole);
+            }
             Kind::Reset => {
                 for other in &alive {
                     setting.net.reset(victim, *other);

@@ -22,6 +22,15 @@ use tokio::sync::oneshot;
 /// Bytes on their way in one direction before a writer waits.
 const WINDOW_BYTES: usize = 1 << 20;
 
+/// The share of a member's writes that are torn. Most connections get past their handshake.
+const TORN_PERCENT: u64 = 25;
+
+/// The most that a torn write lacks. The last frame of an HTTP/2 stream is about so long.
+const TORN_BYTES: u64 = 12;
+
+/// How long a connection is silent between a torn write and its reset, at most.
+const TORN_MILLIS: u64 = 600;
+
 /// The network between all members. Clones share it.
 #[derive(Debug, Clone)]
 pub struct Net {
@@ -41,6 +50,8 @@ struct State {
     dials: Vec<Dial>,
     connections: BTreeMap<u64, Connection>,
     next: u64,
+    /// The member whose writes are torn.
+    tearing: Option<u64>,
 }
 
 /// How long bytes take.
@@ -92,6 +103,8 @@ struct Pipe {
     ready: VecDeque<Bytes>,
     ended: Option<Duration>,
     end_arrived: bool,
+    /// A write was torn. Nothing more arrives, and the connection is reset at this time.
+    resets: Option<Duration>,
     /// Neither end can use it any more.
     broken: bool,
     reader: Option<Waker>,
@@ -117,7 +130,8 @@ impl Pipe {
                 moved = true;
             }
         }
-        if self.flight.is_empty() && !self.end_arrived && self.ended.is_some_and(|due| due <= now) {
+        let has_all = self.flight.is_empty() && self.resets.is_none();
+        if has_all && !self.end_arrived && self.ended.is_some_and(|due| due <= now) {
             self.end_arrived = true;
             moved = true;
         }
@@ -154,6 +168,7 @@ impl Net {
             dials: Vec::new(),
             connections: BTreeMap::new(),
             next: 0,
+            tearing: None,
         };
         Self {
             state: Arc::new(Mutex::new(state)),
@@ -222,6 +237,11 @@ impl Net {
         self.state.lock().delay.lost_percent = percent;
     }
 
+    /// Some writes of this member lose their end, and then their connection. TCP keeps no message boundaries.
+    pub fn tear(&self, member: Option<u64>) {
+        self.state.lock().tearing = member;
+    }
+
     /// All links are as good as new, and nothing is lost.
     pub fn mend(&self) {
         let mut state = self.state.lock();
@@ -234,6 +254,8 @@ impl Net {
         let mut state = self.state.lock();
         state.now = now;
         state.connect();
+        let is_due = |pipe: &Pipe| !pipe.broken && pipe.resets.is_some_and(|due| due <= now);
+        state.reset(|connection| connection.pipes.iter().any(is_due));
         let State {
             connections, links, ..
         } = &mut *state;
@@ -264,6 +286,14 @@ impl State {
             Duration::ZERO
         };
         self.delay.least + Duration::from_micros(self.chance.below(extra + 1)) + slow + lost
+    }
+
+    /// If the next write is torn: how many bytes it lacks, and when its connection is reset.
+    fn torn(&self, from: u64) -> Option<(usize, Duration)> {
+        (self.tearing == Some(from) && self.chance.percent(TORN_PERCENT)).then(|| {
+            let lacking = usize::try_from(1 + self.chance.below(TORN_BYTES)).unwrap_or(1);
+            (lacking, self.now + self.chance.millis(20, TORN_MILLIS))
+        })
     }
 
     fn reset(&mut self, which: impl Fn(&Connection) -> bool) {

@@ -24,6 +24,8 @@ pub enum Sort {
     Storage,
     /// Members come back from older disks, while others lag.
     Rollback,
+    /// Connections break in the middle of a write, while leaders change and little of the log is kept.
+    Torn,
 }
 
 /// The plan of one run.
@@ -128,6 +130,7 @@ impl Plan {
             Sort::Plain => plan,
             Sort::Rollback => plan.bare().with_rollbacks(),
             Sort::Storage => plan.for_storage(&chance),
+            Sort::Torn => plan.bare().lean(&chance).torn(),
         }
     }
 
@@ -197,6 +200,19 @@ impl Plan {
             faults,
             between_millis: (100, 500),
             lasting_millis: 2_000,
+            ..self
+        }
+    }
+
+    /// The run is short, because a later fault would end a stream that is stuck.
+    fn torn(self) -> Self {
+        Self {
+            founders: 3,
+            spares: 0,
+            faults: vec![Kind::Tear, Kind::Transfer],
+            between_millis: (10, 300),
+            lasting_millis: 600,
+            unsafe_time: Duration::from_millis(1_200),
             ..self
         }
     }

@@ -12,7 +12,7 @@ const SEEDS: u64 = 2_000;
 const RARE: [(&str, &str); 4] = [
     ("gap-in-append", "--sort=lean"),
     ("old-answer-counts", "--sort=parted"),
-    ("purged-awaited", "--sort=lean"),
+    ("purged-awaited", "--sort=torn"),
     ("snapshot-behind", "--sort=lean"),
 ];
 

@@ -44,6 +44,14 @@ fn members_come_back_from_older_disks_and_nothing_is_lost() {
 }
 
 #[test]
+fn members_catch_up_after_connections_broke_inside_a_write() {
+    let output = simulate(&["--sort=torn", "--from=81", "--seeds=8"]);
+    passes(&output);
+    let summary = String::from_utf8_lossy(&output.stdout);
+    assert!(summary.contains("Tear"), "{summary}");
+}
+
+#[test]
 fn seeds_that_found_bugs_find_no_more() {
     for line in include_str!("../seeds.txt").lines() {
         let mut words = line.split_whitespace();

@@ -79,7 +79,7 @@ impl AsyncWrite for SimStream {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         };
         let (from, to) = (open.members[self.end], open.members[1 - self.end]);
-        let due = now + state.delay(from, to);
+        let (due, torn) = (now + state.delay(from, to), state.torn(from));
         let Some(open) = state.connections.get_mut(&self.connection) else {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         };
@@ -97,8 +97,13 @@ impl AsyncWrite for SimStream {
             .flight
             .back()
             .map_or(due, |(before, _)| due.max(*before));
-        pipe.flight.push_back((due, Bytes::copy_from_slice(bytes)));
-        pipe.held_bytes += bytes.len();
+        let (lacking, resets) = torn.unzip();
+        let sent = &bytes[..bytes.len().saturating_sub(lacking.unwrap_or(0))];
+        if pipe.resets.is_none() && !sent.is_empty() {
+            pipe.flight.push_back((due, Bytes::copy_from_slice(sent)));
+            pipe.held_bytes += sent.len();
+        }
+        pipe.resets = pipe.resets.or(resets);
         state.trace.bytes(self.connection, self.end, bytes);
         Poll::Ready(Ok(bytes.len()))
     }
