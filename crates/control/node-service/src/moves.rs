@@ -99,7 +99,7 @@ impl Move {
     /// The pods that name one of its claims, with or without a node.
     fn users<'a>(&self, view: &'a View) -> Vec<(Stored<'a, Pod>, Pod)> {
         let is_ours = |name: &str| self.parts.iter().any(|part| part.claim == name);
-        let pods = claimants(view, &self.namespace);
+        let pods = claimants(view, &self.namespace, is_ours);
         pods.filter(|(_, pod)| claim_names(pod).iter().any(|name| is_ours(name)))
             .collect()
     }
@@ -142,12 +142,13 @@ fn find<K: Resource>(view: &View, namespace: &str, name: &str) -> Option<K> {
     readable(view.of::<K>().find(namespace, name)?.content())
 }
 
-/// The pods of a namespace that have claims.
-fn claimants<'a>(
+/// The pods of a namespace that have one of these claims. Only they are decoded.
+fn claimants<'a, F: Fn(&str) -> bool + Copy>(
     view: &'a View,
     namespace: &str,
-) -> impl Iterator<Item = (Stored<'a, Pod>, Pod)> + use<'a> {
-    let has_claims = |it: Arc<PodSummary>| !it.claims.is_empty();
+    is_wanted: F,
+) -> impl Iterator<Item = (Stored<'a, Pod>, Pod)> + use<'a, F> {
+    let has_claims = move |it: Arc<PodSummary>| it.claims.iter().any(|name| is_wanted(name));
     let pods = view.of::<Pod>().list(Some(namespace));
     pods.filter(move |pod| readable(pod.summary()).is_some_and(has_claims))
         .filter_map(|pod| Some((pod, readable(pod.content())?)))

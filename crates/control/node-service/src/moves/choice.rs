@@ -1,6 +1,6 @@
 //! Which claims move together, and to which node. It is pure.
 
-use super::steps::is_cordoned;
+use super::steps::{holders, is_cordoned};
 use super::{Move, Part, Stage, claim_names, claimants, find, is_replicated};
 use crate::placement::{among, cluster, is_node, is_pinned, need, need_of_claim, nodes_that};
 use crate::unreadable::readable;
@@ -25,7 +25,7 @@ pub(super) fn choose(
     order: &StartMovesRequest,
     running: &[Move],
 ) -> Result<Vec<Move>, String> {
-    let mut cluster = cluster_after(view, running);
+    let mut cluster = cluster_with(view, arriving(view));
     let (mut moves, mut refusals) = (Vec::new(), Vec::new());
     for mut moving in groups(view, order, running) {
         // Replicated volumes switch over when their pods have left the cordoned node.
@@ -66,26 +66,46 @@ pub(super) fn choose(
     }
 }
 
-/// Another destination, if the present one was cordoned while the pods still run.
+/// Another destination, if the present one is cordoned.
 pub(super) fn fallback(view: &View, moving: &Move) -> Option<String> {
-    if moving.stage != Stage::Copying || !is_cordoned(view, &moving.to) {
+    // Without a pod, nothing says what the stopped ones need.
+    let is_unknown = || moving.stage == Stage::Stopped && moving.users(view).is_empty();
+    if !is_cordoned(view, &moving.to) || is_unknown() {
         return None;
     }
-    let mut others: Vec<Move> = Move::all(view).map(|(_, other)| other).collect();
-    others.retain(|other| !other.is_over() && other.name() != moving.name());
+    let others = arriving(view).filter(|it| it.name() != moving.name());
+    let mut cluster = cluster_with(view, others);
     // Pods that tolerate a cordon must not go back and forth between cordoned nodes.
     let is_open = |node: &Object| !is_cordoned(view, &node.key.name);
     let mut needs = needs(view, &[], moving, &[]);
     needs.push(nodes_that(view, is_open, "node(s) are cordoned"));
-    place(view, &mut cluster_after(view, &others), moving, needs).ok()
+    place(view, &mut cluster, moving, needs).ok()
+}
+
+/// The moves whose pods are still to be bound to their destinations.
+fn arriving(view: &View) -> impl Iterator<Item = Move> {
+    let is_bound = |moving: &Move, part: &Part| {
+        let claim = find(view, &moving.namespace, &part.claim);
+        claim.is_some_and(|it| volume::bound_volume(&it) == Some(&part.copy))
+    };
+    let all = Move::all(view).map(|(_, moving)| moving);
+    all.filter(move |it| match it.stage {
+        Stage::Copying | Stage::Stopped => true,
+        Stage::Done => {
+            holders(view, it).is_empty()
+                && !is_cordoned(view, &it.to)
+                && it.parts.iter().all(|part| is_bound(it, part))
+        }
+        Stage::Failed => false,
+    })
 }
 
 /// The cluster with the pods of these moves at their destinations.
-fn cluster_after(view: &View, running: &[Move]) -> Cluster {
+fn cluster_with(view: &View, moves: impl Iterator<Item = Move>) -> Cluster {
     let mut cluster = cluster(view);
-    for moving in running {
+    for moving in moves {
         // Each checks the fit of its pods itself.
-        let _ = place(view, &mut cluster, moving, vec![is_node(&moving.to)]);
+        let _ = place(view, &mut cluster, &moving, vec![is_node(&moving.to)]);
     }
     cluster
 }
@@ -102,10 +122,13 @@ fn check_unshared(view: &View, moving: &Move, replicated: &[Part]) -> Result<(),
     Ok(())
 }
 
-/// Whether the destination still takes the pods.
+/// Whether the destination still takes the pods, after those of other moves. Two moves can stop at
+/// the same moment, so among those that copy, the name decides.
 pub(super) fn check(view: &View, moving: &Move) -> Result<(), String> {
-    let placed = place(view, &mut cluster(view), moving, vec![is_node(&moving.to)]);
-    placed.map(drop)
+    let is_ahead = |it: &Move| it.stage != Stage::Copying || it.name() < moving.name();
+    let ahead = arriving(view).filter(|it| it.to == moving.to && is_ahead(it));
+    let mut cluster = cluster_with(view, ahead);
+    place(view, &mut cluster, moving, vec![is_node(&moving.to)]).map(drop)
 }
 
 /// The claims of the node that do not move yet, in groups without a destination.
@@ -164,7 +187,7 @@ fn part(view: &View, object: Stored<'_, PersistentVolume>) -> Option<(String, Pa
 /// Claims that a pod or a CronJob names together must stay on one node. Those that nothing names
 /// stay together too, because their workload is not known.
 fn together(view: &View, namespace: &str, mut claims: Names) -> Vec<Names> {
-    let of_pods = claimants(view, namespace).map(|(_, pod)| claim_names(&pod));
+    let of_pods = claimants(view, namespace, |_| true).map(|(_, pod)| claim_names(&pod));
     let jobs = view.of::<CronJob>().list(Some(namespace));
     let of_jobs = jobs.filter_map(|job| {
         let job = readable(job.content())?.spec.job_template.spec?;
@@ -274,10 +297,13 @@ fn other_needs(view: &View, moving: &Move, pod: &Pod) -> Vec<Need> {
 /// asks for nothing finds a node that is open.
 fn successors(view: &View, moving: &Move) -> Vec<Pod> {
     let mut users = moving.users(view);
-    users.retain(|(pod, _)| {
+    let stays = |pod: &Stored<'_, Pod>| {
         let has_ended = pod.summary::<PodSummary>().is_ok_and(|it| it.is_terminal());
         !has_ended && !pod.meta().deleting
-    });
+    };
+    // Evicted pods stand for their replacements, which a StatefulSet creates only afterwards.
+    let stand_in = moving.stage != Stage::Copying && !users.iter().any(|(pod, _)| stays(pod));
+    users.retain(|(pod, _)| stays(pod) || (stand_in && pod.meta().deleting));
     let mut pods: Vec<Pod> = users.into_iter().map(|(_, pod)| pod).collect();
     if pods.is_empty() {
         let mut pod = Pod::default();
@@ -287,6 +313,7 @@ fn successors(view: &View, moving: &Move) -> Vec<Pod> {
         pods.push(pod);
     }
     for pod in &mut pods {
+        pod.metadata.deletion_timestamp = None;
         let spec = pod.spec.get_or_insert_default();
         (spec.node_name, spec.scheduler_name) = (None, None);
         (spec.scheduling_gates, pod.status) = (None, None);

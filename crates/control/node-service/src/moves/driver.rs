@@ -22,6 +22,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use tokio::sync::{Mutex, MutexGuard};
 use tokio::time::{Instant, sleep};
 use tokio_util::task::AbortOnDropHandle;
 
@@ -32,6 +33,7 @@ pub async fn run_moves(runner: Runner, world: World, nodes: Arc<dyn Nodes>) {
         world: world.clone(),
         nodes: nodes.clone(),
         drivers: BTreeMap::new(),
+        choosing: Arc::default(),
     };
     runner.run("moves", make).await;
 }
@@ -42,6 +44,7 @@ struct Moves {
     world: World,
     nodes: Arc<dyn Nodes>,
     drivers: BTreeMap<String, AbortOnDropHandle<()>>,
+    choosing: Arc<Mutex<()>>,
 }
 
 #[async_trait]
@@ -52,9 +55,12 @@ impl Task for Moves {
             .extract_if(.., |_, it| it.is_finished())
             .collect();
         let view = self.store.view();
+        let mut driven: Vec<Move> = Move::all(&view)
+            .filter_map(|(name, moving)| self.drivers.contains_key(&name).then_some(moving))
+            .collect();
         for (name, moving) in Move::all(&view) {
             let is_due = match moving.stage {
-                Stage::Copying if self.drivers.len() < MOVES_AT_ONCE => true,
+                Stage::Copying if has_slot(&driven, &moving) => true,
                 Stage::Stopped => true,
                 Stage::Copying => steps::obstacle(&view, &moving).is_some(),
                 Stage::Done | Stage::Failed => !steps::is_cordoned(&view, &moving.from),
@@ -65,9 +71,11 @@ impl Task for Moves {
                     world: self.world.clone(),
                     nodes: self.nodes.clone(),
                     name: name.clone(),
+                    choosing: self.choosing.clone(),
                 };
                 let task = tokio::spawn(Box::pin(driver.run()));
                 self.drivers.insert(name, AbortOnDropHandle::new(task));
+                driven.push(moving);
             }
         }
         // The panic of one driver fails this step, and leaves the other drivers running.
@@ -78,12 +86,20 @@ impl Task for Moves {
     }
 }
 
+/// A move that waits, such as for a PDB, holds up only the moves from its own node.
+pub(super) fn has_slot(driven: &[Move], next: &Move) -> bool {
+    let counts = |it: &&Move| it.problem.is_empty() || it.from == next.from;
+    driven.iter().filter(counts).count() < MOVES_AT_ONCE
+}
+
 /// One move in one term.
 struct Driver {
     store: Fenced,
     world: World,
     nodes: Arc<dyn Nodes>,
     name: String,
+    /// Held from the choice of another destination until it is stored, so that the next choice counts it.
+    choosing: Arc<Mutex<()>>,
 }
 
 /// The step of one transaction. It gets the name of the move.
@@ -144,10 +160,10 @@ impl Driver {
                 Some((moving, Some(why))) if !moving.is_over() => break why,
                 _ => return,
             };
-            let to = choice::fallback(&self.store.view(), &moving).unwrap_or(moving.to);
+            let (to, turn) = self.destination(&moving).await;
             let open = |_| self.nodes.connect(&moving.from, &to);
             let why = match try_join_all((0..moving.parts.len()).map(open)).await {
-                Ok(transfers) => match Box::pin(self.attempt(&to, transfers)).await {
+                Ok(transfers) => match Box::pin(self.attempt(&to, turn, transfers)).await {
                     Ok(()) => return,
                     Err(why) => {
                         (failures, reached) = (failures + 1, Instant::now());
@@ -155,7 +171,10 @@ impl Driver {
                         why
                     }
                 },
-                Err(why) => why,
+                Err(why) => {
+                    drop(turn);
+                    why
+                }
             };
             let why = why.to_string();
             if failures >= MOVE_ATTEMPTS || reached.elapsed() > MOVE_UNREACHABLE {
@@ -172,13 +191,25 @@ impl Driver {
         }
     }
 
+    async fn destination(&self, moving: &Move) -> (String, Option<MutexGuard<'_, ()>>) {
+        if steps::is_cordoned(&self.store.view(), &moving.to) {
+            let turn = self.choosing.lock().await;
+            if let Some(other) = choice::fallback(&self.store.view(), moving) {
+                return (other, Some(turn));
+            }
+        }
+        (moving.to.clone(), None)
+    }
+
     async fn attempt(
         &self,
         to: &str,
+        turn: Option<MutexGuard<'_, ()>>,
         mut transfers: Vec<Box<dyn Transfer>>,
     ) -> Result<(), MoveError> {
         let step = |draft: &mut Draft<'_>, name: &str| steps::attempt(draft, name, to);
         let moving = self.write(&step).await?;
+        drop(turn);
         let counters = Counters::default();
         let reports = tokio::select! {
             reports = self.copy(&moving, &mut transfers, &counters) => reports?,
@@ -267,8 +298,8 @@ impl Driver {
                 Some((_, Some(why))) => return why,
                 None => return "the move is gone".to_owned(),
             };
-            if let Some(other) = choice::fallback(&self.store.view(), &moving) {
-                return format!("node {} was cordoned; trying node {other}", moving.to);
+            if let Some(why) = steps::redirection(&self.store.view(), &moving) {
+                return why;
             }
             let now = counters.read_bytes.load(Relaxed);
             if std::mem::replace(&mut read, now) != now {

@@ -71,6 +71,12 @@ pub(super) fn obstacle(view: &View, moving: &Move) -> Option<String> {
     })
 }
 
+/// Why the next attempt should begin now, with another destination.
+pub(super) fn redirection(view: &View, moving: &Move) -> Option<String> {
+    choice::fallback(view, moving)
+        .map(|_| format!("node {} was cordoned; trying another node", moving.to))
+}
+
 fn claim_of<'a>(view: &'a View, moving: &Move, part: &Part) -> Option<&'a Arc<Object>> {
     let claim = view.get(&moving.claim_key(part));
     claim.filter(|claim| *claim.meta.uid == *part.claim_uid)
@@ -358,6 +364,13 @@ pub(super) fn hand_over(
     let wanted = moving.parts.iter().map(|part| &part.copy);
     if moving.stage != Stage::Stopped || !wanted.eq(copies.iter().map(|copy| &copy.name)) {
         return Err(refusal("the copies are not those of the last attempt"));
+    }
+    // A drain of the destination must find the volumes, or be noticed here.
+    if let Some(node) = draft.view.of::<Node>().find("", &moving.to) {
+        draft.require(node.as_object());
+    }
+    if let Some(why) = redirection(draft.view, &moving) {
+        return Err(refusal(why));
     }
     for (part, verified) in moving.parts.iter().zip(copies) {
         let source = draft.current(&core_target(PersistentVolume::RESOURCE, "", &part.source))?;

@@ -249,7 +249,7 @@ fn the_copies_of_an_attempt_that_was_cut_at_any_step_are_never_used() {
 }
 
 #[test]
-fn a_move_leaves_a_cordoned_destination_if_its_pods_run_and_another_node_suits() {
+fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
     let stage = Stage::moving();
     let cordon =
         |node, is: bool| stage.edit("nodes", node, |it| it["spec"]["unschedulable"] = json!(is));
@@ -259,7 +259,11 @@ fn a_move_leaves_a_cordoned_destination_if_its_pods_run_and_another_node_suits()
     cordon("b", true);
     let first = stage.attempt();
     assert_eq!(node_of(&first), "b", "the pod selects it");
-    stage.pod("db", &["x", "y"], json!({}));
+    stage.pod(
+        "db",
+        &["x", "y"],
+        json!({"terminationGracePeriodSeconds": 30}),
+    );
     assert_eq!(node_of(&stage.attempt()), "c");
     assert!(node_of(&first).is_null());
     stage.run(|draft| steps::stop(draft, X)).unwrap();
@@ -268,9 +272,64 @@ fn a_move_leaves_a_cordoned_destination_if_its_pods_run_and_another_node_suits()
             .run(|draft| steps::hand_over(draft, X, &first))
             .is_err()
     );
-    cordon("b", false);
+    let second = stage.attempt();
+    let hand_over = || stage.draft(|draft| steps::hand_over(draft, X, &second));
+    let (_, late) = hand_over().unwrap();
     cordon("c", true);
-    assert_eq!(node_of(&stage.attempt()), "c", "the pod is stopped");
+    assert!(!stage.commits(late));
+    assert!(hand_over().is_ok(), "no other node is open");
+    cordon("b", false);
+    assert!(hand_over().unwrap_err().contains("node c was cordoned"));
+    assert_eq!(node_of(&stage.attempt()), "b");
+}
+
+#[test]
+fn a_move_counts_the_pods_that_another_brings_at_each_of_its_stages() {
+    const Y: &str = "y-volume";
+    let stage = Stage::new();
+    for name in ["x", "y"] {
+        stage.claim(name);
+        let main = json!({"name": "db", "resources": {"requests": {"cpu": "700m"}}});
+        stage.pod(
+            name,
+            &[name],
+            json!({"containers": [main], "terminationGracePeriodSeconds": 30}),
+        );
+    }
+    stage.begin(&["x", "y"]).unwrap();
+    stage.edit("nodes", "c", |it| it["spec"]["unschedulable"] = json!(true));
+    stage.run(|draft| steps::attempt(draft, X, "b")).unwrap();
+    let y_waits = || {
+        let y = stage.run(|draft| steps::attempt(draft, Y, "c")).unwrap();
+        assert_eq!(choice::fallback(&stage.0.view(), &y), None);
+        // As after two drains that chose at the same moment.
+        stage.run(|draft| steps::attempt(draft, Y, "b")).unwrap();
+        let refused = stage.run(|draft| steps::stop(draft, Y)).unwrap_err();
+        assert!(refused.contains("Insufficient cpu"), "{refused}");
+    };
+    y_waits();
+    let copies = stage.attempt();
+    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    y_waits();
+    stage
+        .run(|draft| steps::hand_over(draft, X, &copies))
+        .unwrap();
+    y_waits();
+}
+
+#[test]
+fn waiting_moves_do_not_hold_up_those_of_another_node() {
+    let (same, _) = Move::find(&Stage::moving().0.view(), X).unwrap();
+    let from = "c".into();
+    let other = Move {
+        from,
+        ..same.clone()
+    };
+    let mut driven = vec![same.clone(); crate::limits::MOVES_AT_ONCE];
+    assert!(!driver::has_slot(&driven, &other));
+    driven[0].problem = "a PDB refuses".into();
+    assert!(driver::has_slot(&driven, &other));
+    assert!(!driver::has_slot(&driven, &same));
 }
 
 #[test]
