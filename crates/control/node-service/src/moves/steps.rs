@@ -74,7 +74,7 @@ pub(super) fn obstacle(view: &View, moving: &Move) -> Option<String> {
 /// Why the next attempt should begin now, with another destination.
 pub(super) fn redirection(view: &View, moving: &Move) -> Option<String> {
     choice::fallback(view, moving)
-        .map(|_| format!("node {} was cordoned; trying another node", moving.to))
+        .map(|_| format!("the destination node {} was cordoned", moving.to))
 }
 
 fn claim_of<'a>(view: &'a View, moving: &Move, part: &Part) -> Option<&'a Arc<Object>> {
@@ -169,6 +169,14 @@ pub(super) fn begin(draft: &mut Draft<'_>, order: &StartMovesRequest) -> Result<
     }
     let mut running: Vec<Move> = Move::all(view).map(|(_, moving)| moving).collect();
     running.retain(|moving| !moving.is_over());
+    let lands_here = |it: &&Move| {
+        it.to == order.node && it.stage == Stage::Stopped && choice::fallback(view, it).is_none()
+    };
+    if let Some(Move { from, to, .. }) = running.iter().find(lands_here) {
+        return Err(refusal(format!(
+            "volumes are moving from node {from} to node {to}; drain it again when they have arrived"
+        )));
+    }
     let fresh = choice::choose(view, order, &running).map_err(refusal)?;
     for moving in &fresh {
         let key = Move::key(moving.name());

@@ -278,7 +278,18 @@ fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
     cordon("c", true);
     assert!(!stage.commits(late));
     assert!(hand_over().is_ok(), "no other node is open");
+    let order = StartMovesRequest {
+        node: "c".into(),
+        ..StartMovesRequest::default()
+    };
+    let drain = || stage.run(|draft| steps::begin(draft, &order));
+    assert!(
+        drain()
+            .unwrap_err()
+            .contains("moving from node a to node c")
+    );
     cordon("b", false);
+    assert_eq!(drain().unwrap(), []);
     assert!(hand_over().unwrap_err().contains("node c was cordoned"));
     assert_eq!(node_of(&stage.attempt()), "b");
 }
