@@ -7,7 +7,6 @@ use super::{Action, Author, Extent, PREFIX};
 use crate::kv::{Family, Kv, KvError};
 use bytes::Bytes;
 use prost::Message;
-use uuid::Uuid;
 
 /// From this level on, an entry leaves its user and tool to its segment, and has UUIDs in binary.
 /// Values are encrypted one by one, so the engine cannot compress that away.
@@ -79,9 +78,8 @@ pub(super) enum Uid {
 impl Uid {
     /// An empty uid takes no field. A restored object can have any text, which must come back as it is.
     pub(super) fn new(text: &str, is_short: bool) -> Option<Self> {
-        let is_exact = |it: &Uuid| it.hyphenated().encode_lower(&mut Uuid::encode_buffer()) == text;
-        match Uuid::try_parse(text) {
-            Ok(uuid) if is_short && is_exact(&uuid) => Some(Self::Binary(uuid.as_bytes().to_vec())),
+        match parse_uuid(text) {
+            Some(uuid) if is_short => Some(Self::Binary(uuid.to_be_bytes().to_vec())),
             _ => (!text.is_empty()).then(|| Self::Text(text.to_owned())),
         }
     }
@@ -90,9 +88,36 @@ impl Uid {
     pub(super) fn text(self) -> Option<String> {
         match self {
             Self::Text(text) => Some(text),
-            Self::Binary(bytes) => Some(Uuid::from_slice(&bytes).ok()?.to_string()),
+            Self::Binary(bytes) => Some(format_uuid(u128::from_be_bytes(bytes.try_into().ok()?))),
         }
     }
+}
+
+/// Where a UUID has its hyphens. The `uuid` crate would bring randomness into the state machine.
+const HYPHENS: [usize; 4] = [8, 13, 18, 23];
+
+/// Accepts only what [`format_uuid`] writes.
+fn parse_uuid(text: &str) -> Option<u128> {
+    let bytes: &[u8; 36] = text.as_bytes().try_into().ok()?;
+    let mut uuid = 0;
+    for (index, &byte) in bytes.iter().enumerate() {
+        let digit = match (HYPHENS.contains(&index), byte) {
+            (true, b'-') => continue,
+            (false, b'0'..=b'9') => byte - b'0',
+            (false, b'a'..=b'f') => byte - b'a' + 10,
+            _ => return None,
+        };
+        uuid = (uuid << 4) | u128::from(digit);
+    }
+    Some(uuid)
+}
+
+fn format_uuid(uuid: u128) -> String {
+    let mut text = format!("{uuid:032x}");
+    for index in HYPHENS {
+        text.insert(index, '-');
+    }
+    text
 }
 
 pub(super) fn segment_key(id: u64) -> Vec<u8> {

@@ -156,6 +156,8 @@ fn entries_become_short_with_the_last_server_to_be_upgraded() {
     let values = pairs(&kv);
     assert_eq!(values[0].1, [released, UUID.as_bytes()].concat());
     assert_eq!(values[0].1.len() - values[1].1.len(), 34);
+    let binary = b"\x0f\x8f\xad\x5b\xd9\xcb\x46\x9f\xa1\x65\x70\x86\x77\x28\x95\x0e";
+    assert!(values[1].1.ends_with(binary));
     let read = all(&kv).into_iter();
     let read = read.map(|it| (it.author, it.items[0].uid.clone()));
     let expected = (note("ann", "kubectl", 1).author, UUID.to_owned());
@@ -171,6 +173,12 @@ fn a_uid_of_any_spelling_comes_back_from_a_short_entry() {
         &upper,
         &bare,
         &format!("{{{UUID}}}"),
+        &UUID.replace('-', "0"),
+        &UUID.replace("b-", "-b"),
+        &UUID.replace("0f", "+f"),
+        &UUID.replace("0f", "é"),
+        "00000000-0000-0000-0000-000000000000",
+        "ffffffff-ffff-ffff-ffff-ffffffffffff",
     ] {
         let kv = Arc::new(MemKv::default());
         let commands = [server_at("1", stored::SHORT_LEVEL), create("a", uid)];
