@@ -137,6 +137,12 @@ pub(crate) fn blocking(look: &Lookup<'_>, pod: &Pod) -> Option<Verdict> {
     fault.or_else(|| replicas::awaiting_primary(look, pod))
 }
 
+/// The nodes to which its claims tie a pod.
+pub(crate) fn ties(look: &Lookup<'_>, pod: &Pod) -> Vec<Evidence> {
+    let claims = names(pod).filter_map(|name| look.get::<Claim>(&pod.namespace, &name)?);
+    claims.filter_map(|it| bound::tie(look, it)).collect()
+}
+
 /// The claims of a pod.
 pub(crate) fn names(pod: &Pod) -> impl Iterator<Item = String> {
     let volumes = pod.spec.volumes.items();

@@ -33,6 +33,8 @@ pub(crate) enum Key {
     UserOf(String, String),
     /// Volumes that no provisioner made, by their class.
     HandMade(String),
+    /// Released volumes of a provisioner, by the uid of their PVC.
+    ReleasedBy(String),
     /// Routes by a namespace, a Service, and the name or number of its port.
     Backend(String, String, String),
     /// Services by their namespace, and one label and value of their selector.
@@ -131,6 +133,10 @@ fn keys(object: &Object) -> Vec<Key> {
         Body::Pod(pod) => keys.extend(claim::names(pod).map(|it| Key::UserOf(namespace(), it))),
         Body::PersistentVolume(it) if it.annotation(PROVISIONED_BY).is_none() => {
             keys.push(Key::HandMade(it.spec.storage_class_name.text().into()));
+        }
+        Body::PersistentVolume(it) if it.status.phase.text() == "Released" => {
+            let uid = it.spec.claim_ref.as_ref().and_then(|it| it.uid.clone());
+            keys.extend(uid.map(Key::ReleasedBy));
         }
         Body::Job(job) => {
             keys.extend(

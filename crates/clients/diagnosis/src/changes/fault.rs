@@ -263,6 +263,11 @@ fn settings(objects: &Objects<'_>, finding: &Finding, has_empty_service: bool) -
             vec![(subject.clone(), "ports")]
         }
         State::Unschedulable if finding.evidence.contains(&Evidence::NodesCordoned) => {
+            for it in &finding.evidence {
+                if let Evidence::ClaimNodeCordoned { node, .. } = it {
+                    return vec![(Subject::new("Node", "", node), "unschedulable")];
+                }
+            }
             let pod = objects.get(subject).and_then(Pod::of);
             let nodes = pod.into_iter().flat_map(|it| objects.cordoned_for(it));
             nodes.map(|it| (it, "unschedulable")).collect()

@@ -152,6 +152,7 @@ pub(super) fn with_node(look: &Lookup<'_>, verdict: Verdict, claim: &Claim) -> V
                 true => Evidence::JoinOnlySpares,
                 false => Evidence::rejoin_node(name),
             })
+            .because(older_volume(look, claim))
             .because(backups::lacks_target(look, &claim.namespace).then_some(Evidence::StartEmpty)),
         Some((name, Some(Some(node))))
             if let Some(fault) = node.health().faults().first()
@@ -164,6 +165,30 @@ pub(super) fn with_node(look: &Lookup<'_>, verdict: Verdict, claim: &Claim) -> V
         }
         Some((name, _)) => verdict.because(Evidence::data_node(name)),
     }
+}
+
+/// The newest source of a move that is still on a node.
+fn older_volume(look: &Lookup<'_>, claim: &Claim) -> Option<Evidence> {
+    let look = look.separate();
+    let all = look.list(PersistentVolume::NAME, "", "")?;
+    let sources = all.by::<PersistentVolume>(&Key::ReleasedBy(claim.uid.clone()));
+    let (volume, node) = sources
+        .filter(|it| !it.is_deleted())
+        .filter_map(|it| Some((it, look.get::<Node>("", it.label(local::NODE)?)??)))
+        .max_by_key(|(it, _)| it.status.last_phase_transition_time.clone())?;
+    Some(Evidence::older_volume(&volume.name, &node.name))
+}
+
+/// The node to which a claim ties its pods.
+pub(super) fn tie(look: &Lookup<'_>, claim: &Claim) -> Option<Evidence> {
+    if claim.status.phase.text() != "Bound" || Replicated::of(look, claim).is_some() {
+        return None;
+    }
+    let node = only_node(look, claim)?.1??;
+    Some(match node.spec.unschedulable {
+        Some(true) => Evidence::claim_node_cordoned(&claim.name, &node.name),
+        _ => Evidence::claim_node(&claim.name, &node.name),
+    })
 }
 
 /// The command that brings a claim back from a backup, if its node does not exist.

@@ -100,8 +100,13 @@ pub(super) fn unplaced(look: &Lookup<'_>, pod: &Pod) -> Verdict {
         true => Evidence::scheduler_refusal(refusal),
         false => Evidence::other_scheduler_refusal(scheduler, refusal),
     });
-    let demands = demands(pod);
+    let (demands, ties) = (demands(pod), claim::ties(look, pod));
+    // The cordons of other nodes do not matter to a pod that is tied to one.
+    let is_open = |it: &Evidence| matches!(it, Evidence::ClaimNode { .. });
+    let cordons_matter = ties.is_empty() || !ties.iter().all(is_open);
     upstream::scheduling_hints(refusal)
+        .filter(|it| cordons_matter || *it != Evidence::NodesCordoned)
+        .chain(ties)
         .fold(verdict, Verdict::because)
         .because((!demands.is_empty()).then_some(Evidence::Demands { demands }))
         .next(Command::new(["describe", "nodes"]))

@@ -133,6 +133,8 @@ codes! {
     NodesNotReady = "The taint not-ready of a node means: it is not ready.";
     NodesUnreachable = "The taint unreachable of a node means: it does not answer.";
     NodesCordoned = "An unschedulable node is cordoned: `pontoon uncordon NODE` undoes that.";
+    ClaimNode(claim, node) = "Its PVC {claim} has its data on node {node}, so it can run only there.";
+    ClaimNodeCordoned(claim, node) = "Its PVC {claim} has its data on node {node}, which is cordoned.";
     Demands(demands: Vec<Demand>) = "It asks for {}.", list(demands);
     OtherScheduler = "Pontoon leaves it to that scheduler (spec.schedulerName), which must run in the cluster.";
     SchedulerNeedsLeader =
@@ -234,6 +236,7 @@ codes! {
         "To use it, stop the PVC's pods, delete the PVC, and create it again with spec.volumeName: {volume}.";
     KeepPresentVolume(command: Command) = "To stay with the present data, run `{command}`.";
     RejoinNode(node) = "If the machine still has its disk, let it join again as {node}.";
+    OlderVolume(volume, node) = "Volume {volume} on node {node} has its data from before a move. Set its reclaim policy to Retain to keep it.";
     JoinOnlySpares = "This is a trial restore: join only spare machines, never a node of the original.";
     StartEmpty = "The cluster has no backup target. If the data is lost for good, delete the PVC and its pods to get an empty volume.";
     NodeRestorable = "If the machine is gone for good, its volumes can be restored from a backup.";
