@@ -211,25 +211,24 @@ fn together(view: &View, namespace: &str, mut claims: Names) -> Vec<Names> {
 /// Whether the order asks for a move. It must allow the eviction of all its pods, or of none.
 fn is_wanted(view: &View, order: &StartMovesRequest, moving: &Move) -> Result<bool, String> {
     let users = moving.users(view);
+    let is_named = |pod: &Stored<'_, Pod>| order.pods.iter().any(|uid| **uid == *pod.meta().uid);
+    // A pod that an earlier drain has left Pending has no node.
+    if !order.unused && !users.iter().any(|(pod, _)| is_named(pod)) {
+        return Ok(false);
+    }
     let placed = users.iter().map(|(pod, _)| *pod);
     let (named, others): (Vec<_>, Vec<_>) = placed
         .filter(|pod| pod.meta().node.is_some())
-        .partition(|pod| order.pods.iter().any(|uid| **uid == *pod.meta().uid));
-    match (named.first(), others.first()) {
-        (None, Some(_)) if !order.unused => Ok(false),
-        (_, Some(other)) => Err(format!(
-            "pod {} uses it and is not to be evicted",
-            other.key().name
-        )),
-        (None, None) => Ok(order.unused),
-        (Some(_), None) => match named.iter().find(|pod| is_pinned(view, **pod)) {
-            Some(pod) => Err(format!(
-                "the template of pod {} has a nodeName",
-                pod.key().name
-            )),
-            None => Ok(true),
-        },
+        .partition(is_named);
+    if let Some(other) = others.first() {
+        let name = &other.key().name;
+        return Err(format!("pod {name} uses it and is not to be evicted"));
     }
+    if let Some(pod) = named.iter().find(|pod| is_pinned(view, **pod)) {
+        let name = &pod.key().name;
+        return Err(format!("the template of pod {name} has a nodeName"));
+    }
+    Ok(true)
 }
 
 /// What the volumes ask of a node. `earlier` are the moves that the same order has chosen.

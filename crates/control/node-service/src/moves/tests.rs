@@ -180,6 +180,28 @@ fn claims_that_pods_tie_together_go_to_one_node_that_suits_all_those_pods() {
 }
 
 #[test]
+fn a_selected_pod_without_a_node_takes_its_volume_along() {
+    let stage = Stage::new();
+    for name in ["x", "y"] {
+        stage.claim(name);
+        stage.pod(name, &[name], on("b"));
+        stage.edit("pods", name, |it| it["spec"]["nodeName"] = Value::Null);
+    }
+    let order = StartMovesRequest {
+        node: "a".into(),
+        pods: vec!["x".into()],
+        ..StartMovesRequest::default()
+    };
+    let choose = || choice::choose(&stage.0.view(), &order, &[]);
+    assert_eq!(
+        Vec::from_iter(choose().unwrap().iter().map(Move::name)),
+        [X]
+    );
+    stage.pod("sharer", &["x"], json!({}));
+    assert!(choose().unwrap_err().contains("pod sharer uses it"));
+}
+
+#[test]
 fn a_move_that_no_node_suits_is_refused_in_the_words_of_the_scheduler() {
     let stage = Stage::new();
     stage.claim("x");

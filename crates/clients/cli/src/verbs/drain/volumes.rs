@@ -13,6 +13,7 @@ use crate::{
     verbs::written::{self, DryRun},
 };
 use indicatif::HumanBytes;
+use k8s_openapi::api::core::v1::Node;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_client::messages::{StartMovesRequest, VolumeMove, volume_move::Stage};
 use pontoon_diagnosis::internal::replication::is_replicated;
@@ -70,9 +71,14 @@ impl DrainArgs {
         pods: &[Found],
     ) -> Result<Vec<VolumeMove>, CliError> {
         let uid = |pod: &Found| fields::text(&pod.value, "/metadata/uid").to_owned();
+        // After an earlier drain, pods may be Pending because their volumes are still here.
+        let unscheduled = match &self.pod_selector {
+            Some(labels) => Box::pin(session.select("pods", "", labels, "spec.nodeName=")).await?,
+            None => Vec::new(),
+        };
         let order = StartMovesRequest {
             node: node.to_owned(),
-            pods: pods.iter().map(uid).collect(),
+            pods: pods.iter().chain(&unscheduled).map(uid).collect(),
             unused: self.pod_selector.is_none(),
             grace_seconds: (self.grace_period >= 0).then_some(self.grace_period),
             dry_run: self.nodes.dry_run.dry_run != DryRun::None,
@@ -121,6 +127,19 @@ fn downtime_warning(it: &VolumeMove) -> Option<String> {
              file in full: expect about 2 to 15 seconds for each GiB of such files",
             subject(it),
             HumanBytes(it.capacity_bytes)
+        )
+    })
+}
+
+/// A move that has stopped its pods finishes on a cordoned node if no other node suits.
+async fn cordon_warning(session: &Session, it: &VolumeMove) -> Option<String> {
+    let (nodes, name) = (session.builtin("nodes"), &it.to);
+    let node = session.get(&nodes, name).await.ok()?.typed::<Node>().ok()?;
+    node.spec?.unschedulable?.then(|| {
+        format!(
+            "node {name} is cordoned, so the pods of {} may stay Pending until you run `{} uncordon {name}`",
+            subject(it),
+            session.program()
         )
     })
 }
@@ -177,6 +196,8 @@ pub(super) async fn follow(
                 failures.push(format!("{name} did not move: {}", new.problem));
             } else if new.stage() == Stage::Done {
                 progress.pause(|| console.line(&format!("{name} moved to node {}", new.to)))?;
+                let warning = Box::pin(cordon_warning(session, &new)).await;
+                progress.pause(|| written::warn(console, warning.as_slice()));
             } else {
                 if !new.problem.is_empty() && new.problem != known.problem {
                     progress.pause(|| console.note(&format!("{name} waits: {}", new.problem)));
