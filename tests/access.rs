@@ -168,6 +168,9 @@ fn tokens_outlive_a_rotation_until_their_key_is_retired() {
         )
     };
     says(&whoami(&old).ok(), "system:serviceaccount:default:robot");
+    assert_eq!(kubectl(&servers, "label secret lasting a=b").stderr, "");
+    let removal = r#"patch secret lasting --dry-run=server -p {"data":{"token":null}}"#;
+    says(&kubectl(&servers, removal).stderr, "does not revoke");
     let _ = servers
         .pontoon(1, ["cluster", "rotate-token-key", "--retire"])
         .ok();

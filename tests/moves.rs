@@ -167,6 +167,48 @@ fn a_move_whose_destination_is_cordoned_goes_to_another_node() {
 }
 
 #[test]
+fn a_late_cordon_of_the_only_destination_is_warned_of_and_a_second_drain_frees_the_pod() {
+    let mut lan = Lan::of_servers("192.168.78.200");
+    join(&mut lan, 1);
+    let here = lan.servers.directory().to_owned();
+    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
+    counts_on(&here);
+    join(&mut lan, 2);
+    run(&lan, "delete pdb counter");
+    fs::write(here.join("hold"), "").unwrap();
+    let drain = |node| {
+        let words =
+            format!("drain {node} --move-volumes --pod-selector=app=counter --timeout=120s");
+        lan.servers.pontoon(1, words.split(' '))
+    };
+    let (cordon, drained) = std::thread::scope(|scope| {
+        let draining = scope.spawn(|| drain("n1"));
+        until(&lan, STAGE, "Stopped");
+        let cordon = lan.servers.pontoon(1, ["cordon", "n2"]);
+        fs::remove_file(here.join("hold")).unwrap();
+        (cordon, draining.join().unwrap())
+    });
+    assert!(
+        cordon
+            .stderr
+            .contains("PVC default/data-counter-0 is moving to node n2"),
+        "{cordon:?}"
+    );
+    assert!(
+        drained.stderr.contains("node n2 is cordoned"),
+        "{drained:?}"
+    );
+    until(&lan, "why pod/counter-0", "on node n2, which is cordoned");
+    let why = lan.servers.pontoon(1, ["why", "pod/counter-0"]).stdout;
+    assert!(why.contains("Node n2") && !why.contains("Node n1"), "{why}");
+
+    run(&lan, "uncordon n1");
+    let said = drain("n2").ok();
+    assert!(said.contains("data-counter-0 moved to node n1"), "{said}");
+    counts_on(&here);
+}
+
+#[test]
 fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_source_in_use() {
     let mut lan = Lan::of_servers("192.168.78.200");
     join(&mut lan, 1);

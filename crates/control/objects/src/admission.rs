@@ -19,6 +19,7 @@ mod classes;
 pub(crate) mod client_events;
 pub mod cluster_defaults;
 mod configured;
+mod cordons;
 mod critical;
 mod devices;
 pub mod encryption;
@@ -35,6 +36,7 @@ mod pods;
 mod runtimes;
 mod scratch;
 mod shared_networks;
+mod token_secrets;
 mod traffic;
 mod two_writers;
 
@@ -111,9 +113,11 @@ const VALIDATIONS: &[Validation] = &[
     host_image::validate,
     pod_resize::validate,
     // These only warn.
+    cordons::validate,
     network_policies::validate,
     node_paths::validate,
     runtimes::validate,
+    token_secrets::validate,
     two_writers::validate,
 ];
 
