@@ -223,8 +223,8 @@ codes! {
     ActiveRun(job, policy) = "Job {job} still runs, and concurrencyPolicy is {policy}.";
 
     // PersistentVolumeClaims.
-    VolumeReleased(volume, claim) = "Volume {volume} is Released: its claimRef names the deleted PVC {claim}. \
-        Without spec.claimRef.uid, a new PVC of that name gets it, with its data.";
+    VolumeReleased(volume, claim) = "Volume {volume} is Released: its claimRef names the PVC {claim}, which was deleted or uses another volume. \
+        Without spec.claimRef.uid, a new PVC of that name gets it, with its data. That data may be out of date.";
     VolumeTaken(volume, claim) = "Volume {volume} is bound to PVC {claim}.";
     VolumeDiffers(volume, field, actual, requested) = "Volume {volume} has {field} {actual:?}, and the PVC asks for {requested:?}.";
     ClaimInUse(pod) = "It is in use by pod {pod}. It goes with its last pod, and no new pod can mount it.";
@@ -236,7 +236,7 @@ codes! {
         "To use it, stop the PVC's pods, delete the PVC, and create it again with spec.volumeName: {volume}.";
     KeepPresentVolume(command: Command) = "To stay with the present data, run `{command}`.";
     RejoinNode(node) = "If the machine still has its disk, let it join again as {node}.";
-    OlderVolume(volume, node) = "Volume {volume} on node {node} has its data from before a move. Set its reclaim policy to Retain to keep it.";
+    OlderVolume(volume, node) = "Volume {volume} on node {node} has its data from before a move. Only the reclaim policy Retain keeps it for good.";
     JoinOnlySpares = "This is a trial restore: join only spare machines, never a node of the original.";
     StartEmpty = "The cluster has no backup target. If the data is lost for good, delete the PVC and its pods to get an empty volume.";
     NodeRestorable = "If the machine is gone for good, its volumes can be restored from a backup.";
