@@ -9,7 +9,7 @@ pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
         && old.type_.as_deref() == Some("kubernetes.io/service-account-token")
         && token(old).is_some_and(|it| !it.is_empty() && token(new) != Some(it))
     {
-        review.warn("data.token: this does not revoke the old token. To revoke it, delete the Secret and create it again");
+        review.warn("data.token: this does not revoke the old token. To revoke it, delete the Secret and create it again without data");
     }
     Ok(())
 }
