@@ -155,6 +155,10 @@ fn a_move_whose_destination_is_cordoned_goes_to_another_node() {
     join(&mut lan, 2);
     begin(&lan);
     until(&lan, WHY, "The disruption budget counter needs 1");
+    let again = lan
+        .servers
+        .pontoon(1, ["drain", "n1", "--move-volumes", "--timeout=5s"]);
+    assert!(again.failed().contains("waits: pod counter-0 must wait"));
     join(&mut lan, 3);
     run(&lan, "cordon n2");
     run(&lan, "delete pdb counter");
@@ -164,6 +168,33 @@ fn a_move_whose_destination_is_cordoned_goes_to_another_node() {
         let left = volumes(&lan, 1);
         left.is_empty().then_some(()).ok_or(format!("{left:?}"))
     });
+}
+
+#[test]
+fn a_move_whose_destination_is_tainted_after_the_stop_goes_to_another_node() {
+    let mut lan = Lan::of_servers("192.168.78.200");
+    join(&mut lan, 1);
+    let here = lan.servers.directory().to_owned();
+    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
+    counts_on(&here);
+    join(&mut lan, 2);
+    run(&lan, "delete pdb counter");
+    fs::write(here.join("hold"), "").unwrap();
+    begin(&lan);
+    until(&lan, STAGE, "Stopped");
+    join(&mut lan, 3);
+    until(
+        &lan,
+        "get node n3 -o jsonpath=<{.spec.taints[*].key}>",
+        "<>",
+    );
+    let _ = lan
+        .servers
+        .kubectl(1, ["taint", "node", "n2", "m=1:NoSchedule"])
+        .ok();
+    fs::remove_file(here.join("hold")).unwrap();
+    until(&lan, "get pod counter-0 -o jsonpath={.spec.nodeName}", "n3");
+    counts_on(&here);
 }
 
 #[test]
@@ -195,7 +226,7 @@ fn a_late_cordon_of_the_only_destination_is_warned_of_and_a_second_drain_frees_t
         "{cordon:?}"
     );
     assert!(
-        drained.stderr.contains("node n2 is cordoned"),
+        drained.stderr.contains("stay Pending until node n2"),
         "{drained:?}"
     );
     until(&lan, "why pod/counter-0", "on node n2, which is cordoned");

@@ -101,6 +101,12 @@ pub(crate) const MOVES_AT_ONCE: usize = 4;
 /// news of one.
 pub(crate) const MOVE_POLL: Duration = Duration::from_secs(1);
 
+/// How long a move waits for the replacement of an evicted pod. That of a finished Job never comes.
+pub(crate) const MOVE_REPLACEMENT: Duration = Duration::from_secs(5);
+
+/// How often it looks for that pod. This adds to the downtime.
+pub(crate) const MOVE_REPLACEMENT_POLL: Duration = Duration::from_millis(50);
+
 /// Passes of a move while its pods run. A volume that changes faster than it is copied gains nothing
 /// from more.
 pub(crate) const MOVE_PASSES: usize = 3;

@@ -51,7 +51,7 @@ struct Move {
     parts: Vec<Part>,
     stage: Stage,
     grace_seconds: Option<i64>,
-    /// What it waits for, or why it has failed.
+    /// What it waits for, or why it has failed. When it is done, what keeps its pods Pending.
     problem: String,
     done_bytes: u64,
     total_bytes: u64,

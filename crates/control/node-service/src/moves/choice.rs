@@ -66,17 +66,19 @@ pub(super) fn choose(
     }
 }
 
-/// Another destination, if the present one is cordoned.
+/// Another destination, if the present one is cordoned or does not take the stopped pods.
 pub(super) fn fallback(view: &View, moving: &Move) -> Option<String> {
     // Without a pod, nothing says what the stopped ones need.
     let is_unknown = || moving.stage == Stage::Stopped && moving.users(view).is_empty();
-    if !is_cordoned(view, &moving.to) || is_unknown() {
+    let is_unfit = || moving.stage == Stage::Stopped && check(view, moving).is_err();
+    if is_unknown() || !(is_cordoned(view, &moving.to) || is_unfit()) {
         return None;
     }
     let others = arriving(view).filter(|it| it.name() != moving.name());
     let mut cluster = cluster_with(view, others);
     // Pods that tolerate a cordon must not go back and forth between cordoned nodes.
-    let is_open = |node: &Object| !is_cordoned(view, &node.key.name);
+    let is_open =
+        |node: &Object| *node.key.name != *moving.to && !is_cordoned(view, &node.key.name);
     let mut needs = needs(view, &[], moving, &[]);
     needs.push(nodes_that(view, is_open, "node(s) are cordoned"));
     place(view, &mut cluster, moving, needs).ok()

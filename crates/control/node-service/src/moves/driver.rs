@@ -4,17 +4,18 @@
 use super::steps::{self, Verified};
 use super::{Counters, Move, MoveError, Nodes, Stage, Transfer, choice, find};
 use crate::limits::{
-    MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL,
-    MOVE_UNREACHABLE, MOVES_AT_ONCE,
+    MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REPLACEMENT, MOVE_REPLACEMENT_POLL,
+    MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL, MOVE_UNREACHABLE, MOVES_AT_ONCE,
 };
 use futures::future::try_join_all;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Revision;
 use pontoon_api::volume::local;
 use pontoon_leader::internal::{Fenced, Next, Runner, StepError, Task, Written, async_trait};
 use pontoon_objects::volumes::has_parameter;
 use pontoon_objects::{Draft, Origin, Request, Start, Stop, User, VerbError};
-use pontoon_state::Replica as _;
 use pontoon_state::records::Record as _;
+use pontoon_state::{Replica as _, Stored};
 use pontoon_wire::node::v1::move_order::Order;
 use pontoon_wire::node::v1::{MoveReport, ReceiveVolume};
 use pontoon_world::World;
@@ -192,7 +193,7 @@ impl Driver {
     }
 
     async fn destination(&self, moving: &Move) -> (String, Option<MutexGuard<'_, ()>>) {
-        if steps::is_cordoned(&self.store.view(), &moving.to) {
+        if moving.stage == Stage::Stopped || steps::is_cordoned(&self.store.view(), &moving.to) {
             let turn = self.choosing.lock().await;
             if let Some(other) = choice::fallback(&self.store.view(), moving) {
                 return (other, Some(turn));
@@ -210,11 +211,15 @@ impl Driver {
         let step = |draft: &mut Draft<'_>, name: &str| steps::attempt(draft, name, to);
         let moving = self.write(&step).await?;
         drop(turn);
+        let is_replaced = self.has_pod(&moving, |pod| pod.controller().is_some());
         let counters = Counters::default();
         let reports = tokio::select! {
             reports = self.copy(&moving, &mut transfers, &counters) => reports?,
             why = self.supervise(&counters) => return Err(MoveError::Obstacle(why)),
         };
+        if is_replaced {
+            self.await_replacement(&moving).await;
+        }
         let copies = moving.parts.iter().zip(&reports);
         let copies: Vec<Verified> = copies
             .map(|(part, report)| Verified {
@@ -231,6 +236,20 @@ impl Driver {
                 .await;
         }
         Ok(())
+    }
+
+    fn has_pod(&self, moving: &Move, is_wanted: fn(Stored<'_, Pod>) -> bool) -> bool {
+        let view = self.store.view();
+        moving.users(&view).iter().any(|(pod, _)| is_wanted(*pod))
+    }
+
+    /// A StatefulSet creates a pod only when the old one is gone. In between, the hand-over could
+    /// not tell whether the destination still suits.
+    async fn await_replacement(&self, moving: &Move) {
+        let end = Instant::now() + MOVE_REPLACEMENT;
+        while !self.has_pod(moving, |pod| !pod.meta().deleting) && Instant::now() < end {
+            sleep(MOVE_REPLACEMENT_POLL).await;
+        }
     }
 
     /// All passes. Gives the last report of the destination for each volume.
@@ -298,7 +317,9 @@ impl Driver {
                 Some((_, Some(why))) => return why,
                 None => return "the move is gone".to_owned(),
             };
-            if let Some(why) = steps::redirection(&self.store.view(), &moving) {
+            if steps::is_cordoned(&self.store.view(), &moving.to)
+                && let Some(why) = steps::redirection(&self.store.view(), &moving)
+            {
                 return why;
             }
             let now = counters.read_bytes.load(Relaxed);

@@ -71,10 +71,14 @@ pub(super) fn obstacle(view: &View, moving: &Move) -> Option<String> {
     })
 }
 
-/// Why the next attempt should begin now, with another destination.
+/// Why the next attempt should begin now, with another destination. It may read all pods.
 pub(super) fn redirection(view: &View, moving: &Move) -> Option<String> {
-    choice::fallback(view, moving)
-        .map(|_| format!("the destination node {} was cordoned", moving.to))
+    choice::fallback(view, moving)?;
+    let why = match is_cordoned(view, &moving.to) {
+        true => "was cordoned",
+        false => "no longer suits the pods",
+    };
+    Some(format!("the destination node {} {why}", moving.to))
 }
 
 fn claim_of<'a>(view: &'a View, moving: &Move, part: &Part) -> Option<&'a Arc<Object>> {
@@ -380,6 +384,7 @@ pub(super) fn hand_over(
     if let Some(why) = redirection(draft.view, &moving) {
         return Err(refusal(why));
     }
+    let misfit = choice::check(draft.view, &moving).err();
     for (part, verified) in moving.parts.iter().zip(copies) {
         let source = draft.current(&core_target(PersistentVolume::RESOURCE, "", &part.source))?;
         let target = core_target(PersistentVolume::RESOURCE, "", &part.copy);
@@ -400,7 +405,7 @@ pub(super) fn hand_over(
         release(draft, part, &source)?;
     }
     evict(draft, &moving)?;
-    (moving.stage, moving.problem) = (Stage::Done, String::new());
+    (moving.stage, moving.problem) = (Stage::Done, misfit.unwrap_or_default());
     save(draft, &moving)?;
     Ok(moving)
 }

@@ -317,6 +317,39 @@ fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
 }
 
 #[test]
+fn stopped_pods_that_no_longer_fit_their_destination_go_elsewhere_or_the_move_says_so() {
+    let taint = json!({"taints": [{"key": "m", "effect": "NoSchedule"}]});
+    for (field, value, why) in [
+        ("/spec", taint, "taint"),
+        ("/spec/unschedulable", json!(true), "unschedulable"),
+        ("/status/allocatable/cpu", json!("500m"), "Insufficient cpu"),
+    ] {
+        let stage = Stage::moving();
+        let main = json!({"name": "db", "resources": {"requests": {"cpu": "700m"}}});
+        let spec = json!({"containers": [main], "terminationGracePeriodSeconds": 30});
+        stage.pod("db", &["x", "y"], spec);
+        let close = |node| {
+            stage.edit("nodes", node, |it| {
+                *it.pointer_mut(field).unwrap() = value.clone();
+            });
+        };
+        let hand_over = |copies: &[Verified]| {
+            let drafted = stage.draft(|draft| steps::hand_over(draft, X, copies));
+            drafted.map(|(done, _)| (done.to, done.problem))
+        };
+        let first = stage.attempt();
+        stage.run(|draft| steps::stop(draft, X)).unwrap();
+        close("b");
+        assert!(hand_over(&first).is_err(), "{why}");
+        let second = stage.attempt();
+        assert_eq!(hand_over(&second), Ok(("c".into(), String::new())));
+        close("c");
+        let (_, problem) = hand_over(&second).unwrap();
+        assert!(problem.contains(why), "{problem}");
+    }
+}
+
+#[test]
 fn a_move_counts_the_pods_that_another_brings_at_each_of_its_stages() {
     const Y: &str = "y-volume";
     let stage = Stage::new();

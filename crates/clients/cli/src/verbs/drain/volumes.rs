@@ -13,7 +13,6 @@ use crate::{
     verbs::written::{self, DryRun},
 };
 use indicatif::HumanBytes;
-use k8s_openapi::api::core::v1::Node;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_client::messages::{StartMovesRequest, VolumeMove, volume_move::Stage};
 use pontoon_diagnosis::internal::replication::is_replicated;
@@ -131,16 +130,11 @@ fn downtime_warning(it: &VolumeMove) -> Option<String> {
     })
 }
 
-/// A move that has stopped its pods finishes on a cordoned node if no other node suits.
-async fn cordon_warning(session: &Session, it: &VolumeMove) -> Option<String> {
-    let (nodes, name) = (session.builtin("nodes"), &it.to);
-    let node = session.get(&nodes, name).await.ok()?.typed::<Node>().ok()?;
-    node.spec?.unschedulable?.then(|| {
-        format!(
-            "node {name} is cordoned, so the pods of {} may stay Pending until you run `{} uncordon {name}`",
-            subject(it),
-            session.program()
-        )
+/// A move that has stopped its pods finishes even if no node suits them any more.
+fn pending_warning(done: &VolumeMove) -> Option<String> {
+    let (name, VolumeMove { to, problem, .. }) = (subject(done), done);
+    (!problem.is_empty()).then(|| {
+        format!("the pods of {name} may stay Pending until node {to} can run them: {problem}")
     })
 }
 
@@ -170,6 +164,8 @@ pub(super) async fn follow(
     end: Option<Instant>,
 ) -> Result<(), CliError> {
     let (progress, mut failures) = (Progress::new(console.terminal(), String::new()), Vec::new());
+    // A move of an earlier drain may wait already. That is news to this one.
+    moves.iter_mut().for_each(|it| it.problem.clear());
     while !moves.is_empty() {
         progress.set(bar(&moves));
         if end.is_some_and(|end| Instant::now() >= end) {
@@ -196,8 +192,7 @@ pub(super) async fn follow(
                 failures.push(format!("{name} did not move: {}", new.problem));
             } else if new.stage() == Stage::Done {
                 progress.pause(|| console.line(&format!("{name} moved to node {}", new.to)))?;
-                let warning = Box::pin(cordon_warning(session, &new)).await;
-                progress.pause(|| written::warn(console, warning.as_slice()));
+                progress.pause(|| written::warn(console, pending_warning(&new).as_slice()));
             } else {
                 if !new.problem.is_empty() && new.problem != known.problem {
                     progress.pause(|| console.note(&format!("{name} waits: {}", new.problem)));
