@@ -1,0 +1,152 @@
+//! Every command in the sources of diagnosis, and in the advice of servers and nodes, is listed here.
+//!
+//! A command is known by its literal words. A writing one has an entry for each place that builds it.
+
+use pontoon_tests::root;
+use std::fs;
+
+/// The first words of commands that change nothing by themselves. `edit` writes only what the
+/// operator types, so the scenario `typos` stands for all its places.
+const READING: &[&str] = &[
+    "-n edit",
+    "backup list",
+    "cluster check",
+    "cluster members",
+    "cluster status",
+    "describe",
+    "dmesg",
+    "edit",
+    "get",
+    "history",
+    "ip route get",
+    "ip rule; ip route show",
+    "logs",
+    "nft -a list",
+    "nft list",
+    "ping",
+    "restore -n",
+    "ss",
+    "systemctl status",
+    "top",
+    "why",
+];
+
+/// Each with the function that runs it beside a visitor.
+const TESTED: &[(&str, &str)] = &[
+    ("ack", "automatic_rollback"),
+    ("backup check", "damaged_backup"),
+    ("backup check", "damaged_backup"),
+    ("backup now --wait", "failed_backup"),
+    ("backup rehearse {name}", "failed_rehearsal"),
+    ("backup target --take-over", "restored_cluster"),
+    ("backup target --take-over", "restored_cluster"),
+    (
+        "cluster",
+        "the_only_server_upgrades_itself_and_a_node_and_finishes",
+    ),
+    ("patch", "wrong_target_port"),
+    ("restore", "lost_node"),
+    ("restore node/{node}", "lost_node"),
+    ("restore {name} -n {namespace}", "lost_node"),
+    ("rollout undo", "stuck_rollout"),
+    ("rollout restart", "wrong_setting"),
+    ("rollout restart", "unread_setting"),
+    ("undo", "deleted_service"),
+];
+
+/// These are not printed as a `Next:` line that a shell can run.
+const NOT_RUNNABLE: &[&str] = &[
+    // In evidence or in an error.
+    "label pv",
+    "restore pvc/{} -n {}",
+    "restore pvc/{name} -n {namespace}",
+    "volume move",
+    "volume replicate",
+    "volume replicate {claim} -n {namespace}",
+    // Parts of sentences about repairing a machine.
+    "e2fsck -f {target}",
+    "kubectl edit node {node} --subresource status",
+    "label namespace kube-system {LABEL}={OFF} --overwrite",
+    "label node {node}",
+    "modprobe wireguard",
+    "sysctl -w net.ipv4.ip_forward=1",
+    "sysctl -w net.netfilter.nf_conntrack_max={}",
+];
+
+/// Each file as one line, without tests and comments.
+fn sources(directory: &str) -> Vec<String> {
+    let directory = root().join(directory);
+    let mut paths = crate::backups::files(&directory);
+    paths.retain(|path| {
+        let mut parts = path.strip_prefix(&directory).unwrap().iter();
+        path.extension().is_some_and(|it| it == "rs")
+            && !path.ends_with("diagnosis/src/command.rs")
+            && !parts.any(|it| it == "tests" || it == "tests.rs" || it == "benches")
+    });
+    Vec::from_iter(paths.iter().map(|path| {
+        let text = fs::read_to_string(path).unwrap();
+        let lines = text.lines().take_while(|it| !it.ends_with("mod tests {"));
+        let lines = lines.map(|it| it.trim_end_matches('\\').trim());
+        Vec::from_iter(lines.filter(|it| !it.starts_with("//"))).join(" ")
+    }))
+}
+
+fn after<'a>(text: &'a str, start: &str, ends: &[char]) -> Vec<&'a str> {
+    let rests = text.split(start).skip(1);
+    rests.filter_map(|it| it.split(ends).next()).collect()
+}
+
+fn quoted(text: &str, quote: char) -> Vec<&str> {
+    text.split(quote).skip(1).step_by(2).collect()
+}
+
+fn built_commands(source: &str) -> Vec<String> {
+    ["Command::new(", "Command::program(", ".command(", ".verb("]
+        .into_iter()
+        .flat_map(|call| after(source, call, &['(', ')', ']']))
+        .map(|arguments| quoted(arguments, '"').join(" "))
+        .collect()
+}
+
+fn advised_commands(source: &str) -> Vec<String> {
+    let mut all = after(source, "\"pontoon ", &['"']);
+    all.extend(after(source, "Next: pontoon ", &['"']));
+    for sentence in after(source, "Next: ", &['"']) {
+        all.extend(quoted(sentence, '`'));
+    }
+    Vec::from_iter(
+        all.iter()
+            .map(|it| it.trim_start_matches("pontoon ").to_owned()),
+    )
+}
+
+#[test]
+fn every_command_that_writes_has_a_scenario() {
+    let mut offered = Vec::new();
+    for source in sources("crates/clients/diagnosis/src") {
+        offered.extend(built_commands(&source));
+    }
+    for source in ["crates/control", "crates/node"].map(sources).concat() {
+        offered.extend(advised_commands(&source));
+    }
+    offered.retain(|command| {
+        let mut rests = READING.iter().filter_map(|it| command.strip_prefix(*it));
+        !rests.any(|it| it.is_empty() || it.starts_with(' '))
+    });
+    let mut listed = NOT_RUNNABLE.to_vec();
+    let stories = [
+        include_str!("../next_commands.rs"),
+        include_str!("../../maintenance.rs"),
+    ]
+    .concat();
+    for &(command, scenario) in TESTED {
+        assert!(stories.contains(&format!("fn {scenario}(")), "{scenario}");
+        listed.push(command);
+    }
+    offered.sort_unstable();
+    listed.sort_unstable();
+    assert_eq!(
+        offered, listed,
+        "write a scenario in next_commands.rs, and list it here"
+    );
+}

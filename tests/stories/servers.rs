@@ -1,0 +1,8 @@
+//! The servers through crashes, damage and changes of membership.
+
+pub(crate) mod continuity;
+mod crash;
+mod disks;
+mod ha;
+pub(crate) mod repair;
+mod survivor;

@@ -1,0 +1,305 @@
+//! A claim without a class gets a volume on a node, and its data stays until the claim is deleted.
+
+mod moves;
+
+use pontoon_tests::{
+    AgentProcess, Cluster, Engines, Servers, User, binary, client_program, eventually, root,
+    testdata,
+};
+use std::io::Write as _;
+use std::path::Path;
+use std::process::Command;
+
+/// Each start of the program adds a line to a file in the volume.
+const MANIFEST: &str = r#"
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: writer}
+spec:
+  terminationGracePeriodSeconds: 1
+  securityContext: {runAsUser: 1234, fsGroup: 4321}
+  volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+  containers:
+  - name: main
+    image: host
+    volumeMounts: [{name: data, mountPath: /data}]
+    command:
+    - sh
+    - -c
+    - echo start >> /data/log; until rm /data/end 2>/dev/null; do sleep 0.1; done
+"#;
+
+const EPHEMERAL: &str = r#"
+apiVersion: v1
+kind: Pod
+metadata: {name: once}
+spec:
+  restartPolicy: Never
+  volumes:
+  - name: scratch
+    ephemeral:
+      volumeClaimTemplate:
+        spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+  containers:
+  - {name: main, image: host, volumeMounts: [{name: scratch, mountPath: /s}], command: [touch, /s/file]}
+"#;
+
+const DIRECTORY: &str = "jsonpath={.items[0].metadata.annotations.pontoon/directory}";
+
+fn until(what: &str, wanted: &str, mut look: impl FnMut() -> String) {
+    eventually(what, || {
+        let found = look();
+        if found == wanted { Ok(()) } else { Err(found) }
+    });
+}
+
+fn run(servers: &Servers, words: &str) -> String {
+    servers.pontoon(1, words.split(' ')).ok()
+}
+
+fn apply(servers: &Servers, manifest: &str) {
+    let _ = servers
+        .call(1, binary(), ["apply", "-f", "-"], manifest)
+        .ok();
+}
+
+#[test]
+fn data_outlives_pods_and_agents_within_a_size_that_can_grow() {
+    let mut servers = Servers::of(1);
+    let joining = [
+        "--server",
+        &Servers::url(1),
+        "--token",
+        &servers.token(1, "agent"),
+    ];
+    let mut agent = AgentProcess::start(&servers, "one", &joining);
+    apply(&servers, MANIFEST);
+    run(&servers, "wait --for=condition=Ready pod/writer");
+    let data = run(&servers, &format!("get pv -o {DIRECTORY}"));
+    let data = Path::new(data.trim());
+    let log = || std::fs::read_to_string(data.join("log")).unwrap_or_default();
+    until("the pod writes", "start\n", log);
+    assert_eq!(
+        run(&servers, "exec writer -- stat -c %g /data/log"),
+        "4321\n"
+    );
+    let fill = "exec writer -- dd if=/dev/zero of=/data/large bs=1M count=40";
+    let full = servers.pontoon(1, fill.split(' ')).failed();
+    assert!(full.contains("No space left"), "{full}");
+    let page = |path: &str| {
+        let path = format!("/api/v1/nodes/one/proxy/{path}");
+        servers.kubectl(1, ["get", "--raw", &path]).ok()
+    };
+    eventually("the node says that the claim is full", || {
+        let metrics = page("metrics");
+        let bytes = |name: &str| {
+            let series = format!(
+                r#"kubelet_volume_stats_{name}_bytes{{namespace="default",persistentvolumeclaim="data"}} "#
+            );
+            let mut lines = metrics.lines();
+            let value = lines.find_map(|line| line.strip_prefix(&series));
+            value.map(|value| value.parse::<u64>().unwrap() >> 20)
+        };
+        let found = ["capacity", "used", "available"].map(bytes);
+        matches!(found, [Some(20..=32), Some(20..=32), Some(0..=1)])
+            .then_some(())
+            .ok_or(format!("{found:?}"))
+    });
+    assert!(page("stats/summary").contains(r#""pvcRef":{"name":"data","namespace":"default"}"#));
+
+    run(&servers, "delete pod writer");
+    run(
+        &servers,
+        r#"patch pvc data -p {"spec":{"resources":{"requests":{"storage":"96Mi"}}}}"#,
+    );
+    run(
+        &servers,
+        "wait --for=jsonpath={.status.capacity.storage}=96Mi pvc/data",
+    );
+    apply(&servers, &MANIFEST.replace("32Mi", "96Mi"));
+    until("the next pod finds the data", "start\nstart\n", log);
+    run(&servers, "wait --for=condition=Ready pod/writer");
+    run(&servers, fill);
+
+    // The node loses its agent, its container and its mount, and no server is there.
+    assert_eq!(agent.stop(), 0);
+    servers.kill(1);
+    std::fs::write(data.join("end"), "").unwrap();
+    nix::mount::umount2(data.parent().unwrap(), nix::mount::MntFlags::MNT_DETACH).unwrap();
+    agent.launch_on(servers.namespace(), &[]);
+    until(
+        "the node mounts the volume by itself",
+        "start\nstart\nstart\n",
+        log,
+    );
+
+    servers.start(1, &[]);
+    run(&servers, "delete pvc data --wait=false");
+    assert_eq!(log(), "start\nstart\nstart\n");
+    run(&servers, "delete pod writer");
+    run(
+        &servers,
+        "wait --for=jsonpath={.status.phase}=Released pv --all",
+    );
+    run(&servers, "delete pv --all");
+    until("the volume goes", "", || run(&servers, "get pv -o name"));
+    assert_eq!(
+        std::fs::read_dir(data.ancestors().nth(3).unwrap())
+            .unwrap()
+            .count(),
+        0
+    );
+}
+
+#[test]
+fn without_root_a_volume_is_a_directory_and_an_ephemeral_one_goes_with_its_pod() {
+    let cluster = Cluster::start_as(User::Ordinary);
+    let _ = cluster.apply(EPHEMERAL);
+    cluster.wait("jsonpath={.status.phase}=Succeeded", "pod/once");
+    let data = cluster.pontoon(["get", "pv", "-o", DIRECTORY]).ok();
+    let file = Path::new(data.trim()).join("file");
+    assert!(file.exists());
+    until("the claim's author is warned", "once-scratch", || {
+        let about = "jsonpath={.items[*].involvedObject.name}";
+        cluster
+            .kubectl([
+                "get",
+                "events",
+                "--field-selector=reason=SizeNotEnforced",
+                "-o",
+                about,
+            ])
+            .ok()
+    });
+    let _ = cluster.pontoon(["delete", "pod", "once"]).ok();
+    until("claim and volume go", "", || {
+        cluster.pontoon(["get", "pvc,pv", "-o", "name"]).ok()
+    });
+    assert!(!file.exists());
+}
+
+/// Runs a script that starts a cluster and checks its own results.
+fn play(script: &str) {
+    let network = pontoon_tests::NetworkNamespace::new();
+    let mut command = network.command(root().join(script));
+    command
+        .env("PONTOON", binary())
+        .env("PYTHON", client_program("python3"))
+        .env("IMAGES", binary().with_file_name("../images"))
+        .env("NO_PROXY", "*");
+    let output = command.output().unwrap();
+    let said = [output.stdout, output.stderr].concat();
+    let said = String::from_utf8_lossy(&said);
+    assert!(output.status.success(), "{said}");
+    for line in said.lines().filter(|line| line.starts_with("NOT TESTED")) {
+        // The test runner would hide what `eprintln!` prints.
+        let _ = writeln!(std::io::stderr(), "{line}");
+    }
+}
+
+#[test]
+fn a_csi_volume_follows_its_pod_and_is_never_on_two_nodes() {
+    play("tests/testdata/storage/csi.sh");
+}
+
+#[test]
+fn a_size_holds_on_btrfs_and_a_full_disk_is_explained() {
+    play("tests/testdata/storage/disks.sh");
+}
+
+#[test]
+fn a_volume_comes_back_after_errors_a_deletion_and_a_restore() {
+    play("tests/testdata/storage/returns.sh");
+}
+
+#[test]
+fn postgres_loses_no_committed_row_with_its_node() {
+    let _ = pontoon_tests::shop_images();
+    play("examples/postgres/demo.sh");
+}
+
+/// Adds its runtime's name to a file in a claim and to one in a CSI volume.
+const SIGNER: &str = r#"
+apiVersion: v1
+kind: Pod
+metadata: {name: RUNTIME}
+spec:
+  runtimeClassName: RUNTIME
+  restartPolicy: Never
+  securityContext: {runAsUser: 1234, fsGroup: 4321}
+  volumes:
+  - {name: local, persistentVolumeClaim: {claimName: data}}
+  - {name: csi, csi: {driver: disks.test, fsType: ext4, volumeAttributes: {directory: inline}}}
+  containers:
+  - name: main
+    image: example.test/hello:1
+    imagePullPolicy: Never
+    volumeMounts: [{name: local, mountPath: /local}, {name: csi, mountPath: /csi, subPath: part}]
+    command: [sh, -ec, "echo RUNTIME >>/local/log; echo RUNTIME >>/csi/log; busybox cat /local/log /csi/log"]
+"#;
+
+#[test]
+fn local_and_csi_volumes_pass_from_runtime_to_runtime() {
+    let engines = Engines::start(&root());
+    let servers = Servers::of(1);
+    let (url, token) = (Servers::url(1), servers.token(1, "agent"));
+    let flags = engines.flags("process,containerd,docker");
+    let agent = AgentProcess::start(
+        &servers,
+        "one",
+        &[
+            "--server", &url, "--token", &token, &flags[0], &flags[1], &flags[2],
+        ],
+    );
+    let (store, image) = (
+        servers.directory().join("store"),
+        servers.directory().join("hello.tar"),
+    );
+    std::fs::create_dir_all(store.join("inline")).unwrap();
+    let built = Command::new(root().join("examples/hello/build.sh")).output();
+    std::fs::write(&image, built.unwrap().stdout).unwrap();
+    let mut driver = std::fs::read_to_string(testdata("storage/driver.yaml")).unwrap();
+    for (word, path) in [
+        ("@python@", client_program("python3")),
+        ("@here@", testdata("storage")),
+        ("@kubelet@", agent.kubelet_dir()),
+        ("@store@", store),
+    ] {
+        driver = driver.replace(word, path.to_str().unwrap());
+    }
+    apply(&servers, &driver);
+    apply(&servers, MANIFEST.split("---").next().unwrap());
+    run(
+        &servers,
+        "wait --for=condition=Ready node/one --timeout=60s",
+    );
+    let mut signed = String::new();
+    for runtime in ["containerd", "docker", "process"] {
+        run(
+            &servers,
+            &format!("image load --runtime {runtime} {}", image.display()),
+        );
+        apply(&servers, &SIGNER.replace("RUNTIME", runtime));
+        run(
+            &servers,
+            &format!(
+                "wait --for=jsonpath={{.status.phase}}=Succeeded pod/{runtime} --timeout=120s"
+            ),
+        );
+        signed += &format!("{runtime}\n");
+        until(
+            "the pod finds what the others wrote",
+            &signed.repeat(2),
+            || run(&servers, &format!("logs {runtime}")),
+        );
+        run(&servers, &format!("delete pod {runtime}"));
+    }
+    run(&servers, "delete pvc data");
+    run(&servers, "delete pv --all");
+    until("the volume goes", "", || run(&servers, "get pv -o name"));
+}
