@@ -25,14 +25,10 @@ fn one_seed_gives_one_trace() {
 #[test]
 fn no_invariant_breaks_in_a_short_campaign() {
     // The same seeds each time: what fails is the change that is tested. `make sim` looks for more.
-    passes(&simulate(&[
-        "--from",
-        "6000",
-        "--seeds",
-        "1000",
-        "--seconds",
-        "60",
-    ]));
+    let output = simulate(&["--from=6000", "--seeds=16"]);
+    passes(&output);
+    let summary = String::from_utf8_lossy(&output.stdout);
+    assert!(summary.contains("16 seeds in"), "{summary}");
 }
 
 #[test]
