@@ -5,6 +5,9 @@ use std::{env, fs, path::PathBuf, process::Command};
 /// Keeps one copy of identical functions, which generic code makes in each crate (ADR 24).
 pub const FOLD_IDENTICAL_CODE: &str = "-Wl,--icf=all";
 
+/// Spares a debug build a million relocations at each start. A release keeps its random address.
+pub const FIXED_ADDRESS: &str = "-no-pie";
+
 /// Puts the functions that `file` names first, in its order (ADR 58). Only LLD can.
 pub fn order_symbols(file: &str) {
     // The list also has functions of shared libraries.

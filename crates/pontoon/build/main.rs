@@ -25,10 +25,12 @@ fn main() {
     let suffix = commit.map(|id| format!("+{id}")).unwrap_or_default();
     let version = env!("CARGO_PKG_VERSION");
     println!("cargo::rustc-env=BUILD_VERSION={version}{suffix}");
-    if env::var("PROFILE").is_ok_and(|it| it == "release")
-        && link::accepts(link::FOLD_IDENTICAL_CODE)
-    {
-        println!("cargo::rustc-link-arg-bins={}", link::FOLD_IDENTICAL_CODE);
+    let option = match env::var("PROFILE").as_deref() {
+        Ok("debug") => link::FIXED_ADDRESS,
+        _ => link::FOLD_IDENTICAL_CODE,
+    };
+    if link::accepts(option) {
+        println!("cargo::rustc-link-arg-bins={option}");
     }
     println!("cargo::rerun-if-env-changed=PONTOON_SYMBOL_ORDER");
     if let Ok(file) = env::var("PONTOON_SYMBOL_ORDER") {
