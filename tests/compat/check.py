@@ -2,12 +2,10 @@
 
 usage: check.py CARGO_SEMVER_CHECKS COMMIT TARGET_DIRECTORY
 
-cargo-semver-checks reads one crate at a time, so an item that is re-exported from another crate
-looks missing to it. Here such items are copied into the rustdoc JSON of the crate that re-exports
-them, and get all checks. The tool compares no types, so `signatures.py` does.
+cargo-semver-checks compares no types, so `signatures.py` does. For the newest release, this also
+checks the file that `released.py` relies on, or writes it with UPDATE=1.
 """
 
-import json
 import os
 import re
 import shutil
@@ -15,26 +13,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from signatures import Api, compare
+import released as newest
+from rustdoc_json import CARGO, HERE, ROOT, document_built, read_api, write_linked
+from signatures import compare
 
-HERE = Path(__file__).resolve().parent
-ROOT = HERE.parent.parent
-CARGO = os.environ.get("CARGO", "cargo")
-
-# The members of rustdoc's JSON that list the ids of an item's parts.
-PARTS = {"items", "impls", "implementations", "fields", "variants", "tuple"}
-IDS_PER_CRATE = 10_000_000
-
-NEWEST_RELEASE = "61ecc64"
-# Only these get new public items. `pontoon_types` is internal but for what `pontoon_api` exports.
-MAY_GROW = (
-    "pontoon_client::",
-    "pontoon_runtime::Runtime.",
-    "pontoon_wire::pontoon::v1::",
-    "pontoon_types::",
-    "pontoon_test",
-    "pontoon_sim::",
-)
+NEWEST_RELEASE = "57797c8"
 # 0.2.0 was released with `impl Into<Kind>` in these. The tests of `routes` have the callers of both releases.
 WIDENED_SINCE = {"ddb9ecc": ("Stated::next", "Compiled::depends_on")}
 
@@ -55,77 +38,11 @@ def unpack(commit, source):
 
 
 def document(source, target, out):
-    """Writes the JSON of each library of a tree into `out`, which appears only when it is whole."""
     for stale in target.glob("doc/*.json"):
         stale.unlink()
-    command = [CARGO, "doc", "--workspace", "--lib", "--no-deps", "--target-dir", target]
+    command = [*CARGO, "doc", "--workspace", "--lib", "--no-deps", "--target-dir", target]
     subprocess.run(command, cwd=source, env={**os.environ, "RUSTDOC": str(HERE / "rustdoc.sh")}, check=True)
-    files = sorted(target.glob("doc/*.json"))
-    if not files:
-        sys.exit(f"rustdoc wrote no JSON for {source}")
-    crates = {file.stem: load(file, number * IDS_PER_CRATE) for number, file in enumerate(files)}
-    partial = out.with_name("partial")
-    for directory in (out, partial):
-        shutil.rmtree(directory, ignore_errors=True)
-    partial.mkdir()
-    for name, crate in link(crates):
-        (partial / f"{name}.json").write_text(json.dumps(crate))
-    partial.rename(out)
-
-
-def load(file, offset):
-    """A crate with ids that no other has. The copies of blanket impls, most of a file, are left out."""
-    crate = json.loads(file.read_text())
-    # `internal` promises nothing, and the tool calls some traits sealed that it exports a second time.
-    root = crate["index"][str(crate["root"])]["inner"]["module"]
-    root["items"] = [it for it in root["items"] if crate["index"].get(str(it), {}).get("name") != "internal"]
-    blanket = {it["id"] for it in crate["index"].values() if it["inner"].get("impl", {}).get("blanket_impl")}
-
-    def shift(value, member=None):
-        if isinstance(value, dict):
-            return {key: shift(part, key) for key, part in value.items()}
-        if isinstance(value, list):
-            return [shift(it, member) for it in value if not (member in PARTS and type(it) is int and it in blanket)]
-        return value + offset if type(value) is int and (member == "id" or member in PARTS) else value
-
-    items = [shift({**it, "links": {}}) for it in crate["index"].values() if it["id"] not in blanket]
-    paths = {int(key) + offset: path for key, path in crate["paths"].items()}
-    return {**crate, "root": crate["root"] + offset, "index": {it["id"]: it for it in items}, "paths": paths}
-
-
-def link(crates):
-    """Each crate, with the items that it re-exports from the others."""
-    items = {key: it for crate in crates.values() for key, it in crate["index"].items()}
-    paths = {key: it for crate in crates.values() for key, it in crate["paths"].items()}
-    defined = {(it["kind"], *it["path"]): key for key, it in paths.items() if it["crate_id"] == 0}
-    for item in items.values():
-        use = item["inner"].get("use")
-        if use and (path := paths.get(use["id"])) and path["crate_id"] != 0:
-            use["id"] = defined.get((path["kind"], *path["path"]), use["id"])
-    for name, crate in crates.items():
-        index, known = dict(crate["index"]), dict(crate["paths"])
-        waiting = [it["inner"]["use"]["id"] for it in index.values() if "use" in it["inner"]]
-        while waiting:
-            key = waiting.pop()
-            if key in paths:
-                known[key] = paths[key]
-            if key in items and key not in index:
-                index[key] = item = items[key]
-                if module := item["inner"].get("module"):
-                    index[key] = {**item, "inner": {"module": {**module, "is_crate": False}}}
-                waiting.extend(ids(item["inner"]))
-        yield name, {**crate, "index": index, "paths": known}
-
-
-def ids(value, member=None):
-    if isinstance(value, dict):
-        for key, part in value.items():
-            yield from ids(part, key)
-    elif isinstance(value, list):
-        for part in value:
-            yield from ids(part, member)
-    elif type(value) is int and (member == "id" or member in PARTS):
-        yield value
+    write_linked(target / "doc", out)
 
 
 def is_compatible(tool, old, new):
@@ -139,13 +56,15 @@ def is_compatible(tool, old, new):
 
 
 def signature_faults(commit: str, released: Path, current: Path) -> list[str]:
-    old, new = (Api({it.stem: json.loads(it.read_text()) for it in tree.iterdir()}) for tree in (released, current))
-    changed, added = compare(old, new)
-    widened = WIDENED_SINCE.get(commit[:7], ())
-    faults = [f"{path}\n  {how}" for path, how in sorted(changed.items()) if not path.endswith(widened)]
-    if commit.startswith(NEWEST_RELEASE):
-        faults += [f"{path} is new: move it into `internal`" for path in added if not path.startswith(MAY_GROW)]
-    return faults
+    old, new = read_api(released), read_api(current)
+    if not commit.startswith(NEWEST_RELEASE):
+        widened = WIDENED_SINCE.get(commit[:7], ())
+        return [f"{path}\n  {how}" for path, how in sorted(compare(old, new)[0].items()) if not path.endswith(widened)]
+    surface = old.surface()
+    if os.environ.get("UPDATE"):
+        newest.store(surface)
+    stale = [] if newest.stored() == surface else [f"{newest.STORED.name} differs from {commit}: run `make compat UPDATE=1`"]
+    return newest.faults(surface, new) + stale
 
 
 def main(tool, commit, target):
@@ -157,7 +76,7 @@ def main(tool, commit, target):
     if not released.exists():
         unpack(commit, work / "source")
         document(work / "source", target, released)
-    document(ROOT, target, current)
+    document_built(current)
     faults = signature_faults(commit, released, current)
     print("\n".join(faults) or "signatures: ok", flush=True)
     broken = ["signatures"] if faults else []

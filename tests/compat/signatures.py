@@ -6,12 +6,26 @@ by its released public path, so it stays the same type when its definition moves
 
 import json
 from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Any
 
 Json = dict[str, Any]
 
 # The compiler implements these, and no program names them.
 UNSTABLE_TRAITS = {"StructuralPartialEq", "TrivialClone"}
+
+
+@dataclass
+class Surface:
+    """All that a comparison needs of a released API: the results of `Api.types` and `Api.signatures`."""
+
+    types: dict[str, str]
+    signatures: dict[str, set[str]]
+
+
+def public_names(types: dict[str, str]) -> dict[str, str]:
+    """One public path for each definition."""
+    return {defined: path for path, defined in sorted(types.items())}
 
 
 class Api:
@@ -51,6 +65,10 @@ class Api:
     def _items(self, ids: list[int]) -> list[Json]:
         items = (self.index[key] for key in ids if key in self.index)
         return [it for it in items if "doc(hidden)" not in json.dumps(it["attrs"])]
+
+    def surface(self) -> Surface:
+        types = self.types()
+        return Surface(types, self.signatures(public_names(types)))
 
     def types(self) -> dict[str, str]:
         """Where the type or trait at each public path is defined."""
@@ -128,11 +146,15 @@ def fields_of(inner: Json) -> list[int]:
 
 
 def compare(released: Api, current: Api) -> tuple[dict[str, str], list[str]]:
+    return compare_with(released.surface(), current)
+
+
+def compare_with(released: Surface, current: Api) -> tuple[dict[str, str], list[str]]:
     """How each released item has changed, and the paths of new items."""
-    old_types, new_types = released.types(), current.types()
-    old_names = {defined: path for path, defined in sorted(old_types.items())}
+    old_types, new_types = released.types, current.types()
+    old_names = public_names(old_types)
     new_names = {new_types[path]: path for path in old_names.values() if path in new_types}
-    old, new = released.signatures(old_names), current.signatures(new_names)
+    old, new = released.signatures, current.signatures(new_names)
     changed = {}
     for path, signatures in old.items():
         now = new.get(path, set())

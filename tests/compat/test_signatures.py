@@ -5,7 +5,8 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from check import HERE, load
+from released import faults
+from rustdoc_json import HERE, load
 from signatures import Api, compare
 
 RELEASED = """
@@ -43,6 +44,11 @@ class Signatures(unittest.TestCase):
         ]:
             changed, _ = compare(released, api(RELEASED.replace(old, new)))
             self.assertEqual(list(changed), [f"pontoon_x::{path}"], new)
+
+    def test_a_removed_function_and_a_new_one_are_faults(self):
+        found = faults(api(RELEASED).surface(), api(RELEASED.replace("fn each", "fn every")))
+        self.assertRegex(found[0], r"^pontoon_x::each\n.*\n  is gone$")
+        self.assertEqual(found[1:], ["pontoon_x::every is new: move it into `internal`"])
 
     def test_a_move_and_private_changes_are_no_change(self):
         source = RELEASED.replace("size: u8", "size: u64").replace("change:", "it:").replace("-> Self", "-> Key")
