@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # packages.sh [GROUP...]: installs the Debian packages that these groups lack. The default is `test`.
 # It leaves no service enabled or started. Where it cannot install, it names what is missing and succeeds.
+# With --ask first, it only lets sudo ask for its password, so that a later run can go to the background.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 missing=()
@@ -60,20 +61,23 @@ groups() {
       compose-apps)
         groups compose
         need openssl ;;
-      unit)
-        groups build cluster registry
+      test) # the suite `core`
+        groups build cluster registry python engines databases
         need minisign
+        need pebble bind9:named ;; # an ACME server and a DNS server
+      alerts)
         need prometheus-alertmanager
         # Exim would replace the machine's own mail server.
-        has sendmail || need exim4-daemon-light:exim4
-        need pebble bind9:named ;; # an ACME authority and a name server
-      test)
-        groups unit python grpc engines databases
-        need prometheus chromium chromium-driver:chromedriver ;;
+        has sendmail || need exim4-daemon-light:exim4 ;;
+      browser) need chromium chromium-driver:chromedriver ;;
+      prometheus) need prometheus ;;
+      etcd) need etcd-server:etcd ;;
+      unit) groups test alerts ;;
+      stories) groups unit grpc browser prometheus ;;
       bench)
-        groups build cluster registry engines databases order
+        groups build cluster registry engines databases order etcd
         need valgrind binutils:c++filt # the group `layers`
-        need etcd-server:etcd nginx-light:nginx haproxy ;; # measured beside Pontoon
+        need nginx-light:nginx haproxy ;; # measured beside Pontoon
       order) need valgrind binutils:readelf curl ;; # deploy/release/order.sh
       release) need binutils:readelf python3 minisign ;;
       package)
@@ -109,15 +113,18 @@ disable_new_services() {
   done
 }
 
+only_ask=no
+[ "${1:-}" != --ask ] || { only_ask=yes; shift; }
 groups "${@:-test}"
 [ ${#missing[@]} -gt 0 ] || exit 0
 
 as_root=(env)
 [ "$(id -u)" -eq 0 ] || as_root=(sudo)
 if ! has apt-get || ! has "${as_root[0]}" || [ "${INSTALL_PACKAGES:-}" = no ]; then
-  echo "This machine seems to lack what Debian calls: ${missing[*]}. Going on without." >&2
+  [ $only_ask = yes ] || echo "This machine seems to lack what Debian calls: ${missing[*]}. Going on without." >&2
   exit 0
 fi
+[ $only_ask = no ] || exec "${as_root[@]}" true
 echo "Installing Debian packages, with their services off: ${missing[*]}"
 echo "(INSTALL_PACKAGES=no installs nothing.)"
 

@@ -82,7 +82,7 @@ pub fn binary() -> PathBuf {
         .join("pontoon");
     assert!(
         path.exists(),
-        "{} is not there: run `cargo build -p pontoon` first, or set PONTOON_BIN",
+        "{} is not there: run `make build` first, or set PONTOON_BIN",
         path.display()
     );
     path

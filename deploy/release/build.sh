@@ -15,6 +15,7 @@ if [ "$arch" != "$native" ]; then
   triple=aarch64-unknown-linux-gnu tools=aarch64-linux-gnu-
   built=$target/$triple/release options+=(--target "$triple")
   export CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER=${tools}gcc
+  export TARGET_CXX=$PWD/deploy/build/unity-cxx CXX=${tools}g++
   export BINDGEN_EXTRA_CLANG_ARGS_aarch64_unknown_linux_gnu="${BINDGEN_EXTRA_CLANG_ARGS:-} -I/usr/aarch64-linux-gnu/include"
   # They name a library for this machine's processor.
   unset ROCKSDB_LIB_DIR ROCKSDB_STATIC
@@ -51,7 +52,7 @@ for part in ${PARTS:-program client}; do
       "${tools}gcc" -O2 -fPIC -c deploy/release/arc4random.c -o "$link/arc4random.o"
       # A program for another processor cannot be traced here.
       [ "$arch" = "$native" ] || export ORDER=no
-      deploy/release/order.sh "$built/pontoon" ${CARGO:-cargo} rustc "${options[@]}" -p pontoon --bin pontoon -- -L "native=$link" -C "link-arg=$link/arc4random.o"
+      deploy/build/compile.sh release deploy/release/order.sh "$built/pontoon" ${CARGO:-cargo} rustc "${options[@]}" -p pontoon --bin pontoon -- -L "native=$link" -C "link-arg=$link/arc4random.o"
       programs+=("PONTOON=$built/pontoon") ;;
     client)
       ${CARGO:-cargo} build "${options[@]}" -p pontoon-remote

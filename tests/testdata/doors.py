@@ -145,7 +145,7 @@ stored.made = set()
 MAPS = field(1, field(2, "v1") + field(3, "configmaps") + field(4, "default"))
 DRY = field(3, b"\x08\x01")
 OWNER = {"apiVersion": "v1", "kind": "A", "uid": "u", "controller": True}
-# A row: door, shape, the largest count, what sends so many, and the answer. A star marks the rows of `make test`.
+# A row: door, shape, the largest count, what sends so many, and the answer. A star marks the rows of the suite `security`.
 TABLE = [
     ("rest", "* repeated fields", BODY // 24, lambda n: post("configmaps", twice(n)), 422),
     ("rest", "repeated fields under a long key", BODY // 48, lambda n: post("configmaps", f'{{"{"k" * 24 * n}":{twice(n)}}}'), 422),

@@ -1,4 +1,4 @@
-//! Cargo builds the program for this test. `make test` then runs a short campaign with it.
+//! A campaign without its kernel. The suite `mirror-short` runs a real one.
 
 use std::process::Command;
 

@@ -1,0 +1,145 @@
+"""Builds and runs suites. The Makefile passes its settings in the environment."""
+
+import json
+import os
+import shlex
+import subprocess
+import sys
+from functools import cached_property, partial
+from pathlib import Path
+
+from catalogue import CORE, Catalogue, Suite, Test, UsageError
+from times import Times
+
+# These programs keep a pool of daemons for their tests, so they cannot have a process for each test.
+POOLED = ("pontoon-containerd::containerd", "pontoon-docker::docker")
+
+
+def call(*command: str) -> bool:
+    return subprocess.run(command, check=False).returncode == 0
+
+
+def make(*words: str) -> bool:
+    return call(os.environ.get("MAKE", "make"), "--no-print-directory", *words)
+
+
+class Runner:
+    def __init__(self, catalogue: Catalogue, times: Times) -> None:
+        self.catalogue, self.times = catalogue, times
+        self.cargo = shlex.split(os.environ["CARGO"])
+        self.profile, self.slots = os.environ["PROFILE"], os.environ["SLOTS"]
+        self.is_built = False
+
+    def run(self, suites: list[Suite], words: list[str]) -> bool:
+        """Runs all suites, also after a failure. Those of Cargo's tests share one run."""
+        of_cargo = [suite for suite in suites if suite.target is None]
+        results = [self.run_tests(of_cargo, words)] if of_cargo else []
+        for suite in suites:
+            if suite.target is not None:
+                variables, others = suite.split(words)
+                if suite.arguments and others:
+                    variables[suite.arguments] = shlex.join(others)
+                settings = [f"{name}={value.replace('$', '$$')}" for name, value in variables.items()]
+                # ARGS would reach the recipe from the make that called us.
+                results.append(self.times.phase(suite.name, partial(make, suite.target, "ARGS=", *settings)))
+        return all(results)
+
+    def run_matching(self, words: list[str]) -> bool:
+        """Runs the tests that nextest finds with these words, in whichever suite they are."""
+        if not self._build([self.catalogue.suites[CORE]]):
+            return False
+        tests = [test for test, is_chosen in self._list(words).items() if is_chosen]
+        if not tests:
+            raise UsageError(f"No test matches {shlex.join(words)}")
+        suites = list(dict.fromkeys(map(self.catalogue.owner, tests)))
+        return self._prepare(suites) and self.times.phase("tests", partial(self._nextest, words))
+
+    def run_tests(self, suites: list[Suite], words: list[str]) -> bool:
+        if not (self._build(suites) and self._prepare(suites)):
+            return False
+        label = suites[0].name if len(suites) == 1 else f"{len(suites)} suites"
+        filterset = self.catalogue.filterset(suites)
+        if words or self.catalogue.suites[CORE] not in suites:
+            return self.times.phase(label, partial(self._nextest, ["-E", filterset, *words]))
+        pooled = " | ".join(f"binary_id(={binary})" for binary in POOLED)
+        return all([
+            self.times.phase(label, partial(self._nextest, ["-E", f"({filterset}) - ({pooled})"])),
+            self.times.phase("containerd and Docker", self._pooled),
+            self.times.phase("examples in docs, and scripts", self._doctests_and_scripts),
+        ])
+
+    def _build(self, suites: list[Suite]) -> bool:
+        if not self.is_built:
+            self.is_built = self.times.phase("build, and packages beside it", partial(self._compile, suites))
+        if self.is_built and (stale := self.catalogue.stale(list(self._tests))):
+            raise UsageError(f"tests/suites/suites.toml names tests that do not exist: {stale}")
+        return self.is_built
+
+    def _compile(self, suites: list[Suite]) -> bool:
+        needs = self._needs(suites)
+        groups = [need.removeprefix("needs-") for need in needs if need.startswith("needs-")]
+        if not (make("needs-build") and call("deploy/packages.sh", "--ask", *groups)):
+            return False
+        command = [*self.cargo, "test", "--workspace", "--profile", self.profile, "--no-run"]
+        with subprocess.Popen(["deploy/build/compile.sh", "tests", *command]) as compiler:
+            is_prepared = make("--silent", *needs)
+        return is_prepared and compiler.returncode == 0
+
+    def _prepare(self, suites: list[Suite]) -> bool:
+        return make("--silent", *self._needs(suites))
+
+    def _needs(self, suites: list[Suite]) -> list[str]:
+        """Targets of make. Every suite may use what `core` has."""
+        suites = [self.catalogue.suites[CORE], *suites]
+        needs = [f"needs-{group}" for suite in suites for group in suite.packages]
+        return list(dict.fromkeys(needs + [target for suite in suites for target in suite.prepare]))
+
+    def _nextest_command(self, verb: str) -> list[str]:
+        return [os.environ["NEXTEST"], "nextest", verb, "--workspace", "--cargo-profile", self.profile, "--cargo-quiet"]
+
+    @cached_property
+    def _tests(self) -> dict[Test, bool]:
+        return self._list([])
+
+    def _list(self, words: list[str]) -> dict[Test, bool]:
+        """All tests, and whether the words and nextest's default filter choose each."""
+        command = [*self._nextest_command("list"), "--message-format", "json"]
+        filters = [word for word in words if word not in ("--no-capture", "--nocapture")]
+        listed = subprocess.run(command + filters, stdout=subprocess.PIPE, check=False)
+        if listed.returncode != 0:
+            raise UsageError("nextest could not list the tests")
+        return {
+            Test(binary, name): case["filter-match"]["status"] == "matches"
+            for binary, program in json.loads(listed.stdout)["rust-suites"].items()
+            for name, case in program["testcases"].items()
+        }
+
+    def _nextest(self, words: list[str]) -> bool:
+        # nextest's own directory does not follow CARGO_TARGET_DIR.
+        report = Path("target/nextest/default/junit.xml")
+        report.unlink(missing_ok=True)
+        passed = call(*self._nextest_command("run"), "--test-threads", self.slots, *words)
+        if report.exists():
+            self.times.add_junit(report)
+        return passed
+
+    def _pooled(self) -> bool:
+        tests = {test: is_chosen for test, is_chosen in self._tests.items() if test.binary in POOLED}
+        programs = [f"--test={binary.split('::')[1]}" for binary in POOLED]
+        skipped = [f"--skip={test.name}" for test, is_chosen in tests.items() if not is_chosen]
+        command = [*self.cargo, "test", "--workspace", "--profile", self.profile, "--quiet", "--no-fail-fast"]
+        return call(*command, *programs, "--", f"--test-threads={self.slots}", "--exact", *skipped)
+
+    def _doctests_and_scripts(self) -> bool:
+        metadata = subprocess.check_output([*self.cargo, "metadata", "--no-deps", "--format-version=1"])
+        packages = json.loads(metadata)["packages"]
+        # With --workspace, Cargo would start rustdoc for the libraries with `doctest = false` too.
+        others = [f"--exclude={it['name']}" for it in packages if is_library_without_doctests(it["targets"])]
+        return all([
+            call(*self.cargo, "test", "--workspace", *others, "--profile", self.profile, "--doc", "--quiet"),
+            call(sys.executable, "-B", "-m", "unittest", "discover", "--buffer", "--start-directory", "tests/suites"),
+        ])
+
+
+def is_library_without_doctests(targets: list[dict[str, object]]) -> bool:
+    return any(target["kind"] == ["lib"] and not target["doctest"] for target in targets)
