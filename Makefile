@@ -19,7 +19,7 @@ BUILD = deploy/build/compile.sh program $(CARGO) build $(FEATURES) --profile $(P
 DRIVER = $(CARGO) build --release -p pontoon -p pontoon-benches -p pontoon-campaign --bin
 # Tests at once. Many wait for a cluster for part of their time, and three for each core keep it busy.
 SLOTS ?= $(shell echo $$((3 * $$(nproc))))
-SUITES = CARGO="$(CARGO)" NEXTEST=$(NEXTEST) PROFILE=$(PROFILE) SLOTS=$(SLOTS) PONTOON_VENV=$(abspath $(VENV)) python3 -B tests/suites/commands.py
+SUITES = CARGO="$(CARGO)" NEXTEST=$(NEXTEST) PROFILE=$(PROFILE) SLOTS=$(SLOTS) PONTOON_VENV="$(abspath $(VENV))" python3 -B tests/suites/commands.py
 # Some shells export a NAME of their own.
 NAME :=
 
@@ -32,8 +32,8 @@ help:
 ##@ Run
 
 .PHONY: demo
-demo: needs-build ## Builds Pontoon, and runs a guestbook and a container on this machine
-	@deploy/packages.sh --ask demo
+demo: ## Builds Pontoon, and runs a guestbook and a container on this machine
+	@deploy/build/compile.sh program && deploy/packages.sh build && deploy/packages.sh --ask demo
 	@deploy/packages.sh demo & $(BUILD); built=$$?; wait $$! && exit $$built
 	PONTOON=$(PROGRAMS)/pontoon examples/guestbook/demo.sh
 	PONTOON=$(PROGRAMS)/pontoon examples/hello/demo.sh
@@ -53,7 +53,7 @@ quick: needs-compiler ## Tests a few pure crates, without root. CRATES="api obje
 	$(CARGO) test $(FEATURES) $(addprefix -p pontoon-,$(or $(CRATES),scheduler lifecycle diagnosis)) --profile $(PROFILE) --lib
 
 .PHONY: test
-test: needs-python ## Runs the crates' tests and the main stories, as root. TESTS=word runs any test by name
+test: needs-python ## Runs the crates' tests and the main stories, as root. TESTS=word chooses by name
 	@$(SUITES) test
 
 .PHONY: suite

@@ -1,17 +1,24 @@
 #!/usr/bin/env bash
-# compile.sh STAGE COMMAND...: runs a Cargo command that builds `program`, `tests` or `release`.
+# compile.sh STAGE [COMMAND...]: runs a Cargo command that builds `program`, `tests` or `release`.
 # Before the first build of a stage, it checks the disk and says how long that build takes.
+# Without a command, it only checks.
 # Every build gets no more jobs than fit into memory. CHECK_MACHINE=no goes on where it would refuse.
 set -euo pipefail
-stage=${1:?usage: compile.sh STAGE COMMAND...}
+stage=${1:?usage: compile.sh STAGE [COMMAND...]}
 shift
 target=${CARGO_TARGET_DIR:-target}
 
-# `minutes` holds for two cores of 2 GHz. `disk_gb` is the size of `counted` afterwards.
+profile=${PROFILE:-dev}
+[ "$stage" != release ] || profile=release
+output=$target/${profile/#dev/debug}
+
+# `minutes` holds for two cores of 2 GHz. `disk_gb` is the size of `output` afterwards, with what tests install.
 case $stage in
-  program) what="the program, with RocksDB and about 600 libraries" minutes=18 disk_gb=5 counted=$target/debug ;;
-  tests) what="the tests" minutes=12 disk_gb=11 counted=$target/debug ;;
-  release) what="the optimised program" minutes=55 disk_gb=5 counted=$target/release ;;
+  program) what="the program" minutes=20 disk_gb=4 ;;
+  tests)
+    what="the tests" minutes=12 disk_gb=10
+    [ -e "$output/pontoon" ] || what="the program and the tests" minutes=32 ;;
+  release) what="the optimised program" minutes=50 disk_gb=5 ;;
   *) echo "compile.sh: STAGE is program, tests or release, not $stage" >&2; exit 2 ;;
 esac
 # The largest crates and the units of RocksDB each take this much.
@@ -34,17 +41,20 @@ memory_mb() {
 }
 
 mkdir -p "$target"
-memory=$(memory_mb) cores=$(nproc) built=$target/.built-$stage
+memory=$(memory_mb) cores=$(nproc) built=$output/.built-$stage
 if [ ! -e "$built" ]; then
-  used=$({ du -sm "$counted" 2>/dev/null || echo 0; } | awk '{print $1; exit}')
+  used=$({ du -sm "$output" 2>/dev/null || echo 0; } | awk '{print $1; exit}')
   free=$(df -Pm "$target" | awk 'NR == 2 {print $4}')
   needed=$((disk_gb * 1024 - used))
   ((free >= needed)) ||
     refuse "Building $what needs $needed MB of disk space in $target, which has $free MB. Free some, or set CARGO_TARGET_DIR."
   ((memory >= job_mb)) ||
     refuse "Building $what needs $job_mb MB of memory, and this machine has $memory MB. Add memory or swap."
-  echo "Building $what. The first time, this takes about $minutes minutes on two cores; here are $cores."
-  [ "$stage" = tests ] || echo "Cargo prints no new line for some minutes while it compiles librocksdb-sys."
+fi
+[ $# -gt 0 ] || exit 0
+if [ ! -e "$built" ]; then
+  echo "Building $what. The first time, this takes about $minutes minutes on two cores. This machine has $cores."
+  [ -e "$output/pontoon" ] || echo "Cargo prints no new line for some minutes while it compiles librocksdb-sys."
 fi
 
 jobs=$((memory / job_mb > 1 ? memory / job_mb : 1))
@@ -56,4 +66,5 @@ elif ((jobs >= 2 * cores)); then
   export MALLOC_CONF=${MALLOC_CONF:-thp:always,metadata_thp:always}
 fi
 "$@"
+mkdir -p "$output"
 touch "$built"

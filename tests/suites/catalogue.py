@@ -1,6 +1,7 @@
 """The suites of `suites.toml`: which tests each has, and how it takes options."""
 
 import difflib
+import os
 import re
 import tomllib
 from collections.abc import Iterable
@@ -56,6 +57,7 @@ class Suite:
     options: tuple[str, ...] = ()
     arguments: str | None = None
     short: bool = False
+    user_mode_linux: bool = False
     by_hand: str | None = None
 
     def split(self, words: list[str]) -> tuple[dict[str, str], list[str]]:
@@ -69,7 +71,7 @@ class Suite:
             value = value if equals else next(rest, "")
             if not value or value.startswith("--"):
                 raise UsageError(f"--{option} needs a value")
-            variables[option.upper().replace("-", "_")] = value
+            variables[option.upper().replace("-", "_")] = os.path.expanduser(value)
         return variables, others
 
     def takes_words(self) -> bool:

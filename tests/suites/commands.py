@@ -3,15 +3,17 @@
 import argparse
 import os
 import shlex
+import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from catalogue import CORE, SHORT, Catalogue, Suite, UsageError
-from runner import Runner, call
-from schedule import Progress, changed_files, git, in_turn, obstacle, source_state
+from catalogue import CORE, SHORT, STORIES, Catalogue, Suite, UsageError
+from runner import Runner, Terminated, call
+from schedule import Progress, changed_files, git, in_turn, lack, obstacle, source_state
 from times import Times
 
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR") or "target")
@@ -31,9 +33,10 @@ def usage(suite: Suite) -> str:
     if suite.target is None:
         words.append("[words in the names of tests] [options of `cargo nextest run`]")
     elif suite.arguments:
-        words.append("[arguments of its program]")
+        words.append("[other arguments]")
     arguments = f' ARGS="{" ".join(words)}"' if words else ""
-    return f"{suite.about}\n  make suite NAME={suite.name}{arguments}"
+    more = "\n  ARGS=-h shows the other arguments, after the build." if suite.arguments in ("ARGS", "CHAOS", "SIM") else ""
+    return f"{suite.about}\n  make suite NAME={suite.name}{arguments}{more}"
 
 
 def check_words(suites: list[Suite], words: list[str]) -> None:
@@ -61,7 +64,7 @@ def need_root() -> None:
 def run_named(runner: Runner, suites: list[Suite], words: list[str]) -> bool:
     check_words(suites, words)
     of_cargo = [suite for suite in suites if suite.target is None]
-    if of_cargo:
+    if any(prefix.binary == STORIES for suite in suites for prefix in suite.prefixes):
         need_root()
     if len(suites) == 1 or suites == of_cargo:
         return runner.run(suites, words)
@@ -73,9 +76,13 @@ def run_all(runner: Runner, words: list[str]) -> bool:
     suites = list(runner.catalogue.suites.values())
     check_words(suites, words)
     need_root()
-    progress = Progress(TARGET / "test-all.json", f"{source_state()} {runner.profile}")
+    programs = [os.environ.get(name) for name in ("PONTOON_BIN", "PONTOON_OLD_BIN")]
+    progress = Progress(TARGET / "test-all.json", f"{source_state()} {runner.profile} {programs}")
     if progress.passed:
-        print(f"Passed earlier with the same source: {' '.join(progress.passed)}. Delete {progress.path} to start again.")
+        print(f"Passed earlier with the same source: {', '.join(progress.passed)}. Delete {progress.path} to start again.")
+    for suite in suites:
+        if (reason := lack(suite)) and not options_of(suite, words):
+            print(f"The suite {suite.name} will fail: it {reason}.")
     hours = sum(suite.minutes for suite in suites if suite.name not in progress.passed) / 60
     print(f"The suites take up to {hours:.0f} hours on two cores.")
     print("After an interruption or a failure, `make test-all` runs those that have not passed.")
@@ -83,13 +90,18 @@ def run_all(runner: Runner, words: list[str]) -> bool:
 
 
 def run_in_order(runner: Runner, suites: list[Suite], words: list[str], progress: Progress) -> bool:
+    has_failed = False
     for suite in suites:
-        if suite.name not in progress.passed and runner.run([suite], options_of(suite, words)):
-            progress.add(suite)
-    if len(progress.passed) < len(suites):
-        return False
-    progress.finish()
-    return True
+        options = options_of(suite, words)
+        if (run := shlex.join([suite.name, *options])) in progress.passed:
+            continue
+        if runner.run([suite], options):
+            progress.add(run)
+        else:
+            has_failed = True
+    if not has_failed:
+        progress.finish()
+    return not has_failed
 
 
 def run_rotation(runner: Runner, deadline: float) -> bool:
@@ -98,7 +110,7 @@ def run_rotation(runner: Runner, deadline: float) -> bool:
     core_seconds = sum(entry.seconds for entry in runner.times.entries() if entry.name == CORE)
     slowness = core_seconds / 60 / suites[CORE].minutes
     others = [suite for suite in suites.values() if suite.name not in ALWAYS_IN_CI]
-    order = in_turn(others, changed_files(), int(git("rev-list", "--count", "HEAD")))
+    order = in_turn(others, changed_files(), int(git("rev-parse", "HEAD"), 16))
     passed, left_out = run_until(runner, order, lambda: (deadline - time.time()) / 60, slowness)
     print(f"\nNOT RUN: {len(left_out)} suites")
     for name, reason in left_out.items():
@@ -148,33 +160,45 @@ def dispatch(given: argparse.Namespace, times: Times) -> bool:
         print(times.report())
         return True
     catalogue = Catalogue.load()
-    runner, words = Runner(catalogue, times), words_of("ARGS")
+    runner, words, names, tests = Runner(catalogue, times), words_of("ARGS"), words_of("NAME"), words_of("TESTS")
+    suites = catalogue.named(names)
+    if names and given.command != "suite":
+        raise UsageError(f"Only `make suite` takes a NAME: make suite NAME={shlex.quote(' '.join(names))}")
+    if "--help" in words:
+        implied = catalogue.named([CORE] if given.command == "test" else catalogue.suites)
+        print("\n".join(map(usage, suites or implied)))
+        return True
     if given.command == "until":
         return run_rotation(runner, given.deadline)
     if given.command == "all":
-        return run_all(runner, words)
+        return run_all(runner, tests + words)
     if given.command == "test":
-        chosen = words_of("TESTS")
-        return runner.run_matching(chosen + words) if chosen else run_named(runner, catalogue.named([CORE]), words)
-    suites = catalogue.named(words_of("NAME"))
-    if not suites:
-        print(overview(catalogue))
-    elif "--help" in words:
-        print("\n".join(map(usage, suites)))
-    else:
-        return run_named(runner, suites, words)
+        return runner.run_matching(tests + words) if tests else run_named(runner, catalogue.named([CORE]), words)
+    if suites:
+        return run_named(runner, suites, tests + words)
+    if tests or words:
+        raise UsageError("Name a suite: make suite NAME=... ARGS=...")
+    print(overview(catalogue))
     return True
+
+
+def terminate(*_: object) -> None:
+    raise Terminated
 
 
 def main() -> int:
     given = parse()
     # Whoever names the file, as `.ci/run` does, also prints it.
-    outer = os.environ.get("PONTOON_TIMES")
+    outer = os.environ.pop("PONTOON_TIMES", None)
     times = Times(Path(outer or TARGET / f"times-{os.getpid()}.jsonl"))
     times.path.parent.mkdir(parents=True, exist_ok=True)
+    signal.signal(signal.SIGTERM, terminate)
     try:
         return 0 if dispatch(given, times) else 1
-    except UsageError as error:
+    except subprocess.CalledProcessError as error:
+        print(f"{shlex.join(error.cmd)} failed. {error.stderr or ''}", file=sys.stderr)
+        return 2
+    except (UsageError, OSError) as error:
         print(error, file=sys.stderr)
         return 2
     except KeyboardInterrupt:

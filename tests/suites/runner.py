@@ -5,18 +5,56 @@ import os
 import shlex
 import subprocess
 import sys
+from dataclasses import dataclass
 from functools import cached_property, partial
+from itertools import takewhile
 from pathlib import Path
 
 from catalogue import CORE, Catalogue, Suite, Test, UsageError
 from times import Times
 
-# These programs keep a pool of daemons for their tests, so they cannot have a process for each test.
+# These programs keep a pool of daemons for their tests, which is of use only if those share a process.
 POOLED = ("pontoon-containerd::containerd", "pontoon-docker::docker")
 
 
+class Terminated(KeyboardInterrupt):
+    """SIGTERM has come. Unlike Ctrl-C, it has not reached our children."""
+
+
+@dataclass(frozen=True)
+class Choice:
+    """Words for `cargo nextest run`: the leading parts of names, each `-E FILTERSET`, and the rest."""
+
+    names: list[str]
+    filtersets: list[str]
+    options: list[str]
+
+    @classmethod
+    def of(cls, words: list[str]) -> "Choice":
+        names = list(takewhile(lambda word: not word.startswith("-"), words))
+        filtersets, options, rest = [], [], iter(words[len(names) :])
+        for word in rest:
+            if word in ("-E", "--filterset"):
+                filtersets.append(next(rest, ""))
+            else:
+                options.append(word)
+        return cls(names, filtersets, options)
+
+    def filters(self, within: str = "all()") -> list[str]:
+        """nextest would unite several filtersets, so `within` becomes a part of each."""
+        return self.names + [word for it in self.filtersets or ["all()"] for word in ("-E", f"({within}) & ({it})")]
+
+
 def call(*command: str) -> bool:
-    return subprocess.run(command, check=False).returncode == 0
+    """After an interruption, the command gets the time to clean up. `subprocess.run` would kill it."""
+    child = subprocess.Popen(command)
+    try:
+        return child.wait() == 0
+    except Terminated:
+        child.terminate()
+        raise
+    finally:
+        child.wait()
 
 
 def make(*words: str) -> bool:
@@ -48,7 +86,7 @@ class Runner:
         """Runs the tests that nextest finds with these words, in whichever suite they are."""
         if not self._build([self.catalogue.suites[CORE]]):
             return False
-        tests = [test for test, is_chosen in self._list(words).items() if is_chosen]
+        tests = [test for test, is_chosen in self._list(Choice.of(words).filters()).items() if is_chosen]
         if not tests:
             raise UsageError(f"No test matches {shlex.join(words)}")
         suites = list(dict.fromkeys(map(self.catalogue.owner, tests)))
@@ -58,15 +96,18 @@ class Runner:
         if not (self._build(suites) and self._prepare(suites)):
             return False
         label = suites[0].name if len(suites) == 1 else f"{len(suites)} suites"
-        filterset = self.catalogue.filterset(suites)
-        if words or self.catalogue.suites[CORE] not in suites:
-            return self.times.phase(label, partial(self._nextest, ["-E", filterset, *words]))
-        pooled = " | ".join(f"binary_id(={binary})" for binary in POOLED)
-        return all([
-            self.times.phase(label, partial(self._nextest, ["-E", f"({filterset}) - ({pooled})"])),
-            self.times.phase("containerd and Docker", self._pooled),
-            self.times.phase("examples in docs, and scripts", self._doctests_and_scripts),
-        ])
+        filterset, choice = self.catalogue.filterset(suites), Choice.of(words)
+        is_whole_core = self.catalogue.suites[CORE] in suites and not (choice.names or choice.filtersets)
+        # nextest's options mean nothing to `cargo test`, so with options it runs these tests too.
+        is_pooled = is_whole_core and not choice.options
+        if is_pooled:
+            filterset = f"({filterset}) - ({' | '.join(f'binary_id(={binary})' for binary in POOLED)})"
+        results = [self.times.phase(label, partial(self._nextest, choice.filters(filterset) + choice.options))]
+        if is_pooled:
+            results.append(self.times.phase("containerd and Docker", self._pooled))
+        if is_whole_core:
+            results.append(self.times.phase("examples in docs, and scripts", self._doctests_and_scripts))
+        return all(results)
 
     def _build(self, suites: list[Suite]) -> bool:
         if not self.is_built:
@@ -78,7 +119,7 @@ class Runner:
     def _compile(self, suites: list[Suite]) -> bool:
         needs = self._needs(suites)
         groups = [need.removeprefix("needs-") for need in needs if need.startswith("needs-")]
-        if not (make("needs-build") and call("deploy/packages.sh", "--ask", *groups)):
+        if not (call("deploy/build/compile.sh", "tests") and make("needs-build") and call("deploy/packages.sh", "--ask", *groups)):
             return False
         command = [*self.cargo, "test", "--workspace", "--profile", self.profile, "--no-run"]
         with subprocess.Popen(["deploy/build/compile.sh", "tests", *command]) as compiler:
@@ -101,10 +142,9 @@ class Runner:
     def _tests(self) -> dict[Test, bool]:
         return self._list([])
 
-    def _list(self, words: list[str]) -> dict[Test, bool]:
-        """All tests, and whether the words and nextest's default filter choose each."""
+    def _list(self, filters: list[str]) -> dict[Test, bool]:
+        """All tests, and whether the filters and nextest's default filter choose each."""
         command = [*self._nextest_command("list"), "--message-format", "json"]
-        filters = [word for word in words if word not in ("--no-capture", "--nocapture")]
         listed = subprocess.run(command + filters, stdout=subprocess.PIPE, check=False)
         if listed.returncode != 0:
             raise UsageError("nextest could not list the tests")
@@ -118,7 +158,7 @@ class Runner:
         # nextest's own directory does not follow CARGO_TARGET_DIR.
         report = Path("target/nextest/default/junit.xml")
         report.unlink(missing_ok=True)
-        passed = call(*self._nextest_command("run"), "--test-threads", self.slots, *words)
+        passed = call("env", f"NEXTEST_TEST_THREADS={self.slots}", *self._nextest_command("run"), *words)
         if report.exists():
             self.times.add_junit(report)
         return passed

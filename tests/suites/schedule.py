@@ -40,19 +40,27 @@ def in_turn(suites: list[Suite], files: list[str], turn: int) -> list[Suite]:
     return rotated(touched) + rotated([suite for suite in suites if suite not in touched])
 
 
+def lack(suite: Suite) -> str | None:
+    """What a suite needs that is not on this machine."""
+    # suites.mk has the reason, at HAS_AMX.
+    if suite.user_mode_linux and "amx_tile" in Path("/proc/cpuinfo").read_text():
+        return "needs a CPU without AMX"
+    return suite.by_hand
+
+
 def obstacle(suite: Suite, minutes_left: float, slowness: float) -> str | None:
     """Why CI does not start a suite. `slowness` compares this machine with that of `Suite.minutes`."""
     minutes = suite.minutes * max(slowness, 1)
-    return suite.by_hand or (f"takes about {minutes:.0f} minutes" if minutes > minutes_left else None)
+    return lack(suite) or (f"takes about {minutes:.0f} minutes" if minutes > minutes_left else None)
 
 
 def source_state() -> str:
-    """A digest of the commit and all edits. It is empty outside a clone."""
+    """A digest of the commit and all edits. Outside a clone, edits cannot be seen, so it never repeats."""
     try:
         digest = hashlib.sha256((git("rev-parse", "HEAD") + git("diff", "--binary", "HEAD")).encode())
         untracked = git("ls-files", "-z", "--others", "--exclude-standard")
     except (subprocess.CalledProcessError, FileNotFoundError):
-        return ""
+        return os.urandom(16).hex()
     for file in (Path(name) for name in untracked.split("\0") if name):
         digest.update(os.fsencode(file) + (file.read_bytes() if file.is_file() else b""))
     return digest.hexdigest()
@@ -63,11 +71,15 @@ class Progress:
 
     def __init__(self, path: Path, state: str) -> None:
         self.path, self.state = path, state
-        stored = json.loads(path.read_text()) if path.exists() else {}
+        try:
+            stored = json.loads(path.read_text())
+        except (FileNotFoundError, ValueError):
+            stored = {}
         self.passed: list[str] = stored["passed"] if stored.get("state") == state else []
 
-    def add(self, suite: Suite) -> None:
-        self.passed.append(suite.name)
+    def add(self, run: str) -> None:
+        """`run` is a suite's name with its options."""
+        self.passed.append(run)
         partial = self.path.with_suffix(".partial")
         partial.write_text(json.dumps({"state": self.state, "passed": self.passed}))
         partial.replace(self.path)

@@ -1,6 +1,8 @@
 # The recipes of the suites in suites.toml. `make suite` sets their variables from ARGS.
 
 RUN_TESTS = PONTOON_VENV=$(abspath $(VENV)) $(NEXTEST) nextest run --workspace --cargo-profile $(PROFILE)
+CARGO_TEST = $(CARGO) test --workspace --profile $(PROFILE)
+DEBUG_PROGRAM = $(or $(PONTOON_BIN),$(PROGRAMS)/pontoon)
 # The newest release.
 RELEASE := 57797c8
 # Drills that fill both cores for minutes. Each is also in the suite of its subject.
@@ -18,7 +20,7 @@ test-long:
 
 # Cargo builds the program for `command_line`, its own test.
 .PHONY: stories
-stories: needs-stories clients selenium $(NEXTEST)
+stories: needs-stories clients $(NEXTEST)
 	$(RUN_TESTS) --test-threads $(SLOTS) --test stories --test command_line $(TESTS)
 
 .PHONY: image-sharing
@@ -35,34 +37,34 @@ test-emulated: needs-build needs-cluster needs-registry needs-engines guest $(NE
 
 .PHONY: test-guest
 test-guest: needs-build needs-cluster needs-registry needs-engines guest
-	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test process --test containerd version_2 -- --nocapture
+	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO_TEST) --test process --test containerd version_2 -- --nocapture
 
 .PHONY: test-doors
 test-doors: needs-cluster build venv
-	PONTOON_VENV=$(abspath $(VENV)) PONTOON_DOORS=$(or $(DOORS),all) $(CARGO) test --workspace --test stories doors:: -- --nocapture
+	PONTOON_VENV=$(abspath $(VENV)) PONTOON_DOORS=$(or $(DOORS),all) $(CARGO_TEST) --test stories doors:: -- --nocapture
 
 .PHONY: test-authorities
 test-authorities: needs-cluster build venv
-	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace --test authority_drills
+	PONTOON_VENV=$(abspath $(VENV)) $(CARGO_TEST) --test authority_drills
 
 .PHONY: test-encryption
 test-encryption: needs-cluster guest build
-	$(CARGO) test --workspace --test wireguard in_a_guest -- --nocapture
+	$(CARGO_TEST) --test wireguard in_a_guest -- --nocapture
 
 .PHONY: test-nfs
 test-nfs: needs-demo build
-	PONTOON=$(TARGET)/debug/pontoon tests/guest/nfs.sh $(TARGET)/nfs
+	PONTOON=$(DEBUG_PROGRAM) tests/guest/nfs.sh $(TARGET)/nfs
 
 .PHONY: test-s3
 test-s3: needs-build needs-cluster needs-engines $(RCLONE)
-	PONTOON_RCLONE=$(abspath $(RCLONE)) $(CARGO) test --workspace --test s3
+	PONTOON_RCLONE=$(abspath $(RCLONE)) $(CARGO_TEST) --test s3
 
 .PHONY: differences
 differences: needs-node needs-etcd build venv $(KUBE)
 	unshare --net sh -c 'ip link set lo up && exec "$$@"' - \
-	  $(VENV)/bin/python -B tests/differences/compare.py $(TARGET)/debug/pontoon $(KUBE) $(TARGET)/differences.jsonl $(KINDS)
+	  $(VENV)/bin/python -B tests/differences/compare.py $(DEBUG_PROGRAM) $(KUBE) $(TARGET)/differences.jsonl $(KINDS)
 
-COMPARED = --program $(or $(PONTOON_BIN),$(TARGET)/debug/pontoon) --compose $(DOCKER_COMPOSE) --out $(TARGET)/$@ $(ARGS)
+COMPARED = --program $(DEBUG_PROGRAM) --compose $(DOCKER_COMPOSE) --out $(TARGET)/$@ $(ARGS)
 
 .PHONY: test-compose
 test-compose: needs-compose $(if $(PONTOON_BIN),,build) venv $(DOCKER_COMPOSE)
@@ -71,7 +73,7 @@ test-compose: needs-compose $(if $(PONTOON_BIN),,build) venv $(DOCKER_COMPOSE)
 
 .PHONY: test-compose-apps
 test-compose-apps: needs-compose-apps $(if $(PONTOON_BIN),,build) venv $(DOCKER_COMPOSE)
-	PYTHONPATH=tests/compose/differential $(VENV)/bin/python -B tests/compose/applications/run.py $(addprefix --upstream=,$(UPSTREAM)) $(COMPARED)
+	PYTHONPATH=tests/compose/differential $(VENV)/bin/python -B tests/compose/applications/run.py $(if $(UPSTREAM),--upstream="$(UPSTREAM)") $(COMPARED)
 
 .PHONY: test-unit
 test-unit: needs-unit $(NEXTEST)
@@ -142,7 +144,7 @@ chaos-nodes: needs-build needs-chaos $(TESTED)
 .PHONY: chaos-backups
 chaos-backups: needs-build needs-cluster needs-databases
 	PONTOON_SEED=$(SEED) PONTOON_FREEZE=$(FREEZE) PONTOON_BACKUPS=$(or $(BACKUPS),$(if $(filter no,$(FREEZE)),10,100)) \
-	  $(CARGO) test --workspace --profile $(PROFILE) --test stories --test command_line backup_campaign:: -- --nocapture
+	  $(CARGO_TEST) --test stories --test command_line backup_campaign:: -- --nocapture
 
 .PHONY: chaos-year
 chaos-year: needs-build needs-cluster needs-registry $(TESTED)
@@ -161,7 +163,8 @@ chaos-mirror: needs-compiler needs-node needs-guest $(UML)/linux
 chaos-mirror-short: SLOWDOWN ?= 2
 chaos-mirror-short: needs-compiler needs-node needs-guest $(UML)/linux
 	$(CARGO) build $(FEATURES) -p pontoon-chaos-mirror --profile $(PROFILE) --bin chaos-mirror
-	$(if $(HAS_AMX),@echo "NOT RUN: chaos-mirror. User-mode Linux 6.1 does not support CPUs with AMX" >&2,$(CHAOS_MIRROR)/short $(SHORT_MIRROR))
+	$(if $(HAS_AMX),$(error This suite needs a CPU without AMX, which user-mode Linux 6.1 does not support))
+	$(CHAOS_MIRROR)/short $(SHORT_MIRROR)
 
 $(UML)/linux: chaos/mirror/kernel.sh
 	chaos/mirror/kernel.sh $(UML)
@@ -178,15 +181,19 @@ power-cuts: needs-build needs-chaos $(TESTED)
 # The old version has a target directory of its own, so that neither build replaces the other.
 FROM ?= $(RELEASE)
 OLD = $(abspath $(TARGET))/old
-# PONTOON_OLD_BIN=PATH names an old program that is built. So does RELEASE_BIN, which no other suite reads.
-BUILT_OLD = $(or $(PONTOON_OLD_BIN),$(and $(filter $(RELEASE),$(FROM)),$(RELEASE_BIN)))
+# Unless FROM names another commit, PONTOON_OLD_BIN=PATH names an old program that is built. So does
+# RELEASE_BIN, which no other suite reads.
+BUILT_OLD = $(and $(filter $(RELEASE),$(FROM)),$(or $(PONTOON_OLD_BIN),$(RELEASE_BIN)))
 
 .PHONY: upgrades
 upgrades: needs-build needs-cluster venv
 	old=$(abspath $(BUILT_OLD)); \
-	if [ -z "$$old" ]; then old=$(OLD)/pontoon-$$(git rev-parse --verify "$(FROM)^{commit}") && $(MAKE) $$old || exit; fi; \
+	if [ -z "$$old" ]; then \
+	  commit=$$(git rev-parse --quiet --verify "$(FROM)^{commit}") || { echo "This clone lacks the commit $(FROM): fetch the whole history" >&2; exit 1; }; \
+	  old=$(OLD)/pontoon-$$commit; $(MAKE) $$old || exit; \
+	fi; \
 	PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$$old PONTOON_ROUNDS=$(or $(ROUNDS),20) \
-	  $(CARGO) test --workspace --test stories --test command_line upgrades:: -- --nocapture
+	  $(CARGO_TEST) --test stories --test command_line upgrades:: -- --nocapture
 
 $(OLD)/pontoon-%:
 	rm -rf $(OLD)/source && mkdir -p $(OLD)/source

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from catalogue import STORIES, Catalogue, Prefix, Test, UsageError
 from commands import check_words, run_in_order, run_until
+from runner import Choice as Words
 from schedule import Progress, in_turn, is_touched, obstacle
 from times import Times
 
@@ -71,6 +72,11 @@ class Choice(unittest.TestCase):
         check_words([DNS, DRILL], ["--rounds=3"])
         check_words([DNS, SLOW], ["word"])
 
+    def test_a_filterset_narrows_a_suite_and_the_value_of_an_option_is_no_name(self):
+        words = Words.of(["api::", "--stress-count", "5", "-E", "test(x)"])
+        self.assertEqual(words.filters("suite"), ["api::", "-E", "(suite) & (test(x))"])
+        self.assertEqual(words.options, ["--stress-count", "5"])
+
 
 class Budget(unittest.TestCase):
     def test_changed_code_comes_first_and_each_other_suite_has_its_turn(self):
@@ -103,6 +109,17 @@ class Resumption(unittest.TestCase):
         path = scratch(self) / "progress"
         self.assertFalse(self.run_all(path, "a", failing=[SLOW])[0])
         self.assertEqual(self.run_all(path, "b")[1], ["core", "dns", "slow"])
+
+    def test_a_pass_does_not_count_for_other_options(self):
+        path, runner = scratch(self) / "progress", FakeRunner(failing=[DNS])
+        for words in (["--rounds=1"], ["--rounds=1"], []):
+            run_in_order(runner, [DRILL, DNS], words, Progress(path, "a"))
+        self.assertEqual(runner.ran, ["drill", "dns", "dns", "drill", "dns"])
+
+    def test_a_damaged_file_starts_again(self):
+        path = scratch(self) / "progress"
+        path.write_text("{")
+        self.assertEqual(self.run_all(path, "a"), (True, ["core", "dns", "slow"]))
 
 
 class Report(unittest.TestCase):

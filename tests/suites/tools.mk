@@ -50,11 +50,12 @@ $(TARGET)/semver/bin/cargo-semver-checks:
 	$(CARGO) install --locked --debug --root $(TARGET)/semver cargo-semver-checks@^0.51 \
 	  --config 'profile.dev.package."*".opt-level=0' --config 'profile.dev.package."*".debug-assertions=false'
 
-.PHONY: nextest venv selenium clients
+.PHONY: nextest venv selenium grpcurl clients
 nextest: $(NEXTEST)
 venv: $(VENV)/.clients
 selenium: $(VENV)/.browser
-clients: venv $(VENV)/bin/grpcurl
+grpcurl: $(VENV)/bin/grpcurl
+clients: venv selenium grpcurl
 
 # Debian 12 has no grpcurl. Without micromamba, it is compiled in a version that Debian's Go can build.
 # If both fail, only the story that needs it fails.
