@@ -21,7 +21,7 @@ ALWAYS_IN_CI = (CORE, "released-api")
 
 
 def overview(catalogue: Catalogue) -> str:
-    lines = ['make suite NAME="NAME..." [ARGS="..."]', "", f"{'NAME':20} minutes on two cores"]
+    lines = ['make suite NAME="NAME..." [ARGS="..."]', "", f"{'NAME':20} estimated minutes on two cores"]
     lines += [f"{suite.name:20} {suite.minutes:4}  {suite.about}" for suite in catalogue.suites.values()]
     minutes = sum(suite.minutes for suite in catalogue.named([SHORT]))
     lines += [f"{SHORT:20} {minutes:4}  The suites from {CORE} to mirror-short, in one run"]
