@@ -23,6 +23,11 @@ SUITES = CARGO="$(CARGO)" NEXTEST=$(NEXTEST) PROFILE=$(PROFILE) SLOTS=$(SLOTS) P
 # Some shells export a NAME of their own.
 NAME :=
 
+# make splits paths at spaces, and some recipes delete directories.
+ifneq ($(word 2,$(if $(filter-out help demo build quick needs-%,$(MAKECMDGOALS)),$(abspath $(TARGET)),$(TARGET))),)
+$(error The path of the clone or of CARGO_TARGET_DIR has a space. Move it to a path without one)
+endif
+
 include tests/suites/tools.mk tests/suites/suites.mk tests/benches/benches.mk
 
 .PHONY: help

@@ -56,6 +56,7 @@ class Suite:
     target: str | None = None
     options: tuple[str, ...] = ()
     arguments: str | None = None
+    root: bool = True
     short: bool = False
     user_mode_linux: bool = False
     by_hand: str | None = None

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from catalogue import CORE, SHORT, STORIES, Catalogue, Suite, UsageError
-from runner import Runner, Terminated, call
+from catalogue import CORE, SHORT, Catalogue, Suite, UsageError
+from runner import Runner, Terminated, call, need_root
 from schedule import Progress, changed_files, git, in_turn, lack, obstacle, source_state
 from times import Times
 
@@ -56,15 +56,10 @@ def options_of(suite: Suite, words: list[str]) -> list[str]:
     return [f"--{name.lower().replace('_', '-')}={value}" for name, value in suite.split(words)[0].items()]
 
 
-def need_root() -> None:
-    if os.geteuid() != 0:
-        raise UsageError("These tests make network namespaces and mounts, so run them as root. `make quick` needs no root.")
-
-
 def run_named(runner: Runner, suites: list[Suite], words: list[str]) -> bool:
     check_words(suites, words)
     of_cargo = [suite for suite in suites if suite.target is None]
-    if any(prefix.binary == STORIES for suite in suites for prefix in suite.prefixes):
+    if any(suite.root for suite in suites):
         need_root()
     if len(suites) == 1 or suites == of_cargo:
         return runner.run(suites, words)

@@ -10,11 +10,12 @@ from functools import cached_property, partial
 from itertools import takewhile
 from pathlib import Path
 
-from catalogue import CORE, Catalogue, Suite, Test, UsageError
+from catalogue import CORE, STORIES, Catalogue, Suite, Test, UsageError
 from times import Times
 
 # These programs keep a pool of daemons for their tests, which is of use only if those share a process.
 POOLED = ("pontoon-containerd::containerd", "pontoon-docker::docker")
+SWEEP = (sys.executable, "-B", "tests/suites/sweep.py")
 
 
 class Terminated(KeyboardInterrupt):
@@ -61,6 +62,14 @@ def make(*words: str) -> bool:
     return call(os.environ.get("MAKE", "make"), "--no-print-directory", *words)
 
 
+def need_root() -> None:
+    if os.geteuid() != 0:
+        raise UsageError(
+            "These tests make network namespaces and mounts, so they need root. `make quick` does not.\n"
+            'To keep your Rust, put this before the command: sudo env "PATH=$PATH" "HOME=$HOME"'
+        )
+
+
 class Runner:
     def __init__(self, catalogue: Catalogue, times: Times) -> None:
         self.catalogue, self.times = catalogue, times
@@ -89,6 +98,8 @@ class Runner:
         tests = [test for test, is_chosen in self._list(Choice.of(words).filters()).items() if is_chosen]
         if not tests:
             raise UsageError(f"No test matches {shlex.join(words)}")
+        if any(test.binary == STORIES for test in tests):
+            need_root()
         suites = list(dict.fromkeys(map(self.catalogue.owner, tests)))
         return self._prepare(suites) and self.times.phase("tests", partial(self._nextest, words))
 
@@ -158,7 +169,7 @@ class Runner:
         # nextest's own directory does not follow CARGO_TARGET_DIR.
         report = Path("target/nextest/default/junit.xml")
         report.unlink(missing_ok=True)
-        passed = call("env", f"NEXTEST_TEST_THREADS={self.slots}", *self._nextest_command("run"), *words)
+        passed = call(*SWEEP, "env", f"NEXTEST_TEST_THREADS={self.slots}", *self._nextest_command("run"), *words)
         if report.exists():
             self.times.add_junit(report)
         return passed
@@ -168,7 +179,7 @@ class Runner:
         programs = [f"--test={binary.split('::')[1]}" for binary in POOLED]
         skipped = [f"--skip={test.name}" for test, is_chosen in tests.items() if not is_chosen]
         command = [*self.cargo, "test", "--workspace", "--profile", self.profile, "--quiet", "--no-fail-fast"]
-        return call(*command, *programs, "--", f"--test-threads={self.slots}", "--exact", *skipped)
+        return call(*SWEEP, *command, *programs, "--", f"--test-threads={self.slots}", "--exact", *skipped)
 
     def _doctests_and_scripts(self) -> bool:
         metadata = subprocess.check_output([*self.cargo, "metadata", "--no-deps", "--format-version=1"])

@@ -1,7 +1,8 @@
 # The recipes of the suites in suites.toml. `make suite` sets their variables from ARGS.
 
-RUN_TESTS = PONTOON_VENV=$(abspath $(VENV)) $(NEXTEST) nextest run --workspace --cargo-profile $(PROFILE)
-CARGO_TEST = $(CARGO) test --workspace --profile $(PROFILE)
+SWEEP := python3 -B tests/suites/sweep.py
+RUN_TESTS = PONTOON_VENV=$(abspath $(VENV)) $(SWEEP) $(NEXTEST) nextest run --workspace --cargo-profile $(PROFILE)
+CARGO_TEST = $(SWEEP) $(CARGO) test --workspace --profile $(PROFILE)
 DEBUG_PROGRAM = $(or $(PONTOON_BIN),$(PROGRAMS)/pontoon)
 # The newest release.
 RELEASE := 57797c8

@@ -16,6 +16,7 @@ use pontoon_network::dataplane::{
 use pontoon_network::linux::{Config, LinuxDataplane};
 use pontoon_types::name::PodUid;
 
+/// Set for the copy in the namespaces, to its directory.
 const INSIDE: &str = "PONTOON_NETWORK_TEST_IS_INSIDE";
 /// How long a connection or an answer may take before the test calls it lost.
 pub const PATIENCE: Duration = Duration::from_secs(5);
@@ -24,15 +25,16 @@ pub const PATIENCE: Duration = Duration::from_secs(5);
 /// is the test's own path.
 pub fn isolated<F: Future<Output = ()>>(name: &str, body: impl FnOnce(PathBuf) -> F) {
     let name = name.split_once("::").map_or(name, |(_program, name)| name);
-    if std::env::var_os(INSIDE).is_some() {
-        let dir = tempfile::tempdir().unwrap();
+    if let Some(dir) = std::env::var_os(INSIDE) {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
             .unwrap();
-        runtime.block_on(body(dir.path().to_path_buf()));
+        runtime.block_on(body(dir.into()));
         return;
     }
+    // Inside, the pods' namespaces are mounted in it, so only this process can remove it.
+    let dir = tempfile::tempdir().unwrap();
     let mut command = Command::new("unshare");
     command.args(["--net", "--mount"]);
     if !nix::unistd::geteuid().is_root() {
@@ -41,7 +43,7 @@ pub fn isolated<F: Future<Output = ()>>(name: &str, body: impl FnOnce(PathBuf) -
     let output = command
         .arg(std::env::current_exe().unwrap())
         .args([name, "--exact", "--nocapture", "--test-threads=1"])
-        .env(INSIDE, "1")
+        .env(INSIDE, dir.path())
         .output()
         .expect("the program unshare of the package util-linux runs");
     let (out, err) = (
