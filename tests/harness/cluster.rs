@@ -2,7 +2,7 @@
 
 use crate::netns::NetworkNamespace;
 use crate::processes::{control_groups_of, mounts_below, processes_of};
-use crate::{PATIENCE, binary, client_program, eventually};
+use crate::{PATIENCE, binary, client_program, eventually, root};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::ffi::OsStr;
@@ -206,41 +206,30 @@ impl Cluster {
     /// A program as the cluster's user, in its network, with its kubeconfig.
     #[must_use]
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
+        let (kubectl, pontoon) = (client_program("kubectl"), binary());
+        let [clients, product] =
+            [&kubectl, &pontoon].map(|it| it.parent().expect("a program lies in a folder"));
         let mut command = match self.user {
             User::Root => self.namespace.command(program),
             User::Ordinary => {
+                let as_nobody = root().join("tests/harness/as-nobody.sh");
                 let mut command = match &self.machine {
-                    None => self.namespace.command("setpriv"),
+                    None => self.namespace.command(as_nobody),
                     Some(script) => {
                         let mut command = self.namespace.command("unshare");
-                        command.args(["--mount", "sh", "-ec", script, "setpriv"]);
+                        command
+                            .args(["--mount", "sh", "-ec", script])
+                            .arg(as_nobody);
                         command
                     }
                 };
-                command
-                    .args([
-                        "--reuid",
-                        "65534",
-                        "--regid",
-                        "65534",
-                        "--clear-groups",
-                        "--",
-                    ])
-                    .arg(program);
+                command.arg(root()).arg(clients.join("..")).arg(product);
+                command.arg("--").arg(program);
                 command
             }
         };
-        let clients = client_program("kubectl");
         let path = std::env::var("PATH").unwrap_or_default();
-        let bin = clients
-            .parent()
-            .expect("a program lies in a folder")
-            .display();
-        let product = binary();
-        let product = product
-            .parent()
-            .expect("a program lies in a folder")
-            .display();
+        let (bin, product) = (clients.display(), product.display());
         command
             .env("HOME", self.home())
             .env("KUBECONFIG", self.kubeconfig())

@@ -244,22 +244,21 @@ pub fn run_as_ordinary_user(module: &str, wrapper: &[&str]) {
         // This process is an ordinary user's already, and the suite runs in it.
         return;
     }
-    let output = std::process::Command::new("setpriv")
-        .args([
-            "--reuid=65534",
-            "--regid=65534",
-            "--clear-groups",
-            "--inh-caps=-all",
-            "--",
-        ])
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let program = std::env::current_exe().unwrap();
+    let scratch = tempfile::tempdir().unwrap();
+    std::os::unix::fs::chown(&scratch, Some(65_534), Some(65_534)).unwrap();
+    let output = std::process::Command::new(root.join("tests/harness/as-nobody.sh"))
+        .args([program.parent().unwrap(), scratch.path()])
+        .arg("--")
         .args(wrapper)
-        .arg(std::env::current_exe().unwrap())
+        .arg(&program)
         .arg(pontoon_test_guest::prefix_of(module))
         .args(["--skip", "ordinary_user", "--skip", "version_2"])
         .current_dir("/")
-        .env_remove("TMPDIR")
+        .env("TMPDIR", scratch.path())
         .output()
-        .expect("setpriv and unshare (package util-linux) are needed");
+        .unwrap();
     let told = String::from_utf8_lossy(&output.stdout);
     assert!(
         output.status.success(),
