@@ -104,6 +104,17 @@ fn of_files() -> Vec<Known> {
             |it| it.subject == "mount /" && it.is_mount_with(&["uuid=on"]),
         ),
         known(
+            // Only where the node's mounts are shared, as under systemd.
+            false,
+            "only the volume with propagation receives the node's mounts; with runc, root and cgroups do too",
+            |it| {
+                let is_root = it.subject == "mount /" && it.is_mount_with(&["master", "uuid=on"]);
+                let is_cgroup = it.subject.starts_with("mount /sys/fs/cgroup")
+                    && it.is_mount_with(&["master", "nosuid", "nodev", "noexec"]);
+                it.pod == "propagation" && !it.process.contains("master") && (is_root || is_cgroup)
+            },
+        ),
+        known(
             true,
             "of /sys only the mount is read-only, and not the file system too",
             |it| {
