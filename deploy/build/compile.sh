@@ -40,6 +40,13 @@ memory_mb() {
   echo "$mb"
 }
 
+read -r cargo _ <<<"${CARGO:-cargo}"
+if ! command -v "$cargo" >/dev/null; then
+  echo "$cargo is not on the PATH. Pontoon needs Rust, from rustup." >&2
+  [ -z "${SUDO_USER:-}" ] || echo 'To use that of your user: sudo env "PATH=$PATH" "HOME=$HOME" make ...' >&2
+  exit 1
+fi
+
 mkdir -p "$target"
 memory=$(memory_mb) cores=$(nproc) built=$output/.built-$stage
 if [ ! -e "$built" ]; then

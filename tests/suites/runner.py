@@ -87,8 +87,9 @@ class Runner:
                 if suite.arguments and others:
                     variables[suite.arguments] = shlex.join(others)
                 settings = [f"{name}={value.replace('$', '$$')}" for name, value in variables.items()]
-                # ARGS would reach the recipe from the make that called us.
-                results.append(self.times.phase(suite.name, partial(make, suite.target, "ARGS=", *settings)))
+                # The recipe would inherit these from the make that called us.
+                recipe = partial(make, suite.target, "ARGS=", "NAME=", "TESTS=", *settings)
+                results.append(self.times.phase(suite.name, recipe))
         return all(results)
 
     def run_matching(self, words: list[str]) -> bool:

@@ -185,15 +185,13 @@ OLD = $(abspath $(TARGET))/old
 # Unless FROM names another commit, PONTOON_OLD_BIN=PATH names an old program that is built. So does
 # RELEASE_BIN, which no other suite reads.
 BUILT_OLD = $(and $(filter $(RELEASE),$(FROM)),$(or $(PONTOON_OLD_BIN),$(RELEASE_BIN)))
+FROM_COMMIT = $(or $(shell git rev-parse --quiet --verify "$(FROM)^{commit}"),$(error This clone lacks the commit $(FROM): fetch the whole history))
+OLD_PROGRAM = $(abspath $(or $(BUILT_OLD),$(OLD)/pontoon-$(FROM_COMMIT)))
 
 .PHONY: upgrades
 upgrades: needs-build needs-cluster venv
-	old=$(abspath $(BUILT_OLD)); \
-	if [ -z "$$old" ]; then \
-	  commit=$$(git rev-parse --quiet --verify "$(FROM)^{commit}") || { echo "This clone lacks the commit $(FROM): fetch the whole history" >&2; exit 1; }; \
-	  old=$(OLD)/pontoon-$$commit; $(MAKE) $$old || exit; \
-	fi; \
-	PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$$old PONTOON_ROUNDS=$(or $(ROUNDS),20) \
+	$(MAKE) $(OLD_PROGRAM)
+	PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$(OLD_PROGRAM) PONTOON_ROUNDS=$(or $(ROUNDS),20) \
 	  $(CARGO_TEST) --test stories --test command_line upgrades:: -- --nocapture
 
 $(OLD)/pontoon-%:

@@ -19,6 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 
 PR_SET_CHILD_SUBREAPER = 36
+SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 CGROUPS = Path("/sys/fs/cgroup")
 # tests/harness/engines.sh removes its containers after the test has ended.
 GRACE_SECONDS = 5
@@ -26,18 +27,26 @@ GRACE_SECONDS = 5
 KILL_SECONDS = 10
 
 
-def run(command: list[str], scratch: Path) -> int:
-    """The command's exit code, as a shell gives it."""
+def run(command: list[str], scratch: Path, cgroups: list[Path]) -> int:
+    """The command's exit code, as a shell gives it. A signal adds to `cgroups`, since it may end their processes."""
     if ctypes.CDLL(None, use_errno=True).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), "cannot adopt orphans")
-    # The terminal sends Ctrl-C to the command too. Unlike SIG_IGN, a handler is not inherited.
-    signal.signal(signal.SIGINT, lambda *_: None)
+    child: subprocess.Popen[bytes] | None = None
+
+    def interrupt(number: int, _: object) -> None:
+        cgroups.extend(cgroup_directories(descendants()))
+        if child is None:
+            sys.exit(128 + number)
+        # The terminal sends Ctrl-C to the command too.
+        if number != signal.SIGINT:
+            os.kill(child.pid, number)
+
+    for number in SIGNALS:
+        signal.signal(number, interrupt)
     child = subprocess.Popen(command, env={**os.environ, "TMPDIR": str(scratch)})
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, lambda received, _: os.kill(child.pid, received))
     while (ended := os.wait())[0] != child.pid:
         pass
-    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+    for number in SIGNALS:
         signal.signal(number, signal.SIG_IGN)
     code = child.returncode = os.waitstatus_to_exitcode(ended[1])
     return code if code >= 0 else 128 - code
@@ -51,11 +60,15 @@ def read(file: Path) -> str:
         return ""
 
 
-def descendants() -> list[int]:
-    """Reaps those that have ended, and lists the others."""
+def survivors() -> list[int]:
+    """Reaps the descendants that have ended, and lists the others."""
     with suppress(ChildProcessError):
         while os.waitpid(-1, os.WNOHANG)[0]:
             pass
+    return descendants()
+
+
+def descendants() -> list[int]:
     children: dict[int, list[int]] = {}
     for pid in filter(str.isdigit, os.listdir("/proc")):
         if parent := re.search(r"^PPid:\t(\d+)", read(Path("/proc", pid, "status")), re.MULTILINE):
@@ -105,12 +118,12 @@ def thaw(scratch: Path, cgroups: list[Path]) -> None:
             (cgroup / "freezer.state").write_text("THAWED")
 
 
-def end_processes(scratch: Path) -> None:
+def end_processes(scratch: Path, cgroups: list[Path]) -> None:
     deadline = time.monotonic() + GRACE_SECONDS
-    cgroups = cgroup_directories(descendants())
-    while descendants() and time.monotonic() < deadline:
+    cgroups = cgroups + cgroup_directories(descendants())
+    while survivors() and time.monotonic() < deadline:
         time.sleep(0.05)
-    while (pids := descendants()) and time.monotonic() < deadline + KILL_SECONDS:
+    while (pids := survivors()) and time.monotonic() < deadline + KILL_SECONDS:
         cgroups += cgroup_directories(pids)
         for pid in pids:
             with suppress(ProcessLookupError, PermissionError):
@@ -144,12 +157,12 @@ def remove_files(scratch: Path) -> None:
         attempt("rm", "-rf", "--one-file-system", str(scratch))
 
 
-def sweep(scratch: Path) -> None:
-    end_processes(scratch)
+def sweep(scratch: Path, cgroups: list[Path]) -> None:
+    end_processes(scratch, cgroups)
     remove_network_namespaces()
     left = sorted(os.listdir(scratch))
     remove_files(scratch)
-    if pids := descendants():
+    if pids := survivors():
         print(f"These processes of the tests do not end: {pids}", file=sys.stderr)
     if scratch.exists():
         print(f"Could not remove {scratch}. Unmount what is below it before you delete it.", file=sys.stderr)
@@ -162,13 +175,14 @@ def main(command: list[str]) -> int:
     scratch = Path(tempfile.mkdtemp(prefix="pt")).resolve()
     # Some tests run as another user.
     scratch.chmod(0o1777)
+    cgroups: list[Path] = []
     try:
-        return run(command, scratch)
+        return run(command, scratch, cgroups)
     except OSError as error:
         print(error, file=sys.stderr)
         return 127
     finally:
-        sweep(scratch)
+        sweep(scratch, cgroups)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,8 @@
 """The choice of tests, options and suites, and the report."""
 
 import re
+import shutil
+import subprocess
 import tempfile
 import unittest
 from pathlib import Path
@@ -133,6 +135,23 @@ class Report(unittest.TestCase):
         times.phase("tests", lambda: False)
         times.add_junit(junit)
         self.assertRegex(times.report(), r"(?s)90  a slow\n +1  a quick\n.*build\n.*tests  FAILED\n.*total\nFAILED  a quick$")
+
+
+class Recipes(unittest.TestCase):
+    def test_a_recipe_gets_its_options_and_can_call_make_test(self):
+        clone = scratch(self)
+        shutil.copytree(ROOT / "tests/suites", clone / "tests/suites")
+        (clone / "tests/benches").symlink_to(ROOT / "tests/benches")
+        (clone / "tests/suites/suites.toml").write_text(
+            'core = {about = "the core", minutes = 1}\n'
+            'drill = {about = "", minutes = 1, root = false, target = "drill", options = ["kills"]}'
+        )
+        (clone / "Makefile").write_text(
+            f"include {ROOT}/Makefile\nneeds-python: ;\ndrill: ; echo $(KILLS) kills; $(MAKE) test ARGS=--help\n"
+        )
+        command = ["env", "-u", "MAKEFLAGS", "-u", "CARGO_TARGET_DIR", "make", "-s", "suite", "NAME=drill", "ARGS=--kills 2"]
+        done = subprocess.run(command, cwd=clone, capture_output=True, text=True, check=False)
+        self.assertIn("2 kills\nthe core\n", done.stdout, done.stderr)
 
 
 class RealCatalogue(unittest.TestCase):

@@ -45,8 +45,9 @@ class Sweep(unittest.TestCase):
     def test_ctrl_c_during_a_backup_leaves_nothing(self):
         self.assertEqual(self.interrupt(BACKUP, lambda pid: os.killpg(pid, signal.SIGINT)), 130)
 
-    def test_sigterm_reaches_the_command(self):
-        self.assertEqual(self.interrupt("mktemp; exec sleep 600", lambda pid: os.kill(pid, signal.SIGTERM)), 143)
+    def test_sigterm_reaches_the_command_and_the_cgroup_of_what_it_ends_goes(self):
+        script = "group=$0/pontoon-test-$$; mkdir $group; echo $$ >$group/cgroup.procs; echo $(mktemp) $group; exec sleep 600"
+        self.assertEqual(self.interrupt(script, lambda pid: os.kill(pid, signal.SIGTERM)), 143)
 
     def test_the_exit_code_is_that_of_the_command_and_not_of_an_orphan(self):
         script = "orphan=$(sh -c 'sleep 0.1 & echo $!'); while [ -e /proc/$orphan ]; do :; done; exit 3"
