@@ -22,6 +22,10 @@ SLOTS ?= $(shell echo $$((3 * $$(nproc))))
 SUITES = CARGO="$(CARGO)" NEXTEST=$(NEXTEST) PROFILE=$(PROFILE) SLOTS=$(SLOTS) PONTOON_VENV="$(abspath $(VENV))" python3 -B tests/suites/commands.py
 # Some shells export a NAME of their own.
 NAME :=
+# Tests run in other directories.
+ifdef PONTOON_BIN
+export override PONTOON_BIN := $(abspath $(PONTOON_BIN))
+endif
 
 # make splits paths at spaces, and some recipes delete directories.
 ifneq ($(word 2,$(if $(filter-out help demo build quick needs-%,$(MAKECMDGOALS)),$(abspath $(TARGET)),$(TARGET))),)
@@ -37,36 +41,36 @@ help:
 ##@ Run
 
 .PHONY: demo
-demo: ## Builds Pontoon, and runs a guestbook and a container on this machine
+demo: rust ## Builds Pontoon, and runs a guestbook and a container on this machine
 	@deploy/build/compile.sh program && deploy/packages.sh build && deploy/packages.sh --ask demo
 	@deploy/packages.sh demo & $(BUILD); built=$$?; wait $$! && exit $$built
 	PONTOON=$(PROGRAMS)/pontoon examples/guestbook/demo.sh
 	PONTOON=$(PROGRAMS)/pontoon examples/hello/demo.sh
 
 .PHONY: build
-build: needs-build ## Builds target/debug/pontoon
+build: rust needs-build ## Builds target/debug/pontoon
 	@$(BUILD)
 
 .PHONY: release
-release: $(if $(filter program,$(or $(PARTS),program)),needs-build needs-order,needs-compiler) needs-release ## Builds the package and its install script in target/dist
+release: rust $(if $(filter program,$(or $(PARTS),program)),needs-build needs-order,needs-compiler) needs-release ## Builds the package and its install script in target/dist
 	CARGO="$(CARGO)" deploy/release/build.sh $(TARGET)
 
 ##@ Test
 
 .PHONY: quick
-quick: needs-compiler ## Tests a few pure crates, without root. CRATES="api objects" chooses them
-	$(CARGO) test $(FEATURES) $(addprefix -p pontoon-,$(or $(CRATES),scheduler lifecycle diagnosis)) --profile $(PROFILE) --lib
+quick: rust needs-compiler ## Tests a few pure crates, without root. CRATES="api objects" chooses them
+	$(CARGO) test $(FEATURES) $(addprefix -p pontoon-,$(or $(CRATES),scheduler lifecycle diagnosis)) --profile $(PROFILE) --lib -- $(TESTS)
 
 .PHONY: test
-test: needs-python ## Runs the crates' tests and the main stories, as root. TESTS=word chooses by name
+test: rust needs-python ## Runs the crates' tests and the main stories, as root. TESTS=word chooses by name
 	@$(SUITES) test
 
 .PHONY: suite
-suite: needs-python ## Lists the other suites. NAME=backups runs one, and ARGS="..." passes options
+suite: rust needs-python ## Lists the other suites. NAME=backups runs one, and ARGS="..." passes options
 	@$(SUITES) suite
 
 .PHONY: test-all
-test-all: needs-python ## Runs all suites, which takes a day. It goes on where it was interrupted
+test-all: rust needs-python ## Runs all suites, which takes a day. It goes on where it was interrupted
 	@$(SUITES) all
 
 .PHONY: bench
@@ -145,6 +149,14 @@ xterm: needs-xterm
 # The packages of all tests that Cargo builds.
 .PHONY: packages
 packages: needs-stories
+
+# It comes first, so that `sudo make test` without Rust leaves no target directory that only root can write.
+.PHONY: rust
+rust:
+	@command -v $(firstword $(CARGO)) >/dev/null || { \
+	  echo "$(firstword $(CARGO)) is not on the PATH. Pontoon needs Rust, from rustup."; \
+	  [ -z "$$SUDO_USER" ] || echo 'To use that of your user: sudo env "PATH=$$PATH" "HOME=$$HOME" make $(MAKECMDGOALS)'; \
+	  exit 1; } >&2
 
 needs-%:
 	@deploy/packages.sh $*

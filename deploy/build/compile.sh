@@ -14,10 +14,10 @@ output=$target/${profile/#dev/debug}
 
 # `minutes` holds for two cores of 2 GHz. `disk_gb` is the size of `output` afterwards, with what tests install.
 case $stage in
-  program) what="the program" minutes=20 disk_gb=4 ;;
+  program) what="the program" minutes=15 disk_gb=4 ;;
   tests)
-    what="the tests" minutes=12 disk_gb=10
-    [ -e "$output/pontoon" ] || what="the program and the tests" minutes=32 ;;
+    what="the tests" minutes=13 disk_gb=10
+    [ -e "$output/pontoon" ] || what="the program and the tests" minutes=28 ;;
   release) what="the optimised program" minutes=50 disk_gb=5 ;;
   *) echo "compile.sh: STAGE is program, tests or release, not $stage" >&2; exit 2 ;;
 esac
@@ -39,13 +39,6 @@ memory_mb() {
   done
   echo "$mb"
 }
-
-read -r cargo _ <<<"${CARGO:-cargo}"
-if ! command -v "$cargo" >/dev/null; then
-  echo "$cargo is not on the PATH. Pontoon needs Rust, from rustup." >&2
-  [ -z "${SUDO_USER:-}" ] || echo 'To use that of your user: sudo env "PATH=$PATH" "HOME=$HOME" make ...' >&2
-  exit 1
-fi
 
 mkdir -p "$target"
 memory=$(memory_mb) cores=$(nproc) built=$output/.built-$stage
@@ -72,6 +65,8 @@ elif ((jobs >= 2 * cores)); then
   # Huge pages spare rustc most of its page faults, which are slow in a virtual machine. They cost memory.
   export MALLOC_CONF=${MALLOC_CONF:-thp:always,metadata_thp:always}
 fi
+# make passes SIGTERM only to this script.
+if command -v setpriv >/dev/null; then set -- setpriv --pdeathsig TERM "$@"; fi
 "$@"
 mkdir -p "$output"
 touch "$built"

@@ -163,6 +163,8 @@ def dispatch(given: argparse.Namespace, times: Times) -> bool:
         implied = catalogue.named([CORE] if given.command == "test" else catalogue.suites)
         print("\n".join(map(usage, suites or implied)))
         return True
+    if (program := os.environ.get("PONTOON_BIN")) and not os.access(program, os.X_OK):
+        raise UsageError(f"PONTOON_BIN names {program}, which is not a program.")
     if given.command == "until":
         return run_rotation(runner, given.deadline)
     if given.command == "all":
@@ -178,6 +180,8 @@ def dispatch(given: argparse.Namespace, times: Times) -> bool:
 
 
 def terminate(*_: object) -> None:
+    # make repeats a signal that its whole process group got.
+    signal.signal(signal.SIGTERM, signal.SIG_IGN)
     raise Terminated
 
 

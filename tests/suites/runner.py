@@ -5,6 +5,8 @@ import os
 import shlex
 import subprocess
 import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import cached_property, partial
 from itertools import takewhile
@@ -45,17 +47,29 @@ class Choice:
         """nextest would unite several filtersets, so `within` becomes a part of each."""
         return self.names + [word for it in self.filtersets or ["all()"] for word in ("-E", f"({within}) & ({it})")]
 
+    def check_names(self, tests: list[Test]) -> None:
+        """nextest passes if any one of the names matches."""
+        if unknown := [name for name in self.names if not any(name in test.name for test in tests)]:
+            raise UsageError(f"No test matches {shlex.join(unknown)}")
 
-def call(*command: str) -> bool:
-    """After an interruption, the command gets the time to clean up. `subprocess.run` would kill it."""
+
+@contextmanager
+def running(command: Sequence[str]) -> Iterator[subprocess.Popen[bytes]]:
+    """Waits for the command at the end. After an interruption it can clean up, where `subprocess.run` would kill it."""
     child = subprocess.Popen(command)
     try:
-        return child.wait() == 0
+        yield child
+        child.wait()
     except Terminated:
         child.terminate()
         raise
     finally:
         child.wait()
+
+
+def call(*command: str) -> bool:
+    with running(command) as child:
+        return child.wait() == 0
 
 
 def make(*words: str) -> bool:
@@ -94,21 +108,28 @@ class Runner:
 
     def run_matching(self, words: list[str]) -> bool:
         """Runs the tests that nextest finds with these words, in whichever suite they are."""
-        if not self._build([self.catalogue.suites[CORE]]):
-            return False
-        tests = [test for test, is_chosen in self._list(Choice.of(words).filters()).items() if is_chosen]
+        return (
+            self._build([self.catalogue.suites[CORE]])
+            and self.times.phase("choice of tests, and their packages", partial(self._prepare_matching, words))
+            and self.times.phase("tests", partial(self._nextest, words))
+        )
+
+    def _prepare_matching(self, words: list[str]) -> bool:
+        choice = Choice.of(words)
+        tests = [test for test, is_chosen in self._list(choice.filters()).items() if is_chosen]
+        choice.check_names(tests)
         if not tests:
             raise UsageError(f"No test matches {shlex.join(words)}")
         if any(test.binary == STORIES for test in tests):
             need_root()
-        suites = list(dict.fromkeys(map(self.catalogue.owner, tests)))
-        return self._prepare(suites) and self.times.phase("tests", partial(self._nextest, words))
+        return self._prepare(list(dict.fromkeys(map(self.catalogue.owner, tests))))
 
     def run_tests(self, suites: list[Suite], words: list[str]) -> bool:
-        if not (self._build(suites) and self._prepare(suites)):
+        if not self._build(suites):
             return False
         label = suites[0].name if len(suites) == 1 else f"{len(suites)} suites"
         filterset, choice = self.catalogue.filterset(suites), Choice.of(words)
+        choice.check_names([test for test in self._tests if self.catalogue.owner(test) in suites])
         is_whole_core = self.catalogue.suites[CORE] in suites and not (choice.names or choice.filtersets)
         # nextest's options mean nothing to `cargo test`, so with options it runs these tests too.
         is_pooled = is_whole_core and not choice.options
@@ -122,10 +143,9 @@ class Runner:
         return all(results)
 
     def _build(self, suites: list[Suite]) -> bool:
-        if not self.is_built:
-            self.is_built = self.times.phase("build, and packages beside it", partial(self._compile, suites))
-        if self.is_built and (stale := self.catalogue.stale(list(self._tests))):
-            raise UsageError(f"tests/suites/suites.toml names tests that do not exist: {stale}")
+        if self.is_built:
+            return self.times.phase("packages", partial(self._prepare, suites))
+        self.is_built = self.times.phase("build, and packages beside it", partial(self._compile, suites))
         return self.is_built
 
     def _compile(self, suites: list[Suite]) -> bool:
@@ -134,9 +154,13 @@ class Runner:
         if not (call("deploy/build/compile.sh", "tests") and make("needs-build") and call("deploy/packages.sh", "--ask", *groups)):
             return False
         command = [*self.cargo, "test", "--workspace", "--profile", self.profile, "--no-run"]
-        with subprocess.Popen(["deploy/build/compile.sh", "tests", *command]) as compiler:
+        with running(["deploy/build/compile.sh", "tests", *command]) as compiler:
             is_prepared = make("--silent", *needs)
-        return is_prepared and compiler.returncode == 0
+        if not is_prepared or compiler.returncode != 0:
+            return False
+        if stale := self.catalogue.stale(list(self._tests)):
+            raise UsageError(f"tests/suites/suites.toml names tests that do not exist: {stale}")
+        return True
 
     def _prepare(self, suites: list[Suite]) -> bool:
         return make("--silent", *self._needs(suites))

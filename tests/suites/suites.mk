@@ -42,7 +42,7 @@ test-guest: needs-build needs-cluster needs-registry needs-engines guest
 
 .PHONY: test-doors
 test-doors: needs-cluster build venv
-	PONTOON_VENV=$(abspath $(VENV)) PONTOON_DOORS=$(or $(DOORS),all) $(CARGO_TEST) --test stories doors:: -- --nocapture
+	PONTOON_VENV=$(abspath $(VENV)) PONTOON_DOORS="$(or $(DOORS),all)" $(CARGO_TEST) --test stories doors:: -- --nocapture
 
 .PHONY: test-authorities
 test-authorities: needs-cluster build venv

@@ -79,6 +79,10 @@ class Choice(unittest.TestCase):
         self.assertEqual(words.filters("suite"), ["api::", "-E", "(suite) & (test(x))"])
         self.assertEqual(words.options, ["--stress-count", "5"])
 
+    def test_a_misspelt_name_beside_a_good_one_is_refused(self):
+        with self.assertRaisesRegex(UsageError, "No test matches tutorail$"):
+            Words.of(["dns::", "tutorail"]).check_names([Test(STORIES, "dns::answers")])
+
 
 class Budget(unittest.TestCase):
     def test_changed_code_comes_first_and_each_other_suite_has_its_turn(self):

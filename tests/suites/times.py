@@ -57,7 +57,7 @@ class Times:
         lines = ["", "The slowest tests, in seconds beside others:"] if tests else []
         lines += [f"{test.seconds:8.0f}  {test.name}" for test in tests[:SLOWEST_COUNT]]
         total = Entry("total", sum(it.seconds for it in phases), True, sum(it.busy or 0 for it in phases))
-        lines += ["", " minutes  CPU minutes  phase"]
+        lines += ["", " minutes  CPU minutes  phase (CPU time is that of the whole machine)"]
         for phase in [*phases, total]:
             verdict = "" if phase.passed else "  FAILED"
             lines.append(f"{phase.seconds / 60:8.1f}  {(phase.busy or 0) / 60:11.1f}  {phase.name}{verdict}")
