@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod access;
+mod cheap_keys;
 mod groups;
 mod host_paths;
 mod images;

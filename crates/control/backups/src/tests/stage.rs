@@ -1,5 +1,7 @@
 //! One server's backups, with everything around them played by the test.
 
+use super::cheap_keys::{self, CheapKeys};
+use crate::context::run_with;
 use crate::records::{self, Backup, Job};
 use crate::service::{ForClients, ForNodes};
 use crate::{Backups, Right, Server, catalog, target};
@@ -169,7 +171,7 @@ impl Stage {
         let host = Box::new(Host(store.clone(), outside.clone(), world.clone()));
         let writer = Writer::new(store.clone(), Arc::new(NoWebhooks));
         let backups = Backups::new(store.clone(), writer, world, cluster.to_owned(), host);
-        let task = tokio::spawn(backups.clone().run());
+        let task = tokio::spawn(run_with(backups.clone(), &CheapKeys));
         let stage = Self {
             store,
             backups,
@@ -314,6 +316,10 @@ impl Stage {
         &self,
         asked: wire::SetBackupTargetRequest,
     ) -> Result<(), Status> {
+        if asked.location == self.location() && !asked.passphrase.is_empty() {
+            self.target().prepare().unwrap();
+            cheap_keys::prepare(&self.target(), catalog::OBJECTS, &asked.passphrase).await;
+        }
         self.api().set_target(as_admin(asked)).await.map(drop)
     }
 
