@@ -113,6 +113,13 @@ class Catalogue:
         matching = [prefix for prefix in self._owners if prefix.matches(test)]
         return self._owners[max(matching, key=lambda it: len(it.name))] if matching else self.suites[CORE]
 
+    def needs(self, suites: list[Suite]) -> list[str]:
+        """Targets of make. Every suite may use what `core` has, and other stories all Python clients."""
+        core = self.suites[CORE]
+        needs = [f"needs-{group}" for suite in (core, *suites) for group in suite.packages]
+        needs += ["venv" for suite in suites if suite is not core for it in suite.prefixes if it.binary == STORIES]
+        return list(dict.fromkeys(needs + [target for suite in (core, *suites) for target in suite.prepare]))
+
     def stale(self, tests: list[Test]) -> list[Prefix]:
         """The prefixes that match no test. After a rename, a test would change its suite unnoticed."""
         return [prefix for prefix in self._owners if not any(map(prefix.matches, tests))]

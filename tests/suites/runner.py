@@ -149,7 +149,7 @@ class Runner:
         return self.is_built
 
     def _compile(self, suites: list[Suite]) -> bool:
-        needs = self._needs(suites)
+        needs = self.catalogue.needs(suites)
         groups = [need.removeprefix("needs-") for need in needs if need.startswith("needs-")]
         if not (call("deploy/build/compile.sh", "tests") and make("needs-build") and call("deploy/packages.sh", "--ask", *groups)):
             return False
@@ -163,13 +163,7 @@ class Runner:
         return True
 
     def _prepare(self, suites: list[Suite]) -> bool:
-        return make("--silent", *self._needs(suites))
-
-    def _needs(self, suites: list[Suite]) -> list[str]:
-        """Targets of make. Every suite may use what `core` has."""
-        suites = [self.catalogue.suites[CORE], *suites]
-        needs = [f"needs-{group}" for suite in suites for group in suite.packages]
-        return list(dict.fromkeys(needs + [target for suite in suites for target in suite.prepare]))
+        return make("--silent", *self.catalogue.needs(suites))
 
     def _nextest_command(self, verb: str) -> list[str]:
         return [os.environ["NEXTEST"], "nextest", verb, "--workspace", "--cargo-profile", self.profile, "--cargo-quiet"]

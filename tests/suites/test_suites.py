@@ -55,6 +55,10 @@ class Choice(unittest.TestCase):
         ]:
             self.assertIs(SMALL.owner(Test(binary, name)), suite, name)
 
+    def test_only_stories_outside_core_need_all_python_clients(self):
+        needs = [SMALL.needs(suites) for suites in ([CORE], [SLOW], [CORE, DNS])]
+        self.assertEqual(needs, [[], [], ["venv"]])
+
     def test_a_prefix_without_a_test_is_stale(self):
         tests = [Test(STORIES, "dns::renamed"), Test("sim::seeds", "any"), Test("mail", "real_server")]
         self.assertEqual(SMALL.stale(tests), [Prefix(STORIES, "dns::answers")])

@@ -41,17 +41,20 @@ $(TARGET)/deny/bin/cargo-deny: | needs-compiler
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/deny --channel conda-forge cargo-deny=0.19 2>/dev/null || \
 	  $(CARGO) install --locked --debug --root $(TARGET)/deny cargo-deny@^0.19
 
+# Without its updater, which brings a TLS stack, and without debug information, it compiles much faster.
 $(TARGET)/nextest-tool/bin/cargo-nextest: | needs-compiler
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/nextest-tool --channel conda-forge cargo-nextest 2>/dev/null || \
-	  $(CARGO) install --locked --debug --root $(TARGET)/nextest-tool cargo-nextest@0.9.132
+	  $(CARGO) install --locked --debug --root $(TARGET)/nextest-tool cargo-nextest@0.9.132 --no-default-features \
+	    --config profile.dev.debug=false --config profile.dev.debug-assertions=false
 
 # Unoptimised, it compiles in some minutes. A newer Rust may need a newer version, for rustdoc's format.
 $(TARGET)/semver/bin/cargo-semver-checks:
 	$(CARGO) install --locked --debug --root $(TARGET)/semver cargo-semver-checks@^0.51 \
 	  --config 'profile.dev.package."*".opt-level=0' --config 'profile.dev.package."*".debug-assertions=false'
 
-.PHONY: nextest venv selenium grpcurl clients
+.PHONY: nextest core-clients venv selenium grpcurl clients
 nextest: $(NEXTEST)
+core-clients: $(VENV)/.core
 venv: $(VENV)/.clients
 selenium: $(VENV)/.browser
 grpcurl: $(VENV)/bin/grpcurl
@@ -64,7 +67,8 @@ $(VENV)/bin/grpcurl: | venv needs-grpc
 	  GOPATH=$(abspath $(TARGET))/grpcurl GOBIN= CGO_ENABLED=0 go install -modcacherw github.com/fullstorydev/grpcurl/cmd/grpcurl@v1.8.9
 	-cp $(TARGET)/grpcurl/bin/grpcurl $@
 
-$(addprefix $(VENV)/.,clients browser linters): $(VENV)/.%: tests/requirements/%.txt tests/requirements/versions.txt | needs-python
+$(VENV)/.clients: tests/requirements/core.txt
+$(addprefix $(VENV)/.,core clients browser linters): $(VENV)/.%: tests/requirements/%.txt tests/requirements/versions.txt | needs-python
 	[ -x $(VENV)/bin/pip ] || python3 -m venv $(VENV)
 	$(VENV)/bin/pip install --quiet --requirement $<
 	touch $@
