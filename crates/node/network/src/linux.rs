@@ -481,7 +481,8 @@ impl Dataplane for LinuxDataplane {
 
     async fn teardown(&self) -> Result<(), DataplaneError> {
         let _turns = self.turns.all().await;
-        self.openings.close(&self.nft).await?;
+        // Another program's firewall must not keep our ranges taken, so its error comes last.
+        let closed = self.openings.close(&self.nft).await;
         self.localhost.change_services(&ServiceChange::default());
         *self.api_relay.lock() = ApiRelay::default();
         self.remotes.lock().clear()?;
@@ -502,6 +503,6 @@ impl Dataplane for LinuxDataplane {
             netlink::delete_address(LOOPBACK, self.node_end()),
         ])?;
         self.ledger.lock().clear()?;
-        self.restore_forwarding(&rules).await
+        self.restore_forwarding(&rules).await.and(closed)
     }
 }

@@ -156,8 +156,11 @@ impl Openings {
         if gates.iter().any(is_firewalld) && !script.contains(firewalld::CHAINS) {
             firewalld::distrust(self.pods).await?;
         }
-        if let Some(legacy) = Legacy::in_use()? {
-            legacy.change(self, &legacy.gates().await?, &none).await?;
+        match Legacy::in_use() {
+            Ok(Some(legacy)) => legacy.change(self, &legacy.gates().await?, &none).await?,
+            Ok(None) => {}
+            // It has rules of ours only if its programs were removed meanwhile.
+            Err(error) => tracing::warn!(%error, "legacy iptables is left as it is"),
         }
         Ok(())
     }

@@ -118,6 +118,22 @@ fn legacy_iptables_that_drops_what_is_forwarded_is_opened_and_left_as_it_was() {
 }
 
 #[test]
+fn a_missing_or_failing_legacy_iptables_keeps_nothing_else_from_being_torn_down() {
+    isolated(test_name!(), |dir| async move {
+        output_of("iptables-legacy", &["-P", "FORWARD", "ACCEPT"]);
+        for (stand_in, fails) in [("/dev/null", false), ("/bin/false", true)] {
+            let program = "/usr/sbin/xtables-legacy-multi";
+            output_of("mount", &["--bind", stand_in, program]);
+            let result = start(&dir).await.teardown().await;
+            assert_eq!(output_of("nft", &["list", "tables"]), "", "{stand_in}");
+            assert!(!output_of("ip", &["address"]).contains("10.244."));
+            assert_eq!(result.is_err(), fails, "{result:?}");
+            output_of("umount", &[program]);
+        }
+    });
+}
+
+#[test]
 fn who_does_not_use_legacy_iptables_is_not_made_to() {
     isolated(test_name!(), |dir| async move {
         start(&dir).await.teardown().await.unwrap();
