@@ -10,7 +10,7 @@ cleanup() {
   code=$?
   if [ -n "${dev:-}" ] && kill -0 "$dev" 2>/dev/null; then
     kill -INT "$dev"
-    wait "$dev" || true
+    wait "$dev" || [ "$code" -ne 0 ] || code=1
   fi
   [ "$code" -eq 0 ] || { echo "demo failed; the cluster said:" >&2; tail -n 40 "$data/dev.log" >&2; }
   # Without root, files of other users of containers need the second form.
