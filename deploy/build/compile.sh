@@ -14,10 +14,10 @@ output=$target/${profile/#dev/debug}
 
 # `minutes` holds for two cores of 2 GHz. `disk_gb` is the size of `output` afterwards, with what tests install.
 case $stage in
-  program) what="the program" minutes=15 disk_gb=4 ;;
+  program) what="the program" minutes=20 disk_gb=4 ;;
   tests)
     what="the tests" minutes=13 disk_gb=10
-    [ -e "$output/pontoon" ] || what="the program and the tests" minutes=28 ;;
+    [ -e "$output/pontoon" ] || what="the program and the tests" minutes=33 ;;
   release) what="the optimised program" minutes=50 disk_gb=5 ;;
   *) echo "compile.sh: STAGE is program, tests or release, not $stage" >&2; exit 2 ;;
 esac
