@@ -16,7 +16,7 @@ use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::{Inner, Sandbox, blocking, driver, state};
-use crate::daemon::CallError;
+use crate::daemon::{CallError, Daemon};
 use crate::logs::Log;
 
 /// Docker tells a signal as this plus its number.
@@ -142,6 +142,20 @@ pub(super) async fn inspect(
     log.finish().await?;
     let instead = record.killed_instead.then_some(record.stop_signal);
     Ok(container.record_end(exit(&told, started_at, instead)).await)
+}
+
+/// The exit code as Docker has it. The container's own state waits until its log is copied.
+pub(super) async fn docker_exit_code(
+    daemon: &Daemon,
+    container: &Container,
+) -> Result<Option<i32>, CallError> {
+    let found = daemon.inspect(container.id.as_str()).await?;
+    let state = found.and_then(|found| found.state);
+    let record = container.record();
+    let instead = record.killed_instead.then_some(record.stop_signal);
+    Ok(state
+        .filter(|state| state.status == Some(Status::EXITED))
+        .map(|state| exit(&state, Timestamp::UNIX_EPOCH, instead).exit_code))
 }
 
 pub(super) async fn signal(

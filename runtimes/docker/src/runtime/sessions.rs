@@ -21,7 +21,7 @@ use tokio::time::timeout;
 use tokio_util::codec::FramedRead;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::container::KILLED;
+use super::container::{KILLED, docker_exit_code};
 use super::{Container, Inner, blocking, unavailable};
 use crate::daemon::{CallError, Connection, Daemon};
 use crate::frames::Frames;
@@ -242,7 +242,10 @@ impl Session {
         match &self.target {
             Target::Program(container) => {
                 let ended = timeout(KILL_WAIT, container.ended()).await;
-                let code = ended.ok().and(container.exit_code());
+                let code = match ended {
+                    Ok(()) => container.exit_code(),
+                    Err(_) => Box::pin(docker_exit_code(&self.daemon, container)).await?,
+                };
                 code.ok_or_else(|| CallError::gone("it has closed the streams of the container"))
             }
             Target::Command { id, .. } => {
