@@ -3,3 +3,4 @@
 mod builds;
 pub(crate) mod layers;
 mod links;
+mod subjects;

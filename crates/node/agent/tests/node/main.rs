@@ -11,7 +11,6 @@ mod pulls;
 mod runtime_aliases;
 mod shutdown;
 mod stage;
-mod subjects;
 mod tokens;
 mod upkeep;
 

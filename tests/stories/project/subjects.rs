@@ -1,31 +1,47 @@
-//! The top modules of the agent, and those of its storage, import each other in no circle.
+//! In the crates that have many subjects, the top modules import each other in no circle.
 
+use super::layers::crates;
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+
+const CRATES: [&str; 9] = [
+    "agent",
+    "volumes",
+    "node-service",
+    "successors",
+    "image-control",
+    "volume-control",
+    "cli",
+    "operations",
+    "compose-client",
+];
 
 /// Code by its path below `src`.
 type Sources = BTreeMap<String, String>;
 type Imports<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
-/// A crate's code without comments and tests.
+/// A crate's code without comments, tests, and the re-exports that keep released paths.
 fn sources(name: &str) -> Sources {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .with_file_name(name)
-        .join("src");
-    let left_out = Regex::new(r"(?m)^ *//.*|^mod tests \{(?s:.*?)^\}").unwrap();
+    let root = crates()[name].join("src");
+    let left_out = r"(?m)^ *//.*|^mod tests \{(?s:.*?)^\}|^pub use crate::compat::[^;]*;";
+    let left_out = Regex::new(left_out).unwrap();
     let (mut all, mut paths) = (Sources::new(), vec![root.clone()]);
     while let Some(path) = paths.pop() {
         let name = path.strip_prefix(&root).unwrap().display().to_string();
         if path.is_dir() {
             paths.extend(fs::read_dir(path).unwrap().map(|it| it.unwrap().path()));
-        } else if name.ends_with(".rs") && !name.ends_with("tests.rs") && name != "lib.rs" {
+        } else if name.ends_with(".rs") && !is_test(&name) && name != "lib.rs" {
             let text = fs::read_to_string(path).unwrap();
             all.insert(name, left_out.replace_all(&text, "").into());
         }
     }
     all
+}
+
+fn is_test(path: &str) -> bool {
+    let mut names = path.split(['/', '.']);
+    names.any(|it| it.ends_with("tests") || it == "harness")
 }
 
 fn subject(path: &str) -> &str {
@@ -113,7 +129,7 @@ fn circle(sources: &Sources) -> Vec<&str> {
 
 #[test]
 fn subjects_import_each_other_in_no_circle() {
-    for name in ["agent", "volumes"] {
+    for name in CRATES {
         assert_eq!(circle(&sources(name)), [""; 0], "a circle in {name}");
     }
 }

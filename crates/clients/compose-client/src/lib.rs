@@ -1,0 +1,1 @@
+//! Reads, builds and takes over compose projects on a client's machine.

@@ -1,0 +1,1 @@
+//! What the command, the console and alerts ask of a cluster.

@@ -1,0 +1,1 @@
+//! Knows who has an image, and decides who gets it.

@@ -1,0 +1,1 @@
+//! Prepares the pods that replace others: placement, spares and images.
