@@ -3,7 +3,7 @@
 use super::nodes::Volume;
 use super::{Flaw, SharedSite, TICK, travel};
 use async_trait::async_trait;
-use pontoon_node_service::internal::{Counters, MoveError, Nodes, Transfer};
+use pontoon_volume_control::internal::{Counters, MoveError, Nodes, Transfer};
 use pontoon_wire::node::v1::move_order::Order;
 use pontoon_wire::node::v1::{MoveReport, ReceiveVolume};
 

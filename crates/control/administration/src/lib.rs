@@ -46,7 +46,7 @@ pub use succession::revoked;
 
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::succession::is_of_join;
+    pub use crate::succession::{is_of_join, last_join};
 }
 pub use tokens::{Issued, Wanted};
 

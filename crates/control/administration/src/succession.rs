@@ -24,6 +24,12 @@ pub fn is_of_join(record: &Revocation) -> bool {
     record.by == AUTHOR
 }
 
+/// The date of a node's last join or revocation.
+pub fn last_join(view: &View, node: &str) -> Option<String> {
+    let name = Target::Node(node.to_owned()).to_string();
+    Revocation::find(view, &name).map(|(record, _)| record.before)
+}
+
 /// Whether a join wrote it that knew of no earlier machine.
 pub(super) fn is_precaution(record: &Revocation) -> bool {
     is_of_join(record) && record.reason.is_empty()

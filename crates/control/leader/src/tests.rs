@@ -174,8 +174,8 @@ const ASKS_WHO_LEADS: [(&str, usize); 9] = [
     // A preview lists the leader after the followers.
     ("control/maintenance/src/service.rs", 1),
     // They send soft state to the leader.
-    ("control/node-service/src/heartbeat_relay.rs", 2),
-    ("control/node-service/src/paths.rs", 2),
+    ("control/node-service/src/health/heartbeat_relay.rs", 2),
+    ("control/node-service/src/health/paths.rs", 2),
     // It waits for the first election.
     ("pontoon/src/restore.rs", 2),
     // The hand-over at a stop, and a health check.

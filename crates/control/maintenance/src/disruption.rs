@@ -3,10 +3,10 @@
 use crate::limits::{PLACEMENT_PREVIEWS, WARNINGS};
 use crate::run::{Goal, Run};
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_node_service::internal::{may_have_spare, movable_pods};
 use pontoon_objects::disruption::Budget;
 use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{Owner, Stored, View};
+use pontoon_successors::internal::{may_have_spare, shutdown::replaceable};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The PDBs that do not let all ready pods of a node stop at once.
@@ -48,7 +48,7 @@ pub(crate) fn warnings(view: &View, run: &Run, voters: usize) -> Vec<String> {
             .partition(|it| may_have_spare(view, *it));
         previews += usize::from(!spared.is_empty());
         if !spared.is_empty() && previews <= PLACEMENT_PREVIEWS {
-            let movable = movable_pods(view, node);
+            let movable = replaceable(view, node);
             stopping.extend(
                 spared
                     .into_iter()

@@ -7,10 +7,11 @@ use crate::store::{self, Revisions};
 use crate::updaters::{Endpoint, Replies, Updaters, endpoints};
 use futures::future::join_all;
 use pontoon_leader::internal::{Fenced, Next, StepError, Task, async_trait};
-use pontoon_node_service::internal::{prepare_drain, prepare_replicas};
 use pontoon_objects::{Origin, Request, Start, User, respond};
 use pontoon_release::internal::{Action, Order};
 use pontoon_state::{Replica as _, Transaction};
+use pontoon_successors::internal::prepare_drain;
+use pontoon_volume_control::internal::prepare_replicas;
 use pontoon_world::World;
 use std::collections::BTreeSet;
 

@@ -20,11 +20,11 @@ mod tests;
 pub(super) use hub::{News, Subscription};
 pub(super) use round::Round;
 
-use super::pod_routes::NODES;
-use super::policies::Policies;
-use super::services::{SERVICES, SLICES};
-use super::topics;
 use crate::limits::{ROUND_PAUSE, ROUND_PAUSE_PER_SESSION, SESSIONS_WOKEN};
+use crate::pod_routes::NODES;
+use crate::policies::Policies;
+use crate::services::{SERVICES, SLICES};
+use crate::topics;
 use hub::{Hub, Mark};
 use k8s_openapi::api::core::v1::{Event, Pod};
 use parking_lot::Mutex;
@@ -254,7 +254,7 @@ impl Task {
             SERVICES | SLICES => self.pending.add_service(change, view),
             NODES => self.pending.add_node(change, view),
             MEMBERS => self.pending.is_urgent = true,
-            _ if super::encryption::may_switch(change) => self.pending.is_urgent = true,
+            _ if topics::encryption::may_switch(change) => self.pending.is_urgent = true,
             resource => {
                 let versions = versions().filter(|_| resource == VOLUMES);
                 let nodes = versions.filter_map(|it| it.meta.labels.get(local::NODE));

@@ -1,11 +1,13 @@
 //! What goes down a session: first where the servers are and everything that concerns the node,
 //! then each change of it.
 
-use super::dispatcher::{News, Round, Subscription};
-use super::encryption::Standing;
-use super::services::Published;
-use super::topics::Topics;
-use super::{down, pod_routes, reservations, volumes};
+use crate::calls::down;
+use crate::dispatcher::{News, Round, Subscription};
+use crate::pod_routes;
+use crate::reports::reservations;
+use crate::services::Published;
+use crate::topics::Topics;
+use crate::topics::encryption::Standing;
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::admission;
@@ -14,6 +16,7 @@ use pontoon_objects::internal::{scratch, trial};
 use pontoon_objects::references;
 use pontoon_services::Digests;
 use pontoon_state::{Key, Object, View};
+use pontoon_volume_control::internal::orders;
 use pontoon_wire::internal::node::v1 as wire;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -116,7 +119,8 @@ impl NodeFeed {
             (sent, now) => messages.extend(now.updates(sent)),
         }
         for volume in inbox.volumes {
-            if let Some(order) = volumes::message(view, &self.node, &volume) {
+            if let Some((order, _)) = orders::order(view, &self.node, &volume) {
+                let order = down(Message::Volume(order));
                 messages.push(order);
                 self.ordered.insert(volume);
             }

@@ -1,11 +1,13 @@
 //! What other crates of Pontoon need, and no release promises.
 
-pub use crate::front::{AccessReviewer, NodesFront};
-pub use crate::images::inspect::inspect_image;
-pub use crate::images::{ImagesFront, share_loaded, withdraw_loaded};
-pub use crate::moves::{Counters, MoveError, Nodes, Transfer, begin_moves, run_moves};
-pub use crate::prefetch::{Holdup, drive_prefetches, prefetch_for_drain};
-pub use crate::replicas::{drive_replicas, prepare_replicas};
-pub use crate::session::open_session;
+pub use crate::service::front::{AccessReviewer, NodesFront};
+pub use crate::service::images::{ImagesFront, inspect_image, share_loaded, withdraw_loaded};
+pub use crate::service::open_session;
+pub use crate::service::prefetch::{drive_prefetches, prefetch_for_drain};
+pub use crate::service::volumes::drive_replicas;
 pub use crate::signals::{Reader, SignalStore};
-pub use crate::spares::{may_have_spare, movable_pods, prepare_drain};
+pub use pontoon_successors::internal::shutdown::replaceable as movable_pods;
+pub use pontoon_successors::internal::{Holdup, may_have_spare, prepare_drain};
+pub use pontoon_volume_control::internal::{
+    Counters, MoveError, Nodes, Transfer, begin_moves, prepare_replicas, run_moves,
+};

@@ -1,4 +1,4 @@
-//! Limits of sessions, tunnels and moves.
+//! Limits of sessions and tunnels.
 
 use std::time::Duration;
 
@@ -94,40 +94,8 @@ pub const TUNNELS_PER_NODE: usize = 256;
 /// How long the agent has to answer an opened tunnel.
 pub const TUNNEL_OPEN: Duration = Duration::from_secs(10);
 
-/// Moves that copy at once. They share the leader's network and the disks of their nodes.
-pub(crate) const MOVES_AT_ONCE: usize = 4;
-
-/// How often the leader looks for moves and writes their progress, and how long a client waits for
-/// news of one.
-pub(crate) const MOVE_POLL: Duration = Duration::from_secs(1);
-
-/// How long a move waits for the replacement of an evicted pod. That of a finished Job never comes.
-pub(crate) const MOVE_REPLACEMENT: Duration = Duration::from_secs(5);
-
-/// How often it looks for that pod. This adds to the downtime.
-pub(crate) const MOVE_REPLACEMENT_POLL: Duration = Duration::from_millis(50);
-
-/// Passes of a move while its pods run. A volume that changes faster than it is copied gains nothing
-/// from more.
-pub(crate) const MOVE_PASSES: usize = 3;
-
-/// After a pass that sent less, the pods stop. A link of 1 Gbit/s carries it in 0.1 s.
-pub(crate) const MOVE_REST_BYTES: u64 = 12 << 20;
-
-/// Attempts of a move that may break off under one leader. Each copies everything again.
-pub(crate) const MOVE_ATTEMPTS: u32 = 4;
-
-/// The pause before a move asks a node or a disruption budget again. Its pods may be stopped.
-pub(crate) const MOVE_RETRY: Duration = Duration::from_secs(2);
-
-/// How long a move waits for a node without a session: enough for a reboot.
-pub(crate) const MOVE_UNREACHABLE: Duration = Duration::from_secs(300);
-
 /// A node of a move is lost after this silence. It reports every second.
 pub(crate) const MOVE_SILENCE: Duration = Duration::from_secs(30);
-
-/// A move that reads nothing for so long says so. It is twice a pod's usual grace period.
-pub(crate) const MOVE_STALL: Duration = Duration::from_secs(60);
 
 /// Messages that wait for one agent's session: a slower agent waits on its stream, not here.
 pub const SESSION_MESSAGES: usize = 256;
@@ -143,25 +111,6 @@ pub(crate) const DELETED_NODE_KEPT: Duration = Duration::from_secs(60);
 /// How often a server tells the leader which nodes it has heard of: a fraction of the silence after
 /// which a node can be suspected, and cheap, since it is one message for all nodes.
 pub const SIGNS_PERIOD: Duration = Duration::from_millis(500);
-
-/// Nodes that are asked for the images of one successor. If three fail, the node is hardly the cause.
-pub(crate) const PREFETCH_CANDIDATES: usize = 3;
-/// Successors of one rollout that get a node. It bounds the record and the pulls at once.
-pub(crate) const PREFETCH_SUCCESSORS: usize = 1000;
-/// The pause after a first failed pull. It doubles with each further one.
-pub(crate) const PREFETCH_RETRY: Duration = Duration::from_secs(2);
-/// Attempts on the same nodes: four minutes in all, about kubelet's longest back-off.
-pub(crate) const PREFETCH_ATTEMPTS: u32 = 7;
-/// Failed prefetches get new nodes together and at most so often, because that reads all pods.
-pub(crate) const PREFETCH_REPLAN: Duration = Duration::from_secs(60);
-/// Nodes keep a prefetched image for ten minutes, so one renewal may fail.
-pub(crate) const PREFETCH_RENEWAL: Duration = Duration::from_secs(240);
-/// How long a record outlasts its use. Controllers create the successors in this time.
-pub(crate) const PREFETCH_LINGER: Duration = Duration::from_secs(60);
-/// How soon a prefetch notices an uncordon or a lost node.
-pub(crate) const PREFETCH_POLL: Duration = Duration::from_secs(1);
-/// A node's error is stored, and becomes part of a condition.
-pub(crate) const PREFETCH_ERROR_CHARS: usize = 1024;
 
 /// Nodes in one note of paths. Agents probe four.
 pub const PATHS_PER_NODE: usize = 16;
@@ -185,39 +134,6 @@ pub(crate) const BOOT_SILENCE: Duration = Duration::from_secs(6);
 
 /// After these pauses a new session checks that the Node has its boot id. The second outlasts any greeting.
 pub(crate) const BOOT_RECHECKS: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(30)];
-
-/// Names of pulled images, and of loaded ones. A new one replaces the one that changed longest ago.
-pub(crate) const IMAGE_RECORDS: usize = 4_096;
-
-/// The longest of these: a host, a repository and a tag at their limits.
-pub(crate) const IMAGE_NAME_BYTES: usize = 650;
-
-/// Holders of one name, with any digest, architecture or login.
-pub(crate) const IMAGE_COPIES: usize = 64;
-
-/// Digests of one name whose order is remembered. Those with a holder always fit.
-pub(crate) const IMAGE_HISTORY: usize = 2 * IMAGE_COPIES;
-
-/// Holders that are alike. Further nodes cause no write.
-pub(crate) const IMAGE_COPIES_ALIKE: usize = 16;
-
-/// Logins for one copy.
-pub(crate) const IMAGE_GRANTS: usize = 16;
-
-/// Holders that a node tries. Each can cost it two seconds.
-pub(crate) const IMAGE_SOURCES: usize = 3;
-
-/// Images in one call. Each can be a write.
-pub(crate) const IMAGE_OFFERS: usize = 32;
-
-/// How long nodes wait for a downloading node that has fallen silent.
-pub(crate) const IMAGE_CLAIM_SECONDS: u64 = 15;
-
-/// How long one node has to copy a loaded image before the next is asked too.
-pub(crate) const IMAGE_REPAIR_TURN_SECONDS: u64 = 120;
-
-/// Images that one message names.
-pub(crate) const IMAGES_NAMED: usize = 8;
 
 /// How often the condition `Cloned` is written while a clone asks, which it does every few seconds.
 pub(crate) const CLONE_REPORT_SECONDS: u64 = 60;
@@ -301,39 +217,5 @@ pub(crate) const DIFFERENCES_KEPT: usize = 16;
 /// Slices of a driver that one transaction deletes. Most drivers have one or two on a node.
 pub const SLICES_PER_TRANSACTION: usize = 64;
 
-/// Of an image's volumes, ports and health check. They become an annotation of each pod.
-pub(crate) const IMAGE_CONFIG_BYTES: usize = 32 << 10;
-
-/// After this time a lookup of an image asks no further node. A silent registry is silent for all.
-pub(crate) const IMAGE_LOOKUP_PATIENCE: Duration = Duration::from_secs(5);
-
 /// A report with its config and three errors needs a few KiB. It is stored.
 pub(crate) const REPLICA_NOTE_BYTES: usize = 16 * 1024;
-/// A replica's error becomes part of two annotations.
-pub(crate) const REPLICA_ERROR_CHARS: usize = 512;
-/// The progress of a resync is stored at most 20 times.
-pub(crate) const RESYNC_STEP_PERCENT: u8 = 5;
-/// How long a promotion waits for the best candidate. A report takes one sync and one write.
-pub(crate) const CANDIDATE_PATIENCE: Duration = Duration::from_secs(3);
-/// A machine that reboots is back sooner, and then needs only what has changed.
-pub(crate) const REBUILD_DELAY: Duration = Duration::from_secs(600);
-/// Rebuilds share a node's disk and link with its pods.
-pub(crate) const REBUILDS_PER_NODE: usize = 4;
-/// A deleted node that returns still deletes its image, unless a record has more retired nodes.
-pub(crate) const RETIRED_REPLICAS: usize = 8;
-/// It exceeds the usual grace periods of databases. Afterwards pods may use the old primary again.
-pub(crate) const SWITCHOVER_TIMEOUT: Duration = Duration::from_secs(3600);
-/// How soon a promotion or a switchover notices the end of a wait.
-pub(crate) const REPLICA_POLL: Duration = Duration::from_secs(1);
-/// How often a volume looks for a node again. That may read all pods.
-pub(crate) const REPLICA_RETRY: Duration = Duration::from_secs(10);
-/// Changes within this time share a pass. It delays each step of a failover.
-pub(crate) const REPLICA_PAUSE: Duration = Duration::from_millis(10);
-/// How often all volumes are planned, in case a change woke none.
-pub(crate) const REPLICA_FULL_PASS: Duration = Duration::from_secs(600);
-/// The pods of one volume whose images its secondaries keep. Few volumes have more than two.
-pub(crate) const REPLICA_PULLED_PODS: usize = 8;
-/// Each pull takes a tunnel, and competes with the pulls of pods that wait.
-pub(crate) const REPLICA_PULLS_PER_NODE: usize = 2;
-/// A registry that hangs must not keep a node from its other pulls.
-pub(crate) const REPLICA_PULL_TIMEOUT: Duration = Duration::from_secs(900);

@@ -4,22 +4,26 @@
 //! goes only to the nodes that it concerns. A node that gives no answer is named as a gap.
 
 mod history;
-mod origins;
+pub(crate) mod origins;
 mod search;
 
-use super::{Inner, NodeService, Tunnel};
+use crate::host::Host;
 use crate::limits::{PAST_GAPS, PAST_NODES, PAST_OPEN, PAST_SILENCE};
+use crate::signals::sources::remembers;
+use crate::tunnels::{Tunnel, Tunnels};
+use crate::usage::Readings;
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::Node;
 use pontoon_api::Resource as _;
 use pontoon_api::usage::kept::Index;
-use pontoon_identity::places::Place;
+use pontoon_identity::places::{Holder, Place, Places};
 use pontoon_objects::VerbError;
-use pontoon_state::{DecodeError, Object, Summary, View};
+use pontoon_state::{Replica, View};
 use pontoon_wire::internal::compat;
 use pontoon_wire::internal::node::v1 as wire;
+use pontoon_world::World;
 use prost::Message;
-use serde::Deserialize;
+use std::sync::Arc;
 use tokio::time::timeout;
 use wire::open_tunnel::Request;
 use wire::past_question::Question;
@@ -31,30 +35,20 @@ struct Answer {
     tunnel: Tunnel,
 }
 
-/// Whether a node has a past. Hollow nodes and those of other programs have none.
-struct Remembers(bool);
-
-impl Summary for Remembers {
-    fn of(object: &Object) -> Result<Self, DecodeError> {
-        #[derive(Deserialize)]
-        struct Stored {
-            status: Option<Status>,
-        }
-        #[derive(Deserialize)]
-        #[serde(rename_all = "camelCase")]
-        struct Status {
-            node_info: Option<k8s_openapi::api::core::v1::NodeSystemInfo>,
-        }
-        let stored: Stored = object.content()?;
-        let info = stored.status.and_then(|it| it.node_info);
-        Ok(Self(info.is_some_and(|it| {
-            it.kubelet_version.contains("pontoon")
-                && !it.container_runtime_version.starts_with("hollow:")
-        })))
-    }
+/// Asks nodes for one holder.
+#[derive(Clone)]
+pub(crate) struct Past {
+    pub(crate) host: Arc<dyn Host>,
+    pub(crate) replica: Arc<dyn Replica>,
+    pub(crate) world: World,
+    pub(crate) usage: Arc<Readings>,
+    pub(crate) tunnels: Arc<Tunnels>,
+    /// The open questions of all holders.
+    pub(crate) questions: Arc<Places>,
+    pub(crate) holder: Holder,
 }
 
-impl Inner {
+impl Past {
     /// The nodes whose index is `wanted`, and then those that have sent none.
     fn nodes_with(&self, view: &View, wanted: impl Fn(&str, &Index) -> bool) -> Vec<String> {
         let (mut nodes, mut unknown) = (Vec::new(), Vec::new());
@@ -69,17 +63,11 @@ impl Inner {
         nodes.append(&mut unknown);
         nodes
     }
-}
 
-pub(crate) fn remembers(view: &View, node: &std::sync::Arc<Object>) -> bool {
-    view.summary::<Remembers>(node).is_ok_and(|it| it.0)
-}
-
-impl NodeService {
     fn place_for_question(&self) -> Result<Place, VerbError> {
-        self.inner.questions.try_take(self.holder).ok_or_else(|| {
+        self.questions.try_take(self.holder).ok_or_else(|| {
             let message = "too many searches of logs and usage are open, and your share is used up: end some, or try again later";
-            self.inner.host.too_many("tunnels", message.to_owned())
+            self.host.too_many("tunnels", message.to_owned())
         })
     }
 
@@ -112,10 +100,12 @@ impl NodeService {
 
     async fn ask_node(&self, node: String, question: Bytes) -> Result<Answer, String> {
         let request = Request::Past(wire::PastTunnel {});
-        let (inner, name, holder) = (self.inner.clone(), node.clone(), self.holder);
+        let (tunnels, name, holder) = (self.tunnels.clone(), node.clone(), self.holder);
         // A task, because an opening that is dropped would stay registered.
         let opening =
-            tokio::spawn(async move { Box::pin(inner.open_tunnel(&name, request, holder)).await });
+            tokio::spawn(
+                async move { Box::pin(tunnels.open_tunnel(&name, request, holder)).await },
+            );
         let Ok(Ok(opened)) = timeout(PAST_OPEN, opening).await else {
             return Err(format!("Node {node} did not answer in time."));
         };

@@ -1,6 +1,6 @@
 //! The services that nodes get: one table for all sessions, and each difference encoded once.
 
-use super::down;
+use crate::calls::down;
 use crate::limits::DIFFERENCES_KEPT;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;

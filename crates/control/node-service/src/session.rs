@@ -1,35 +1,44 @@
 //! One agent's session, from Hello to its end.
 
-use super::backlog::Backlog;
-use super::dispatcher::{News, Subscription};
-use super::encryption::Standing;
-use super::feed::{Capabilities, NodeFeed};
-use super::front::node_of;
-use super::pod_routes::Encoding;
-use super::settled::Progress;
-use super::topics::Topics;
-use super::{Handle, Inner, NodeService, down};
+pub(crate) mod settled;
+
+use crate::calls::down;
+use crate::calls::node_of;
+use crate::connected::{Connected, Handle};
+use crate::dispatcher::{Dispatcher, News, Subscription};
+use crate::feed::{Capabilities, NodeFeed};
+use crate::health::Health;
 use crate::limits::{HEARTBEAT, SESSION_MESSAGES, TUNNEL_OPEN, VOLUME_ORDER_PERIOD};
 use crate::metrics::OpenSession;
+use crate::others::Others;
+use crate::pod_routes::Encoding;
+use crate::reports::Reporter;
+use crate::reports::backlog::Backlog;
+use crate::session::settled::Progress;
+use crate::topics::Topics;
+use crate::topics::encryption::Standing;
+use crate::usage::UsageRelay;
 use bytes::Bytes;
-use futures::future::BoxFuture;
 use futures::stream::{BoxStream, TryStreamExt as _};
+use pontoon_administration::internal::last_join;
+use pontoon_objects::services::ServiceAddresses;
 use pontoon_services::Digests;
-use pontoon_state::View;
+use pontoon_state::{Replica, View};
 use pontoon_wire::internal::node::v1 as wire;
 use pontoon_wire::internal::{CAPABILITIES, compat};
+use pontoon_world::World;
 use serde_json::Value;
 use std::collections::hash_map::Entry;
 use std::convert::Infallible;
 use std::sync::Arc;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Status};
 use wire::down::Message as Down;
 use wire::up::Message as Up;
 
-type Incoming = BoxStream<'static, Result<wire::Up, Status>>;
-type Receiver = mpsc::Receiver<Result<Box<wire::Down>, Status>>;
+pub(crate) type Incoming = BoxStream<'static, Result<wire::Up, Status>>;
+pub(crate) type Receiver = mpsc::Receiver<Result<Box<wire::Down>, Status>>;
 type Sender = mpsc::Sender<Result<Box<wire::Down>, Status>>;
 
 /// What an agent said when it began its session.
@@ -52,21 +61,34 @@ struct Said {
     settled: Option<Progress>,
 }
 
-/// Begins a session. Its messages are boxed: a channel keeps room for some dozens, in each session.
-///
-/// # Errors
-/// When the caller is no node, its Hello is wrong, or its Node cannot be written.
-pub fn open_session(
-    service: &NodeService,
-    request: Request<Incoming>,
-) -> BoxFuture<'_, Result<Receiver, Status>> {
-    Box::pin(service.greet(request))
+/// Begins and runs the sessions of this server.
+pub(crate) struct Sessions {
+    pub(crate) replica: Arc<dyn Replica>,
+    pub(crate) world: World,
+    pub(crate) others: Arc<dyn Others>,
+    pub(crate) addresses: ServiceAddresses,
+    pub(crate) cluster_domain: String,
+    pub(crate) connected: Connected,
+    pub(crate) reporter: Arc<Reporter>,
+    pub(crate) health: Arc<Health>,
+    pub(crate) usage: Arc<UsageRelay>,
+    pub(crate) dispatcher: Dispatcher,
+    pub(crate) settled: Arc<settled::Settled>,
+    pub(crate) starting_sessions: Semaphore,
+    pub(crate) sending_sessions: Semaphore,
+    pub(crate) stopping: CancellationToken,
 }
 
-impl NodeService {
-    async fn greet(&self, request: Request<Incoming>) -> Result<Receiver, Status> {
+impl Sessions {
+    pub(crate) async fn greet(
+        self: &Arc<Self>,
+        request: Request<Incoming>,
+    ) -> Result<Receiver, Status> {
         let node = node_of(&request)?;
-        let source = request.extensions().get::<super::Source>().copied();
+        let source = request
+            .extensions()
+            .get::<crate::reports::claims::Source>()
+            .copied();
         let (metadata, _, mut up) = request.into_parts();
         let hello = tokio::time::timeout(TUNNEL_OPEN, up.try_next())
             .await
@@ -88,26 +110,26 @@ impl NodeService {
         });
         let digests = digests.transpose()?;
         let boot_id = boot_id_of(&hello.node);
-        if Box::pin(self.inner.is_clone(&node, &boot_id)).await? {
-            self.inner.report_clone(&node, source);
+        if Box::pin(self.health.is_clone(&node, &boot_id)).await? {
+            self.health.report_clone(&node, source);
             return Err(Status::already_exists(format!(
                 "another machine runs as node {node}"
             )));
         }
-        let _turn = self.inner.starting_sessions.acquire().await;
+        let _turn = self.starting_sessions.acquire().await;
         let mut sent: Value = serde_json::from_slice(&hello.node).map_err(|error| {
             Status::invalid_argument(format!("Hello's Node cannot be read: {error}"))
         })?;
-        if *self.inner.cut_off.borrow() {
+        if *self.health.cut_off.borrow() {
             return Err(Status::unavailable(
                 "this server does not reach the cluster's leader",
             ));
         }
-        let encryption = Standing::of(&self.inner.replica.view(), &hello.topics);
+        let encryption = Standing::of(&self.replica.view(), &hello.topics);
         encryption.correct(sent.pointer_mut("/status/conditions"));
-        let pod_cidr = Box::pin(self.inner.register(&node, source, &sent)).await?;
+        let pod_cidr = Box::pin(self.reporter.register(&node, source, &sent)).await?;
         let (sender, receiver) = mpsc::channel(SESSION_MESSAGES);
-        let welcome = self.inner.welcome(pod_cidr);
+        let welcome = self.welcome(pod_cidr);
         sender
             .send(Ok(down(Down::Welcome(welcome)).into()))
             .await
@@ -131,7 +153,7 @@ impl NodeService {
             declared,
             digests,
         };
-        let agent = self.inner.clone().run(node, up, sender, agent);
+        let agent = self.clone().run(node, up, sender, agent);
         tokio::spawn(agent);
         Ok(receiver)
     }
@@ -144,7 +166,7 @@ fn boot_id_of(node: &[u8]) -> String {
     boot_id.unwrap_or_default().to_owned()
 }
 
-impl Inner {
+impl Sessions {
     fn welcome(&self, pod_cidr: String) -> wire::Welcome {
         wire::Welcome {
             cluster_domain: self.cluster_domain.clone(),
@@ -165,7 +187,7 @@ impl Inner {
             down: sender.clone(),
             ended: ended.clone(),
             boot_id: told.boot_id.clone(),
-            joined: super::clones::last_join(&self.replica.view(), &node),
+            joined: last_join(&self.replica.view(), &node),
             capabilities: told.declared,
         };
         let mut said = Said {
@@ -173,7 +195,7 @@ impl Inner {
             conditions: told.conditions,
             settled: told.settles.then(|| Progress::new(&self.settled)),
         };
-        if let Some(older) = self.sessions.lock().insert(node.clone(), handle) {
+        if let Some(older) = self.connected.lock().insert(node.clone(), handle) {
             older.ended.cancel();
         }
         let _open = OpenSession::new();
@@ -185,16 +207,16 @@ impl Inner {
                 Err(why) => why,
             },
             () = ended.cancelled() => Status::aborted("a newer session of this node began"),
-            () = self.loses_node(&node, &told.boot_id) => Status::aborted("another machine registered as this node"),
+            () = self.health.loses_node(&node, &told.boot_id) => Status::aborted("another machine registered as this node"),
             () = self.stopping.cancelled() => Status::unavailable("the server is stopping"),
-            () = self.is_cut_off() => Status::unavailable("this server does not reach the cluster's leader"),
+            () = self.health.is_cut_off() => Status::unavailable("this server does not reach the cluster's leader"),
         };
         tracing::info!(
             node,
             why = why.message(),
             "the node's agent is disconnected"
         );
-        if let Entry::Occupied(entry) = self.sessions.lock().entry(node)
+        if let Entry::Occupied(entry) = self.connected.lock().entry(node)
             && entry.get().down.same_channel(&sender)
         {
             entry.remove();
@@ -204,7 +226,9 @@ impl Inner {
     }
 
     fn heard(&self, node: &str) {
-        self.liveness.beat(node, self.world.clock().monotonic());
+        self.health
+            .liveness
+            .beat(node, self.world.clock().monotonic());
     }
 
     /// Takes what the agent sends.
@@ -223,7 +247,7 @@ impl Inner {
             }
             Ok(())
         };
-        let ended = tokio::try_join!(reading, self.write_backlog(node, waiting, sender));
+        let ended = tokio::try_join!(reading, self.reporter.write_backlog(node, waiting, sender));
         (ended.err()).unwrap_or_else(|| Status::ok("the agent ended the session"))
     }
 
@@ -236,7 +260,7 @@ impl Inner {
     ) -> Result<(), Status> {
         match message {
             Some(Up::Heartbeat(heartbeat))
-                if heartbeat.conditions.is_empty() && !self.is_doubted(node) => {}
+                if heartbeat.conditions.is_empty() && !self.reporter.is_doubted(node) => {}
             Some(Up::Heartbeat(heartbeat)) => {
                 // Without any nothing changed for the agent; but who took the node for silent is
                 // told that it is not.
@@ -244,12 +268,12 @@ impl Inner {
                     said.conditions = said.encryption.corrected(heartbeat.conditions);
                 }
                 // Rare steps are boxed: every session holds this future.
-                Box::pin(self.conditions(node, &said.conditions)).await?;
+                Box::pin(self.reporter.conditions(node, &said.conditions)).await?;
             }
             Some(Up::Statuses(batch)) => backlog.add(batch.reports, Vec::new()).await,
             Some(Up::Events(batch)) => backlog.add(Vec::new(), batch.events).await,
-            Some(Up::Volume(report)) => Box::pin(self.write_volume(node, &report)).await?,
-            Some(Up::Usage(json)) => self.take_usage(node, json),
+            Some(Up::Volume(report)) => Box::pin(self.reporter.write_volume(node, &report)).await?,
+            Some(Up::Usage(json)) => self.usage.take_usage(node, json),
             Some(Up::Settled(settled)) => {
                 if let Some(progress) = &mut said.settled {
                     progress.set(settled.revision);

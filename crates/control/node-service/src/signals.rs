@@ -9,6 +9,7 @@ mod denials;
 mod reader;
 mod resources;
 mod routes;
+pub(crate) mod sources;
 #[cfg(test)]
 mod tests;
 

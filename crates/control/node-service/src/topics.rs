@@ -1,6 +1,19 @@
 //! Topics: maps of JSON that are computed from the view for a node. Its agent gets each change.
 
-use super::{compat, down};
+mod authorities;
+mod backups;
+mod compat;
+pub(crate) mod encryption;
+mod external_ips;
+mod ingress;
+mod pod_addresses;
+mod pools;
+mod replicas;
+mod sleep;
+mod volumes;
+mod zone;
+
+use crate::calls::down;
 use crate::limits::FACTS_BYTES;
 use bytes::Bytes;
 use imbl::OrdMap;
@@ -11,10 +24,10 @@ use pontoon_wire::internal::node::v1::{self as wire, Fact, Facts};
 use std::sync::Arc;
 
 /// JSON by key. Comparing a map with a changed clone of it costs only as much as the change.
-pub(super) type Entries = OrdMap<String, Bytes>;
+pub(crate) type Entries = OrdMap<String, Bytes>;
 
 /// One topic in one session. What is equal for all nodes belongs in `View::derived`.
-pub(super) trait Topic: Send {
+pub(crate) trait Topic: Send {
     /// All entries at the beginning of the session.
     fn present(&mut self, view: &View) -> Entries;
 
@@ -26,29 +39,29 @@ pub(super) trait Topic: Send {
 }
 
 /// A topic that agents can name.
-pub(super) struct Kind {
-    pub(super) name: &'static str,
+pub(crate) struct Kind {
+    pub(crate) name: &'static str,
     /// For the node of this name.
-    pub(super) open: fn(&str) -> Box<dyn Topic>,
+    pub(crate) open: fn(&str) -> Box<dyn Topic>,
     /// Whether a change can touch it on any node. It is asked once for every change in the cluster.
     /// The view is at least as new as the change.
-    pub(super) concerns: fn(&Change, &View) -> bool,
+    pub(crate) concerns: fn(&Change, &View) -> bool,
 }
 
 /// All but network policies, which come to a session as a [`Snapshot`].
-pub(super) static KINDS: [Kind; 12] = [
-    super::authorities::KIND,
-    super::backups::KIND,
-    super::encryption::KIND,
-    super::external_ips::KIND,
-    super::pod_addresses::KIND,
-    super::pools::KIND,
-    super::ingress::EXTERNAL_NAMES,
-    super::ingress::KIND,
-    super::replicas::topic::KIND,
-    super::sleep::KIND,
-    super::volumes::topic::KIND,
-    super::zone::KIND,
+pub(crate) static KINDS: [Kind; 12] = [
+    authorities::KIND,
+    backups::KIND,
+    encryption::KIND,
+    external_ips::KIND,
+    pod_addresses::KIND,
+    pools::KIND,
+    ingress::EXTERNAL_NAMES,
+    ingress::KIND,
+    replicas::KIND,
+    sleep::KIND,
+    volumes::KIND,
+    zone::KIND,
 ];
 
 struct Followed {
@@ -58,7 +71,7 @@ struct Followed {
 }
 
 /// The topics of one session.
-pub(super) struct Topics {
+pub(crate) struct Topics {
     node: String,
     followed: Vec<Followed>,
     /// What was sent last, if the agent follows network policies.
@@ -66,7 +79,7 @@ pub(super) struct Topics {
 }
 
 impl Topics {
-    pub(super) fn new(node: &str, names: &[String], agent: wire::Capabilities) -> Self {
+    pub(crate) fn new(node: &str, names: &[String], agent: wire::Capabilities) -> Self {
         let kinds = KINDS.iter().map(|it| compat::downgrade_topic(it, agent));
         let kinds = kinds.filter(|kind| names.iter().any(|name| name == kind.name));
         let followed = kinds.map(|kind| Followed {
@@ -82,11 +95,11 @@ impl Topics {
     }
 
     /// Those that read changes.
-    pub(super) fn names(&self) -> Vec<&'static str> {
+    pub(crate) fn names(&self) -> Vec<&'static str> {
         self.followed.iter().map(|it| it.kind.name).collect()
     }
 
-    pub(super) fn present(&mut self, view: &View, policies: Snapshot) -> Vec<wire::Down> {
+    pub(crate) fn present(&mut self, view: &View, policies: Snapshot) -> Vec<wire::Down> {
         let policies = self.send_policies(policies, true, view);
         let messages = self.followed.iter_mut().flat_map(|followed| {
             let entries = followed.topic.present(view);
@@ -96,7 +109,7 @@ impl Topics {
     }
 
     /// A topic whose changes are `None` is computed anew.
-    pub(super) fn changes(
+    pub(crate) fn changes(
         &mut self,
         view: &View,
         changes: Vec<(&'static str, Option<Vec<Arc<ChangeSet>>>)>,

@@ -1,18 +1,24 @@
 //! Tunnels: streams that an agent opens on request, to carry the bytes of logs, exec or
 //! port-forward.
 
-use super::{Inner, down};
-use crate::Host;
+mod relay;
+
+use crate::calls::down;
+use crate::connected::Connected;
+use crate::host::Host;
 use crate::limits::{TUNNEL_FRAMES, TUNNEL_OPEN, TUNNELS_PER_NODE};
+use crate::others::Others;
 use parking_lot::Mutex;
 use pontoon_identity::places::{Holder, Place, Places};
 use pontoon_objects::VerbError;
 use pontoon_wire::internal::compat;
 use pontoon_wire::internal::node::v1 as wire;
+use pontoon_world::World;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::sync::CancellationToken;
 use wire::down::Message;
 use wire::open_tunnel::Request;
 use wire::tunnel_frame::Frame;
@@ -28,7 +34,7 @@ pub struct Tunnel {
 }
 
 impl Tunnel {
-    pub(super) const fn new(
+    pub(crate) const fn new(
         send: mpsc::Sender<wire::TunnelFrame>,
         receive: mpsc::Receiver<wire::TunnelFrame>,
         permit: TunnelPermit,
@@ -52,10 +58,16 @@ impl Tunnel {
     }
 }
 
-/// Tunnels that wait for their agent, and the places of each node.
-#[derive(Debug, Default)]
-pub(super) struct Registry {
+/// Opens tunnels to the nodes of all servers.
+pub(crate) struct Tunnels {
+    host: Arc<dyn Host>,
+    world: World,
+    others: Arc<dyn Others>,
+    connected: Connected,
+    stopping: CancellationToken,
+    /// Those that wait for their agent.
     waiting: Mutex<HashMap<String, Waiting>>,
+    /// The places of each node.
     open: Mutex<HashMap<String, Places>>,
 }
 
@@ -71,15 +83,27 @@ struct Waiting {
 }
 
 /// Permission for one more tunnel to a node; the tunnel counts as open until this is dropped.
-pub(super) type TunnelPermit = Place;
+pub(crate) type TunnelPermit = Place;
 
-impl Registry {
-    pub(super) fn permit(
-        &self,
-        node: &str,
-        holder: Holder,
-        host: &dyn Host,
-    ) -> Result<TunnelPermit, VerbError> {
+impl Tunnels {
+    pub(crate) fn new(
+        host: Arc<dyn Host>,
+        others: Arc<dyn Others>,
+        connected: Connected,
+        stopping: CancellationToken,
+    ) -> Self {
+        Self {
+            world: host.world(),
+            host,
+            others,
+            connected,
+            stopping,
+            waiting: Mutex::default(),
+            open: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn permit(&self, node: &str, holder: Holder) -> Result<TunnelPermit, VerbError> {
         let mut open = self.open.lock();
         if open.len() == open.capacity() {
             open.retain(|_, places| !places.is_empty());
@@ -87,27 +111,25 @@ impl Registry {
         let new = || Places::new("streams", TUNNELS_PER_NODE);
         let places = open.entry(node.to_owned()).or_insert_with(new);
         places.try_take(holder).ok_or_else(|| {
-            host.too_many("tunnels", format!(
+            self.host.too_many("tunnels", format!(
                 "node {node} has too many streams open (logs, exec, port-forward), and your share is used up: close some, or try again later"
             ))
         })
     }
-}
 
-impl Inner {
     /// Opens a tunnel to a node, wherever in the cluster it has its session.
     ///
     /// # Errors
     /// 503 when the node has no session, 504 when its agent does not answer, 429 when the holder
     /// has its share of the node's tunnels.
-    pub(super) async fn open_tunnel(
+    pub(crate) async fn open_tunnel(
         &self,
         node: &str,
         request: Request,
         holder: Holder,
     ) -> Result<Tunnel, VerbError> {
-        let permit = self.tunnels.permit(node, holder, &*self.host)?;
-        if self.sessions.lock().contains_key(node) || self.others.ids().is_empty() {
+        let permit = self.permit(node, holder)?;
+        if self.connected.lock().contains_key(node) || self.others.ids().is_empty() {
             self.open_here(node, request, permit).await
         } else {
             self.open_elsewhere(node, request, holder, permit).await
@@ -117,25 +139,22 @@ impl Inner {
     /// Opens a tunnel to a node that has its session here.
     ///
     /// # Errors
-    /// As [`Inner::open_tunnel`].
-    pub(super) async fn open_here(
+    /// As [`Tunnels::open_tunnel`].
+    pub(crate) async fn open_here(
         &self,
         node: &str,
         request: Request,
         permit: TunnelPermit,
     ) -> Result<Tunnel, VerbError> {
-        let session = self.sessions.lock().get(node).cloned();
+        let session = self.connected.lock().get(node).cloned();
         let session = session.ok_or_else(|| {
             VerbError::Unavailable(format!("node {node} is not connected to this server"))
         })?;
         let id = self.world.entropy().uuid().to_string();
         let (opened, opening) = oneshot::channel();
         // A caller that gave up has left its entry.
-        self.tunnels
-            .waiting
-            .lock()
-            .retain(|_, it| !it.opened.is_closed());
-        self.tunnels.waiting.lock().insert(
+        self.waiting.lock().retain(|_, it| !it.opened.is_closed());
+        self.waiting.lock().insert(
             id.clone(),
             Waiting {
                 node: node.to_owned(),
@@ -152,7 +171,7 @@ impl Inner {
             opening.await.ok()
         };
         let ends = tokio::time::timeout(TUNNEL_OPEN, ends).await;
-        self.tunnels.waiting.lock().remove(&id);
+        self.waiting.lock().remove(&id);
         match ends {
             Ok(Some((send, receive))) => Ok(Tunnel::new(send, receive, permit)),
             Ok(None) => Err(VerbError::Unavailable(format!(
@@ -165,7 +184,7 @@ impl Inner {
     }
 
     /// An agent's end of a tunnel: its first frame says which.
-    pub(super) async fn accept_tunnel(
+    pub(crate) async fn accept_tunnel(
         self: Arc<Self>,
         node: String,
         call: tonic::Request<tonic::Streaming<wire::TunnelFrame>>,
@@ -182,7 +201,7 @@ impl Inner {
             ));
         };
         let waiting = {
-            let mut all = self.tunnels.waiting.lock();
+            let mut all = self.waiting.lock();
             // Another node's agent cannot take a tunnel, even if it knew the id.
             if all.get(&id).is_some_and(|waiting| waiting.node == node) {
                 all.remove(&id)
@@ -227,7 +246,7 @@ impl Inner {
 }
 
 /// The frame that tells a client's side that the stream broke.
-pub(super) const fn lost(why: String) -> wire::TunnelFrame {
+pub(crate) const fn lost(why: String) -> wire::TunnelFrame {
     wire::TunnelFrame {
         frame: Some(Frame::Lost(why)),
     }

@@ -2,16 +2,18 @@
 //! reports of its agents on to all others, so every server answers from its own memory, and a new
 //! leader can scale at once.
 
-use super::{Inner, NodeService};
 use crate::limits::{USAGE_BYTES, USAGE_KEPT, USAGE_SHARE_PERIOD};
+use crate::others::Others;
 use crate::signals::SignalStore;
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::Node;
 use parking_lot::{Mutex, RwLock};
 use pontoon_api::Resource as _;
 use pontoon_api::usage::{Report, kept::Index};
+use pontoon_state::Replica;
 use pontoon_wire::internal::node::v1::relay_client::RelayClient;
 use pontoon_wire::internal::node::v1::{NodeUsage, ServerDenials, UsageRequest};
+use pontoon_world::World;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -54,51 +56,68 @@ impl Readings {
     }
 }
 
-impl NodeService {
-    /// Passes reports of usage on to the other servers, for as long as this one runs.
-    pub async fn share_usage(self) {
-        let inner = &self.inner;
-        let sharing = async {
-            loop {
-                tokio::time::sleep(USAGE_SHARE_PERIOD).await;
-                let now = inner.monotonic();
-                inner
-                    .usage
-                    .last
-                    .write()
-                    .retain(|_, (came, _)| now < *came + USAGE_KEPT);
-                inner.usage.signals.expire(now);
-                let mut requests = requests(std::mem::take(&mut *inner.usage.unshared.lock()));
-                if let Some(json) = inner.usage.signals.own_denials(now) {
-                    let member = inner.others.me();
-                    requests.push(UsageRequest {
-                        nodes: Vec::new(),
-                        denials: Some(ServerDenials { member, json }),
-                    });
-                }
-                let sends = inner
-                    .others
-                    .ids()
-                    .into_iter()
-                    .map(|id| inner.share(id, &requests));
-                // A server that misses reports gets the next ones.
-                let _ = tokio::time::timeout(USAGE_SHARE_PERIOD, futures::future::join_all(sends))
-                    .await;
-            }
-        };
-        inner.stopping.run_until_cancelled(sharing).await;
-    }
+/// Keeps the readings of this server current, and passes them on.
+pub(crate) struct UsageRelay {
+    pub(crate) usage: Arc<Readings>,
+    pub(crate) replica: Arc<dyn Replica>,
+    pub(crate) world: World,
+    pub(crate) others: Arc<dyn Others>,
 }
 
-impl Inner {
+impl UsageRelay {
+    /// Passes reports of usage on to the other servers, until it is dropped.
+    pub(crate) async fn run(&self) {
+        loop {
+            tokio::time::sleep(USAGE_SHARE_PERIOD).await;
+            let now = self.monotonic();
+            self.usage
+                .last
+                .write()
+                .retain(|_, (came, _)| now < *came + USAGE_KEPT);
+            self.usage.signals.expire(now);
+            let mut requests = requests(std::mem::take(&mut *self.usage.unshared.lock()));
+            if let Some(json) = self.usage.signals.own_denials(now) {
+                let member = self.others.me();
+                requests.push(UsageRequest {
+                    nodes: Vec::new(),
+                    denials: Some(ServerDenials { member, json }),
+                });
+            }
+            let sends = self
+                .others
+                .ids()
+                .into_iter()
+                .map(|id| self.share(id, &requests));
+            // A server that misses reports gets the next ones.
+            let _ =
+                tokio::time::timeout(USAGE_SHARE_PERIOD, futures::future::join_all(sends)).await;
+        }
+    }
+
+    fn monotonic(&self) -> Duration {
+        self.world.clock().monotonic()
+    }
+
+    /// Takes what another server passes on.
+    pub(crate) fn take_relayed(&self, UsageRequest { nodes, denials }: UsageRequest) {
+        if let Some(ServerDenials { member, json }) = denials {
+            self.usage
+                .signals
+                .keep_denials(member, &json, self.monotonic());
+        }
+        for usage in nodes {
+            self.keep_usage(&usage.node, &usage.report);
+        }
+    }
+
     /// Takes the report of an agent that has its session here.
-    pub(super) fn take_usage(&self, node: &str, json: Bytes) {
+    pub(crate) fn take_usage(&self, node: &str, json: Bytes) {
         if self.keep_usage(node, &json) {
             self.usage.unshared.lock().insert(node.to_owned(), json);
         }
     }
 
-    pub(super) fn keep_usage(&self, node: &str, json: &[u8]) -> bool {
+    fn keep_usage(&self, node: &str, json: &[u8]) -> bool {
         let Some(Ok(report)) = (json.len() <= USAGE_BYTES).then(|| serde_json::from_slice(json))
         else {
             tracing::warn!(

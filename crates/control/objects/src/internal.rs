@@ -18,6 +18,9 @@ pub use crate::admission::pod_security::allows_host_ports;
 pub use crate::history::runs::{latest_runs, runs_since};
 pub use crate::history::{difference::Difference, kind_name, relations::relations};
 pub use crate::quota::rules::Quota;
+pub use crate::target::{core_target, key_target};
+pub use crate::unreadable::readable;
+pub use crate::write::own::OwnStore;
 
 /// The annotation of a volume that has released its unused disk space for a restore: about what it
 /// still takes.

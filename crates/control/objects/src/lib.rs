@@ -51,6 +51,7 @@ pub mod summaries;
 mod target;
 pub mod traffic;
 mod typed;
+mod unreadable;
 pub mod volumes;
 mod webhooks;
 pub mod write;

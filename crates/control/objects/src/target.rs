@@ -3,7 +3,7 @@
 use crate::error::VerbError;
 use bytes::Bytes;
 use pontoon_api::kind::Refusal;
-use pontoon_api::{Descriptor, FieldError, KindRef, Scope};
+use pontoon_api::{Descriptor, FieldError, KindRef, Scope, kinds};
 use pontoon_state::{Key, Object};
 use serde_json::Value;
 use std::borrow::Cow;
@@ -196,4 +196,18 @@ impl Target {
         subresource.clone_into(&mut self.subresource);
         self
     }
+}
+
+/// An object of the core group.
+///
+/// # Panics
+/// If no built-in kind has this plural.
+pub fn core_target(plural: &str, namespace: &str, name: &str) -> Target {
+    let kind = kinds::by_plural("", "v1", plural).expect("the kind is built in");
+    Target::new(kind, namespace, name)
+}
+
+/// As [`core_target`], for a stored object.
+pub fn key_target(key: &Key) -> Target {
+    core_target(&key.resource, &key.namespace, &key.name)
 }

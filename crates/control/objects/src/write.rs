@@ -7,6 +7,7 @@ mod allocation;
 mod create;
 mod inherited;
 mod managed;
+pub(crate) mod own;
 #[cfg(test)]
 mod races;
 mod replicas;

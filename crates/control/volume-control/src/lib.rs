@@ -1,1 +1,31 @@
-//! The leader's work on volumes: moves and replicas.
+//! The leader's work on local volumes: orders for their nodes, moves, and replicas.
+//!
+//! No data is stored here. It reaches nodes only through the ports `Nodes` and `Puller`. All its items
+//! are internal, and may change in any release.
+
+mod limits;
+mod metrics;
+mod moves;
+mod nodes;
+mod orders;
+mod replicas;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::metrics::describe_metrics;
+    pub use crate::moves::{await_move, begin_moves, run_moves, start_moves};
+    pub use crate::nodes::{Counters, MoveError, Nodes, Transfer};
+    pub use crate::replicas::{prepare_replicas, run_replicas, take_replica_note};
+
+    pub mod assignment {
+        pub use crate::replicas::assignment::*;
+    }
+
+    pub mod limits {
+        pub use crate::limits::*;
+    }
+
+    pub mod orders {
+        pub use crate::orders::*;
+    }
+}

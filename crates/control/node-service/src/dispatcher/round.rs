@@ -1,8 +1,10 @@
 //! What all nodes share, at one revision.
 
 use crate::limits::{FLOOD_PAUSES, FLOOD_SERVICES};
-use crate::pod_routes::{self, NODES, Routes};
-use crate::services::{self, Published, SERVICES};
+use crate::pod_routes;
+use crate::pod_routes::{NODES, Routes};
+use crate::services;
+use crate::services::{Published, SERVICES};
 use pontoon_services::Name;
 use pontoon_state::records::{Wish, members};
 use pontoon_state::{Change, Key, View};

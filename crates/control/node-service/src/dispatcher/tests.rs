@@ -4,10 +4,10 @@ mod scratch;
 mod trial;
 
 use super::*;
-use crate::encryption::Standing;
 use crate::feed::{Capabilities, NodeFeed};
 use crate::limits::{FLOOD_PAUSES, FLOOD_SERVICES, TOPIC_LOG_BYTES};
 use crate::topics::Topics;
+use crate::topics::encryption::Standing;
 use futures::FutureExt as _;
 use pontoon_objects::json::encoded;
 use pontoon_services::{Incoming, Table};

@@ -1,10 +1,9 @@
 //! Adds up what nodes have measured of one object.
 
-mod compat;
-
-use super::{Question, remembers, shortened};
-use crate::NodeService;
+use super::Past;
+use super::{Question, shortened};
 use crate::limits::STEP_SETTLE_SECONDS;
+use crate::signals::sources::remembers;
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::Resource as _;
@@ -53,27 +52,22 @@ impl Summary for Selects {
     }
 }
 
-impl NodeService {
-    /// What an object of this kind has used in the last seconds; 0 is a day. The caller has checked
-    /// the rights.
-    ///
-    /// # Errors
-    /// 429 when the holder has its share of searches.
-    #[doc(hidden)]
-    pub async fn usage_history_with_errors(
+impl Past {
+    /// What an object of this kind has used in the last seconds; 0 is a day.
+    pub(crate) async fn usage_history(
         &self,
         kind: &str,
         object: &Arc<Object>,
         seconds: u64,
     ) -> Result<UsageHistoryResponse, VerbError> {
         let _place = self.place_for_question()?;
-        let (subject, now) = (Subject::of(kind), self.inner.world.now().as_second());
-        let view = self.inner.replica.view();
+        let (subject, now) = (Subject::of(kind), self.world.now().as_second());
+        let view = self.replica.view();
         let question = question(&view, kind, object, now, seconds)?;
         let nodes = if subject == Subject::Node {
             Vec::from_iter(remembers(&view, object).then(|| object.key.name.to_string()))
         } else {
-            self.inner.nodes_with(&view, |_, index| {
+            self.nodes_with(&view, |_, index| {
                 question.series.iter().any(|key| index.may_have(key))
             })
         };

@@ -1,6 +1,5 @@
 //! Tells a node whom its pods belong to.
 
-use crate::Inner;
 use crate::limits::OWNER_DEPTH;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use pontoon_api::kinds;
@@ -9,35 +8,33 @@ use pontoon_state::{Key, Object, View};
 use pontoon_wire::internal::node::v1::{PodOrigin, PodOrigins, PodReference};
 use std::collections::BTreeMap;
 
-impl Inner {
-    /// Pods that are gone or on another node are left out.
-    pub(crate) fn origins(&self, node: &str, pods: Vec<PodReference>) -> PodOrigins {
-        let (view, mut origins) = (self.replica.view(), BTreeMap::new());
-        for PodReference {
-            namespace,
-            name,
-            uid,
-        } in pods
+/// Pods that are gone or on another node are left out.
+pub(crate) fn origins(view: &View, node: &str, pods: Vec<PodReference>) -> PodOrigins {
+    let mut origins = BTreeMap::new();
+    for PodReference {
+        namespace,
+        name,
+        uid,
+    } in pods
+    {
+        if let Some(stored) = view.stored(&Key::of::<Pod>(&namespace, &name))
+            && let pod = stored.object()
+            && *pod.meta.uid == *uid
+            && pod.meta.node.as_deref() == Some(node)
+            && let Some(namespace) = view.get(&Key::of::<Namespace>("", &namespace))
         {
-            if let Some(stored) = view.stored(&Key::of::<Pod>(&namespace, &name))
-                && let pod = stored.object()
-                && *pod.meta.uid == *uid
-                && pod.meta.node.as_deref() == Some(node)
-                && let Some(namespace) = view.get(&Key::of::<Namespace>("", &namespace))
-            {
-                let labels = pod.meta.labels.iter();
-                let labels = labels.map(|(name, value)| (name.to_string(), value.to_string()));
-                let origin = PodOrigin {
-                    namespace_uid: namespace.meta.uid.to_string(),
-                    name,
-                    labels: labels.collect(),
-                    owners: owners(&view, &pod),
-                };
-                origins.insert(uid, origin);
-            }
+            let labels = pod.meta.labels.iter();
+            let labels = labels.map(|(name, value)| (name.to_string(), value.to_string()));
+            let origin = PodOrigin {
+                namespace_uid: namespace.meta.uid.to_string(),
+                name,
+                labels: labels.collect(),
+                owners: owners(view, &pod),
+            };
+            origins.insert(uid, origin);
         }
-        PodOrigins { origins }
     }
+    PodOrigins { origins }
 }
 
 /// The chain of controllers. It ends with the first that is not of a built-in kind.

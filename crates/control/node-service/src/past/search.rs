@@ -1,8 +1,8 @@
 //! Merges the lines that nodes find. A node sends its next batch only when the server has taken the
 //! one before, so a reader that stops holds two batches of each node, and no node works for it.
 
+use super::Past;
 use super::{Answer, Question, shortened};
-use crate::NodeService;
 use crate::limits::{FOUND_BATCH_BYTES, FOUND_TAIL_BYTES, PAST_FEW_NODES, SEARCH_TEXT_BYTES};
 use bytes::Bytes;
 use futures::stream::BoxStream;
@@ -39,12 +39,9 @@ struct Source {
     lines: VecDeque<FoundLine>,
 }
 
-impl NodeService {
-    /// The lines that match in this Namespace, the oldest first. The caller has checked the rights.
-    ///
-    /// # Errors
-    /// 400 for a wrong selector or a long text, 429 when the holder has its share of searches.
-    pub fn search_logs(
+impl Past {
+    /// The lines that match in this Namespace, the oldest first.
+    pub(crate) fn search_logs(
         &self,
         namespace: &Object,
         search: SearchLogsRequest,
@@ -57,8 +54,7 @@ impl NodeService {
     }
 
     /// As [`Self::search_logs`], within a time range.
-    #[doc(hidden)]
-    pub fn search_log_range(
+    pub(crate) fn search_log_range(
         &self,
         namespace: &Object,
         range: SearchLogRangeRequest,
@@ -85,18 +81,17 @@ impl NodeService {
     ) -> Result<BoxStream<'static, FoundLines>, VerbError> {
         let keys = keys(&namespace.meta.uid, &search)?;
         let place = self.place_for_question()?;
-        let inner = &self.inner;
-        let (view, now) = (inner.replica.view(), inner.monotonic());
+        let (view, now) = (self.replica.view(), self.world.clock().monotonic());
         let are_few = view.count(Node::RESOURCE, None) <= PAST_FEW_NODES;
-        let nodes = inner.nodes_with(&view, |node, index| {
-            (are_few && inner.usage.of(node, now).is_some())
+        let nodes = self.nodes_with(&view, |node, index| {
+            (are_few && self.usage.of(node, now).is_some())
                 || keys.iter().all(|key| index.may_have(key))
         });
         let since = match i128::from(search.since_seconds) {
             0 => 0,
-            seconds => inner.world.now().as_nanosecond() - seconds * 1_000_000_000,
+            seconds => self.world.now().as_nanosecond() - seconds * 1_000_000_000,
         };
-        let service = self.clone();
+        let past = self.clone();
         let question = Question::Logs(LogQuestion {
             search: Some(search),
             namespace_uid: namespace.meta.uid.to_string(),
@@ -105,7 +100,7 @@ impl NodeService {
         });
         Ok(Box::pin(async_stream::stream! {
             let _place = place;
-            let (answers, gaps) = service.ask_nodes(nodes, question).await;
+            let (answers, gaps) = past.ask_nodes(nodes, question).await;
             let mut merge = Merge::new(answers, gaps, window);
             if window.tail > 0 {
                 for found in merge.tail().await {
@@ -310,7 +305,7 @@ mod tests {
         let place = Places::new("streams", 8).try_take(Holder::system(""));
         Answer {
             node: node.to_owned(),
-            tunnel: crate::Tunnel::new(mpsc::channel(1).0, receive, place.unwrap()),
+            tunnel: crate::tunnels::Tunnel::new(mpsc::channel(1).0, receive, place.unwrap()),
         }
     }
 

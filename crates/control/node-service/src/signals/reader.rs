@@ -1,8 +1,8 @@
 //! What one reader may see, and what is missing from it.
 
+use super::sources::remembers;
 use super::{NodeReport, routes};
 use crate::limits::{SIGNAL_SKEW_SECONDS, USAGE_KEPT};
-use crate::past::remembers;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod, ServiceAccount};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

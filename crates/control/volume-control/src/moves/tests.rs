@@ -1,0 +1,491 @@
+#![allow(clippy::unwrap_used)]
+
+use super::steps;
+use super::steps::Verified;
+use super::*;
+use futures::FutureExt as _;
+use pontoon_api::kinds;
+use pontoon_api::volume::{CLAIMS, VOLUMES};
+use pontoon_objects::{Draft, Origin, Request, Stop, User};
+use pontoon_state::{Replica as _, Solo, Transaction};
+use pontoon_world::World;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// The cordoned node `a`, the nodes `b` and `c`, and what a test adds.
+struct Stage(Arc<Solo>);
+
+impl Stage {
+    fn new() -> Self {
+        let stage = Self(Solo::new());
+        stage.put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}));
+        for name in ["a", "b", "c"] {
+            stage.put(json!({
+                "apiVersion": "v1", "kind": "Node", "spec": {"unschedulable": name == "a"},
+                "metadata": {"name": name, "labels": {"pontoon/local-volumes": "true", "name": name}},
+                "status": {
+                    "allocatable": {"pods": "9", "cpu": "1"},
+                    "conditions": [{"type": "Ready", "status": "True"}],
+                },
+            }));
+        }
+        stage
+    }
+
+    fn put(&self, mut object: Value) {
+        object["metadata"]["uid"] = object["metadata"]["name"].clone();
+        let text = |at: &str| object.pointer(at).and_then(Value::as_str).unwrap_or("");
+        let kind = kinds::by_kind(text("/apiVersion"), text("/kind")).unwrap();
+        let (namespace, name) = (text("/metadata/namespace"), text("/metadata/name"));
+        let key = Key::new(&kind.descriptor().resource(), namespace, name);
+        let put = Transaction::default().put(key, pontoon_state::encode(&object).unwrap());
+        assert!(self.commits(put));
+    }
+
+    fn commits(&self, transaction: Transaction) -> bool {
+        let outcome = self.0.propose(transaction).now_or_never();
+        outcome.unwrap().unwrap().committed().is_ok()
+    }
+
+    fn get(&self, resource: &str, name: &str) -> Value {
+        let view = self.0.view();
+        let found = ["n", ""].map(|namespace| view.get(&Key::new(resource, namespace, name)));
+        let found = found.into_iter().flatten().next();
+        found.map_or(Value::Null, |it| it.value().unwrap())
+    }
+
+    fn edit(&self, resource: &str, name: &str, change: impl FnOnce(&mut Value)) {
+        let mut object = self.get(resource, name);
+        change(&mut object);
+        self.put(object);
+    }
+
+    /// A claim with the volume `NAME-volume` on node `a`.
+    fn claim(&self, name: &str) {
+        let volume = format!("{name}-volume");
+        self.put(json!({
+            "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+            "metadata": {"name": name, "namespace": "n"},
+            "spec": {"volumeName": volume}, "status": {"phase": "Bound"},
+        }));
+        self.put(json!({
+            "apiVersion": "v1", "kind": "PersistentVolume",
+            "metadata": {"name": volume, "labels": {"pontoon/node": "a"}},
+            "spec": {
+                "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"},
+                "claimRef": {"namespace": "n", "name": name, "uid": name},
+                "csi": {"driver": "local.pontoon", "volumeHandle": volume},
+                "persistentVolumeReclaimPolicy": "Delete",
+            },
+        }));
+    }
+
+    fn pod(&self, name: &str, claims: &[&str], mut spec: Value) {
+        let volume = |it| json!({"name": it, "persistentVolumeClaim": {"claimName": it}});
+        spec["volumes"] = claims.iter().map(volume).collect();
+        spec["nodeName"] = json!("a");
+        self.put(json!({
+            "apiVersion": "v1", "kind": "Pod", "spec": spec,
+            "metadata": {"name": name, "namespace": "n", "labels": {"app": "db"}},
+            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
+        }));
+    }
+
+    fn draft<T>(
+        &self,
+        step: impl FnOnce(&mut Draft<'_>) -> Result<T, Stop>,
+    ) -> Result<(T, Transaction), String> {
+        let request = Request::new(User::default(), Origin::Server, &World::real());
+        let view = self.0.view();
+        let mut draft = Draft::new(&view, &request);
+        let result = draft.step(step).map_err(|error| error.to_string())?;
+        Ok((result.unwrap(), draft.finish().unwrap()))
+    }
+
+    fn run<T>(&self, step: impl FnOnce(&mut Draft<'_>) -> Result<T, Stop>) -> Result<T, String> {
+        let (result, transaction) = self.draft(step)?;
+        assert!(transaction.writes.is_empty() || self.commits(transaction));
+        Ok(result)
+    }
+
+    /// Each move as `CLAIMS>NODE`.
+    fn begin(&self, pods: &[&str]) -> Result<Vec<String>, String> {
+        let order = StartMovesRequest {
+            node: "a".into(),
+            pods: pods.iter().map(|pod| (*pod).to_owned()).collect(),
+            unused: true,
+            ..StartMovesRequest::default()
+        };
+        let moves = self.run(|draft| steps::begin(draft, &order))?;
+        let shown = moves.iter().map(|it| it.shown(Revision(0)));
+        Ok(shown
+            .map(|it| format!("{}>{}", it.claims.join(","), it.to))
+            .collect())
+    }
+
+    /// Begins an attempt of the move `x`, and gives what its node would verify.
+    fn attempt(&self) -> Vec<Verified> {
+        let view = self.0.view();
+        let (moving, _) = Move::find(&view, X).unwrap();
+        let to = choice::fallback(&view, &moving).unwrap_or(moving.to);
+        let moving = self.run(|draft| steps::attempt(draft, X, &to)).unwrap();
+        let verified = |part: Part| Verified {
+            name: part.copy,
+            directory: "/data".into(),
+        };
+        moving.parts.into_iter().map(verified).collect()
+    }
+
+    fn is_evicted(&self, pod: &str) -> bool {
+        let pod = self.get("pods", pod);
+        pod.is_null() || pod["metadata"]["deletionTimestamp"].is_string()
+    }
+
+    /// The pod `db` with the claims `x` and `y`, whose move has begun.
+    fn moving() -> Self {
+        let stage = Self::new();
+        stage.claim("x");
+        stage.claim("y");
+        stage.pod("db", &["x", "y"], on("b"));
+        assert_eq!(stage.begin(&["db"]).unwrap(), ["x,y>b"]);
+        stage
+    }
+}
+
+const X: &str = "x-volume";
+
+fn on(node: &str) -> Value {
+    json!({"nodeSelector": {"name": node}})
+}
+
+#[test]
+fn claims_that_pods_tie_together_go_to_one_node_that_suits_all_those_pods() {
+    let stage = Stage::new();
+    ["x", "y", "z", "own"].iter().for_each(|it| stage.claim(it));
+    stage.pod("one", &["x", "y"], json!({}));
+    stage.pod("own", &["own"], on("b"));
+    stage.pod("two", &["y", "z"], on("c"));
+    let refused = stage.begin(&["one", "own"]).unwrap_err();
+    assert!(
+        refused.contains("n/x, y, z cannot move: pod two uses it"),
+        "{refused}"
+    );
+    assert!(stage.get(CLAIMS, "own")["status"]["conditions"].is_null());
+    let all = ["one", "two", "own"];
+    assert_eq!(stage.begin(&all).unwrap(), ["own>b", "x,y,z>c"]);
+    assert_eq!(
+        stage.begin(&all).unwrap(),
+        ["own>b", "x,y,z>c"],
+        "a repetition"
+    );
+}
+
+#[test]
+fn a_selected_pod_without_a_node_takes_its_volume_along() {
+    let stage = Stage::new();
+    for name in ["x", "y"] {
+        stage.claim(name);
+        stage.pod(name, &[name], on("b"));
+        stage.edit("pods", name, |it| it["spec"]["nodeName"] = Value::Null);
+    }
+    let order = StartMovesRequest {
+        node: "a".into(),
+        pods: vec!["x".into()],
+        ..StartMovesRequest::default()
+    };
+    let choose = || choice::choose(&stage.0.view(), &order, &[]);
+    assert_eq!(
+        Vec::from_iter(choose().unwrap().iter().map(Move::name)),
+        [X]
+    );
+    stage.pod("sharer", &["x"], json!({}));
+    assert!(choose().unwrap_err().contains("pod sharer uses it"));
+}
+
+#[test]
+fn a_move_that_no_node_suits_is_refused_in_the_words_of_the_scheduler() {
+    let stage = Stage::new();
+    stage.claim("x");
+    let large = json!({"containers": [{"name": "db", "resources": {"requests": {"cpu": "2"}}}]});
+    stage.pod("db", &["x"], large);
+    let refused = stage.begin(&["db"]).unwrap_err();
+    assert!(refused.contains("Insufficient cpu"), "{refused}");
+}
+
+#[test]
+fn the_moves_of_one_order_share_the_room_of_their_destination() {
+    let stage = Stage::new();
+    for name in ["x", "y"] {
+        stage.claim(name);
+        stage.pod(name, &[name], on("b"));
+    }
+    let begin = |space: &str| {
+        let capacity = json!({"pontoon/volume-space": space});
+        stage.edit("nodes", "b", |it| it["status"]["capacity"] = capacity);
+        stage.begin(&["x", "y"])
+    };
+    let refused = begin("1500Mi").unwrap_err();
+    assert!(refused.starts_with("n/y cannot move"), "{refused}");
+    assert_eq!(begin("2Gi").unwrap(), ["x>b", "y>b"]);
+}
+
+#[test]
+fn all_claims_get_their_copies_in_one_transaction_after_the_stop() {
+    let stage = Stage::moving();
+    let copies = stage.attempt();
+    let hand_over = || stage.run(|draft| steps::hand_over(draft, X, &copies));
+    assert!(hand_over().is_err(), "its pod runs");
+    assert!(!stage.is_evicted("db"));
+    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    assert!(stage.is_evicted("db"));
+    assert_eq!(
+        stage.get(CLAIMS, "y")["status"]["conditions"][0]["reason"],
+        "Stopped"
+    );
+    hand_over().unwrap();
+    for (name, copy) in ["x", "y"].into_iter().zip(&copies) {
+        let (claim, volume) = (stage.get(CLAIMS, name), stage.get(VOLUMES, &copy.name));
+        assert_eq!(claim["spec"]["volumeName"], copy.name);
+        assert_eq!(claim["status"], json!({"phase": "Bound"}));
+        assert_eq!(volume["spec"]["claimRef"]["uid"], claim["metadata"]["uid"]);
+        assert_eq!(volume["metadata"]["labels"]["pontoon/node"], "b");
+    }
+    assert!(stage.run(|draft| steps::abandon(draft, X, "late")).is_err());
+}
+
+#[test]
+fn the_copies_of_an_attempt_that_was_cut_at_any_step_are_never_used() {
+    for is_stopped in [false, true] {
+        let stage = Stage::moving();
+        let cut = stage.attempt();
+        if is_stopped {
+            stage.run(|draft| steps::stop(draft, X)).unwrap();
+        }
+        let fresh = stage.attempt();
+        assert!(stage.get(VOLUMES, &cut[0].name).is_null());
+        stage.run(|draft| steps::stop(draft, X)).unwrap();
+        assert!(stage.run(|draft| steps::hand_over(draft, X, &cut)).is_err());
+        stage
+            .run(|draft| steps::hand_over(draft, X, &fresh))
+            .unwrap();
+    }
+}
+
+#[test]
+fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
+    let stage = Stage::moving();
+    let cordon =
+        |node, is: bool| stage.edit("nodes", node, |it| it["spec"]["unschedulable"] = json!(is));
+    let node_of = |copies: &[Verified]| {
+        stage.get(VOLUMES, &copies[0].name)["metadata"]["labels"]["pontoon/node"].take()
+    };
+    cordon("b", true);
+    let first = stage.attempt();
+    assert_eq!(node_of(&first), "b", "the pod selects it");
+    stage.pod(
+        "db",
+        &["x", "y"],
+        json!({"terminationGracePeriodSeconds": 30}),
+    );
+    assert_eq!(node_of(&stage.attempt()), "c");
+    assert!(node_of(&first).is_null());
+    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    assert!(
+        stage
+            .run(|draft| steps::hand_over(draft, X, &first))
+            .is_err()
+    );
+    let second = stage.attempt();
+    let hand_over = || stage.draft(|draft| steps::hand_over(draft, X, &second));
+    let (_, late) = hand_over().unwrap();
+    cordon("c", true);
+    assert!(!stage.commits(late));
+    assert!(hand_over().is_ok(), "no other node is open");
+    let order = StartMovesRequest {
+        node: "c".into(),
+        ..StartMovesRequest::default()
+    };
+    let drain = || stage.run(|draft| steps::begin(draft, &order));
+    assert!(
+        drain()
+            .unwrap_err()
+            .contains("moving from node a to node c")
+    );
+    cordon("b", false);
+    assert_eq!(drain().unwrap(), []);
+    assert!(hand_over().unwrap_err().contains("node c was cordoned"));
+    assert_eq!(node_of(&stage.attempt()), "b");
+}
+
+#[test]
+fn stopped_pods_that_no_longer_fit_their_destination_go_elsewhere_or_the_move_says_so() {
+    let taint = json!({"taints": [{"key": "m", "effect": "NoSchedule"}]});
+    for (field, value, why) in [
+        ("/spec", taint, "taint"),
+        ("/spec/unschedulable", json!(true), "unschedulable"),
+        ("/status/allocatable/cpu", json!("500m"), "Insufficient cpu"),
+    ] {
+        let stage = Stage::moving();
+        let main = json!({"name": "db", "resources": {"requests": {"cpu": "700m"}}});
+        let spec = json!({"containers": [main], "terminationGracePeriodSeconds": 30});
+        stage.pod("db", &["x", "y"], spec);
+        let close = |node| {
+            stage.edit("nodes", node, |it| {
+                *it.pointer_mut(field).unwrap() = value.clone();
+            });
+        };
+        let hand_over = |copies: &[Verified]| {
+            let drafted = stage.draft(|draft| steps::hand_over(draft, X, copies));
+            drafted.map(|(done, _)| (done.to, done.problem))
+        };
+        let first = stage.attempt();
+        stage.run(|draft| steps::stop(draft, X)).unwrap();
+        close("b");
+        assert!(hand_over(&first).is_err(), "{why}");
+        let second = stage.attempt();
+        assert_eq!(hand_over(&second), Ok(("c".into(), String::new())));
+        close("c");
+        let (_, problem) = hand_over(&second).unwrap();
+        assert!(problem.contains(why), "{problem}");
+    }
+}
+
+#[test]
+fn a_move_counts_the_pods_that_another_brings_at_each_of_its_stages() {
+    const Y: &str = "y-volume";
+    let stage = Stage::new();
+    for name in ["x", "y"] {
+        stage.claim(name);
+        let main = json!({"name": "db", "resources": {"requests": {"cpu": "700m"}}});
+        stage.pod(
+            name,
+            &[name],
+            json!({"containers": [main], "terminationGracePeriodSeconds": 30}),
+        );
+    }
+    stage.begin(&["x", "y"]).unwrap();
+    stage.edit("nodes", "c", |it| it["spec"]["unschedulable"] = json!(true));
+    stage.run(|draft| steps::attempt(draft, X, "b")).unwrap();
+    let y_waits = || {
+        let y = stage.run(|draft| steps::attempt(draft, Y, "c")).unwrap();
+        assert_eq!(choice::fallback(&stage.0.view(), &y), None);
+        // As after two drains that chose at the same moment.
+        stage.run(|draft| steps::attempt(draft, Y, "b")).unwrap();
+        let refused = stage.run(|draft| steps::stop(draft, Y)).unwrap_err();
+        assert!(refused.contains("Insufficient cpu"), "{refused}");
+    };
+    y_waits();
+    let copies = stage.attempt();
+    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    y_waits();
+    stage
+        .run(|draft| steps::hand_over(draft, X, &copies))
+        .unwrap();
+    y_waits();
+}
+
+#[test]
+fn waiting_moves_do_not_hold_up_those_of_another_node() {
+    let (same, _) = Move::find(&Stage::moving().0.view(), X).unwrap();
+    let from = "c".into();
+    let other = Move {
+        from,
+        ..same.clone()
+    };
+    let mut driven = vec![same.clone(); crate::limits::MOVES_AT_ONCE];
+    assert!(!driver::has_slot(&driven, &other));
+    driven[0].problem = "a PDB refuses".into();
+    assert!(driver::has_slot(&driven, &other));
+    assert!(!driver::has_slot(&driven, &same));
+}
+
+#[test]
+fn a_hand_over_that_is_on_its_way_loses_against_an_abandonment() {
+    let stage = Stage::moving();
+    let copies = stage.attempt();
+    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    let late = stage.draft(|draft| steps::hand_over(draft, X, &copies));
+    stage.run(|draft| steps::abandon(draft, X, "why")).unwrap();
+    assert!(!stage.commits(late.unwrap().1));
+    let claim = stage.get(CLAIMS, "x");
+    assert_eq!(claim["spec"]["volumeName"], X);
+    assert_eq!(claim["status"]["conditions"][0]["type"], "MoveError");
+    assert_eq!(stage.0.view().count(VOLUMES, None), 2);
+    stage.run(|draft| steps::forget(draft, X)).unwrap();
+    assert_eq!(stage.get(CLAIMS, "x")["status"], json!({"phase": "Bound"}));
+}
+
+#[test]
+fn nothing_is_handed_over_after_a_change_that_could_have_let_a_pod_in() {
+    let changes = [
+        ("nodes", "a", "/spec/unschedulable", json!(false)),
+        (CLAIMS, "y", "/status/conditions", json!([])),
+        (CLAIMS, "y", "/spec/volumeName", json!("other")),
+    ];
+    for (resource, name, field, value) in changes {
+        let stage = Stage::moving();
+        let copies = stage.attempt();
+        stage.run(|draft| steps::stop(draft, X)).unwrap();
+        stage.edit(resource, name, |it| *it.pointer_mut(field).unwrap() = value);
+        let handed = stage.run(|draft| steps::hand_over(draft, X, &copies));
+        assert!(handed.is_err(), "{field}");
+    }
+}
+
+#[test]
+fn pods_stop_together_and_only_within_their_budget_and_with_room_at_the_destination() {
+    let stage = Stage::moving();
+    stage.pod("sharer", &["y"], json!({}));
+    let stop = |least: u8| {
+        stage.put(json!({
+            "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
+            "metadata": {"name": "db", "namespace": "n"},
+            "spec": {"minAvailable": least, "selector": {"matchLabels": {"app": "db"}}},
+        }));
+        stage.run(|draft| steps::stop(draft, X))
+    };
+    assert!(stop(2).unwrap_err().contains("needs 2 healthy pods"));
+    assert!(stop(1).unwrap_err().contains("2 pods must stop together"));
+    stage.edit("nodes", "b", |it| it["spec"]["unschedulable"] = json!(true));
+    assert!(stop(0).unwrap_err().contains("unschedulable"));
+    assert!(!stage.is_evicted("db") && !stage.is_evicted("sharer"));
+    stage.edit("nodes", "b", |it| {
+        it["spec"]["unschedulable"] = json!(false)
+    });
+    stop(0).unwrap();
+    assert!(stage.is_evicted("db") && stage.is_evicted("sharer"));
+}
+
+#[test]
+fn a_move_evicts_no_pod_until_its_destination_has_the_images_or_that_is_waived() {
+    use pontoon_objects::internal::prefetch::{Prefetch, State};
+    for last in [State::Done(vec!["b".into()]), State::Waived] {
+        let stage = Stage::moving();
+        stage.edit("nodes", "b", |it| {
+            it["status"]["declaredFeatures"] = json!(["ImagePrefetch"]);
+        });
+        stage.edit("pods", "db", |it| {
+            it["spec"]["containers"] = json!([{"name": "db", "image": "db"}]);
+            it["metadata"]["ownerReferences"] = json!([
+                {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "s", "uid": "s", "controller": true},
+            ]);
+        });
+        stage.attempt();
+        let stop_at = |state| {
+            let (record, _) = Prefetch::find(&stage.0.view(), "db").unwrap();
+            let form = Prefetch { state, ..record }.encoded("db");
+            assert!(stage.commits(Transaction::default().put(Prefetch::key("db"), form)));
+            stage.run(|draft| steps::stop(draft, X))
+        };
+        assert!(
+            stop_at(State::Pulling)
+                .unwrap_err()
+                .contains("being pulled")
+        );
+        let refused = stop_at(State::Failed("no route".into())).unwrap_err();
+        assert!(refused.contains("n/db: no route"), "{refused}");
+        assert!(!stage.is_evicted("db"));
+        stop_at(last).unwrap();
+        assert!(stage.is_evicted("db"));
+    }
+}
