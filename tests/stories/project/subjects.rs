@@ -1,9 +1,8 @@
 //! In the crates that have many subjects, the top modules import each other in no circle.
 
-use super::layers::crates;
+use super::sources::{Sources, sources};
 use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 
 const CRATES: [&str; 9] = [
     "agent",
@@ -17,31 +16,14 @@ const CRATES: [&str; 9] = [
     "compose-client",
 ];
 
-/// Code by its path below `src`.
-type Sources = BTreeMap<String, String>;
 type Imports<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
-/// A crate's code without comments, tests, and the re-exports that keep released paths.
-fn sources(name: &str) -> Sources {
-    let root = crates()[name].join("src");
-    let left_out = r"(?m)^ *//.*|^mod tests \{(?s:.*?)^\}|^pub use crate::compat::[^;]*;";
-    let left_out = Regex::new(left_out).unwrap();
-    let (mut all, mut paths) = (Sources::new(), vec![root.clone()]);
-    while let Some(path) = paths.pop() {
-        let name = path.strip_prefix(&root).unwrap().display().to_string();
-        if path.is_dir() {
-            paths.extend(fs::read_dir(path).unwrap().map(|it| it.unwrap().path()));
-        } else if name.ends_with(".rs") && !is_test(&name) && name != "lib.rs" {
-            let text = fs::read_to_string(path).unwrap();
-            all.insert(name, left_out.replace_all(&text, "").into());
-        }
-    }
-    all
-}
-
-fn is_test(path: &str) -> bool {
-    let mut names = path.split(['/', '.']);
-    names.any(|it| it.ends_with("tests") || it == "harness")
+/// The code of a crate's modules, without the re-exports that keep released paths.
+fn modules(name: &str) -> Sources {
+    let released = Regex::new(r"(?m)^pub use crate::compat::[^;]*;").unwrap();
+    let all = sources(name).into_iter().filter(|it| it.0 != "lib.rs");
+    all.map(|(path, code)| (path, released.replace_all(&code, "").into()))
+        .collect()
 }
 
 fn subject(path: &str) -> &str {
@@ -130,13 +112,13 @@ fn circle(sources: &Sources) -> Vec<&str> {
 #[test]
 fn subjects_import_each_other_in_no_circle() {
     for name in CRATES {
-        assert_eq!(circle(&sources(name)), [""; 0], "a circle in {name}");
+        assert_eq!(circle(&modules(name)), [""; 0], "a circle in {name}");
     }
 }
 
 #[test]
 fn a_circle_is_found_however_it_is_written() {
-    let agent = sources("agent");
+    let agent = modules("agent");
     for (path, code) in [
         ("cluster/new.rs", "use crate::session::Session;"),
         ("cluster/new.rs", "use crate::{limits::{A, B},\n session};"),
@@ -154,4 +136,14 @@ fn a_circle_is_found_however_it_is_written() {
     ];
     let long = Sources::from(long.map(|(path, code)| (path.into(), code.into())));
     assert_eq!(circle(&long), ["a", "b", "c"]);
+}
+
+#[test]
+fn alerts_do_not_depend_on_the_command() {
+    let mut alerts = sources("pontoon");
+    alerts.retain(|path, _| subject(path) == "alerts");
+    assert!(!alerts.is_empty());
+    for (path, code) in alerts {
+        assert!(!code.contains("pontoon_cli::"), "{path}");
+    }
 }
