@@ -11,6 +11,7 @@ use crate::tenancy::Tenancy;
 use crate::{Port, Store, compat, ingress};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::net::IpAddr;
 
 /// The service in `kube-system` whose address stands for those of the nodes.
@@ -165,14 +166,15 @@ impl Compiler<'_> {
     }
 
     /// Reports a setting that is left out, and harms no request.
-    pub(crate) fn ignore(&mut self, name: &Name, problem: String) {
+    pub(crate) fn ignore(&mut self, name: &Name, problem: impl Display) {
         let known = self.report(name).problems.len();
         self.complain(name, problem);
         let report = self.report(name);
         report.ignored.extend(report.problems.get(known).cloned());
     }
 
-    pub(crate) fn complain(&mut self, name: &Name, mut problem: String) {
+    pub(crate) fn complain(&mut self, name: &Name, problem: impl Display) {
+        let mut problem = problem.to_string();
         problem.truncate(problem.floor_char_boundary(PROBLEM_BYTES));
         let problems = &mut self.report(name).problems;
         if problems.len() < PROBLEMS && !problems.contains(&problem) {

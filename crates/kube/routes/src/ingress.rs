@@ -5,6 +5,7 @@ mod annotations;
 mod authentication;
 mod canary;
 mod client_limits;
+mod error;
 mod hosts;
 pub(crate) mod middlewares;
 mod pod_tls;
@@ -23,9 +24,11 @@ use crate::object::{Kind, Name};
 use crate::sites::{Rank, SiteAddress, exact, segments};
 use crate::steps::Step;
 use crate::store::Reader;
+use crate::tenancy::TenancyError;
 use crate::tenancy::{Author, OwnHosts};
 use crate::{Backend, Filter, Redirect, Sticky, Store, Text, services};
 use annotations::Settings;
+use error::IngressError;
 use hosts::Hosts;
 use middlewares::Middlewares;
 use serde::Deserialize as _;
@@ -162,7 +165,7 @@ impl Served {
         compiler: &mut Compiler<'_>,
         own_hosts: &OwnHosts,
         middlewares: &Middlewares,
-    ) -> Result<(), String> {
+    ) -> Result<(), IngressError> {
         let settings = &mut self.settings;
         if let Some(tls) = &settings.pod_tls {
             let tls = tls.resolve(compiler, &self.name.namespace)?;
@@ -175,7 +178,7 @@ impl Served {
     }
 
     /// Whether its rules have room, if they protect something. `may_split` if a canary may repeat them.
-    fn fits(&self, may_split: bool) -> Result<(), String> {
+    fn fits(&self, may_split: bool) -> Result<(), IngressError> {
         let (settings, spec) = (&self.settings, &self.ingress.spec);
         if settings.checks.is_empty() && settings.pod_tls.is_none() {
             return Ok(());
@@ -192,9 +195,7 @@ impl Served {
             usize::from(spec.default_backend.is_some()) + usize::from(settings.app_root.is_some());
         let claims = self.paths() + for_each_host * (spec.rules.len() + settings.aliases.len());
         if bytes * claims * 2 * if may_split { CANARY_RULES } else { 1 } > REPEATED_BYTES {
-            return Err(
-                "it has too many paths for its annotations and Secrets: split it".to_owned(),
-            );
+            return Err(IngressError::TooLarge);
         }
         Ok(())
     }
@@ -216,7 +217,7 @@ impl Served {
         compiler: &mut Compiler<'_>,
         host: &str,
         detail: &str,
-    ) -> Result<(), String> {
+    ) -> Result<(), TenancyError> {
         let by = Author::of(&self.name);
         [80, 443].into_iter().try_for_each(|port| {
             let place = SiteAddress::shared(port, host);
@@ -224,16 +225,18 @@ impl Served {
         })
     }
 
-    fn check(&self, compiler: &mut Compiler<'_>) -> Result<(), String> {
+    fn check(&self, compiler: &mut Compiler<'_>) -> Result<(), IngressError> {
         if self.paths() > PATHS {
-            return Err(format!("it has more than {PATHS} paths; split it"));
+            return Err(IngressError::TooManyPaths);
         }
         let pattern = self
             .settings
             .canary
             .as_ref()
             .and_then(|canary| canary.pattern.as_ref());
-        pattern.map_or(Ok(()), |pattern| compiler.reader.check_pattern(pattern))
+        pattern.map_or(Ok(()), |pattern| {
+            Ok(compiler.reader.check_pattern(pattern)?)
+        })
     }
 
     fn claims(&self, compiler: &mut Compiler<'_>) -> Vec<Claim<'_>> {

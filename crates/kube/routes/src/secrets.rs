@@ -2,6 +2,7 @@
 
 use crate::compile::Compiler;
 use crate::entry::Entry;
+use crate::limits::SECRET_BYTES;
 use crate::object::Kind;
 use crate::{Certificate, Challenge, store::Selection};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -16,6 +17,40 @@ pub(crate) const CHALLENGE_LABEL: &str = "acme.pontoon/challenge";
 /// Whoever can write a challenge can get a certificate for any host. So only this namespace counts.
 pub(crate) const SYSTEM: &str = "kube-system";
 
+/// Why an object cannot use a Secret.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SecretError {
+    #[error("Secret {text} is in another namespace")]
+    Foreign { text: String },
+    #[error("Secret {namespace}/{name} does not exist")]
+    Missing { namespace: String, name: String },
+    #[error("Secret {namespace}/{name} {why}")]
+    Certificate {
+        namespace: String,
+        name: String,
+        why: CertificateError,
+    },
+    #[error("Secret {secret} has more than {SECRET_BYTES} bytes")]
+    TooLarge { secret: String },
+}
+
+/// Why a Secret is no certificate, as the end of a sentence about the Secret.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(crate) enum CertificateError {
+    #[error("has no certificate in PEM under tls.crt")]
+    NoCertificate,
+    #[error("has no unencrypted key in PEM under tls.key")]
+    NoKey,
+    #[error(
+        "has a certificate that does not fit its key: the first one in tls.crt must be that of tls.key"
+    )]
+    OtherKey,
+    #[error("has a certificate that is not X.509 version 3")]
+    Version,
+    #[error("has a key that is not RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519")]
+    KeyType,
+}
+
 #[derive(Deserialize)]
 pub(crate) struct Secret {
     #[serde(default)]
@@ -24,7 +59,7 @@ pub(crate) struct Secret {
 
 #[derive(Deserialize)]
 #[serde(from = "Secret")]
-struct Checked(Result<Certificate, &'static str>);
+struct Checked(Result<Certificate, CertificateError>);
 
 impl From<Secret> for Checked {
     fn from(secret: Secret) -> Self {
@@ -38,26 +73,20 @@ impl Secret {
         str::from_utf8(&bytes).ok().map(without_bom)
     }
 
-    pub(crate) fn certificate(&self) -> Result<Certificate, &'static str> {
+    pub(crate) fn certificate(&self) -> Result<Certificate, CertificateError> {
         let [chain, key] = ["tls.crt", "tls.key"].map(|key| self.text(key).unwrap_or_default());
         let certificates: Result<Vec<_>, _> =
             CertificateDer::pem_slice_iter(chain.as_bytes()).collect();
         let certificates = certificates.ok().filter(|all| !all.is_empty());
-        let certificates = certificates.ok_or("has no certificate in PEM under tls.crt")?;
-        let private = PrivateKeyDer::from_pem_slice(key.as_bytes())
-            .map_err(|_| "has no unencrypted key in PEM under tls.key")?;
+        let certificates = certificates.ok_or(CertificateError::NoCertificate)?;
+        let private =
+            PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| CertificateError::NoKey)?;
         let provider = rustls::crypto::ring::default_provider();
         match rustls::sign::CertifiedKey::from_der(certificates, private, &provider) {
             Ok(_) => Ok(Certificate { chain, key }),
-            Err(rustls::Error::InconsistentKeys(_)) => Err(
-                "has a certificate that does not fit its key: the first one in tls.crt must be that of tls.key",
-            ),
-            Err(rustls::Error::InvalidCertificate(_)) => {
-                Err("has a certificate that is not X.509 version 3")
-            }
-            Err(_) => {
-                Err("has a key that is not RSA of 2048 to 4096 bits, P-256, P-384 or Ed25519")
-            }
+            Err(rustls::Error::InconsistentKeys(_)) => Err(CertificateError::OtherKey),
+            Err(rustls::Error::InvalidCertificate(_)) => Err(CertificateError::Version),
+            Err(_) => Err(CertificateError::KeyType),
         }
     }
 
@@ -76,21 +105,36 @@ impl Compiler<'_> {
         &mut self,
         namespace: &str,
         text: &str,
-    ) -> Result<Arc<Secret>, String> {
+    ) -> Result<Arc<Secret>, SecretError> {
         let (named, name) = text.split_once('/').unwrap_or((namespace, text));
         if named != namespace {
-            return Err(format!("Secret {text} is in another namespace"));
+            return Err(SecretError::Foreign {
+                text: text.to_owned(),
+            });
         }
         let secret = self.reader.one(Kind::Secret, namespace, name);
-        secret.ok_or_else(|| format!("Secret {namespace}/{name} does not exist"))
+        secret.ok_or_else(|| SecretError::Missing {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        })
     }
 
     /// Puts the certificate of a Secret into the table, and gives the key of its entry.
-    pub(crate) fn certificate(&mut self, namespace: &str, name: &str) -> Result<String, String> {
-        let wrong = |why: &str| format!("Secret {namespace}/{name} {why}");
+    pub(crate) fn certificate(
+        &mut self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<String, SecretError> {
         let checked = self.reader.one::<Checked>(Kind::Secret, namespace, name);
-        let checked = checked.ok_or_else(|| wrong("does not exist"))?;
-        let certificate = checked.0.as_ref().map_err(|why| wrong(why))?;
+        let checked = checked.ok_or_else(|| SecretError::Missing {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        })?;
+        let certificate = checked.0.as_ref().map_err(|why| SecretError::Certificate {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            why: *why,
+        })?;
         let key = format!("certificate/{namespace}/{name}");
         self.entries
             .entry(key.clone())

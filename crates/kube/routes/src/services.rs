@@ -8,6 +8,22 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::net::IpAddr;
 
+/// Why a Service cannot be a backend.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BackendError {
+    #[error("Service {namespace}/{name} does not exist")]
+    Missing { namespace: String, name: String },
+    #[error("Service {namespace}/{name} has the type ExternalName, which only an Ingress can use")]
+    ExternalName { namespace: String, name: String },
+    #[error("Service {namespace}/{name} has no {transport} port {port}")]
+    NoPort {
+        namespace: String,
+        name: String,
+        transport: &'static str,
+        port: String,
+    },
+}
+
 /// A port of a service, by name or else by number.
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -91,17 +107,20 @@ impl Compiler<'_> {
         namespace: &str,
         name: &str,
         wanted: &PortName,
-    ) -> Result<Backend, String> {
-        let wrong = |why: &str| format!("Service {namespace}/{name} {why}");
+    ) -> Result<Backend, BackendError> {
         let service = self.reader.one::<Service>(Kind::Service, namespace, name);
-        let service = service.ok_or_else(|| wrong("does not exist"))?;
+        let service = service.ok_or_else(|| BackendError::Missing {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        })?;
         if service.spec.r#type == "ExternalName" {
             // Such a name could lead into another namespace without a grant (CVE-2021-25740).
             return match user {
                 Kind::Ingress => Ok(backend(namespace, name, wanted.text())),
-                _ => Err(wrong(
-                    "has the type ExternalName, which only an Ingress can use",
-                )),
+                _ => Err(BackendError::ExternalName {
+                    namespace: namespace.to_owned(),
+                    name: name.to_owned(),
+                }),
             };
         }
         let transport = if user == Kind::UDPRoute { "UDP" } else { "TCP" };
@@ -111,8 +130,12 @@ impl Compiler<'_> {
         let port = ports.find(|port| {
             port.port == wanted.number || (wanted.number == 0 && port.name == wanted.name)
         });
-        let port =
-            port.ok_or_else(|| wrong(&format!("has no {transport} port {}", wanted.text())))?;
+        let port = port.ok_or_else(|| BackendError::NoPort {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            transport,
+            port: wanted.text(),
+        })?;
         let protocol = match (&*port.app_protocol, user) {
             ("https", Kind::GRPCRoute) | ("grpcs", _) => Protocol::Https2,
             ("https" | "kubernetes.io/wss", _) => Protocol::Https,

@@ -17,8 +17,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::rc::Rc;
 
+/// Why a port, a site or a rule is not served.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum SiteError {
+    #[error("{other} uses port {number} with another protocol")]
+    OtherProtocol { other: Name, number: u16 },
+    #[error("{older} gets the traffic for port {port}")]
+    RelayTaken { older: Name, port: Port },
+    #[error("{opener} has all of port {port}")]
+    Relayed { opener: Name, port: Port },
+    #[error("it has too many rules for its hosts, and some are not served: split it")]
+    ObjectTooLarge,
+    #[error(
+        "{place} has too many rules, and some are not served: spread them over hosts or listeners"
+    )]
+    SiteTooLarge { place: SiteAddress },
+    #[error("{other} gets the traffic for {place}")]
+    Taken { other: Name, place: SiteAddress },
+}
+
 /// Where a site is.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SiteAddress {
     pub(crate) address: Option<IpAddr>,
     pub(crate) port: u16,
@@ -102,15 +121,15 @@ impl Sites {
         place: &SiteAddress,
         encrypted: bool,
         by: &Name,
-    ) -> Result<(), String> {
+    ) -> Result<(), SiteError> {
         self.check_unrelayed(place.address, Port::Tcp(place.port))?;
         let entry = self.ports.entry((place.address, place.port));
         match entry.or_insert_with(|| (encrypted, by.clone())) {
             (given, _) if *given == encrypted => Ok(()),
-            (_, other) => Err(format!(
-                "{other} uses port {} with another protocol",
-                place.port
-            )),
+            (_, other) => Err(SiteError::OtherProtocol {
+                other: other.clone(),
+                number: place.port,
+            }),
         }
     }
 
@@ -120,12 +139,15 @@ impl Sites {
         address: Option<IpAddr>,
         port: Port,
         by: &Name,
-    ) -> Result<(), String> {
+    ) -> Result<(), SiteError> {
         self.check_unrelayed(address, port)?;
         if let Port::Tcp(number) = port
             && let Some((_, other)) = self.ports.get(&(address, number))
         {
-            return Err(format!("{other} uses port {number} with another protocol"));
+            return Err(SiteError::OtherProtocol {
+                other: other.clone(),
+                number,
+            });
         }
         let relay = Relay {
             opener: by.clone(),
@@ -143,20 +165,26 @@ impl Sites {
         port: Port,
         route: &Name,
         backends: Vec<Backend>,
-    ) -> Result<(), String> {
+    ) -> Result<(), SiteError> {
         let Some(relay) = self.relays.get_mut(&(address, port)) else {
             return Ok(());
         };
         if let Some(older) = &relay.route {
-            return Err(format!("{older} gets the traffic for port {port}"));
+            return Err(SiteError::RelayTaken {
+                older: older.clone(),
+                port,
+            });
         }
         (relay.route, relay.backends) = (Some(route.clone()), backends);
         Ok(())
     }
 
-    fn check_unrelayed(&self, address: Option<IpAddr>, port: Port) -> Result<(), String> {
+    fn check_unrelayed(&self, address: Option<IpAddr>, port: Port) -> Result<(), SiteError> {
         match self.relays.get(&(address, port)) {
-            Some(relay) => Err(format!("{} has all of port {port}", relay.opener)),
+            Some(relay) => Err(SiteError::Relayed {
+                opener: relay.opener.clone(),
+                port,
+            }),
             None => Ok(()),
         }
     }
@@ -167,7 +195,7 @@ impl Sites {
         place: &SiteAddress,
         tls: Tls,
         by: &Author,
-    ) -> Result<(), String> {
+    ) -> Result<(), SiteError> {
         self.claim_port(place, tls != Tls::None, &by.name)?;
         let entry = self.drafts.entry(place.clone());
         let draft = entry.or_insert_with(|| Draft::new(&by.name, tls.clone()));
@@ -208,15 +236,13 @@ impl Sites {
         rank: Rank,
         rule: &Rule,
         by: &Author,
-    ) -> Result<(), String> {
+    ) -> Result<(), SiteError> {
         let Some(draft) = self.drafts.get_mut(place) else {
             return Ok(());
         };
         let spent = self.bytes_by_source.entry(rule.source.clone()).or_default();
         if *spent > OBJECT_BYTES {
-            return Err(
-                "it has too many rules for its hosts, and some are not served: split it".to_owned(),
-            );
+            return Err(SiteError::ObjectTooLarge);
         }
         let bytes = host.len() + compat::encoded_bytes(rule);
         *spent += bytes;
@@ -230,9 +256,9 @@ impl Sites {
             0
         };
         if draft.bytes + bytes > SITE_BYTES + spare {
-            return Err(format!(
-                "{place} has too many rules, and some are not served: spread them over hosts or listeners"
-            ));
+            return Err(SiteError::SiteTooLarge {
+                place: place.clone(),
+            });
         }
         draft.bytes += bytes;
         *own += bytes;
@@ -287,8 +313,11 @@ impl SiteAddress {
         }
     }
 
-    pub(crate) fn taken_by(&self, other: &Name) -> String {
-        format!("{other} gets the traffic for {self}")
+    pub(crate) fn taken_by(&self, other: &Name) -> SiteError {
+        SiteError::Taken {
+            other: other.clone(),
+            place: self.clone(),
+        }
     }
 }
 

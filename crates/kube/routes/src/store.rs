@@ -81,13 +81,24 @@ pub(crate) struct Object<S> {
 /// By the address of the JSON, which [`Reads`] keeps from being used again.
 type Parsed = BTreeMap<(usize, TypeId), Arc<dyn Any + Send + Sync>>;
 
+/// A regular expression of an object does not compile.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error(
+    "the regular expression {pattern:?} cannot be used: {}",
+    without_excerpt(error)
+)]
+pub(crate) struct PatternError {
+    pattern: String,
+    error: regex::Error,
+}
+
 /// What one compilation has read.
 #[derive(Default)]
 pub(crate) struct Reads {
     pub(crate) answers: BTreeMap<Selection, Vec<Bytes>>,
     pub(crate) isolations: BTreeMap<Alias, Option<String>>,
     parsed: Parsed,
-    patterns: BTreeMap<String, Result<(), String>>,
+    patterns: BTreeMap<String, Result<(), PatternError>>,
 }
 
 pub(crate) struct Reader<'a> {
@@ -172,15 +183,14 @@ impl<'a> Reader<'a> {
     }
 
     /// Says what is wrong with a regular expression.
-    pub(crate) fn check_pattern(&mut self, pattern: &str) -> Result<(), String> {
+    pub(crate) fn check_pattern(&mut self, pattern: &str) -> Result<(), PatternError> {
         let check = || {
             let built = regex::RegexBuilder::new(pattern)
                 .size_limit(REGEX_BYTES)
                 .build();
-            built.map(drop).map_err(|error| {
-                let error = error.to_string();
-                let why = error.rsplit("error: ").next().unwrap_or_default();
-                format!("the regular expression {pattern:?} cannot be used: {why}")
+            built.map(drop).map_err(|error| PatternError {
+                pattern: pattern.to_owned(),
+                error,
             })
         };
         let known = self
@@ -191,4 +201,14 @@ impl<'a> Reader<'a> {
             .or_insert_with(|| known.cloned().unwrap_or_else(check))
             .clone()
     }
+}
+
+/// The library prints the pattern with a marker first, which takes several lines.
+fn without_excerpt(error: &regex::Error) -> String {
+    let error = error.to_string();
+    error
+        .rsplit("error: ")
+        .next()
+        .unwrap_or_default()
+        .to_owned()
 }

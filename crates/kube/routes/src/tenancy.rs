@@ -6,6 +6,7 @@
 //! Until the store has [`Record::Enforced`], nothing is refused. What would be refused becomes an
 //! [`Excuse`] instead, so the excuses are exactly what worked before the rules began.
 
+mod error;
 mod excuses;
 mod external_names;
 pub(crate) mod names;
@@ -27,9 +28,11 @@ use crate::Target;
 use crate::object::Name;
 use crate::sites::SiteAddress;
 use crate::store::Reader;
+pub(crate) use error::TenancyError;
 use excuses::Excuses;
 use owners::Owners;
 use records::Stored;
+pub(crate) use servers::ServerError;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -122,7 +125,7 @@ impl Tenancy {
         let claim = names::claim_of(host, 443);
         let is_excused = !self.is_enforced() || self.excuses.has(asker, &claim, CERTIFICATE);
         let objection = self.owners.against_key(&asker.namespace, &claim);
-        objection.filter(|_| !is_excused)
+        objection.filter(|_| !is_excused).map(|it| it.to_string())
     }
 
     /// What the author of an object is told when it is written.
@@ -191,7 +194,7 @@ impl Tenancy {
         by: &Author,
         place: &SiteAddress,
         detail: impl FnOnce() -> String,
-    ) -> Result<(), String> {
+    ) -> Result<(), TenancyError> {
         let claim = names::claim_of(&place.host, place.port);
         let Some(objection) = self.objection(by, place, &claim) else {
             return Ok(());
@@ -210,7 +213,7 @@ impl Tenancy {
         self.objection(by, place, &claim).is_none()
     }
 
-    fn objection(&self, by: &Author, place: &SiteAddress, claim: &str) -> Option<String> {
+    fn objection(&self, by: &Author, place: &SiteAddress, claim: &str) -> Option<TenancyError> {
         // A Gateway with its own address takes nothing from those who are served elsewhere.
         if place.address.is_some() && !self.owners.is_served_beside(by, claim) {
             return None;
@@ -219,19 +222,18 @@ impl Tenancy {
     }
 
     /// Refuses a port that another namespace has as a whole. No such use is older than the rules.
-    pub(crate) fn check_port(&self, by: &Author, claim: &str) -> Result<(), String> {
+    pub(crate) fn check_port(&self, by: &Author, claim: &str) -> Result<(), TenancyError> {
         self.owners.against(by, claim).map_or(Ok(()), Err)
     }
 
     /// Whether a listener may have all traffic of a port.
-    pub(crate) fn check_whole_port(&self, by: &Author, claim: &str) -> Result<(), String> {
+    pub(crate) fn check_whole_port(&self, by: &Author, claim: &str) -> Result<(), TenancyError> {
         if self.owners.is_owned(claim) {
             return self.check_port(by, claim);
         }
-        Err(format!(
-            "{} is shared by host name with other namespaces: choose another port or address",
-            names::shown(claim)
-        ))
+        Err(TenancyError::SharedPort {
+            what: names::shown(claim),
+        })
     }
 
     /// Ports 80 and 443 of the nodes keep their protocols, or one listener would stop all Ingresses.
@@ -240,16 +242,16 @@ impl Tenancy {
         by: &Name,
         place: &SiteAddress,
         encrypted: bool,
-    ) -> Result<(), String> {
+    ) -> Result<(), TenancyError> {
         let usual = match (place.address, place.port, encrypted) {
             (None, 80, true) => "plain HTTP",
             (None, 443, false) => "TLS",
             _ => return Ok(()),
         };
-        let objection = format!(
-            "port {} of the nodes is for {usual}: choose another port, or give the Gateway an address of its own",
-            place.port
-        );
+        let objection = TenancyError::UsualProtocol {
+            port: place.port,
+            usual,
+        };
         let what = || format!("uses another protocol, but {objection}");
         if self.excuses.cover(by, &place.to_string(), "protocol", what) {
             return Ok(());

@@ -3,6 +3,7 @@
 use crate::limits::PROBLEM_BYTES;
 use crate::store::Metadata;
 use serde_json::{Value, json};
+use std::fmt::Display;
 
 /// Why a condition is not as it should be.
 #[derive(Clone)]
@@ -13,8 +14,8 @@ pub(super) struct Fault {
 }
 
 impl Fault {
-    pub(super) fn new(reason: &'static str, message: impl Into<String>) -> Self {
-        let mut message = message.into();
+    pub(super) fn new(reason: &'static str, message: impl Display) -> Self {
+        let mut message = message.to_string();
         message.truncate(message.floor_char_boundary(PROBLEM_BYTES));
         Self { reason, message }
     }

@@ -12,6 +12,7 @@ use crate::tenancy::Author;
 use crate::{Port, Tls};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 pub(super) struct Listener {
     /// The kinds of routes that it takes.
@@ -114,20 +115,23 @@ impl Gateways {
         certificates: Vec<String>,
     ) -> Result<(), Fault> {
         let by = parent.author(&parent.name, spec);
-        let conflict = |problem: String| Fault::new("ProtocolConflict", problem);
+
         let claim = parent.port_claim(spec, place.address.is_none());
         if spec.is_relay() {
             compiler
                 .tenancy
                 .check_whole_port(&by, &claim)
-                .map_err(conflict)?;
+                .map_err(protocol_conflict)?;
             let opened =
                 compiler
                     .sites
                     .open_relay(place.address, spec.transport_port(), &parent.name);
-            return opened.map_err(conflict);
+            return opened.map_err(protocol_conflict);
         }
-        compiler.tenancy.check_port(&by, &claim).map_err(conflict)?;
+        compiler
+            .tenancy
+            .check_port(&by, &claim)
+            .map_err(protocol_conflict)?;
         let key = (parent.gateway_name(), place.clone());
         if let Some(other) = self.hosts.get(&key) {
             return Err(Fault::new("HostnameConflict", place.taken_by(other)));
@@ -151,13 +155,18 @@ fn open_site(
         owned.map_err(|problem| Fault::new("HostnameConflict", problem))?;
     }
     let usual = tenancy.check_protocol(&by.name, place, protocol != "HTTP");
-    let opened = usual.and_then(|()| match protocol {
+    usual.map_err(protocol_conflict)?;
+    let opened = match protocol {
         "HTTP" => sites.open(place, Tls::None, by),
         "HTTPS" => sites.open(place, Tls::Terminate(certificates), by),
         // Each TLSRoute opens the sites of its hosts.
         _ => sites.claim_port(place, true, &by.name),
-    });
-    opened.map_err(|problem| Fault::new("ProtocolConflict", problem))
+    };
+    opened.map_err(protocol_conflict)
+}
+
+fn protocol_conflict(problem: impl Display) -> Fault {
+    Fault::new("ProtocolConflict", problem)
 }
 
 fn possible_kinds(spec: &ListenerSpec) -> &'static [Kind] {
@@ -277,5 +286,5 @@ fn certificate(
     let namespace = grants.follow(user, Kind::Secret, reference)?;
     compiler
         .certificate(namespace, &reference.name)
-        .map_err(invalid)
+        .map_err(|error| invalid(error.to_string()))
 }

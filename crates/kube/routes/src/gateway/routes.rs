@@ -10,6 +10,7 @@ use crate::compile::Compiler;
 use crate::entry::Rule;
 use crate::guards::CLOSED;
 use crate::object::{Kind, Name};
+use crate::sites::SiteError;
 use crate::sites::{MeantAddress, Rank, RefusedPaths, SiteAddress};
 use crate::store::{Object, Reader};
 use crate::tenancy::Author;
@@ -286,7 +287,7 @@ fn serve_all(
     route: &RouteSpec,
     rules: &Rules<'_>,
 ) -> Result<Option<Fault>, Fault> {
-    let (mut lost, mut foreign, mut is_wanted) = (None, None, false);
+    let (mut lost, mut foreign, mut is_wanted) = (None::<SiteError>, None, false);
     for (spec, listener) in listeners {
         let is_new = listener.routes.insert(rules.route.clone());
         let Some(place) = listener.place.as_ref().filter(|_| is_new) else {
@@ -331,8 +332,12 @@ fn serve_all(
     }
     match foreign {
         Some(objection) if !is_wanted => Err(Fault::new("HostnameConflict", objection)),
-        foreign => Ok((foreign.or(lost))
-            .map(|problem| Fault::new("UnsupportedValue", format!("Dropped Rules: {problem}")))),
+        foreign => {
+            let problem = foreign
+                .map(|it| it.to_string())
+                .or(lost.map(|it| it.to_string()));
+            Ok(problem.map(|it| Fault::new("UnsupportedValue", format!("Dropped Rules: {it}"))))
+        }
     }
 }
 
@@ -360,7 +365,7 @@ fn serve(
     host: &str,
     by: &Author,
     rules: &[&(Rank, Rule)],
-) -> Result<(), String> {
+) -> Result<(), SiteError> {
     let own = place.with_host(host);
     if by.name.kind == Kind::TLSRoute {
         let backends = rules.iter().flat_map(|(_, rule)| rule.backends.clone());

@@ -14,10 +14,12 @@ use crate::object::{Kind, Name};
 use crate::services::PortName;
 use crate::sites::{ClosedPaths, Rank, exact, segments};
 use crate::steps::Step;
+use crate::store::PatternError;
 use crate::store::Reader;
 use crate::{Backend, Cors, Filter, Headers, Match, Options, PathChange, Protocol, Redirect, Text};
 use pontoon_types::internal::duration::parse_go;
 use std::collections::BTreeSet;
+use std::fmt::Display;
 use std::{cell::OnceCell, rc::Rc};
 
 pub(super) struct Rules<'a> {
@@ -103,7 +105,7 @@ impl<'a> Rules<'a> {
                     },
                 )),
                 Err(problem) => {
-                    self.leave_out(&problem);
+                    self.leave_out(problem);
                     if rule.is_guarded() {
                         let (rank, matches) = loosened(&mut compiler.reader, one);
                         self.ranked
@@ -141,7 +143,7 @@ impl<'a> Rules<'a> {
     }
 
     /// The specification prescribes the first two words.
-    fn leave_out(&mut self, why: &str) {
+    fn leave_out(&mut self, why: impl Display) {
         self.dropped.get_or_insert_with(|| {
             Fault::new("UnsupportedValue", format!("Dropped Rule part: {why}"))
         });
@@ -227,7 +229,7 @@ impl<'a> Rules<'a> {
     }
 }
 
-fn path_of(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Text, Rank), String> {
+fn path_of(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Text, Rank), PatternError> {
     let value = &spec.path.value;
     Ok(match (&spec.method, &*spec.path.r#type) {
         (Some(Method::Grpc(method)), _) => grpc_path(reader, method)?,
@@ -269,7 +271,7 @@ fn loosened(reader: &mut Reader<'_>, spec: &MatchSpec) -> (Rank, Match) {
     )
 }
 
-fn matches(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Rank, Match), String> {
+fn matches(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Rank, Match), PatternError> {
     let (path, mut rank) = path_of(reader, spec)?;
     let mut matches = Match {
         path: Some(path),
@@ -284,7 +286,7 @@ fn matches(reader: &mut Reader<'_>, spec: &MatchSpec) -> Result<(Rank, Match), S
     Ok((rank, matches))
 }
 
-fn grpc_path(reader: &mut Reader<'_>, spec: &GrpcMethod) -> Result<(Text, Rank), String> {
+fn grpc_path(reader: &mut Reader<'_>, spec: &GrpcMethod) -> Result<(Text, Rank), PatternError> {
     let GrpcMethod {
         r#type,
         service,
@@ -320,7 +322,7 @@ fn conditions(
     reader: &mut Reader<'_>,
     specs: &[Typed],
     spelled: fn(&str) -> String,
-) -> Result<Vec<(String, Text)>, String> {
+) -> Result<Vec<(String, Text)>, PatternError> {
     let mut all: Vec<(String, Text)> = Vec::new();
     for spec in specs {
         let name = spelled(&spec.name);
@@ -335,7 +337,7 @@ fn conditions(
     Ok(all)
 }
 
-fn whole(reader: &mut Reader<'_>, pattern: &str) -> Result<Text, String> {
+fn whole(reader: &mut Reader<'_>, pattern: &str) -> Result<Text, PatternError> {
     let anchored = format!("^(?:{pattern})$");
     reader.check_pattern(&anchored)?;
     Ok(Text::Regex(anchored))

@@ -18,6 +18,15 @@ use std::sync::Arc;
 
 const CA_KEY: &str = "ca.crt";
 
+/// Why a BackendTLSPolicy keeps traffic from its Service.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum PolicyError {
+    #[error("{policy} is not supported with a TCPRoute, so {service} gets no traffic")]
+    TcpRoute { policy: Name, service: Name },
+    #[error("{policy} is not valid, so {service} gets no traffic")]
+    Invalid { policy: Name, service: Name },
+}
+
 #[derive(Default)]
 pub(super) struct TlsPolicies {
     /// The oldest comes first.
@@ -86,7 +95,7 @@ impl TlsPolicies {
     }
 
     /// The TLS that a route of this kind must speak to a backend. An error closes the backend.
-    pub(super) fn of(&self, kind: Kind, target: &Target) -> Result<Option<&PodTls>, String> {
+    pub(super) fn of(&self, kind: Kind, target: &Target) -> Result<Option<&PodTls>, PolicyError> {
         let service = Name::new(Kind::Service, &target.namespace, &target.service);
         let sections = [
             Section::Port(target.port.clone()),
@@ -99,17 +108,19 @@ impl TlsPolicies {
         let Some(policy) = winner.map(|position| &self.all[*position]) else {
             return Ok(None);
         };
-        let why = match (kind, &policy.tls) {
-            // The client of a TLSRoute checks the pod itself, and a policy concerns only TCP.
-            (Kind::TLSRoute | Kind::UDPRoute, _) => return Ok(None),
-            (Kind::TCPRoute, _) => "is not supported with a TCPRoute",
-            (_, Some(tls)) => return Ok(Some(tls)),
-            (_, None) => "is not valid",
-        };
-        Err(format!(
-            "{} {why}, so {service} gets no traffic",
-            policy.name
-        ))
+        let name = || policy.name.clone();
+        match (kind, &policy.tls) {
+            (Kind::TLSRoute | Kind::UDPRoute, _) => Ok(None),
+            (Kind::TCPRoute, _) => Err(PolicyError::TcpRoute {
+                policy: name(),
+                service,
+            }),
+            (_, Some(tls)) => Ok(Some(tls)),
+            (_, None) => Err(PolicyError::Invalid {
+                policy: name(),
+                service,
+            }),
+        }
     }
 
     /// `users` has the Gateways whose routes lead to each service.

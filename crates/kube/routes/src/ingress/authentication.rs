@@ -1,11 +1,13 @@
 //! The annotations `auth-*` of ingress-nginx. One that is wrong or incomplete closes the Ingress.
 
+use super::IngressError;
 use super::annotations::{Annotations, list, made_of};
 use super::{redirects, url};
 use crate::compile::Compiler;
 use crate::hop_by_hop::is_hop_by_hop;
 use crate::limits::{BCRYPT_COST, SECRET_BYTES};
 use crate::object::Name;
+use crate::secrets::SecretError;
 use crate::steps::{BasicAuth, ForwardAuth, Password, Step, Template};
 use crate::tenancy::OwnHosts;
 use crate::{Filter, Headers};
@@ -65,7 +67,7 @@ impl Authentication {
         compiler: &mut Compiler<'_>,
         by: &Name,
         own_hosts: &OwnHosts,
-    ) -> Result<Vec<Step>, String> {
+    ) -> Result<Vec<Step>, IngressError> {
         let mut steps = Vec::new();
         if let Some(basic) = &self.basic {
             let lines = basic.lines(compiler, &by.namespace)?;
@@ -92,13 +94,15 @@ impl Authentication {
 }
 
 impl Basic {
-    fn lines(&self, compiler: &mut Compiler<'_>, namespace: &str) -> Result<String, String> {
+    fn lines(&self, compiler: &mut Compiler<'_>, namespace: &str) -> Result<String, IngressError> {
         let secret = compiler.own_secret(namespace, &self.secret)?;
         if self.is_map {
             let line = |user: &String| Some(format!("{user}:{}\n", secret.text(user)?.trim()));
             return Ok(secret.data.keys().filter_map(line).collect());
         }
-        (secret.text("auth")).ok_or_else(|| format!("Secret {} has no key auth", self.secret))
+        (secret.text("auth")).ok_or_else(|| IngressError::NoAuthKey {
+            secret: self.secret.clone(),
+        })
     }
 }
 
@@ -116,11 +120,11 @@ pub(super) fn users(
     by: &Name,
     secret: &str,
     lines: &str,
-) -> Result<BTreeMap<String, Password>, String> {
+) -> Result<BTreeMap<String, Password>, SecretError> {
     if lines.len() > SECRET_BYTES {
-        return Err(format!(
-            "Secret {secret} has more than {SECRET_BYTES} bytes"
-        ));
+        return Err(SecretError::TooLarge {
+            secret: secret.to_owned(),
+        });
     }
     let mut users = BTreeMap::new();
     let lines = (1..).zip(lines.lines().map(str::trim));

@@ -1,5 +1,6 @@
 //! The hosts of all Ingresses: who has which path, and which certificate fits.
 
+use super::IngressError;
 use super::{Action, Claim, Served};
 use crate::compile::Compiler;
 use crate::entry::Rule;
@@ -76,7 +77,7 @@ impl<'a> Hosts<'a> {
         host.is_some_and(|host| host.index.contains_key(&path_key(rank, written)))
     }
 
-    pub(super) fn claim(&mut self, claim: Claim<'a>) -> Result<(), String> {
+    pub(super) fn claim(&mut self, claim: Claim<'a>) -> Result<(), IngressError> {
         let Claim {
             by, host, written, ..
         } = claim;
@@ -86,10 +87,11 @@ impl<'a> Hosts<'a> {
             if older.by.name == by.name {
                 return Ok(());
             }
-            Err(format!(
-                "{host}{written} belongs to the older {}: remove it from one of them",
-                older.by.name
-            ))
+            Err(IngressError::PathTaken {
+                host: host.to_owned(),
+                written: written.to_owned(),
+                older: older.by.name.clone(),
+            })
         };
         match (
             index.get(&key).map(|at| &mut claims[*at]),
@@ -112,17 +114,17 @@ impl<'a> Hosts<'a> {
                 // The steps of the main Ingress hold for both.
                 let checks = &by.settings.checks;
                 if !checks.is_empty() && *checks != main.by.settings.checks {
-                    return Err(format!(
-                        "it is a canary with another authentication than {}, so it gets no requests",
-                        main.by.name
-                    ));
+                    return Err(IngressError::CanaryAuthentication {
+                        main: main.by.name.clone(),
+                    });
                 }
                 *canary = Some(claim)
             }
             (_, Some(_)) => {
-                return Err(format!(
-                    "it is a canary, but no other Ingress of its namespace serves {host}{written}"
-                ));
+                return Err(IngressError::CanaryAlone {
+                    host: host.to_owned(),
+                    written: written.to_owned(),
+                });
             }
         }
         Ok(())
@@ -231,7 +233,11 @@ impl<'a> Hosts<'a> {
         (settings.force_ssl || (has_tls && redirects)) && !claim.written.starts_with(ACME_PATH)
     }
 
-    fn redirect_www(&self, compiler: &mut Compiler<'_>, claim: &Claim<'_>) -> Result<(), String> {
+    fn redirect_www(
+        &self,
+        compiler: &mut Compiler<'_>,
+        claim: &Claim<'_>,
+    ) -> Result<(), IngressError> {
         let host = claim.host;
         let Some(other) = www_twin(host).filter(|it| !self.hosts.contains_key(it.as_str())) else {
             return Ok(());

@@ -4,15 +4,18 @@
 //! known, closes the Ingress.
 
 mod access;
+mod error;
 mod headers;
 mod urls;
 
+use super::IngressError;
 use crate::compile::Compiler;
 use crate::limits::MIDDLEWARES;
 use crate::object::Name;
 use crate::steps::Step;
 use crate::store::{Object, Reader};
 use crate::tenancy::OwnHosts;
+pub(super) use error::MiddlewareError;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -79,7 +82,7 @@ impl Middlewares {
         by: &Name,
         names: &[String],
         own_hosts: &OwnHosts,
-    ) -> Result<Vec<Step>, String> {
+    ) -> Result<Vec<Step>, IngressError> {
         let mut chain = Chain {
             all: self,
             compiler,
@@ -95,7 +98,7 @@ impl Middlewares {
 
 impl Chain<'_, '_> {
     /// `name` is `NAMESPACE-NAME`. Of several with that name, the Ingress's own goes before the oldest.
-    fn add(&mut self, name: &str, namespace: Option<&str>) -> Result<(), String> {
+    fn add(&mut self, name: &str, namespace: Option<&str>) -> Result<(), IngressError> {
         let named = || {
             self.all
                 .0
@@ -106,20 +109,27 @@ impl Chain<'_, '_> {
         let wanted = namespace.unwrap_or(&self.by.namespace);
         let found = named().find(|it| it.metadata.namespace == wanted);
         let found = found.or_else(|| named().next().filter(|_| namespace.is_none()));
-        let found = Arc::clone(found.ok_or_else(|| format!("Middleware {name} does not exist"))?);
+        let found = Arc::clone(found.ok_or_else(|| IngressError::NoMiddleware {
+            name: name.to_owned(),
+        })?);
         self.count += 1;
         if self.count > MIDDLEWARES {
-            return Err(format!("it has more than {MIDDLEWARES} Middlewares"));
+            return Err(IngressError::TooManyMiddlewares);
         }
         let Object { metadata, spec } = &*found;
-        let wrong =
-            |why: String| format!("Middleware {}/{}: {why}", metadata.namespace, metadata.name);
+        let wrong = |why| IngressError::Middleware {
+            namespace: metadata.namespace.clone(),
+            name: metadata.name.clone(),
+            why: Box::new(why),
+        };
         match Vec::from_iter(spec)[..] {
             [(kind, spec)] if kind == "chain" => {
                 self.follow(parse(spec).map_err(wrong)?, &metadata.namespace)
             }
             [(kind, _)] if matches!(kind.as_str(), "compress" | "retry") => {
-                let problem = wrong(format!("{kind} is not supported; it has no effect"));
+                let problem = wrong(MiddlewareError::Ignored {
+                    kind: kind.to_owned(),
+                });
                 self.compiler.ignore(self.by, problem);
                 Ok(())
             }
@@ -130,11 +140,11 @@ impl Chain<'_, '_> {
                 self.steps.extend(steps);
                 Ok(())
             }
-            _ => Err(wrong("its spec must have one field".to_owned())),
+            _ => Err(wrong(MiddlewareError::NotOneField)),
         }
     }
 
-    fn follow(&mut self, chain: ChainSpec, own: &str) -> Result<(), String> {
+    fn follow(&mut self, chain: ChainSpec, own: &str) -> Result<(), IngressError> {
         chain
             .middlewares
             .iter()
@@ -147,7 +157,12 @@ impl Chain<'_, '_> {
             })
     }
 
-    fn steps_of(&mut self, kind: &str, spec: &Value, namespace: &str) -> Result<Vec<Step>, String> {
+    fn steps_of(
+        &mut self,
+        kind: &str,
+        spec: &Value,
+        namespace: &str,
+    ) -> Result<Vec<Step>, MiddlewareError> {
         let step = match kind {
             "basicAuth" => return access::basic_auth(self, parse(spec)?, namespace),
             "headers" => return headers::steps(parse(spec)?, namespace == self.by.namespace),
@@ -161,13 +176,17 @@ impl Chain<'_, '_> {
 }
 
 /// The text of serde may have a value, and the Middleware may be another namespace's.
-fn parse<T: DeserializeOwned>(spec: &Value) -> Result<T, String> {
+fn parse<T: DeserializeOwned>(spec: &Value) -> Result<T, MiddlewareError> {
     T::deserialize(spec).map_err(|error| {
         let error = error.to_string();
         match error.split('`').collect::<Vec<_>>()[..] {
-            ["unknown field ", field, ..] => format!("the field {field} is not supported"),
-            ["missing field ", field, ..] => format!("the field {field} is missing"),
-            _ => "a field has the wrong type".to_owned(),
+            ["unknown field ", field, ..] => MiddlewareError::UnknownField {
+                field: field.to_owned(),
+            },
+            ["missing field ", field, ..] => MiddlewareError::MissingField {
+                field: field.to_owned(),
+            },
+            _ => MiddlewareError::WrongType,
         }
     })
 }

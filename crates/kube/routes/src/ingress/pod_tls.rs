@@ -1,8 +1,10 @@
 //! The annotations `proxy-ssl-*`: how the gateway greets pods that speak TLS.
 
+use super::IngressError;
 use super::annotations::{Annotations, switch};
 use crate::compile::Compiler;
 use crate::limits::SECRET_BYTES;
+use crate::secrets::SecretError;
 use crate::secrets::has_authority;
 use crate::steps::PodTls;
 use rustls::pki_types::ServerName;
@@ -34,9 +36,9 @@ impl PodTlsSettings {
         &self,
         compiler: &mut Compiler<'_>,
         namespace: &str,
-    ) -> Result<PodTls, String> {
+    ) -> Result<PodTls, IngressError> {
         if self.verifies && (self.name.is_none() || self.secret.is_none()) {
-            return Err("proxy-ssl-verify needs proxy-ssl-name and proxy-ssl-secret".to_owned());
+            return Err(IngressError::VerifyIncomplete);
         }
         let mut tls = PodTls {
             name: self.name.clone(),
@@ -47,18 +49,31 @@ impl PodTlsSettings {
             return Ok(tls);
         };
         let secret = compiler.own_secret(namespace, name)?;
-        let wrong = |why: &str| format!("Secret {name} {why}");
+
         let [roots, chain, key] = ["ca.crt", "tls.crt", "tls.key"].map(|key| secret.text(key));
         let texts = [&roots, &chain, &key].into_iter().flatten();
         if texts.map(String::len).sum::<usize>() > SECRET_BYTES {
-            return Err(wrong(&format!("has more than {SECRET_BYTES} bytes")));
+            return Err(SecretError::TooLarge {
+                secret: name.clone(),
+            }
+            .into());
         }
         if chain.is_some() {
-            tls.certificate = Some(secret.certificate().map_err(wrong)?);
+            tls.certificate =
+                Some(
+                    secret
+                        .certificate()
+                        .map_err(|why| IngressError::ClientCertificate {
+                            secret: name.clone(),
+                            why,
+                        })?,
+                );
         }
         if self.verifies {
             let roots = roots.filter(|pem| has_authority(pem));
-            tls.roots = Some(roots.ok_or_else(|| wrong("has no certificate in PEM under ca.crt"))?);
+            tls.roots = Some(roots.ok_or_else(|| IngressError::NoAuthority {
+                secret: name.clone(),
+            })?);
         }
         Ok(tls)
     }

@@ -8,11 +8,12 @@ use crate::tenancy::Author;
 use crate::{Match, Text};
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::rc::Rc;
 
 impl Claim<'_> {
     /// Reports why it is not served at these ports, and closes it if it is guarded.
-    pub(super) fn close(&self, compiler: &mut Compiler<'_>, ports: &[u16], problem: String) {
+    pub(super) fn close(&self, compiler: &mut Compiler<'_>, ports: &[u16], problem: impl Display) {
         self.by.report_unserved(compiler, problem);
         if let Some(paths) = self.guarded_path() {
             self.by.close_at(compiler, self.host, ports, &paths);
@@ -49,7 +50,8 @@ impl Claim<'_> {
 }
 
 impl Served {
-    pub(super) fn report_unserved(&self, compiler: &mut Compiler<'_>, mut problem: String) {
+    pub(super) fn report_unserved(&self, compiler: &mut Compiler<'_>, problem: impl Display) {
+        let mut problem = problem.to_string();
         if self.settings.restricts() {
             problem += CLOSED;
         }

@@ -3,6 +3,7 @@
 //! A node gives a request to the most specific site of its port, and there falls back on wider rules.
 //! Where that would lead to a stranger, the host gets a site of its own with only the allowed rules.
 
+use super::SiteError;
 use super::{ClosedPaths, Draft, Rank, SiteAddress, Sites};
 use crate::object::Name;
 use crate::tenancy::{Author, Tenancy, names};
@@ -23,7 +24,7 @@ struct Share {
 
 impl Sites {
     /// Gives the problems of objects whose rules did not fit.
-    pub(crate) fn separate(&mut self, tenancy: &mut Tenancy) -> Vec<(Name, String)> {
+    pub(crate) fn separate(&mut self, tenancy: &mut Tenancy) -> Vec<(Name, SiteError)> {
         let mut named: BTreeMap<SiteAddress, BTreeSet<String>> = BTreeMap::new();
         for (place, draft) in &self.drafts {
             if place.host.is_empty() || place.host.starts_with('*') {
@@ -85,7 +86,7 @@ impl Sites {
         }
     }
 
-    fn copy(&mut self, place: &SiteAddress, share: Share) -> Vec<(Name, String)> {
+    fn copy(&mut self, place: &SiteAddress, share: Share) -> Vec<(Name, SiteError)> {
         let Some(source) = self.drafts.remove(&share.site) else {
             return Vec::new();
         };

@@ -4,6 +4,7 @@
 //! pods that keep the Ingress's own namespace out. Servers judge the names of services. Only nodes
 //! know what other names resolve to, and they resolve none without a [`Permit`].
 
+use super::TenancyError;
 use crate::Target;
 use crate::compile::Compiler;
 use crate::object::{Kind, Name};
@@ -54,7 +55,11 @@ impl Permit {
 
 impl Compiler<'_> {
     /// Judges the backend of an Ingress, and gives it a permit if it is an ExternalName service.
-    pub(crate) fn check_external_name(&mut self, by: &Name, target: &Target) -> Result<(), String> {
+    pub(crate) fn check_external_name(
+        &mut self,
+        by: &Name,
+        target: &Target,
+    ) -> Result<(), TenancyError> {
         let Some((name, port)) = self.external_name(target) else {
             return Ok(());
         };
@@ -81,11 +86,13 @@ impl Compiler<'_> {
                     port,
                 };
                 if let Some(policy) = self.reader.isolation(alias) {
-                    let objection = format!(
-                        "Service {from}/{} leads to Service {namespace}/{service}, whose NetworkPolicy {policy} keeps namespace {from} out: admit all pods of that namespace in a policy, or have an administrator run {}",
-                        target.service,
-                        command("anywhere")
-                    );
+                    let objection = TenancyError::Isolated {
+                        from: from.clone(),
+                        alias: target.service.clone(),
+                        namespace: namespace.to_owned(),
+                        service: service.to_owned(),
+                        policy,
+                    };
                     if !is_allowed(format!("is served, but {objection}")) {
                         return Err(objection);
                     }

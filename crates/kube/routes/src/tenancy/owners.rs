@@ -1,7 +1,8 @@
 //! Which namespace owns which name. Claims are decided one after the other, the stored ones first.
 
+use super::TenancyError;
 use super::wishes::Origin;
-use super::{Author, Claim, GRANT_ANNOTATION, SHARE_ANNOTATION, Wish, names};
+use super::{Author, Claim, GRANT_ANNOTATION, Wish, names};
 use crate::limits::HELD_PER_NAMESPACE;
 use crate::object::Kind;
 use crate::store::{Object, Reader};
@@ -123,7 +124,7 @@ impl Owners {
     }
 
     /// Why an object may not use a name.
-    pub(super) fn against(&self, by: &Author, claim: &str) -> Option<String> {
+    pub(super) fn against(&self, by: &Author, claim: &str) -> Option<TenancyError> {
         self.objection(by.claimant(claim), &by.listener, claim)
     }
 
@@ -137,9 +138,9 @@ impl Owners {
 
     /// Why a namespace may not have the key of a certificate. That of a wildcard opens all names
     /// under it.
-    pub(super) fn against_key(&self, namespace: &str, claim: &str) -> Option<String> {
+    pub(super) fn against_key(&self, namespace: &str, claim: &str) -> Option<TenancyError> {
         if claim.starts_with('*') && !self.beneath.contains_key(claim) {
-            return Some("the object has too many hosts to claim this one".to_owned());
+            return Some(TenancyError::TooManyHosts);
         }
         let beneath = self.beneath.get(claim).into_iter().flatten();
         let opened = beneath
@@ -157,12 +158,12 @@ impl Owners {
         })
     }
 
-    fn objection(&self, namespace: &str, listener: &str, claim: &str) -> Option<String> {
+    fn objection(&self, namespace: &str, listener: &str, claim: &str) -> Option<TenancyError> {
         let holding = self.holding(claim)?;
         if holding.admits(namespace, listener) || self.is_granted(namespace, claim) {
             return None;
         }
-        let (what, owner) = (names::shown(claim), &holding.owner);
+        let (what, owner) = (names::shown(claim), holding.owner.clone());
         let present = self.grants.get(namespace).into_iter().flatten();
         let present: String = present.flat_map(|name| [name, ","]).collect();
         let flag = if present.is_empty() {
@@ -175,13 +176,14 @@ impl Owners {
             names::written(claim)
         );
         Some(if holding.vacant {
-            format!(
-                "{what} belongs to namespace {owner} for an hour after its last use: an administrator hands it over at once with {grant}"
-            )
+            TenancyError::Vacant { what, owner, grant }
         } else {
-            format!(
-                "{what} belongs to namespace {owner}: its owner shares it with the annotation {SHARE_ANNOTATION}={namespace} on an object that names it, or an administrator with {grant}"
-            )
+            TenancyError::Owned {
+                what,
+                owner,
+                namespace: namespace.to_owned(),
+                grant,
+            }
         })
     }
 

@@ -8,6 +8,7 @@ use super::{Alias, Author, EXTERNAL_NAMES_LABEL, Permit};
 use crate::Target;
 use crate::compile::Compiler;
 use crate::object::{Kind, Name};
+use crate::services::BackendError;
 use crate::services::PortName;
 use crate::sites::SiteAddress;
 use crate::steps::ForwardAuth;
@@ -15,6 +16,28 @@ use crate::store::Object;
 use serde::de::IgnoredAny;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
+
+/// Why an Ingress may not ask an authentication server.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ServerError {
+    #[error(transparent)]
+    Backend(#[from] BackendError),
+    #[error("Service {namespace}/{name} is a second ExternalName")]
+    SecondAlias { namespace: String, name: String },
+    #[error(
+        "NetworkPolicy {policy} keeps namespace {from} from the authentication server {namespace}/{name}: admit all pods of that namespace in a policy, or have an administrator run `kubectl label namespace {from} {EXTERNAL_NAMES_LABEL}=anywhere`"
+    )]
+    Isolated {
+        policy: String,
+        from: String,
+        namespace: String,
+        name: String,
+    },
+    #[error("the authentication server {host} is a loopback or link-local address")]
+    PrivateAddress { host: String },
+    #[error("name the authentication server as {host}.NAMESPACE.svc")]
+    ShortName { host: String },
+}
 
 /// The namespace and the host of each rule of the Ingresses that are served.
 pub(crate) type OwnHosts = BTreeSet<(String, String)>;
@@ -26,7 +49,7 @@ impl Compiler<'_> {
         by: &Name,
         auth: &ForwardAuth,
         own_hosts: &OwnHosts,
-    ) -> Result<Option<Target>, String> {
+    ) -> Result<Option<Target>, ServerError> {
         let Some(host) = &auth.host else {
             return Ok(None);
         };
@@ -55,7 +78,7 @@ impl Compiler<'_> {
         self.reach_host(from, host, port).map(Some)
     }
 
-    fn follow_alias(&mut self, from: &str, alias: &str, port: u16) -> Result<Target, String> {
+    fn follow_alias(&mut self, from: &str, alias: &str, port: u16) -> Result<Target, ServerError> {
         match self.service_named(alias) {
             Some((namespace, name)) => self.reach_service(from, namespace, name, port),
             None => self.reach_host(from, alias, port),
@@ -82,7 +105,7 @@ impl Compiler<'_> {
         namespace: &str,
         name: &str,
         port: u16,
-    ) -> Result<Target, String> {
+    ) -> Result<Target, ServerError> {
         let wanted = PortName {
             name: String::new(),
             number: port,
@@ -91,8 +114,10 @@ impl Compiler<'_> {
             .backend(Kind::Ingress, namespace, name, &wanted)?
             .target;
         let target = target.filter(|it| self.external_name(it).is_none());
-        let target =
-            target.ok_or_else(|| format!("Service {namespace}/{name} is a second ExternalName"))?;
+        let target = target.ok_or_else(|| ServerError::SecondAlias {
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+        })?;
         let alias = Alias {
             from: from.to_owned(),
             namespace: namespace.to_owned(),
@@ -103,26 +128,29 @@ impl Compiler<'_> {
             && !self.may_reach_all(from)
             && let Some(policy) = self.reader.isolation(alias)
         {
-            return Err(format!(
-                "NetworkPolicy {policy} keeps namespace {from} from the authentication server {namespace}/{name}: admit all pods of that namespace in a policy, or have an administrator run `kubectl label namespace {from} {EXTERNAL_NAMES_LABEL}=anywhere`"
-            ));
+            return Err(ServerError::Isolated {
+                policy,
+                from: from.to_owned(),
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
+            });
         }
         Ok(target)
     }
 
     /// Nodes check the addresses of the name. What is plainly wrong is told here, to the author.
-    fn reach_host(&mut self, from: &str, host: &str, port: u16) -> Result<Target, String> {
+    fn reach_host(&mut self, from: &str, host: &str, port: u16) -> Result<Target, ServerError> {
         let is_private =
             |it: Ipv4Addr| it.is_loopback() || it.is_unspecified() || it.is_link_local();
         if host == "localhost" || host.parse().is_ok_and(is_private) {
-            return Err(format!(
-                "the authentication server {host} is a loopback or link-local address"
-            ));
+            return Err(ServerError::PrivateAddress {
+                host: host.to_owned(),
+            });
         }
         if !host.contains('.') {
-            return Err(format!(
-                "name the authentication server as {host}.NAMESPACE.svc"
-            ));
+            return Err(ServerError::ShortName {
+                host: host.to_owned(),
+            });
         }
         let target = Target::of_host(from, host, port);
         let permit = Permit {

@@ -1,6 +1,7 @@
 //! The Middlewares that keep clients out.
 
 use super::Chain;
+use super::MiddlewareError;
 use crate::Filter;
 use crate::ingress::annotations::ranges;
 use crate::ingress::authentication::{header_name, realm, users, without_credentials};
@@ -59,9 +60,8 @@ pub(super) struct RateSpec {
     period: Value,
 }
 
-pub(super) fn allow_list(spec: &AllowListSpec) -> Result<Step, String> {
-    let ranges =
-        ranges(&spec.source_range.join(",")).ok_or("sourceRange must list addresses or ranges")?;
+pub(super) fn allow_list(spec: &AllowListSpec) -> Result<Step, MiddlewareError> {
+    let ranges = ranges(&spec.source_range.join(",")).ok_or(MiddlewareError::SourceRange)?;
     Ok(Step::Filter(Filter::AllowSources(ranges)))
 }
 
@@ -69,7 +69,7 @@ pub(super) fn basic_auth(
     chain: &mut Chain<'_, '_>,
     spec: BasicSpec,
     namespace: &str,
-) -> Result<Vec<Step>, String> {
+) -> Result<Vec<Step>, MiddlewareError> {
     let secret = chain.compiler.own_secret(namespace, &spec.secret)?;
     let users = match (
         secret.text("username").zip(secret.text("password")),
@@ -83,17 +83,16 @@ pub(super) fn basic_auth(
             &secret.text(only).unwrap_or_default(),
         )?,
         _ => {
-            return Err(format!(
-                "Secret {} must have one key, or username and password",
-                spec.secret
-            ));
+            return Err(MiddlewareError::SecretKeys {
+                secret: spec.secret,
+            });
         }
     };
     let user_header = spec
         .header_field
-        .map(|it| header_name(&it).ok_or("headerField must name a header"));
+        .map(|it| header_name(&it).ok_or(MiddlewareError::HeaderField));
     let step = Step::BasicAuth(BasicAuth {
-        realm: realm(spec.realm.as_deref().unwrap_or("traefik")).ok_or("realm must be one line")?,
+        realm: realm(spec.realm.as_deref().unwrap_or("traefik")).ok_or(MiddlewareError::Realm)?,
         users,
         user_header: user_header.transpose()?,
         exempt: Vec::new(),
@@ -105,26 +104,29 @@ pub(super) fn basic_auth(
 }
 
 /// The address is judged for the namespace of the Ingress, whose pods get what the server tells.
-pub(super) fn forward_auth(chain: &mut Chain<'_, '_>, spec: ForwardSpec) -> Result<Step, String> {
-    let mut auth = url::parse(&spec.address).ok_or("address must be an HTTP URL")?;
+pub(super) fn forward_auth(
+    chain: &mut Chain<'_, '_>,
+    spec: ForwardSpec,
+) -> Result<Step, MiddlewareError> {
+    let mut auth = url::parse(&spec.address).ok_or(MiddlewareError::Address)?;
     auth.server = (chain.compiler).authentication_server(chain.by, &auth, chain.own_hosts)?;
     if auth.server.is_some() && auth.tls == Some(true) && !spec.tls.insecure_skip_verify {
-        return Err("the server's certificate cannot be checked: use its service with http, or tls.insecureSkipVerify".to_owned());
+        return Err(MiddlewareError::UncheckedCertificate);
     }
     let names: Option<_> = spec
         .auth_response_headers
         .iter()
         .map(|it| header_name(it))
         .collect();
-    auth.response_headers = names.ok_or("authResponseHeaders must name headers")?;
+    auth.response_headers = names.ok_or(MiddlewareError::ResponseHeaders)?;
     auth.cookies = Some(spec.add_auth_cookies_to_response);
     (auth.relays, auth.always_sets_cookies) = (true, true);
     Ok(Step::ForwardAuth(Box::new(auth)))
 }
 
 /// An average of 0 is no limit.
-pub(super) fn rate_limit(spec: &RateSpec) -> Result<Vec<Step>, String> {
-    let period = micros(&spec.period).ok_or("period must be a time such as 1s, 5m or 1h")?;
+pub(super) fn rate_limit(spec: &RateSpec) -> Result<Vec<Step>, MiddlewareError> {
+    let period = micros(&spec.period).ok_or(MiddlewareError::Period)?;
     let limit = period
         .checked_div(spec.average.into())
         .map(|interval| Limit {

@@ -1,5 +1,6 @@
 //! The Middleware `headers`.
 
+use super::MiddlewareError;
 use crate::ingress::authentication::header_name;
 use crate::steps::Step;
 use crate::{Cors, Filter, Headers};
@@ -37,14 +38,12 @@ pub(super) struct Spec {
 }
 
 /// `is_own` if it is in the namespace of the Ingress. Other ones may hold tokens for their own pods.
-pub(super) fn steps(mut spec: Spec, is_own: bool) -> Result<Vec<Step>, String> {
+pub(super) fn steps(mut spec: Spec, is_own: bool) -> Result<Vec<Step>, MiddlewareError> {
     let is_harmless = |(name, value): (&String, &String)| {
         value.is_empty() || name.to_ascii_lowercase().starts_with("x-forwarded-")
     };
     if !is_own && !spec.custom_request_headers.iter().all(is_harmless) {
-        return Err(
-            "only Ingresses of its own namespace may use its customRequestHeaders".to_owned(),
-        );
+        return Err(MiddlewareError::ForeignHeaders);
     }
     let mut answered = std::mem::take(&mut spec.custom_response_headers);
     answered.extend(
@@ -113,7 +112,7 @@ impl Spec {
 }
 
 /// An empty value removes a header.
-fn edits(given: BTreeMap<String, String>) -> Result<Headers, String> {
+fn edits(given: BTreeMap<String, String>) -> Result<Headers, MiddlewareError> {
     let mut edits = Headers::default();
     for (written, value) in given {
         let value = value.trim().replace('\n', " ");
@@ -126,7 +125,7 @@ fn edits(given: BTreeMap<String, String>) -> Result<Headers, String> {
             None if ["connection", "upgrade"]
                 .iter()
                 .any(|it| written.eq_ignore_ascii_case(it)) => {}
-            None => return Err(format!("the header {written} cannot be set")),
+            None => return Err(MiddlewareError::Header { written }),
         }
     }
     Ok(edits)

@@ -1,5 +1,6 @@
 //! The Middlewares that redirect, or change the path.
 
+use super::MiddlewareError;
 use super::parse;
 use crate::ingress::annotations::word;
 use crate::limits::{REPLACEMENT_BYTES, REPLACEMENT_GROUPS};
@@ -27,17 +28,19 @@ struct Spec {
     _forces_slash: IgnoredAny,
 }
 
-pub(super) fn step(reader: &mut Reader<'_>, kind: &str, spec: &Value) -> Result<Step, String> {
+pub(super) fn step(
+    reader: &mut Reader<'_>,
+    kind: &str,
+    spec: &Value,
+) -> Result<Step, MiddlewareError> {
     let path = |text: &str| {
         word(text)
             .filter(|it| it.starts_with('/'))
-            .ok_or("a path must begin with /")
+            .ok_or(MiddlewareError::RelativePath)
     };
     let spec = || parse::<Spec>(spec);
     Ok(match kind {
-        "redirectScheme" => {
-            to_scheme(&spec()?).ok_or("scheme must be http or https, and port a number")?
-        }
+        "redirectScheme" => to_scheme(&spec()?).ok_or(MiddlewareError::Scheme)?,
         "redirectRegex" => {
             let Spec {
                 regex,
@@ -72,7 +75,11 @@ pub(super) fn step(reader: &mut Reader<'_>, kind: &str, spec: &Value) -> Result<
                 .map(|it| path(it))
                 .collect::<Result<_, _>>()?,
         ),
-        _ => return Err(format!("{kind} is not supported")),
+        _ => {
+            return Err(MiddlewareError::Unsupported {
+                kind: kind.to_owned(),
+            });
+        }
     })
 }
 
@@ -93,14 +100,12 @@ fn to_scheme(spec: &Spec) -> Option<Step> {
     })
 }
 
-fn checked(reader: &mut Reader<'_>, spec: Spec) -> Result<Spec, String> {
+fn checked(reader: &mut Reader<'_>, spec: Spec) -> Result<Spec, MiddlewareError> {
     reader.check_pattern(&spec.regex)?;
     if spec.replacement.len() > REPLACEMENT_BYTES
         || spec.replacement.matches('$').count() > REPLACEMENT_GROUPS
     {
-        return Err(format!(
-            "replacement may have {REPLACEMENT_BYTES} bytes and {REPLACEMENT_GROUPS} groups"
-        ));
+        return Err(MiddlewareError::ReplacementTooLarge);
     }
     Ok(spec)
 }
