@@ -19,6 +19,21 @@ pub use edits::Edits;
 /// Where specifications are. A device in a later directory stands over one in an earlier.
 pub const DIRECTORIES: [&str; 2] = ["/etc/cdi", "/var/run/cdi"];
 
+/// Why a file is no specification.
+#[derive(Debug, thiserror::Error)]
+enum ReadError {
+    #[error(transparent)]
+    File(#[from] std::io::Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Yaml(#[from] Box<serde_saphyr::Error>),
+    #[error("it is larger than {SPECIFICATION_BYTES} bytes")]
+    TooLarge,
+    #[error("cdiVersion must be 0.x or 1.x")]
+    Version,
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Specification {
@@ -60,7 +75,7 @@ pub fn resolve(directories: &[impl AsRef<Path>], names: &[String]) -> Result<Vec
                 hint = format!(
                     "; {} cannot be read: {:.200}",
                     path.display(),
-                    why.lines().next().unwrap_or_default()
+                    why.to_string().lines().next().unwrap_or_default()
                 )
             }
         }
@@ -102,7 +117,7 @@ pub fn resolve(directories: &[impl AsRef<Path>], names: &[String]) -> Result<Vec
     Ok(edits)
 }
 
-fn read(path: &Path) -> Result<Option<Specification>, String> {
+fn read(path: &Path) -> Result<Option<Specification>, ReadError> {
     let ending = path.extension().unwrap_or_default();
     if (ending != "json" && ending != "yaml") || !path.is_file() {
         return Ok(None);
@@ -110,16 +125,16 @@ fn read(path: &Path) -> Result<Option<Specification>, String> {
     let mut text = String::new();
     let length =
         File::open(path).and_then(|it| it.take(SPECIFICATION_BYTES + 1).read_to_string(&mut text));
-    if length.map_err(|error| error.to_string())? as u64 > SPECIFICATION_BYTES {
-        return Err(format!("it is larger than {SPECIFICATION_BYTES} bytes"));
+    if length? as u64 > SPECIFICATION_BYTES {
+        return Err(ReadError::TooLarge);
     }
     let mut found: Specification = if ending == "json" {
-        serde_json::from_str(&text).map_err(|error| error.to_string())?
+        serde_json::from_str(&text)?
     } else {
-        serde_saphyr::from_str(&text).map_err(|error| error.to_string())?
+        serde_saphyr::from_str(&text).map_err(Box::new)?
     };
     if !matches!(found.cdi_version.split_once('.'), Some(("0" | "1", _))) {
-        return Err("cdiVersion must be 0.x or 1.x".to_owned());
+        return Err(ReadError::Version);
     }
     path.clone_into(&mut found.path);
     Ok(Some(found))

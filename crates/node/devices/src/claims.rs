@@ -13,9 +13,11 @@
 //! gives up.
 
 mod driver;
+mod error;
 
 use crate::limits::CLAIM_TIMEOUT;
 use driver::Connection;
+use error::ClaimError;
 use parking_lot::Mutex;
 use pontoon_runtime::records;
 use serde::{Deserialize, Serialize};
@@ -133,7 +135,7 @@ impl Claims {
                 .into_iter()
                 .all(records::is_file_name)
             {
-                return Err("a uid or its name cannot be the name of a file".to_owned());
+                return Err(ClaimError::FileName);
             }
             let file = self.answer_file(claim);
             // The call is idempotent, so it replaces an answer that cannot be read.
@@ -160,7 +162,7 @@ impl Claims {
     /// # Errors
     /// When the record of its answer cannot be removed.
     pub fn invalidate(&self, claim: &Claim) -> Result<(), String> {
-        remove(&self.answer_file(claim))
+        remove(&self.answer_file(claim)).map_err(|error| error.to_string())
     }
 
     /// Ends the holds of a pod whose containers have ended.
@@ -183,7 +185,7 @@ impl Claims {
         outcome
     }
 
-    async fn let_go(&self, hold: &Hold) -> Result<(), String> {
+    async fn let_go(&self, hold: &Hold) -> Result<(), ClaimError> {
         let claim = &hold.claim;
         let is_last = self
             .holds
@@ -194,7 +196,7 @@ impl Claims {
         if is_last {
             let driver = self.connect(&claim.driver).await?;
             // A call that fails may have undone a part.
-            self.invalidate(claim)?;
+            remove(&self.answer_file(claim))?;
             driver.unprepare(claim).await?;
         }
         remove(&self.hold_file(hold))?;
@@ -202,7 +204,7 @@ impl Claims {
         Ok(())
     }
 
-    fn hold(&self, pod: &str, claim: &Claim) -> Result<(), String> {
+    fn hold(&self, pod: &str, claim: &Claim) -> Result<(), ClaimError> {
         let hold = Hold {
             pod: pod.to_owned(),
             claim: claim.clone(),
@@ -217,10 +219,9 @@ impl Claims {
         if let Some(other) = others
             .find(|it| it.claim.uid == claim.uid || !it.claim.devices.is_disjoint(&claim.devices))
         {
-            return Err(format!(
-                "it has yet to release the devices of the pod with the uid {}",
-                other.pod
-            ));
+            return Err(ClaimError::Held {
+                pod: other.pod.clone(),
+            });
         }
         let file = self.hold_file(&hold);
         records::make_private_directory(&self.directory)
@@ -230,7 +231,7 @@ impl Claims {
         Ok(())
     }
 
-    async fn connect(&self, name: &str) -> Result<Connection, String> {
+    async fn connect(&self, name: &str) -> Result<Connection, ClaimError> {
         let drivers = self.drivers.borrow().clone();
         for driver in drivers.iter().rev() {
             if driver.name == name
@@ -239,14 +240,14 @@ impl Claims {
                 return Ok(connection);
             }
         }
-        Err("it is not registered on this node; check that its pod runs here".to_owned())
+        Err(ClaimError::NotRegistered)
     }
 
     async fn in_turn<T>(
         &self,
         claim: &Claim,
         done: &str,
-        work: impl Future<Output = Result<T, String>>,
+        work: impl Future<Output = Result<T, ClaimError>>,
     ) -> Result<T, String> {
         let turn = {
             let mut turns = self.turns.lock();
@@ -260,11 +261,10 @@ impl Claims {
             let _turn = turn.lock().await;
             work.await
         });
-        let outcome = outcome
-            .await
-            .unwrap_or_else(|_| Err(format!("no answer in {CLAIM_TIMEOUT:?}")));
+        let outcome = outcome.await.unwrap_or_else(|_| Err(ClaimError::Timeout));
         let Claim { name, driver, .. } = claim;
         outcome.map_err(|why| {
+            let why = why.to_string();
             format!("the DRA driver {driver} has not {done} resourceclaim {name}: {why:.500}")
         })
     }
@@ -279,11 +279,14 @@ impl Claims {
     }
 }
 
-fn at(path: &Path) -> impl Fn(io::Error) -> String {
-    move |error| format!("{}: {error}", path.display())
+fn at(path: &Path) -> impl Fn(io::Error) -> ClaimError {
+    move |error| ClaimError::File {
+        path: path.to_owned(),
+        error,
+    }
 }
 
-fn remove(path: &Path) -> Result<(), String> {
+fn remove(path: &Path) -> Result<(), ClaimError> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(at(path)(error)),
         _ => Ok(()),

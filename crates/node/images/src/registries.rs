@@ -17,6 +17,31 @@ use toml::{Table, Value};
 
 use crate::limits::CONNECT_TIME;
 
+/// What is wrong in a `hosts.toml`.
+#[derive(Debug, thiserror::Error)]
+enum HostsError {
+    #[error(transparent)]
+    Syntax(#[from] toml::de::Error),
+    #[error("{}", .0.to_string().trim().replace('\n', " "))]
+    Field(toml::de::Error),
+    #[error("\"server\" must be a text")]
+    ServerType,
+    #[error("\"host\" must be written as [host.\"https://...\"]")]
+    HostType,
+    #[error("host.{address:?}: {error}")]
+    Host { address: String, error: Box<Self> },
+    #[error("server {address:?}: {error}")]
+    Server { address: String, error: Box<Self> },
+    #[error("the address must begin with https://, not {scheme}://")]
+    Scheme { scheme: String },
+    #[error("the address must be https://HOST:PORT, perhaps with a path")]
+    Address,
+    #[error("dial_timeout: {text:?} is not a duration such as \"5s\" or \"500ms\"")]
+    DialTimeout { text: String },
+    #[error("header.{name}: it must be a text or a list of texts")]
+    Header { name: String },
+}
+
 /// Where an image can be asked for: the registry itself or a mirror.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
@@ -110,7 +135,10 @@ pub fn endpoints(directory: &Path, registry: &str) -> Result<Vec<Endpoint>, BadS
         match fs::read_to_string(&file) {
             Ok(text) => {
                 let read = parse(&text, registry, &base);
-                return read.map_err(|message| BadSettings { file, message });
+                return read.map_err(|error| BadSettings {
+                    file,
+                    message: error.to_string(),
+                });
             }
             Err(error) if is_absent(&error) => {}
             Err(error) => {
@@ -120,9 +148,9 @@ pub fn endpoints(directory: &Path, registry: &str) -> Result<Vec<Endpoint>, BadS
         }
     }
     let usual = endpoint(&own_address(registry), Fields::default(), Path::new(""));
-    let mut usual = usual.map_err(|message| BadSettings {
+    let mut usual = usual.map_err(|error| BadSettings {
         file: directory.to_owned(),
-        message,
+        message: error.to_string(),
     })?;
     usual.mirror = None;
     Ok(vec![usual])
@@ -157,53 +185,56 @@ fn own_address(registry: &str) -> String {
 }
 
 /// The mirrors of a file in their order, then the registry itself. `base` is where its paths begin.
-fn parse(text: &str, registry: &str, base: &Path) -> Result<Vec<Endpoint>, String> {
-    let mut file: Table = text
-        .parse()
-        .map_err(|error: toml::de::Error| error.to_string())?;
+fn parse(text: &str, registry: &str, base: &Path) -> Result<Vec<Endpoint>, HostsError> {
+    let mut file: Table = text.parse()?;
     let server: Option<String> = match file.remove("server") {
         None => None,
         Some(Value::String(server)) => Some(server).filter(|text| !text.is_empty()),
-        Some(_) => return Err("\"server\" must be a text".to_owned()),
+        Some(_) => return Err(HostsError::ServerType),
     };
     let hosts: Table = match file.remove("host") {
         None => Table::new(),
         Some(Value::Table(hosts)) => hosts,
-        Some(_) => return Err("\"host\" must be written as [host.\"https://...\"]".to_owned()),
+        Some(_) => return Err(HostsError::HostType),
     };
     let mut endpoints: Vec<Endpoint> = Vec::new();
     for (address, fields) in hosts {
-        let place = |message: String| format!("host.{address:?}: {message}");
+        let place = |error| HostsError::Host {
+            address: address.clone(),
+            error: Box::new(error),
+        };
         let fields: Fields = fields_of(fields).map_err(place)?;
         endpoints.push(endpoint(&address, fields, base).map_err(place)?);
     }
     let address: String = server.unwrap_or_else(|| own_address(registry));
     let own = endpoint(&address, fields_of(Value::Table(file))?, base);
-    let mut own = own.map_err(|message| format!("server {address:?}: {message}"))?;
+    let mut own = own.map_err(|error| HostsError::Server {
+        address,
+        error: Box::new(error),
+    })?;
     own.mirror = None;
     endpoints.push(own);
     Ok(endpoints)
 }
 
-fn fields_of<T: DeserializeOwned>(value: Value) -> Result<T, String> {
-    let read: Result<T, toml::de::Error> = value.try_into();
-    read.map_err(|error| error.to_string().trim().replace('\n', " "))
+fn fields_of<T: DeserializeOwned>(value: Value) -> Result<T, HostsError> {
+    value.try_into().map_err(HostsError::Field)
 }
 
-fn endpoint(address: &str, fields: Fields, base: &Path) -> Result<Endpoint, String> {
+fn endpoint(address: &str, fields: Fields, base: &Path) -> Result<Endpoint, HostsError> {
     let whole = match address.contains("://") {
         true => address.to_owned(),
         false => format!("https://{address}"),
     };
     let (scheme, rest) = whole.split_once("://").unwrap_or_default();
     if !matches!(scheme, "http" | "https") {
-        return Err(format!(
-            "the address must begin with https://, not {scheme}://"
-        ));
+        return Err(HostsError::Scheme {
+            scheme: scheme.to_owned(),
+        });
     }
     let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
     if host.is_empty() || whole.contains(['?', '#', '@', ' ']) {
-        return Err("the address must be https://HOST:PORT, perhaps with a path".to_owned());
+        return Err(HostsError::Address);
     }
     let path: &str = path.trim_matches('/');
     let versioned = path == "v2" || path.ends_with("/v2") || fields.override_path;
@@ -232,8 +263,8 @@ fn endpoint(address: &str, fields: Fields, base: &Path) -> Result<Endpoint, Stri
             None => CONNECT_TIME,
             Some(text) => duration(text)
                 .filter(|time| !time.is_zero())
-                .ok_or_else(|| {
-                    format!("dial_timeout: {text:?} is not a duration such as \"5s\" or \"500ms\"")
+                .ok_or_else(|| HostsError::DialTimeout {
+                    text: text.to_owned(),
                 })?,
         },
         authorities: fields.ca.all().iter().map(|file| base.join(file)).collect(),
@@ -242,7 +273,7 @@ fn endpoint(address: &str, fields: Fields, base: &Path) -> Result<Endpoint, Stri
     })
 }
 
-fn headers(table: &Table) -> Result<Vec<(String, String)>, String> {
+fn headers(table: &Table) -> Result<Vec<(String, String)>, HostsError> {
     let mut headers: Vec<(String, String)> = Vec::new();
     for (name, value) in table {
         let values: &[Value] = match value {
@@ -251,9 +282,7 @@ fn headers(table: &Table) -> Result<Vec<(String, String)>, String> {
         };
         for value in values {
             let Value::String(value) = value else {
-                return Err(format!(
-                    "header.{name}: it must be a text or a list of texts"
-                ));
+                return Err(HostsError::Header { name: name.clone() });
             };
             headers.push((name.clone(), value.clone()));
         }

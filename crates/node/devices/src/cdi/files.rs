@@ -4,8 +4,38 @@ use super::edits::Target;
 use pontoon_runtime::{Device, Mount, Ownership, Propagation, mounts, oci};
 use serde::Deserialize;
 use std::fs::Metadata;
+use std::io;
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::{Component, Path, PathBuf};
+
+/// Why a container cannot get a mount or a device node.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum FileError {
+    #[error("{path}: {error}")]
+    Unreadable { path: PathBuf, error: io::Error },
+    #[error("paths must be absolute, and without ..")]
+    RelativePath,
+    #[error("type {kind} is not supported, only bind")]
+    MountType { kind: String },
+    #[error("noexec cannot be enforced: {why}")]
+    NoExec { why: String },
+    #[error("option {option} is not supported")]
+    Option { option: String },
+    #[error("permissions must have r, and may have w and m")]
+    Permissions,
+    #[error("it cannot have another owner or mode than on the node: {why}")]
+    Ownership { why: String },
+    #[error("{path} is not such a device")]
+    NotADevice { path: PathBuf },
+    #[error("the node's /dev has no device {kind} {major}:{minor}")]
+    NoDevice {
+        kind: &'static str,
+        major: u32,
+        minor: u32,
+    },
+    #[error(transparent)]
+    Share(io::Error),
+}
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -31,20 +61,22 @@ pub(super) struct DeviceNode {
     gid: Option<u32>,
 }
 
-fn look(path: &Path) -> Result<Metadata, String> {
-    path.metadata()
-        .map_err(|error| format!("{}: {error}", path.display()))
+fn look(path: &Path) -> Result<Metadata, FileError> {
+    path.metadata().map_err(|error| FileError::Unreadable {
+        path: path.to_owned(),
+        error,
+    })
 }
 
 impl Target<'_> {
     /// False when the container has another mount there.
-    fn add(&mut self, mount: Mount) -> Result<bool, String> {
+    fn add(&mut self, mount: Mount) -> Result<bool, FileError> {
         let at = &mount.container_path;
         if mount.host_path.is_relative()
             || at.is_relative()
             || at.components().any(|it| it == Component::ParentDir)
         {
-            return Err("paths must be absolute, and without ..".to_owned());
+            return Err(FileError::RelativePath);
         }
         let is_free = self.spec.mounts.iter().all(|it| it.container_path != *at);
         self.spec.mounts.extend(is_free.then_some(mount));
@@ -53,7 +85,7 @@ impl Target<'_> {
 }
 
 impl BindMount {
-    pub(super) fn apply(&self, target: &mut Target<'_>) -> Result<(), String> {
+    pub(super) fn apply(&self, target: &mut Target<'_>) -> Result<(), FileError> {
         let (at, options) = (
             &self.container_path,
             self.options.as_deref().unwrap_or_default(),
@@ -63,7 +95,9 @@ impl BindMount {
             .as_deref()
             .filter(|it| !["", "bind", "none"].contains(it))
         {
-            return Err(format!("type {kind} is not supported, only bind"));
+            return Err(FileError::MountType {
+                kind: kind.to_owned(),
+            });
         }
         let mount = Mount {
             host_path: self.host_path.clone(),
@@ -85,15 +119,23 @@ impl BindMount {
                 // This has the same effect on all of the container's files.
                 ("nosuid", Some(_)) => target.spec.privileges.no_new_privileges = true,
                 ("noexec", None) => _ = target.options.edits.no_execution.insert(at.clone()),
-                ("noexec", Some(why)) => return Err(format!("noexec cannot be enforced: {why}")),
+                ("noexec", Some(why)) => {
+                    return Err(FileError::NoExec {
+                        why: why.to_owned(),
+                    });
+                }
                 ("slave" | "rslave", _) => {
-                    mounts::share(&self.host_path).map_err(|error| error.to_string())?;
+                    mounts::share(&self.host_path).map_err(FileError::Share)?;
                     target
                         .options
                         .propagation
                         .insert(at.clone(), Propagation::HostToContainer);
                 }
-                _ => return Err(format!("option {option} is not supported")),
+                _ => {
+                    return Err(FileError::Option {
+                        option: option.to_owned(),
+                    });
+                }
             }
         }
         Ok(())
@@ -101,12 +143,12 @@ impl BindMount {
 }
 
 impl DeviceNode {
-    pub(super) fn apply(&self, target: &mut Target<'_>) -> Result<(), String> {
+    pub(super) fn apply(&self, target: &mut Target<'_>) -> Result<(), FileError> {
         let access = &self.permissions;
         if !access.is_empty()
             && (!access.contains('r') || access.contains(|it: char| !"rwm".contains(it)))
         {
-            return Err("permissions must have r, and may have w and m".to_owned());
+            return Err(FileError::Permissions);
         }
         let mount = self.mount()?;
         let file = look(&mount.host_path)?;
@@ -138,15 +180,15 @@ impl DeviceNode {
             .iter()
             .any(|(asked, has)| asked.is_some_and(|it| it != *has))
         {
-            return Err(format!(
-                "it cannot have another owner or mode than on the node: {why}"
-            ));
+            return Err(FileError::Ownership {
+                why: why.to_owned(),
+            });
         }
         Ok(())
     }
 
     /// Only a file in the node's /dev gives a container a device. Others are found by their numbers.
-    fn mount(&self) -> Result<Mount, String> {
+    fn mount(&self) -> Result<Mount, FileError> {
         let mut mount = Mount {
             host_path: if self.host_path.is_empty() {
                 self.path.clone()
@@ -165,10 +207,9 @@ impl DeviceNode {
                     "" | "c" | "u" if file.file_type().is_char_device() => "c",
                     "" | "b" if file.file_type().is_block_device() => "b",
                     _ => {
-                        return Err(format!(
-                            "{} is not such a device",
-                            mount.host_path.display()
-                        ));
+                        return Err(FileError::NotADevice {
+                            path: mount.host_path,
+                        });
                     }
                 };
                 (
@@ -183,8 +224,7 @@ impl DeviceNode {
         };
         if !Device::of(&mount).is_some_and(is_it) {
             let found = oci::devices::find(kind, major.into(), minor.into());
-            mount.host_path = found
-                .ok_or_else(|| format!("the node's /dev has no device {kind} {major}:{minor}"))?;
+            mount.host_path = found.ok_or(FileError::NoDevice { kind, major, minor })?;
         }
         Ok(mount)
     }

@@ -1,6 +1,6 @@
 //! The calls to a DRA driver. Each has its own connection, so the driver can restart in between.
 
-use super::{Claim, Device};
+use super::{Claim, ClaimError, Device};
 use crate::limits::CLAIM_ANSWER_BYTES;
 use crate::proto::dra::{self, Order, Preparations, Releases};
 use pontoon_runtime::records::is_file_name;
@@ -10,8 +10,6 @@ use tonic::transport::{Channel, Endpoint};
 
 /// The versions of the protocol, the preferred one first.
 const SERVICES: [&str; 2] = ["v1.DRAPlugin", "v1beta1.DRAPlugin"];
-
-const SKIPPED: &str = "its answer leaves the claim out";
 
 /// A driver that has registered. During its update two can have one name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,11 +64,14 @@ impl Driver {
 }
 
 impl Connection {
-    pub(super) async fn prepare(self, claim: &Claim) -> Result<Vec<Device>, String> {
+    pub(super) async fn prepare(self, claim: &Claim) -> Result<Vec<Device>, ClaimError> {
         let mut answer: Preparations = self.call("NodePrepareResources", claim).await?;
-        let own = answer.by_uid.remove(&claim.uid).ok_or(SKIPPED)?;
+        let own = answer
+            .by_uid
+            .remove(&claim.uid)
+            .ok_or(ClaimError::Skipped)?;
         if !own.error.is_empty() {
-            return Err(own.error);
+            return Err(ClaimError::Driver(own.error));
         }
         let devices = own.devices.into_iter();
         Ok(devices
@@ -78,17 +79,25 @@ impl Connection {
             .collect())
     }
 
-    pub(super) async fn unprepare(self, claim: &Claim) -> Result<(), String> {
+    pub(super) async fn unprepare(self, claim: &Claim) -> Result<(), ClaimError> {
         let mut answer: Releases = self.call("NodeUnprepareResources", claim).await?;
-        let error = answer.by_uid.remove(&claim.uid).ok_or(SKIPPED)?.error;
-        if error.is_empty() { Ok(()) } else { Err(error) }
+        let error = answer
+            .by_uid
+            .remove(&claim.uid)
+            .ok_or(ClaimError::Skipped)?
+            .error;
+        if error.is_empty() {
+            Ok(())
+        } else {
+            Err(ClaimError::Driver(error))
+        }
     }
 
     async fn call<A: prost::Message + Default + 'static>(
         self,
-        method: &str,
+        method: &'static str,
         claim: &Claim,
-    ) -> Result<A, String> {
+    ) -> Result<A, ClaimError> {
         let Claim {
             namespace,
             name,
@@ -103,18 +112,17 @@ impl Connection {
         let path = format!("/k8s.io.kubelet.pkg.apis.dra.{}/{method}", self.service);
         let path = path.try_into().expect("all its parts are constants");
         let mut client = Grpc::new(self.channel).max_decoding_message_size(CLAIM_ANSWER_BYTES);
-        client.ready().await.map_err(|error| error.to_string())?;
+        client.ready().await?;
         let request = tonic::Request::new(Order { claims });
         match client
             .unary(request, path, tonic_prost::ProstCodec::default())
             .await
         {
             Ok(answer) => Ok(answer.into_inner()),
-            Err(status) => Err(format!(
-                "{method}: {:?}: {}",
-                status.code(),
-                status.message()
-            )),
+            Err(status) => Err(ClaimError::Call {
+                method,
+                status: Box::new(status),
+            }),
         }
     }
 }

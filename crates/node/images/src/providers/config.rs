@@ -18,6 +18,41 @@ const PLUGIN_GROUP: &str = "credentialprovider.kubelet.k8s.io";
 /// Both groups have these versions, with the same fields.
 const VERSIONS: [&str; 3] = ["v1", "v1beta1", "v1alpha1"];
 
+/// What is wrong in a file of providers, or in one of its entries.
+#[derive(Debug, thiserror::Error)]
+enum ConfigError {
+    #[error("it cannot be read: {0}")]
+    Unreadable(io::Error),
+    #[error(transparent)]
+    Syntax(#[from] Box<serde_saphyr::Error>),
+    #[error("it is named twice")]
+    NamedTwice,
+    #[error("kind must be CredentialProviderConfig")]
+    Kind,
+    #[error("apiVersion must be {group}/v1, v1beta1 or v1alpha1, not {api_version:?}")]
+    Version {
+        group: &'static str,
+        api_version: String,
+    },
+    #[error("name must be the name of a file, without slashes or spaces")]
+    Name,
+    #[error(
+        "tokenAttributes is not supported: providers get no tokens of service \
+                       accounts; remove it to use the identity of the machine"
+    )]
+    TokenAttributes,
+    #[error("matchImages needs at least one pattern")]
+    NoPattern,
+    #[error("matchImages: {text:?} is not a pattern such as \"*.example.com:5000/team\"")]
+    Pattern { text: String },
+    #[error("defaultCacheDuration must be a duration such as \"12h\" or \"0s\"")]
+    CacheDuration,
+    #[error("{program}: {error}")]
+    Program { program: PathBuf, error: io::Error },
+    #[error("{program} is not executable")]
+    NotExecutable { program: PathBuf },
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 struct File {
@@ -52,12 +87,14 @@ pub(super) fn read(path: &Path, bin_dir: &Path) -> Result<Vec<Provider>, BadProv
     };
     let bin_dir = std::path::absolute(bin_dir).map_err(|error| bad(bin_dir, error.to_string()))?;
     let mut providers: Vec<Provider> = Vec::new();
-    for file in files(path).map_err(|error| bad(path, format!("it cannot be read: {error}")))? {
-        for entry in entries(&file).map_err(|message| bad(&file, message))? {
+    for file in
+        files(path).map_err(|error| bad(path, ConfigError::Unreadable(error).to_string()))?
+    {
+        for entry in entries(&file).map_err(|error| bad(&file, error.to_string()))? {
             let name: String = entry.name.clone();
-            let wrong = |message: String| bad(&file, format!("provider {name:?}: {message}"));
+            let wrong = |error: ConfigError| bad(&file, format!("provider {name:?}: {error}"));
             if providers.iter().any(|other| other.name == name) {
-                return Err(wrong("it is named twice".to_owned()));
+                return Err(wrong(ConfigError::NamedTwice));
             }
             providers.push(provider(entry, &bin_dir).map_err(wrong)?);
         }
@@ -85,49 +122,51 @@ fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-fn entries(file: &Path) -> Result<Vec<Entry>, String> {
-    let bytes: Vec<u8> = fs::read(file).map_err(|error| format!("it cannot be read: {error}"))?;
+fn entries(file: &Path) -> Result<Vec<Entry>, ConfigError> {
+    let bytes: Vec<u8> = fs::read(file).map_err(ConfigError::Unreadable)?;
     // The lines around a mistake can have secrets.
     let options = serde_saphyr::options! { with_snippet: false };
     let read = serde_saphyr::from_slice_with_options(&bytes, options);
-    let file: File = read.map_err(|error| error.to_string())?;
+    let file: File = read.map_err(Box::new)?;
     if file.kind != "CredentialProviderConfig" {
-        return Err("kind must be CredentialProviderConfig".to_owned());
+        return Err(ConfigError::Kind);
     }
     check_version(&file.api_version, CONFIG_GROUP)?;
     Ok(file.providers)
 }
 
-fn check_version(api_version: &str, group: &str) -> Result<(), String> {
+fn check_version(api_version: &str, group: &'static str) -> Result<(), ConfigError> {
     match api_version.split_once('/') {
         Some((given, version)) if given == group && VERSIONS.contains(&version) => Ok(()),
-        _ => Err(format!(
-            "apiVersion must be {group}/v1, v1beta1 or v1alpha1, not {api_version:?}"
-        )),
+        _ => Err(ConfigError::Version {
+            group,
+            api_version: api_version.to_owned(),
+        }),
     }
 }
 
-fn provider(entry: Entry, bin_dir: &Path) -> Result<Provider, String> {
+fn provider(entry: Entry, bin_dir: &Path) -> Result<Provider, ConfigError> {
     if matches!(entry.name.as_str(), "" | "." | "..") || entry.name.contains(['/', ' ']) {
-        return Err("name must be the name of a file, without slashes or spaces".to_owned());
+        return Err(ConfigError::Name);
     }
     check_version(&entry.api_version, PLUGIN_GROUP)?;
     if entry.token_attributes.is_some() {
-        let message = "tokenAttributes is not supported: providers get no tokens of service \
-                       accounts; remove it to use the identity of the machine";
-        return Err(message.to_owned());
+        return Err(ConfigError::TokenAttributes);
     }
     if entry.match_images.is_empty() {
-        return Err("matchImages needs at least one pattern".to_owned());
+        return Err(ConfigError::NoPattern);
     }
     let patterns = entry.match_images.iter().map(|text| pattern(text));
     let patterns: Vec<ImagePattern> = patterns.collect::<Result<_, _>>()?;
-    let default_cache_time = duration(&entry.default_cache_duration)
-        .ok_or("defaultCacheDuration must be a duration such as \"12h\" or \"0s\"")?;
+    let default_cache_time =
+        duration(&entry.default_cache_duration).ok_or(ConfigError::CacheDuration)?;
     let program: PathBuf = bin_dir.join(&entry.name);
-    let file = fs::metadata(&program).map_err(|error| format!("{}: {error}", program.display()))?;
+    let file = fs::metadata(&program).map_err(|error| ConfigError::Program {
+        program: program.clone(),
+        error,
+    })?;
     if !file.is_file() || file.permissions().mode() & 0o111 == 0 {
-        return Err(format!("{} is not executable", program.display()));
+        return Err(ConfigError::NotExecutable { program });
     }
     let variables = entry.env.into_iter().flatten();
     let variables = variables.map(|variable| (variable.name, variable.value.unwrap_or_default()));
@@ -145,13 +184,13 @@ fn provider(entry: Entry, bin_dir: &Path) -> Result<Provider, String> {
 }
 
 /// `HOST[:PORT][/PATH]`. Only the host may have wildcards.
-fn pattern(text: &str) -> Result<ImagePattern, String> {
+fn pattern(text: &str) -> Result<ImagePattern, ConfigError> {
     let address: &str = text.split('/').next().unwrap_or_default();
     let (host, port) = address.split_once(':').unwrap_or((address, "0"));
     if host.is_empty() || port.parse::<u16>().is_err() || text.contains(char::is_whitespace) {
-        return Err(format!(
-            "matchImages: {text:?} is not a pattern such as \"*.example.com:5000/team\""
-        ));
+        return Err(ConfigError::Pattern {
+            text: text.to_owned(),
+        });
     }
     Ok(ImagePattern::of(text))
 }
