@@ -2,12 +2,14 @@
 //! plugins and of claims.
 
 mod claims;
+mod error;
 mod slices;
 
 use crate::cluster::Cluster;
 use crate::host::Host;
 use crate::ledger::LedgerError;
 use crate::limits::RECONNECT_MAX;
+pub(crate) use error::DeviceError;
 use k8s_openapi::api::core::v1::{Container, Pod};
 use pontoon_devices::claims::{Claims, Driver};
 use pontoon_devices::{Devices, Request, cdi};
@@ -83,9 +85,11 @@ impl Plugins {
     }
 
     /// Releases the ResourceClaims of a pod whose containers and directory are gone.
-    pub(crate) async fn release(&self, uid: &str) -> Result<(), String> {
+    pub(crate) async fn release(&self, uid: &str) -> Result<(), DeviceError> {
         match &self.claims {
-            Some(claims) => Box::pin(claims.release(uid)).await,
+            Some(claims) => Box::pin(claims.release(uid))
+                .await
+                .map_err(DeviceError::Claim),
             None => Ok(()),
         }
     }
@@ -139,7 +143,7 @@ impl PodDevices<'_> {
         container: &Container,
         spec: &mut ContainerSpec,
         options: &mut StartOptions,
-    ) -> Result<(), String> {
+    ) -> Result<(), DeviceError> {
         let (mut names, mut used) = (Vec::new(), Vec::new());
         if pontoon_types::reservations::has_claims(pod) && self.runtime.uses_files() {
             (names, used) = Box::pin(self.prepare_claims(&container.name)).await?;
@@ -149,13 +153,15 @@ impl PodDevices<'_> {
             return Ok(());
         }
         let resolved = tokio::task::spawn_blocking(move || cdi::resolve(&cdi::DIRECTORIES, &names));
-        let resolved = resolved.await.map_err(|panicked| panicked.to_string())?;
+        let resolved = resolved.await?;
         if let (Err(_), Some(claims)) = (&resolved, &self.plugins.claims) {
-            used.iter().try_for_each(|it| claims.invalidate(it))?;
+            used.iter()
+                .try_for_each(|it| claims.invalidate(it))
+                .map_err(DeviceError::Claim)?;
         }
-        for edits in resolved? {
+        for edits in resolved.map_err(DeviceError::Unresolved)? {
             let applied = edits.apply(spec, options, self.runtime.capabilities());
-            applied.map_err(|why| format!("CDI: {why:.500}"))?;
+            applied.map_err(|why| DeviceError::Edits { why })?;
         }
         mounts::sort(&mut spec.mounts);
         Ok(())
@@ -168,7 +174,7 @@ async fn of_plugins(
     pod: &Pod,
     container: &Container,
     spec: &mut ContainerSpec,
-) -> Result<Vec<String>, String> {
+) -> Result<Vec<String>, DeviceError> {
     let mut names = Vec::new();
     let limits = container
         .resources
@@ -193,9 +199,11 @@ async fn of_plugins(
             count,
         };
         let grant = Box::pin(devices.allocate(request)).await;
-        if let Some(grant) =
-            grant.map_err(|error| format!("it needs {count} of {resource}, and {error}"))?
-        {
+        if let Some(grant) = grant.map_err(|error| DeviceError::Allocate {
+            count,
+            resource: resource.clone(),
+            error,
+        })? {
             names.extend(grant.cdi);
             spec.env.splice(..0, grant.env);
             for mount in grant.mounts {

@@ -9,7 +9,7 @@ mod other_nodes;
 pub(crate) mod overlap;
 pub(crate) mod paths;
 mod pod_addresses;
-mod policies;
+pub(crate) mod policies;
 pub mod services;
 pub(crate) mod traffic;
 pub(crate) mod upkeep;

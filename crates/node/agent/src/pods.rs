@@ -734,7 +734,7 @@ fn pod_ref(pod: &Pod) -> PodIdentity {
 
 /// Why an assignment cannot be used.
 #[derive(Debug, thiserror::Error)]
-enum BadAssignment {
+pub(crate) enum BadAssignment {
     #[error("not a pod")]
     Pod(#[source] serde_json::Error),
     #[error("the pod has no uid")]

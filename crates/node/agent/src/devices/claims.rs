@@ -3,6 +3,7 @@
 //! A server says once which claims are reserved for the pod. The answer is kept in the pod's
 //! directory, so its containers start again without a server.
 
+use super::DeviceError;
 use super::{Plugins, PodDevices};
 use crate::limits::{DRA_LOOK_PERIOD, DRA_NOTE_TIMEOUT};
 use pontoon_devices::claims::Claim;
@@ -11,13 +12,13 @@ use pontoon_types::reservations::{Note, Reservation, TOPIC};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
 
-const NO_DRIVERS: &str =
-    "this node has no DRA drivers: they need `pontoon agent` as root, or with --kubelet-dir";
-
-pub(super) async fn tell<T: DeserializeOwned>(plugins: &Plugins, note: &Note) -> Result<T, String> {
+pub(super) async fn tell<T: DeserializeOwned>(
+    plugins: &Plugins,
+    note: &Note,
+) -> Result<T, DeviceError> {
     match tokio::time::timeout(DRA_NOTE_TIMEOUT, plugins.cluster.tell(TOPIC, note)).await {
-        Ok(answer) => answer.map_err(|status| pontoon_client::error::words(&status).to_string()),
-        Err(_) => Err("the server did not answer in time".to_owned()),
+        Ok(answer) => answer.map_err(|status| DeviceError::Server(Box::new(status))),
+        Err(_) => Err(DeviceError::Timeout),
     }
 }
 
@@ -26,18 +27,23 @@ impl PodDevices<'_> {
     pub(super) async fn prepare_claims(
         &self,
         container: &str,
-    ) -> Result<(Vec<String>, Vec<Claim>), String> {
+    ) -> Result<(Vec<String>, Vec<Claim>), DeviceError> {
         let (pod, mut names, mut used) = (self.pod, Vec::new(), Vec::new());
         let reservations = self.reservations().await;
-        for reservation in reservations.map_err(|why| format!("resourceClaims: {why}"))? {
+        for reservation in
+            reservations.map_err(|why| DeviceError::Reservations { why: Box::new(why) })?
+        {
             let (mut claim, mut uses) = (Claim::default(), reservation.uses);
             (claim.namespace, claim.name, claim.uid) =
                 (pod.namespace.clone(), reservation.name, reservation.uid);
             uses.retain(|(user, _)| user == container);
             for part in reservation.devices {
                 (claim.driver, claim.devices) = part;
-                let claims = self.plugins.claims.as_ref().ok_or(NO_DRIVERS)?;
-                let mut devices = claims.prepare(&pod.uid, &claim).await?;
+                let claims = self.plugins.claims.as_ref().ok_or(DeviceError::NoDrivers)?;
+                let mut devices = claims
+                    .prepare(&pod.uid, &claim)
+                    .await
+                    .map_err(DeviceError::Claim)?;
                 devices.retain(|it| uses.iter().any(|(_, request)| it.serves(request)));
                 used.extend((!devices.is_empty()).then(|| claim.clone()));
                 names.extend(devices.into_iter().flat_map(|it| it.cdi));
@@ -46,7 +52,7 @@ impl PodDevices<'_> {
         Ok((names, used))
     }
 
-    async fn reservations(&self) -> Result<Vec<Reservation>, String> {
+    async fn reservations(&self) -> Result<Vec<Reservation>, DeviceError> {
         let PodIdentity {
             namespace,
             name,
@@ -69,7 +75,7 @@ impl PodDevices<'_> {
         .await?;
         let kept =
             std::fs::create_dir_all(directory).and_then(|()| records::write_record(&file, &answer));
-        kept.map_err(|error| format!("{}: {error}", file.display()))?;
+        kept.map_err(|error| DeviceError::File { path: file, error })?;
         Ok(answer)
     }
 }

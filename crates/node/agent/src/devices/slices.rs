@@ -34,7 +34,7 @@ pub(super) async fn watch(plugins: Arc<Plugins>) {
                     Ok(()) => _ = last_seen.remove(&driver),
                     Err(error) => tracing::warn!(
                         driver,
-                        error,
+                        error = error.to_string(),
                         "a DRA driver is gone, and its slices are not deleted yet"
                     ),
                 }

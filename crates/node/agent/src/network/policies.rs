@@ -18,6 +18,18 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+/// What a pod waits for until the network policies are in force for it.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum Unprotected {
+    #[error("no server has sent them")]
+    NotSent,
+    /// The words of the data plane.
+    #[error("{0}")]
+    Dataplane(String),
+    #[error("other nodes still know {address} as the address of pod {holder}")]
+    AddressHeld { address: IpAddr, holder: String },
+}
+
 type Entries = OrdMap<String, Arc<str>>;
 
 pub(crate) struct Policies {
@@ -81,7 +93,7 @@ impl Policies {
     }
 
     /// Waits until programs may run in an attached pod. The error says what the pod waits for.
-    pub(crate) async fn protect(&self, uid: &str, addresses: &[IpAddr]) -> Result<(), String> {
+    pub(crate) async fn protect(&self, uid: &str, addresses: &[IpAddr]) -> Result<(), Unprotected> {
         let mut changes = self.in_force.subscribe();
         let deadline = Instant::now() + POLICY_WAIT;
         loop {
@@ -97,9 +109,7 @@ impl Policies {
                         .await
                         .is_err()
                     {
-                        return Err(format!(
-                            "network policies are not in force for the pod: {why}"
-                        ));
+                        return Err(why);
                     }
                 }
             }
@@ -146,7 +156,7 @@ impl InForce {
         wanted: &Entries,
         uid: &str,
         addresses: &[IpAddr],
-    ) -> Result<Option<Instant>, String> {
+    ) -> Result<Option<Instant>, Unprotected> {
         let key = Subject::key(uid);
         let is_current = self
             .entries
@@ -156,13 +166,15 @@ impl InForce {
             return Err(self
                 .error
                 .clone()
-                .unwrap_or_else(|| "no server has sent them".to_owned()));
+                .map_or(Unprotected::NotSent, Unprotected::Dataplane));
         }
         let mut rested = None;
         for ((address, holder), until) in &self.holders {
             if holder != uid && addresses.contains(address) {
-                let held =
-                    || format!("other nodes still know {address} as the address of pod {holder}");
+                let held = || Unprotected::AddressHeld {
+                    address: *address,
+                    holder: holder.clone(),
+                };
                 rested = rested.max(Some(until.ok_or_else(held)?));
             }
         }
@@ -244,7 +256,7 @@ mod tests {
         ));
     }
 
-    fn start(state: &InForce, wanted: &[&str]) -> Result<Option<Instant>, String> {
+    fn start(state: &InForce, wanted: &[&str]) -> Result<Option<Instant>, Unprotected> {
         state.start_of(&topic(wanted), "new", &[ADDRESS.into()])
     }
 
@@ -265,7 +277,12 @@ mod tests {
     async fn a_pod_waits_until_the_last_holder_of_its_address_is_forgotten() {
         let mut state = InForce::default();
         enforce(&mut state, &["old", "new"]);
-        assert!(start(&state, &["new"]).unwrap_err().contains("pod old"));
+        assert!(
+            start(&state, &["new"])
+                .unwrap_err()
+                .to_string()
+                .contains("pod old")
+        );
         enforce(&mut state, &["new"]);
         assert_eq!(
             start(&state, &["new"]),

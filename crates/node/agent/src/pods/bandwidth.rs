@@ -8,17 +8,24 @@ use std::ops::RangeInclusive;
 /// The bits per second that Kubernetes accepts: 1k to 1P.
 const RANGE: RangeInclusive<u64> = 1_000..=10_u64.pow(15);
 
+/// An annotation does not give a rate.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum BadBandwidth {
+    #[error("annotation {name}: \"{text:.40}\" must be bits per second from 1k to 1P, such as 10M")]
+    Rate { name: String, text: String },
+}
+
 /// The limits of a pod, if it has any.
 ///
 /// # Errors
 /// A message that names an annotation with a wrong value.
-pub(crate) fn of(pod: &Pod) -> Result<Option<Bandwidth>, String> {
+pub(crate) fn of(pod: &Pod) -> Result<Option<Bandwidth>, BadBandwidth> {
     let ingress = rate(pod, "kubernetes.io/ingress-bandwidth")?;
     let egress = rate(pod, "kubernetes.io/egress-bandwidth")?;
     Ok(ingress.or(egress).map(|_| Bandwidth { ingress, egress }))
 }
 
-fn rate(pod: &Pod, name: &str) -> Result<Option<u64>, String> {
+fn rate(pod: &Pod, name: &str) -> Result<Option<u64>, BadBandwidth> {
     let annotations = pod.metadata.annotations.as_ref();
     let Some(text) = annotations.and_then(|all| all.get(name)) else {
         return Ok(None);
@@ -26,9 +33,10 @@ fn rate(pod: &Pod, name: &str) -> Result<Option<u64>, String> {
     let quantity = text.parse::<Quantity>().ok();
     match quantity.and_then(|quantity| u64::try_from(quantity.units()).ok()) {
         Some(bits) if RANGE.contains(&bits) => Ok(Some(bits)),
-        _ => Err(format!(
-            "annotation {name}: \"{text:.40}\" must be bits per second from 1k to 1P, such as 10M"
-        )),
+        _ => Err(BadBandwidth::Rate {
+            name: name.to_owned(),
+            text: text.to_owned(),
+        }),
     }
 }
 
@@ -48,7 +56,12 @@ mod tests {
         let limits = read("1.5M").unwrap().unwrap();
         assert_eq!((limits.ingress, limits.egress), (None, Some(1_500_000)));
         for wrong in ["", "10Mbit", "10m", "999", "-1M", "2P"] {
-            assert!(read(wrong).unwrap_err().contains("egress-bandwidth"));
+            assert!(
+                read(wrong)
+                    .unwrap_err()
+                    .to_string()
+                    .contains("egress-bandwidth")
+            );
         }
         assert_eq!(of(&Pod::default()), Ok(None));
     }

@@ -8,9 +8,11 @@ use crate::metrics::{probed, runtime_call};
 use crate::pods::container::{self, Places};
 use crate::pods::hooks;
 use crate::pods::probes;
+use crate::pods::probes::ProbeError;
 use crate::pods::published_logs;
 use crate::pods::termination;
 use crate::pods::view::{Attempt, PodAddresses, PodView};
+use error::ContainerError;
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
 use pontoon_lifecycle::internal::{ConfigError, Facts, PodObjects, container_spec};
@@ -20,7 +22,9 @@ use pontoon_runtime::{
     Capability, ContainerId, ContainerState, ContainerStatus, ImageUser, RuntimeError, SandboxId,
 };
 use pontoon_volumes::internal::{Inputs, PodVolumes, Usage, VolumeError, mounts};
+use sandbox::SandboxError;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -31,6 +35,7 @@ mod bounds;
 mod container_dns;
 mod container_options;
 mod device_mappings;
+mod error;
 mod host_ports;
 mod image_files;
 mod options;
@@ -126,7 +131,11 @@ impl Driver {
             Action::EnsureImage { container } => vec![self.ensure_image(container, answers).await],
             Action::StartContainer { container, attempt } => self.start(container, attempt).await,
             Action::PostStart { container, attempt } => {
-                let failure = self.post_start(&container).await.err();
+                let failure = self
+                    .post_start(&container)
+                    .await
+                    .err()
+                    .map(|it| it.to_string());
                 vec![Input::PostStartDone {
                     container,
                     attempt,
@@ -258,10 +267,6 @@ impl Driver {
         container: &str,
         attempt: u32,
     ) -> Result<ContainerStatus, StartFailure> {
-        let refused = |message: String| StartFailure::Refused {
-            reason: "CreateContainerError".to_owned(),
-            message,
-        };
         if attempt > 0 {
             let stopped = Box::pin(self.stop_strays(container, |it| it != attempt)).await;
             stopped.map_err(|error| refused(format!("another attempt may still run: {error}")))?;
@@ -275,7 +280,7 @@ impl Driver {
             message: refusal.message,
         })?;
         let sandbox = self.sandbox.lock().clone();
-        let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone".to_owned()))?;
+        let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone"))?;
         let limited = self.check_shared_limits(&sandbox, &current.pod);
         limited.map_err(refused)?;
         let services = self.node.network.services.linked_to(&current.pod);
@@ -286,7 +291,7 @@ impl Driver {
             .map_err(refused)?;
         if self.view.runtime.uses_files() {
             let checked = self.volumes.check(wanted).await;
-            checked.map_err(|error| refused(error.to_string()))?;
+            checked.map_err(refused)?;
         }
         let changed = Box::pin(self.use_image_files(&sandbox, &current.pod, wanted)).await;
         let changed = changed.map_err(refused)?;
@@ -335,14 +340,14 @@ impl Driver {
     async fn make_log_directory(
         &self,
         spec: &pontoon_runtime::ContainerSpec,
-    ) -> Result<(), String> {
+    ) -> Result<(), ContainerError> {
         let (container, attempt) = (&*spec.name, spec.attempt);
         if let Some(folder) = spec.log_path.parent()
             && self.view.runtime.uses_files()
         {
             let made = published_logs::ensure(&self.view.logs).await;
             let made = made.and(tokio::fs::create_dir_all(folder).await);
-            made.map_err(|error| format!("log directory: {error}"))?;
+            made.map_err(|error| ContainerError::LogDirectory { error })?;
             let linked = published_logs::link(&self.view.logs, &self.view.pod, container, attempt);
             if let Err(error) = linked.await {
                 let message = format!("log collectors will not find the log: {error}");
@@ -543,7 +548,7 @@ impl Driver {
         }
     }
 
-    async fn post_start(&self, container: &str) -> Result<(), String> {
+    async fn post_start(&self, container: &str) -> Result<(), ProbeError> {
         let pod = self.snapshot().pod;
         let spec = container_spec(&pod, container);
         let spec = spec.as_deref();
@@ -579,7 +584,7 @@ impl Driver {
         let run = hooks::run(hook, &self.view.runtime, &attempt.id, self.pod_ip(), spec);
         let failure = match tokio::time::timeout(grace, run).await {
             Ok(Ok(())) => None,
-            Ok(Err(message)) => Some(message),
+            Ok(Err(error)) => Some(error.to_string()),
             Err(_) => Some("the grace period ended first".to_owned()),
         };
         if let Some(message) = failure {
@@ -737,7 +742,7 @@ impl Driver {
     }
 
     /// The pod's place in the network: its own, or the node's.
-    async fn attach(&self, pod: &Pod) -> Result<PodAddresses, String> {
+    async fn attach(&self, pod: &Pod) -> Result<PodAddresses, SandboxError> {
         if is_host_network(pod) {
             return Ok(PodAddresses {
                 ips: self.node.network.host_ips(),
@@ -748,17 +753,21 @@ impl Driver {
         self.node.network.encryption.settled().await;
         let dataplane = &self.node.network.dataplane;
         let attached = dataplane.attach(&self.attachment(pod)).await;
-        let attached = attached.map_err(|error| {
-            let cause = std::error::Error::source(&error).map(|s| format!(": {s}"));
-            format!("network: {error}{}", cause.unwrap_or_default())
-        })?;
+        let attached = attached.map_err(SandboxError::Attach)?;
         let ports = host_ports::bound(pod);
         let bound = dataplane.bind_ports(&attached.uid, &ports);
-        bound.await.map_err(|error| format!("network: {error}"))?;
+        bound.await.map_err(SandboxError::Network)?;
         Ok(PodAddresses {
             ips: vec![attached.ip],
             netns: attached.netns_path,
             host: false,
         })
+    }
+}
+
+fn refused(why: impl Display) -> StartFailure {
+    StartFailure::Refused {
+        reason: "CreateContainerError".to_owned(),
+        message: why.to_string(),
     }
 }

@@ -113,7 +113,7 @@ impl Workloads for Pods {
     ) -> BoxFuture<'a, io::Result<(i32, String)>> {
         Box::pin(async move {
             let ended = super::probes::exec(&self.runtime(handler)?, container, command).await;
-            ended.map_err(io::Error::other)
+            ended.map_err(|error| io::Error::other(error.to_string()))
         })
     }
 

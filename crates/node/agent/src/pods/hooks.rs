@@ -1,5 +1,6 @@
 //! `postStart` and `preStop` hooks.
 
+use super::probes::ProbeError;
 use crate::pods::probes;
 use k8s_openapi::api::core::v1::{Container, LifecycleHandler};
 use pontoon_runtime::{ContainerId, Runtime};
@@ -17,12 +18,12 @@ pub(crate) async fn run(
     id: &ContainerId,
     ip: Option<IpAddr>,
     container: Option<&Container>,
-) -> Result<(), String> {
+) -> Result<(), ProbeError> {
     if let Some(exec) = &hook.exec {
         let command = exec.command.clone().unwrap_or_default();
         return match probes::exec(runtime, id, command).await? {
             (0, _) => Ok(()),
-            (code, output) => Err(format!("command exited with {code}: {output}")),
+            (code, output) => Err(ProbeError::Exited { code, output }),
         };
     }
     if let Some(sleep) = &hook.sleep {
@@ -33,9 +34,7 @@ pub(crate) async fn run(
     if let Some(http) = hook.http_get.as_ref().filter(|_| runtime.listens()) {
         let get = probes::http_get(http, container, ip);
         let answer = tokio::time::timeout(HTTP_HOOK_TIMEOUT, get).await;
-        return answer
-            .map_err(|_| "no answer in time".to_owned())?
-            .map(drop);
+        return answer.map_err(|_| ProbeError::Timeout)?.map(drop);
     }
     // A TCP hook is no longer supported by Kubernetes: validation lets it pass and kubelet does nothing.
     Ok(())

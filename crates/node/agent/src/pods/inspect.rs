@@ -4,6 +4,7 @@
 //! registry says today. A node's own tag may be older than what runs, and an older program can damage
 //! its data. Servers name the last pull in `running`, unless that tells of a pod without `current`.
 
+use super::BadAssignment;
 use super::driver::pulls::cause;
 use super::{Pods, assignment, prefetch};
 use crate::sharing::pins::{follow_tag, held, like};
@@ -12,37 +13,46 @@ use pontoon_runtime::{ImageRequest, PullPolicy, Runtime, RuntimeError};
 use pontoon_wire::internal::node::v1::InspectTunnel;
 use pontoon_wire::internal::pontoon::v1::{InspectedImage, RegistryUse};
 
+/// Why the image of a pod cannot be inspected.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum InspectError {
+    #[error(transparent)]
+    Assignment(#[from] BadAssignment),
+    #[error("{}", cause(.0))]
+    Runtime(#[from] RuntimeError),
+    #[error("its runtime keeps no images")]
+    NoStore,
+    #[error("the pod has no image")]
+    NoImage,
+}
+
 impl Pods {
     /// # Errors
     /// A message for the person who waits.
     pub(crate) async fn inspect_image(
         &self,
         order: &InspectTunnel,
-    ) -> Result<InspectedImage, String> {
+    ) -> Result<InspectedImage, InspectError> {
         let pod = order.pod.clone().unwrap_or_default();
-        let assigned = Box::new(assignment(pod, false).map_err(|error| error.to_string())?);
+        let assigned = Box::new(assignment(pod, false)?);
         let runtime = self.runtime_for(&assigned, None);
-        let store = runtime
-            .loaded_images()
-            .ok_or("its runtime keeps no images")?;
+        let store = runtime.loaded_images().ok_or(InspectError::NoStore)?;
         let (image, policy) = prefetch::images(&assigned.pod)
             .pop()
-            .ok_or("the pod has no image")?;
+            .ok_or(InspectError::NoImage)?;
         let request = ImageRequest {
             image: image.to_owned(),
             policy,
             logins: assigned.references.logins(&assigned.pod),
         };
         if order.keep_as.is_empty() {
-            let answer = answer(&*runtime, store, &request, order).await;
-            return answer.map_err(|error| cause(&error));
+            return Ok(answer(&*runtime, store, &request, order).await?);
         }
         let image = LoadedImage {
             name: request.image,
             digest: order.keep_digest.clone(),
         };
-        let named = store.add_name(&image, &order.keep_as).await;
-        named.map_err(|error| cause(&error))?;
+        store.add_name(&image, &order.keep_as).await?;
         self.node.images.report_change(Vec::new()).await;
         Ok(InspectedImage::default())
     }

@@ -1,16 +1,34 @@
 //! Pulls the images of a pod that is yet to come, and keeps them from being removed as unused.
 
+use super::BadAssignment;
 use super::container::pull_policy;
-use super::driver::pulls::cause;
+use super::driver::pulls::cause_with_secrets;
 use super::{Pods, assignment};
 use crate::limits::{PREFETCH_HOLD, PREFETCH_HOLDS_COUNT};
 use crate::sharing::pulls;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::internal::{containers, volumes};
+use pontoon_runtime::RuntimeError;
 use pontoon_runtime::{ImageRequest, PullPolicy};
 use pontoon_wire::node::v1::Assign;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
+
+/// Why the images of a pod are not all on the node.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PrefetchError {
+    #[error(transparent)]
+    Assignment(#[from] BadAssignment),
+    #[error(
+        "failed to pull image {image:?}: {}",
+        cause_with_secrets(error, missing_secrets)
+    )]
+    Pull {
+        image: String,
+        error: RuntimeError,
+        missing_secrets: Vec<String>,
+    },
+}
 
 /// Until when each prefetched image counts as used.
 #[derive(Default)]
@@ -43,8 +61,8 @@ impl Holds {
 impl Pods {
     /// # Errors
     /// A message for the person who waits.
-    pub(crate) async fn prefetch(&self, order: Assign) -> Result<(), String> {
-        let order = Box::new(assignment(order, false).map_err(|error| error.to_string())?);
+    pub(crate) async fn prefetch(&self, order: Assign) -> Result<(), PrefetchError> {
+        let order = Box::new(assignment(order, false)?);
         let (pod, runtime) = (&order.pod, self.runtime_for(&order, None));
         for (image, policy) in images(pod) {
             self.state.lock().holds.renew(pod);
@@ -55,11 +73,13 @@ impl Pods {
             };
             let pull = pulls::pull(&self.node.cluster, &*runtime, &request, None);
             if let Err(error) = Box::pin(pull).await {
-                let mut message = format!("failed to pull image {image:?}: {}", cause(&error));
-                for name in order.references.missing_pull_secrets(pod) {
-                    message += &format!("; the pull secret {name:?} does not exist");
-                }
-                return Err(message);
+                let missing = order.references.missing_pull_secrets(pod);
+                let missing_secrets = missing.into_iter().map(str::to_owned).collect();
+                return Err(PrefetchError::Pull {
+                    image: request.image,
+                    error,
+                    missing_secrets,
+                });
             }
         }
         self.state.lock().holds.renew(pod);

@@ -2,6 +2,7 @@
 
 use crate::limits::{PROBE_ANSWER_BYTES, PROBE_WARNING_BYTES, REDIRECTS_COUNT};
 use bytes::Bytes;
+pub(crate) use error::ProbeError;
 use http_body_util::{BodyExt, Empty};
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::{Container, ExecAction, HTTPGetAction, Probe};
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
 
+mod error;
 mod grpc;
 mod tls;
 
@@ -60,7 +62,7 @@ async fn once(target: &Target<'_>, spec: &Probe) -> ProbeOutcome {
         return match exec_with(target.runtime, target.id, command, env).await {
             Ok((0, _)) => ProbeOutcome::Success,
             Ok((_, output)) => ProbeOutcome::Failure(output),
-            Err(message) => ProbeOutcome::Unknown(message),
+            Err(error) => ProbeOutcome::Unknown(error.to_string()),
         };
     }
     let over_network = spec.http_get.is_some() || spec.tcp_socket.is_some() || spec.grpc.is_some();
@@ -74,14 +76,17 @@ async fn once(target: &Target<'_>, spec: &Probe) -> ProbeOutcome {
         let port = port_of(&action.port, Some(target.container));
         match address(action.host.as_deref(), target.ip, port).await {
             Ok(address) => connect(address).await.map(drop),
-            Err(message) => Err(message),
+            Err(error) => Err(error),
         }
     } else if let Some(action) = &spec.grpc {
         grpc::check(action, target.ip).await
     } else {
         return ProbeOutcome::Unknown("the probe names no action".to_owned());
     };
-    answer.map_or_else(ProbeOutcome::Failure, |()| ProbeOutcome::Success)
+    answer.map_or_else(
+        |error| ProbeOutcome::Failure(error.to_string()),
+        |()| ProbeOutcome::Success,
+    )
 }
 
 /// A probe's command with the variables that the container's spec gives a value, as for kubelet.
@@ -125,7 +130,7 @@ pub(crate) async fn exec(
     runtime: &Arc<dyn Runtime>,
     id: &ContainerId,
     command: Vec<String>,
-) -> Result<(i32, String), String> {
+) -> Result<(i32, String), ProbeError> {
     exec_with(runtime, id, command, Vec::new()).await
 }
 
@@ -134,25 +139,21 @@ async fn exec_with(
     id: &ContainerId,
     command: Vec<String>,
     env: Vec<(String, String)>,
-) -> Result<(i32, String), String> {
+) -> Result<(i32, String), ProbeError> {
     let spec = ExecSpec {
         command,
         terminal: None,
         stdin: false,
         env,
     };
-    let session = runtime.exec(id, &spec).await;
-    let mut session = session.map_err(|error| error.to_string())?;
+    let mut session = runtime.exec(id, &spec).await?;
     let mut output = Vec::new();
     while let Some(chunk) = session.output.recv().await {
         let (ExecOutput::Stdout(bytes) | ExecOutput::Stderr(bytes)) = chunk;
         let left = PROBE_ANSWER_BYTES.saturating_sub(output.len());
         output.extend_from_slice(&bytes[..bytes.len().min(left)]);
     }
-    let exit = match session.exit.await {
-        Ok(exit) => exit.map_err(|error| error.to_string())?,
-        Err(_) => return Err("the command's end was not seen".to_owned()),
-    };
+    let exit = session.exit.await.map_err(|_| ProbeError::EndNotSeen)??;
     Ok((
         exit.exit_code,
         String::from_utf8_lossy(&output).into_owned(),
@@ -177,28 +178,31 @@ async fn address(
     host: Option<&str>,
     ip: Option<IpAddr>,
     port: Option<u16>,
-) -> Result<SocketAddr, String> {
-    let port = port.ok_or("the probe's port is not one of the container's")?;
+) -> Result<SocketAddr, ProbeError> {
+    let port = port.ok_or(ProbeError::UnknownPort)?;
     match host.filter(|host| !host.is_empty()) {
         None => {
-            let ip = ip.ok_or("the pod has no address yet")?;
+            let ip = ip.ok_or(ProbeError::NoAddress)?;
             Ok(SocketAddr::new(ip, port))
         }
         Some(host) => {
             let mut found = tokio::net::lookup_host((host, port))
                 .await
-                .map_err(|error| format!("lookup {host}: {error}"))?;
-            found
-                .next()
-                .ok_or_else(|| format!("lookup {host}: no such host"))
+                .map_err(|error| ProbeError::Lookup {
+                    host: host.to_owned(),
+                    error,
+                })?;
+            found.next().ok_or_else(|| ProbeError::NoSuchHost {
+                host: host.to_owned(),
+            })
         }
     }
 }
 
-async fn connect(address: SocketAddr) -> Result<TcpStream, String> {
+async fn connect(address: SocketAddr) -> Result<TcpStream, ProbeError> {
     TcpStream::connect(address)
         .await
-        .map_err(|error| format!("dial tcp {address}: connect: {}", words(&error)))
+        .map_err(|error| ProbeError::Connect { address, error })
 }
 
 /// The text of an error as Go writes it, which people know from kubelet.
@@ -241,10 +245,13 @@ pub(crate) async fn http_get(
     action: &HTTPGetAction,
     container: Option<&Container>,
     ip: Option<IpAddr>,
-) -> Result<Option<String>, String> {
+) -> Result<Option<String>, ProbeError> {
     let mut action = action.clone();
     for _ in 0..REDIRECTS_COUNT {
-        let failed = |message| format!("Get {:?}: {message}", url(&action, container, ip));
+        let failed = |error| ProbeError::Get {
+            url: url(&action, container, ip),
+            error: Box::new(error),
+        };
         let Answer {
             status,
             location,
@@ -262,13 +269,11 @@ pub(crate) async fn http_get(
                     "Probe terminated redirects, Response body: {body}"
                 )));
             }
-            None => return Err(format!("HTTP probe failed with statuscode: {status}")),
+            None => return Err(ProbeError::Status { status }),
         }
     }
     let url = url(&action, container, ip);
-    Err(format!(
-        "Get {url:?}: stopped after {REDIRECTS_COUNT} redirects"
-    ))
+    Err(ProbeError::Redirects { url })
 }
 
 /// The target of a redirect. `None` if it is another host, which cannot know the state of this pod.
@@ -293,7 +298,7 @@ async fn try_get(
     action: &HTTPGetAction,
     container: Option<&Container>,
     ip: Option<IpAddr>,
-) -> Result<Answer, String> {
+) -> Result<Answer, ProbeError> {
     let port = port_of(&action.port, container);
     let address = address(action.host.as_deref(), ip, port).await?;
     let stream = connect(address).await?;
@@ -312,7 +317,7 @@ async fn try_get(
 fn request(
     action: &HTTPGetAction,
     address: SocketAddr,
-) -> Result<hyper::Request<Empty<Bytes>>, String> {
+) -> Result<hyper::Request<Empty<Bytes>>, ProbeError> {
     let mut builder = hyper::Request::get(path(action));
     let mut has = (false, false);
     for header in action.http_headers.iter().flatten() {
@@ -331,22 +336,21 @@ fn request(
     if !has.1 {
         builder = builder.header("user-agent", "kube-probe/1.36");
     }
-    builder
+    let request = builder
         .header("accept", "*/*")
         .header("connection", "close")
-        .body(Empty::new())
-        .map_err(|error| error.to_string())
+        .body(Empty::new());
+    Ok(request?)
 }
 
 async fn send<S>(
     stream: TokioIo<S>,
     request: hyper::Request<Empty<Bytes>>,
-) -> Result<Answer, String>
+) -> Result<Answer, ProbeError>
 where
     S: tokio::io::AsyncRead + tokio::io::AsyncWrite + Unpin + Send + 'static,
 {
-    let handshake = hyper::client::conn::http1::handshake(stream).await;
-    let (mut sender, connection) = handshake.map_err(|error| error.to_string())?;
+    let (mut sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
     let driver = tokio::spawn(connection);
     let answered = sender.send_request(request).await;
     let result = match answered {
@@ -362,7 +366,7 @@ where
                 body,
             })
         }
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err(error.into()),
     };
     driver.abort();
     result

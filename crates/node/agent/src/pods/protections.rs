@@ -10,6 +10,17 @@ use pontoon_volumes::internal::mounts::mount_path;
 /// How pods named a profile before Kubernetes 1.30. The container's name follows.
 const APPARMOR_ANNOTATION: &str = "container.apparmor.security.beta.kubernetes.io/";
 
+/// A protection that a container asks for and cannot get.
+#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+pub(crate) enum Unenforceable {
+    #[error("{field} cannot be enforced: {why}")]
+    Runtime { field: &'static str, why: String },
+    #[error(
+        "seLinuxOptions cannot be enforced: SELinux enforces on this node, and Pontoon gives containers no labels"
+    )]
+    SeLinux,
+}
+
 /// Whether the pod says `hostUsers: false`.
 pub(crate) fn has_own_users(pod: &Pod) -> bool {
     pod.spec.as_ref().and_then(|spec| spec.host_users) == Some(false)
@@ -37,7 +48,7 @@ pub(crate) fn ask(
 }
 
 /// Makes sure that a runtime enforces all that the options ask for.
-pub(crate) fn check(options: &StartOptions, runtime: &Capabilities) -> Result<(), String> {
+pub(crate) fn check(options: &StartOptions, runtime: &Capabilities) -> Result<(), Unenforceable> {
     let asked = [
         (
             options.own_users,
@@ -57,7 +68,10 @@ pub(crate) fn check(options: &StartOptions, runtime: &Capabilities) -> Result<()
     ];
     for (_, protection, field) in asked.into_iter().filter(|(is_asked, ..)| *is_asked) {
         let enforced = runtime.enforces(protection);
-        enforced.map_err(|why| format!("{field} cannot be enforced: {why}"))?;
+        enforced.map_err(|why| Unenforceable::Runtime {
+            field,
+            why: why.to_owned(),
+        })?;
     }
     Ok(())
 }
@@ -68,13 +82,12 @@ pub(crate) fn check_selinux(
     pod: &Pod,
     container: &Container,
     enforces: impl FnOnce() -> bool,
-) -> Result<(), String> {
+) -> Result<(), Unenforceable> {
     let own = container.security_context.as_ref();
     let own = own.and_then(|context| context.se_linux_options.as_ref());
     let asked = own.or_else(|| security(pod)?.se_linux_options.as_ref());
     if asked.is_some_and(|asked| *asked != SELinuxOptions::default()) && enforces() {
-        let why = "SELinux enforces on this node, and Pontoon gives containers no labels";
-        return Err(format!("seLinuxOptions cannot be enforced: {why}"));
+        return Err(Unenforceable::SeLinux);
     }
     Ok(())
 }
@@ -172,7 +185,9 @@ mod tests {
             assert!(check(&options, &silent).is_err(), "{protection:?}");
             let with = |support| check(&options, &silent.clone().with(protection, support));
             assert_eq!(with(Support::Yes(String::new())), Ok(()));
-            let refusal = with(Support::No("old kernel".to_owned())).unwrap_err();
+            let refusal = with(Support::No("old kernel".to_owned()))
+                .unwrap_err()
+                .to_string();
             assert!(
                 refusal.ends_with("cannot be enforced: old kernel"),
                 "{refusal}"

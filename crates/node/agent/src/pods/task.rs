@@ -680,8 +680,8 @@ impl PodTask {
             });
         }
         while stops.join_next().await.is_some() {}
-        if let Err(message) = driver.remove_all_but_layers().await {
-            tracing::warn!(pod = %driver.view.pod.name, message, "a pod could not be removed");
+        if let Err(error) = driver.remove_all_but_layers().await {
+            tracing::warn!(pod = %driver.view.pod.name, message = error.to_string(), "a pod could not be removed");
         }
         self.node.cluster.ledger.remove_pod(&driver.view.pod.uid);
     }

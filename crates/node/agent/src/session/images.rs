@@ -15,6 +15,23 @@ use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
+/// Why an order about images is not carried out.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ImagesError {
+    #[error(transparent)]
+    Runtime(#[from] RuntimeError),
+    #[error(transparent)]
+    Copy(#[from] io::Error),
+    #[error("this node does not know the order")]
+    UnknownOrder,
+    #[error("failed to pull image {image:?}: {}", cause(error))]
+    Pull { image: String, error: RuntimeError },
+    #[error("this node has no runtime {runtime:?}; it has {}", known.join(", "))]
+    NoRuntime { runtime: String, known: Vec<String> },
+    #[error("image {name} is not on this node")]
+    NotFound { name: String },
+}
+
 /// An archive on its way in.
 pub(crate) type Archive = mpsc::Receiver<io::Result<Bytes>>;
 
@@ -28,7 +45,7 @@ pub(crate) async fn carry_out(
     runtime: &str,
     order: Option<Order>,
     archive: Archive,
-) -> Result<ImagesResponse, String> {
+) -> Result<ImagesResponse, ImagesError> {
     let changes = !matches!(order, Some(Order::List(_)));
     let images = match order {
         Some(Order::List(_)) => list(host, runtime).await?,
@@ -36,7 +53,7 @@ pub(crate) async fn carry_out(
         Some(Order::Load(_)) => {
             let runtime = keeper(host, runtime)?;
             let archive = ReceiverStream::new(archive).boxed();
-            let names = runtime.load_images(archive).await.map_err(words)?;
+            let names = runtime.load_images(archive).await?;
             let shared = sharing.loaded(&*runtime).await;
             let images = names.into_iter().map(|name| {
                 let found = shared.iter().find(|it| it.name == name);
@@ -51,7 +68,7 @@ pub(crate) async fn carry_out(
             let runtime = keeper(host, runtime)?;
             vec![Box::pin(pull(sharing, &*runtime, image)).await?]
         }
-        None => return Err("this node does not know the order".to_owned()),
+        None => return Err(ImagesError::UnknownOrder),
     };
     if changes {
         let names = Vec::from_iter(images.iter().flat_map(|it| it.names.clone()));
@@ -61,17 +78,23 @@ pub(crate) async fn carry_out(
     Ok(ImagesResponse { images })
 }
 
-async fn pull(sharing: &Sharing, runtime: &dyn Runtime, image: String) -> Result<Image, String> {
+async fn pull(
+    sharing: &Sharing,
+    runtime: &dyn Runtime,
+    image: String,
+) -> Result<Image, ImagesError> {
     if let Some(copied) = sharing.pull_loaded(runtime, &image).await {
-        let name = copied.map_err(|error| error.to_string())?;
-        return Ok(named(runtime, vec![name]));
+        return Ok(named(runtime, vec![copied?]));
     }
     let request = ImageRequest {
         image: image.clone(),
         policy: PullPolicy::Always,
         logins: Vec::new(),
     };
-    let failed = |error| format!("failed to pull image {image:?}: {}", cause(&error));
+    let failed = |error| ImagesError::Pull {
+        image: image.clone(),
+        error,
+    };
     let pulled = with_registry(runtime.pull_image(&request))
         .await
         .map_err(failed)?;
@@ -97,10 +120,6 @@ pub(crate) fn for_client(progress: Progress) -> PullProgress {
     }
 }
 
-fn words(error: RuntimeError) -> String {
-    error.to_string()
-}
-
 fn named(runtime: &dyn Runtime, names: Vec<String>) -> Image {
     Image {
         runtime: runtime.handler().to_owned(),
@@ -111,22 +130,22 @@ fn named(runtime: &dyn Runtime, names: Vec<String>) -> Image {
 }
 
 /// The runtimes that an order concerns: the one that it names, or all.
-fn concerned(host: &Host, runtime: &str) -> Result<Vec<Arc<dyn Runtime>>, String> {
+fn concerned(host: &Host, runtime: &str) -> Result<Vec<Arc<dyn Runtime>>, ImagesError> {
     if runtime.is_empty() {
         return Ok(host.runtimes.values().cloned().collect());
     }
     let known = || host.runtimes.keys().cloned().collect::<Vec<_>>();
     match host.runtimes.get(runtime) {
         Some(runtime) => Ok(vec![Arc::clone(runtime)]),
-        None => Err(format!(
-            "this node has no runtime {runtime:?}; it has {}",
-            known().join(", ")
-        )),
+        None => Err(ImagesError::NoRuntime {
+            runtime: runtime.to_owned(),
+            known: known(),
+        }),
     }
 }
 
 /// The runtime that takes an image: the one that is named, or the node's default.
-fn keeper(host: &Host, runtime: &str) -> Result<Arc<dyn Runtime>, String> {
+fn keeper(host: &Host, runtime: &str) -> Result<Arc<dyn Runtime>, ImagesError> {
     if runtime.is_empty() {
         return Ok(host.default_runtime());
     }
@@ -134,10 +153,10 @@ fn keeper(host: &Host, runtime: &str) -> Result<Arc<dyn Runtime>, String> {
     Ok(concerned.remove(0))
 }
 
-async fn list(host: &Host, runtime: &str) -> Result<Vec<Image>, String> {
+async fn list(host: &Host, runtime: &str) -> Result<Vec<Image>, ImagesError> {
     let mut found = Vec::new();
     for runtime in concerned(host, runtime)? {
-        let images = runtime.images().await.map_err(words)?;
+        let images = runtime.images().await?;
         found.extend(images.into_iter().map(|image| stored(&*runtime, image)));
     }
     Ok(found)
@@ -152,14 +171,16 @@ fn stored(runtime: &dyn Runtime, image: StoredImage) -> Image {
 }
 
 /// Removes the name from every runtime that has it.
-async fn remove(host: &Host, runtime: &str, name: &str) -> Result<Vec<Image>, String> {
+async fn remove(host: &Host, runtime: &str, name: &str) -> Result<Vec<Image>, ImagesError> {
     let mut removed = Vec::new();
-    let mut refusal = format!("image {name} is not on this node");
+    let mut refusal = ImagesError::NotFound {
+        name: name.to_owned(),
+    };
     for runtime in concerned(host, runtime)? {
         match runtime.remove_image(name).await {
             Ok(()) => removed.push(named(&*runtime, vec![name.to_owned()])),
             Err(RuntimeError::NotFound { .. } | RuntimeError::Unsupported { .. }) => {}
-            Err(error) => refusal = error.to_string(),
+            Err(error) => refusal = error.into(),
         }
     }
     if removed.is_empty() {

@@ -22,6 +22,19 @@ const ROTATION_LOOKS: usize = 4;
 /// A log has no other channel for it.
 const GAP: &[u8] = b"[pontoon: rotation may have removed lines here]\n";
 
+/// Why a log cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum LogsError {
+    #[error(transparent)]
+    File(#[from] io::Error),
+    #[error("{text:?} is no time")]
+    Time { text: String },
+    #[error("container {container:?} in pod {pod:?} is waiting to start")]
+    Waiting { container: String, pod: String },
+    #[error("previous terminated container {container:?} in pod {pod:?} not found")]
+    NoPrevious { container: String, pod: String },
+}
+
 /// What part of a log is wanted, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Options {
@@ -34,10 +47,12 @@ pub(crate) struct Options {
 }
 
 impl Options {
-    pub(crate) fn of(request: &LogsTunnel) -> Result<Self, String> {
+    pub(crate) fn of(request: &LogsTunnel) -> Result<Self, LogsError> {
         let since = match request.since_time.as_str() {
             "" => None,
-            text => Some(text.parse().map_err(|_| format!("{text:?} is no time"))?),
+            text => Some(text.parse().map_err(|_| LogsError::Time {
+                text: text.to_owned(),
+            })?),
         };
         let positive = |n: i64| u64::try_from(n).unwrap_or(0);
         Ok(Self {
@@ -86,20 +101,18 @@ impl Reader {
         view: &PodView,
         container: &str,
         options: Options,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, LogsError> {
         let Some(attempt) = view.attempt(container) else {
-            return Err(format!(
-                "container {container:?} in pod {:?} is waiting to start",
-                view.pod.name
-            ));
+            return Err(LogsError::Waiting {
+                container: container.to_owned(),
+                pod: view.pod.name.clone(),
+            });
         };
         let number = if options.previous {
             let previous = attempt.number.checked_sub(1);
-            previous.ok_or_else(|| {
-                format!(
-                    "previous terminated container {container:?} in pod {:?} not found",
-                    view.pod.name
-                )
+            previous.ok_or_else(|| LogsError::NoPrevious {
+                container: container.to_owned(),
+                pod: view.pod.name.clone(),
             })?
         } else {
             attempt.number
@@ -107,7 +120,7 @@ impl Reader {
         let follow = options.follow && !options.previous;
         let path = view.log_of(container, number);
         let follow = if follow {
-            let changes = Changes::of(&path).map_err(|error| error.to_string())?;
+            let changes = Changes::of(&path)?;
             Some(Follow {
                 changes,
                 attempts: view.subscribe(),
@@ -117,9 +130,7 @@ impl Reader {
         } else {
             None
         };
-        Self::begin(path, options, follow)
-            .await
-            .map_err(|error| error.to_string())
+        Ok(Self::begin(path, options, follow).await?)
     }
 
     async fn begin(path: PathBuf, options: Options, follow: Option<Follow>) -> io::Result<Self> {

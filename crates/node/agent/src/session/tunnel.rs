@@ -52,6 +52,20 @@ const TERMINAL: TerminalSize = TerminalSize {
     rows: 24,
 };
 
+/// Why a port of a pod cannot be reached.
+#[derive(Debug, thiserror::Error)]
+enum ForwardError {
+    #[error(transparent)]
+    Socket(#[from] io::Error),
+    #[error("the pod has no address yet")]
+    NoAddress,
+    #[error("failed to connect to {address} inside the pod: {error}")]
+    Connect {
+        address: SocketAddr,
+        error: io::Error,
+    },
+}
+
 /// The tunnels of one node.
 pub(crate) struct Tunnels {
     pub(crate) host: Arc<Host>,
@@ -181,7 +195,7 @@ impl Tunnels {
             Some(open_tunnel::Request::ExecWith(order)) => {
                 return match Box::pin(exec_with::start(&self.pods, order.clone())).await {
                     Ok(session) => carry_exec(session, AfterInput::AwaitExit, tunnel).await,
-                    Err(message) => Ok(Frame::Error(message)),
+                    Err(error) => Ok(Frame::Error(error.to_string())),
                 };
             }
             Some(open_tunnel::Request::Move(_)) => {
@@ -191,7 +205,7 @@ impl Tunnels {
             Some(open_tunnel::Request::Prefetch(order)) => {
                 return tokio::select! {
                     pulled = Box::pin(self.pods.prefetch(order.clone())) => {
-                        Ok(pulled.map_or_else(Frame::Error, |()| Frame::ExitCode(0)))
+                        Ok(pulled.map_or_else(|error| Frame::Error(error.to_string()), |()| Frame::ExitCode(0)))
                     }
                     _ = tunnel.down.message() => Err(Gone),
                 };
@@ -253,11 +267,11 @@ async fn serve_logs(
 ) -> Result<Frame, Gone> {
     let options = match logs::Options::of(&request) {
         Ok(options) => options,
-        Err(message) => return Ok(Frame::Error(message)),
+        Err(error) => return Ok(Frame::Error(error.to_string())),
     };
     let mut reader = match logs::Reader::open(view, &request.container, options).await {
         Ok(reader) => reader,
-        Err(message) => return Ok(Frame::Error(message)),
+        Err(error) => return Ok(Frame::Error(error.to_string())),
     };
     let Tunnel { up, down } = tunnel;
     let carried = async {
@@ -332,7 +346,7 @@ async fn serve_inspection(
             send(&tunnel.up, Frame::Stdout(image.encode_to_vec().into())).await?;
             Ok(Frame::ExitCode(0))
         }
-        Err(message) => Ok(Frame::Error(message)),
+        Err(error) => Ok(Frame::Error(error.to_string())),
     }
 }
 
@@ -387,7 +401,7 @@ async fn serve_images(
             send(up, Frame::Stdout(answer.encode_to_vec().into())).await?;
             Ok(Frame::ExitCode(0))
         }
-        Err(message) => Ok(Frame::Error(message)),
+        Err(error) => Ok(Frame::Error(error.to_string())),
     }
 }
 
@@ -479,7 +493,7 @@ async fn serve_forward(
     };
     match tokio::time::timeout(FORWARD_CONNECT_TIMEOUT, dial_pod(view, port)).await {
         Ok(Ok(stream)) => carry_bytes(stream, tunnel).await,
-        Ok(Err(message)) => Ok(Frame::Error(message)),
+        Ok(Err(error)) => Ok(Frame::Error(error.to_string())),
         Err(_) => Ok(Frame::Error(format!(
             "port {port} of the pod does not answer"
         ))),
@@ -494,12 +508,12 @@ const LOOPBACKS: [IpAddr; 2] = [
 
 /// Connects to a port of the pod as seen from inside it: on either loopback address first, then on
 /// the pod's own.
-async fn dial_pod(view: &PodView, port: u16) -> Result<TcpStream, String> {
+async fn dial_pod(view: &PodView, port: u16) -> Result<TcpStream, ForwardError> {
     let place = view.place.read().clone();
     if let Some(netns) = place.netns {
         let dialled = tokio::task::spawn_blocking(move || dial_inside(&netns, port)).await;
         if let Ok(Ok(stream)) = dialled {
-            return TcpStream::from_std(stream).map_err(|error| error.to_string());
+            return Ok(TcpStream::from_std(stream)?);
         }
     }
     if place.host {
@@ -509,11 +523,11 @@ async fn dial_pod(view: &PodView, port: u16) -> Result<TcpStream, String> {
             }
         }
     }
-    let ip = place.ips.first().ok_or("the pod has no address yet")?;
+    let ip = place.ips.first().ok_or(ForwardError::NoAddress)?;
     let address = SocketAddr::new(*ip, port);
     TcpStream::connect(address)
         .await
-        .map_err(|error| format!("failed to connect to {address} inside the pod: {error}"))
+        .map_err(|error| ForwardError::Connect { address, error })
 }
 
 /// Dials from a thread that has entered the pod's network namespace and ends right after: no other

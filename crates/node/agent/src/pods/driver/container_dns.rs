@@ -1,6 +1,7 @@
 //! Docker's DNS for the pods that ask for it.
 
 use super::Driver;
+use super::sandbox::SandboxError;
 use crate::limits::POLICY_WAIT;
 use crate::pods::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
@@ -12,13 +13,19 @@ use pontoon_types::name::PodUid;
 impl Driver {
     /// Returns when the pod's first query gets its answer. Call it once the pod is in its final
     /// network namespace.
-    pub(super) async fn serve_container_dns(&self, place: &PodAddresses) -> Result<(), String> {
+    pub(super) async fn serve_container_dns(
+        &self,
+        place: &PodAddresses,
+    ) -> Result<(), SandboxError> {
         let (pod, network) = (self.snapshot().pod, &self.node.network);
         let Some(annotations) = &pod.metadata.annotations else {
             return Ok(());
         };
         for (key, text) in annotations {
-            container_dns::check(key, text).map_err(|why| format!("{key} {why}"))?;
+            container_dns::check(key, text).map_err(|why| SandboxError::DnsAnnotation {
+                key: key.clone(),
+                why,
+            })?;
         }
         if !annotations.contains_key(NAMES) {
             return Ok(());
@@ -29,11 +36,12 @@ impl Driver {
             return Ok(());
         }
         let uid = PodUid::new(&self.view.pod.uid);
-        let own = container_dns::servers(annotations.get(SERVERS).map_or("", String::as_str))?;
+        let own = container_dns::servers(annotations.get(SERVERS).map_or("", String::as_str))
+            .map_err(SandboxError::DnsServers)?;
         let served = network.dataplane.serve_loopback_dns(&uid, &own).await;
-        served.map_err(|error| format!("network: {error}"))?;
+        served.map_err(SandboxError::Network)?;
         let confirmed = tokio::time::timeout(POLICY_WAIT, network.names.confirmed()).await;
-        confirmed.map_err(|_| "the node's DNS server does not answer".to_owned())
+        confirmed.map_err(|_| SandboxError::DnsSilent)
     }
 
     /// Tells the DNS server of the pod's networks. Returns whether it serves them.

@@ -1,11 +1,12 @@
 //! Carries out the annotations for the options of Docker's containers. A container that cannot get
 //! one waits with the reason.
 
+use super::ContainerError;
 use super::{Driver, device_mappings, sandbox::LAYERS};
 use k8s_openapi::api::core::v1::{Container, Pod};
 use pontoon_runtime::internal::{AccountFiles, ulimits};
 use pontoon_runtime::{Capability, ContainerSpec, Protection, RunAs, SandboxId, StartOptions};
-use pontoon_types::internal::container_options::{ContainerOptions, GROUPS, PIDS_LIMIT, TMPFS};
+use pontoon_types::internal::container_options::ContainerOptions;
 use pontoon_types::quantity::Quantity;
 use pontoon_volumes::internal::mounts;
 
@@ -17,7 +18,7 @@ impl Driver {
         container: &Container,
         spec: &mut ContainerSpec,
         options: &mut StartOptions,
-    ) -> Result<(), String> {
+    ) -> Result<(), ContainerError> {
         let is_regular = pod
             .spec
             .as_ref()
@@ -25,7 +26,8 @@ impl Driver {
         if !is_regular || !self.view.runtime.uses_files() {
             return Ok(());
         }
-        let asked = ContainerOptions::of(pod.metadata.annotations.as_ref())?;
+        let asked = ContainerOptions::of(pod.metadata.annotations.as_ref())
+            .map_err(ContainerError::Annotation)?;
         self.add_limits(&asked, pod, spec, options)?;
         add_tmpfs(&asked, pod, container, options)?;
         let makes_files = self
@@ -56,7 +58,7 @@ impl Driver {
             });
             run_as
                 .groups
-                .extend(ids.map_err(|why| format!("{GROUPS}: {why}"))?);
+                .extend(ids.map_err(|why| ContainerError::Groups { why: Box::new(why) })?);
         }
         Ok(())
     }
@@ -67,12 +69,10 @@ impl Driver {
         pod: &Pod,
         spec: &mut ContainerSpec,
         options: &mut StartOptions,
-    ) -> Result<(), String> {
+    ) -> Result<(), ContainerError> {
         if let Some(most) = asked.pids_limit {
             if !self.view.runtime.capabilities().has(Capability::PidsLimit) {
-                return Err(format!(
-                    "{PIDS_LIMIT} cannot be enforced: the agent has no cgroup that limits processes"
-                ));
+                return Err(ContainerError::PidsLimit);
             }
             // In Docker it replaces the node's limit for the pod, which it must not raise.
             let of_pod = self.sandbox_limits(pod).pids_limit;
@@ -80,7 +80,10 @@ impl Driver {
         }
         for (name, limit) in &asked.ulimits {
             let given = ulimits::within_node(name, limit.soft, limit.hard);
-            let given = given.map_err(|error| format!("ulimit {name}: {error}"))?;
+            let given = given.map_err(|error| ContainerError::Ulimit {
+                name: name.to_owned(),
+                error,
+            })?;
             if given.hard() < limit.hard {
                 let message = format!(
                     "the ulimit {name} is {}: the agent may not raise it further",
@@ -98,11 +101,10 @@ impl Driver {
         sandbox: &SandboxId,
         container: &Container,
         names: &[String],
-    ) -> Result<Vec<u32>, String> {
+    ) -> Result<Vec<u32>, ContainerError> {
         let root = self.image_root(sandbox, container).await?;
-        let read = tokio::task::spawn_blocking(move || AccountFiles::read(&root)).await;
-        let read = read.map_err(|error| error.to_string())?;
-        read.map_err(|error| error.to_string())?.gids(names)
+        let read = tokio::task::spawn_blocking(move || AccountFiles::read(&root)).await??;
+        read.gids(names).map_err(ContainerError::UnknownGroup)
     }
 }
 
@@ -111,20 +113,19 @@ fn add_tmpfs(
     pod: &Pod,
     container: &Container,
     options: &mut StartOptions,
-) -> Result<(), String> {
+) -> Result<(), ContainerError> {
     for (mount, volume) in mounts::mounted(pod, container) {
         let Some(mut words) = asked.tmpfs.get(&volume.name).cloned() else {
             continue;
         };
         let source = volume.empty_dir.as_ref();
         let Some(source) = source.filter(|it| it.medium.as_deref() == Some("Memory")) else {
-            return Err(format!(
-                "{TMPFS}: {} is not an emptyDir with medium: Memory",
-                volume.name
-            ));
+            return Err(ContainerError::TmpfsVolume {
+                volume: volume.name.clone(),
+            });
         };
         if container.image.as_deref() == Some("host") {
-            return Err(format!("{TMPFS} cannot be enforced for image: host"));
+            return Err(ContainerError::TmpfsOnHost);
         }
         let size = source
             .size_limit

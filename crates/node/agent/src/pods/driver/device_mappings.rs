@@ -1,5 +1,6 @@
 //! The devices that a pod's annotation names. They are looked up at each start, as Docker does.
 
+use super::ContainerError;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::internal::volumes;
 use pontoon_runtime::{Device, DeviceEdits, Mount, Ownership};
@@ -16,9 +17,12 @@ pub(super) fn add(
     pod: &Pod,
     mounts: &mut Vec<Mount>,
     mut edits: Option<&mut DeviceEdits>,
-) -> Result<(), String> {
+) -> Result<(), ContainerError> {
     for mapping in mappings {
-        let failed = |error: io::Error| format!("device {}: {error}", mapping.source);
+        let failed = |error: io::Error| ContainerError::Device {
+            path: mapping.source.clone(),
+            error,
+        };
         for device in find(mapping, pod).map_err(failed)? {
             let at = &device.container_path;
             if mounts.iter().any(|it| it.container_path == *at) {

@@ -1,6 +1,7 @@
 //! What a pod takes from the files of its image when it asks to: a user by name, and the first
 //! content of its claims. Containers of Docker get both, so compose files count on them.
 
+use super::ContainerError;
 use super::Driver;
 use k8s_openapi::api::core::v1::{Container, Pod, Volume};
 use pontoon_runtime::SandboxId;
@@ -15,17 +16,15 @@ use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
 /// `USER[:GROUP]` in place of the image's. `runAsUser` goes before it, and `runAsNonRoot` checks it.
-const USER: &str = "pontoon/user";
+pub(super) const USER: &str = "pontoon/user";
 /// Volumes of the pod, with commas between them.
-const FILL: &str = "pontoon/fill-volumes";
+pub(super) const FILL: &str = "pontoon/fill-volumes";
 const PROJECT_LABEL: &str = "compose.pontoon/project";
 
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> Result<T, String> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| error.to_string())?
-        .map_err(|error| error.to_string())
+) -> Result<T, ContainerError> {
+    Ok(tokio::task::spawn_blocking(work).await??)
 }
 
 impl Driver {
@@ -35,7 +34,7 @@ impl Driver {
         sandbox: &SandboxId,
         pod: &Pod,
         container: &Container,
-    ) -> Result<Option<Box<Container>>, String> {
+    ) -> Result<Option<Box<Container>>, ContainerError> {
         let Some(spec) = pod.spec.as_ref() else {
             return Ok(None);
         };
@@ -47,8 +46,11 @@ impl Driver {
             return Ok(None);
         }
         for (volume, path) in self.fillable(pod, container) {
-            let shown = format!("{FILL}: {}", path.display());
-            let failed = |error: String| format!("{shown}: {error}");
+            let shown = path.clone();
+            let failed = |error| ContainerError::Fill {
+                path: shown.clone(),
+                error: Box::new(error),
+            };
             let looked_at = volume.clone();
             if blocking(move || fill::is_due(&looked_at))
                 .await
@@ -71,7 +73,9 @@ impl Driver {
         else {
             return Ok(None);
         };
-        let failed = |error: String| format!("{USER}: {error}");
+        let failed = |error| ContainerError::User {
+            error: Box::new(error),
+        };
         let image = self.image_root(sandbox, container).await.map_err(failed)?;
         let account = blocking(move || account(&image, &user))
             .await
@@ -123,15 +127,18 @@ impl Driver {
         &self,
         sandbox: &SandboxId,
         container: &Container,
-    ) -> Result<PathBuf, String> {
+    ) -> Result<PathBuf, ContainerError> {
         let image = container.image.as_deref().unwrap_or_default();
         if image == "host" {
-            return Err("image: host has no files of its own".to_owned());
+            return Err(ContainerError::HostImage);
         }
         let name = format!("image-{:.32x}", Sha256::digest(image));
         let _turn = self.volumes_turn.lock().await;
-        let root = self.view.runtime.image_volume(sandbox, &name, image).await;
-        root.map_err(|error| error.to_string())
+        Ok(self
+            .view
+            .runtime
+            .image_volume(sandbox, &name, image)
+            .await?)
     }
 }
 

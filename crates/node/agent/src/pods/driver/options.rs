@@ -1,6 +1,7 @@
 //! What only some containers need at their start: a target, kernel parameters, propagation, and
 //! images as volumes.
 
+use super::ContainerError;
 use super::Driver;
 use crate::pods::privileges;
 use crate::pods::protections;
@@ -15,7 +16,7 @@ impl Driver {
         &self,
         current: &PodObjects,
         container: &Container,
-    ) -> Result<StartOptions, String> {
+    ) -> Result<StartOptions, ContainerError> {
         let (pod, mut options) = (&*current.pod, StartOptions::default());
         let Some(spec) = pod.spec.as_ref().filter(|_| self.view.runtime.uses_files()) else {
             return Ok(options);
@@ -31,8 +32,9 @@ impl Driver {
             .and_then(|it| it.stop_signal.as_deref())
         {
             let number = pontoon_runtime::signals::number(name);
-            options.stop_signal =
-                Some(number.ok_or_else(|| format!("this node has no signal {name}"))?);
+            options.stop_signal = Some(number.ok_or_else(|| ContainerError::NoSignal {
+                name: name.to_owned(),
+            })?);
         }
         options.host_ipc = spec.host_ipc == Some(true);
         options.sysctls = self.node.admission.sysctls(pod);
@@ -49,18 +51,25 @@ impl Driver {
                     .insert(mounts::mount_path(&mount.mount_path), way);
                 continue;
             };
-            let message = format!("mountPropagation of volume {}: {error}", volume.name);
+            let error = ContainerError::Propagation {
+                volume: volume.name.clone(),
+                error,
+            };
             // A storage driver whose mounts nobody sees would lose data. A reader only misses some.
             if way == Propagation::Bidirectional {
-                return Err(message);
+                return Err(error);
             }
-            self.warn("MountsNotPropagated", message, Some(&container.name));
+            self.warn(
+                "MountsNotPropagated",
+                error.to_string(),
+                Some(&container.name),
+            );
         }
         Ok(options)
     }
 
     /// A pod that asks for a stronger isolation must never fall back to the runtime's own.
-    fn other_handler(&self, current: &PodObjects) -> Result<Option<String>, String> {
+    fn other_handler(&self, current: &PodObjects) -> Result<Option<String>, ContainerError> {
         let (runtime, spec) = (&self.view.runtime, current.pod.spec.as_ref());
         let Some(class) = spec.and_then(|spec| spec.runtime_class_name.as_ref()) else {
             return Ok(None);
@@ -69,11 +78,13 @@ impl Driver {
         match named.map(|handler| self.node.host.resolve_alias(handler)) {
             Some(handler) => Ok((handler != runtime.handler()).then(|| handler.clone())),
             None if runtime.other_handlers().is_empty() => Ok(None),
-            None => Err(format!("RuntimeClass {class:?} not found")),
+            None => Err(ContainerError::NoClass {
+                class: class.clone(),
+            }),
         }
     }
 
-    fn target(&self, pod: &Pod, container: &str) -> Result<Option<ContainerId>, String> {
+    fn target(&self, pod: &Pod, container: &str) -> Result<Option<ContainerId>, ContainerError> {
         let own = ephemeral::of(pod).find(|one| one.name == container);
         let name = own
             .and_then(|own| own.target_container_name.as_deref())
@@ -83,7 +94,9 @@ impl Driver {
         }
         match self.view.attempt(name) {
             Some(attempt) if attempt.running => Ok(Some(attempt.id)),
-            _ => Err(format!("the target container {name} is not running")),
+            _ => Err(ContainerError::TargetNotRunning {
+                name: name.to_owned(),
+            }),
         }
     }
 
@@ -93,7 +106,7 @@ impl Driver {
         sandbox: &SandboxId,
         pod: &Pod,
         container: &Container,
-    ) -> Result<(), String> {
+    ) -> Result<(), ContainerError> {
         let (runtime, directory) = (&self.view.runtime, self.volumes.directory());
         if !runtime.uses_files() {
             return Ok(());
@@ -102,7 +115,10 @@ impl Driver {
             let _turn = self.volumes_turn.lock().await;
             let image = source.reference.as_deref().unwrap_or_default();
             let root = runtime.image_volume(sandbox, name, image).await;
-            let root = root.map_err(|error| format!("volume {name}: {error}"))?;
+            let root = root.map_err(|error| ContainerError::ImageVolume {
+                name: name.to_owned(),
+                error,
+            })?;
             let link = directory.join(name);
             if tokio::fs::read_link(&link)
                 .await
@@ -114,7 +130,10 @@ impl Driver {
             let _ = tokio::fs::remove_file(&link).await;
             let made = tokio::fs::create_dir_all(&directory).await;
             made.and(tokio::fs::symlink(root, link).await)
-                .map_err(|error| format!("volume {name}: {error}"))?;
+                .map_err(|error| ContainerError::ImageLink {
+                    name: name.to_owned(),
+                    error,
+                })?;
         }
         Ok(())
     }

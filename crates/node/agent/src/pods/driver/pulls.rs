@@ -77,9 +77,7 @@ impl Driver {
         };
         let explain = |error: &RuntimeError| {
             let missing = self.snapshot().references.missing_pull_secrets(&pod);
-            missing.iter().fold(cause(error), |cause, name| {
-                format!("{cause}; the pull secret {name:?} does not exist")
-            })
+            cause_with_secrets(error, &missing)
         };
         for (volume, source) in options::images(&pod, &spec) {
             let request = request(&source.reference, &source.pull_policy);
@@ -223,4 +221,14 @@ pub(crate) fn cause(error: &RuntimeError) -> String {
         | RuntimeError::Unavailable { message } => message.clone(),
         other => other.to_string(),
     }
+}
+
+/// The cause of a failed pull, with the pull secrets that do not exist.
+pub(crate) fn cause_with_secrets(error: &RuntimeError, missing: &[impl AsRef<str>]) -> String {
+    missing
+        .iter()
+        .map(AsRef::as_ref)
+        .fold(cause(error), |cause, name| {
+            format!("{cause}; the pull secret {name:?} does not exist")
+        })
 }

@@ -1,6 +1,7 @@
 //! A pod of a rehearsal starts only where packet filter and DNS server confine it.
 
 use super::Driver;
+use super::sandbox::SandboxError;
 use crate::limits::POLICY_WAIT;
 use crate::pods::view::PodAddresses;
 use pontoon_dns::internal::ConfinedPod;
@@ -9,23 +10,20 @@ use std::net::IpAddr;
 
 impl Driver {
     /// Comes after the wait for the pod's network policies. Other pods pass at once.
-    pub(super) async fn await_confinement(&self, place: &PodAddresses) -> Result<(), String> {
+    pub(super) async fn await_confinement(&self, place: &PodAddresses) -> Result<(), SandboxError> {
         if !is_scratch(&self.view.pod.namespace) {
             return Ok(());
         }
         let network = &self.node.network;
         let Some(policies) = network.policies.as_ref().filter(|_| !place.host) else {
-            return Err(
-                "this node cannot enforce network policies, so it runs no pod of a rehearsal"
-                    .into(),
-            );
+            return Err(SandboxError::NoPolicies);
         };
         self.set_confinement(Some(&place.ips[..]));
         if policies.are_none() {
-            return Err("no server has sent the rules that isolate the pod".into());
+            return Err(SandboxError::NoIsolation);
         }
         let confirmed = tokio::time::timeout(POLICY_WAIT, network.names.confirmed()).await;
-        confirmed.map_err(|_| "the node's DNS server does not confine the pod".to_owned())
+        confirmed.map_err(|_| SandboxError::DnsUnconfined)
     }
 
     /// Takes the pod's addresses, or `None` when it gives them up.

@@ -1,5 +1,6 @@
 //! The pod's sandbox: its network, its resolver's files, and everything's removal.
 
+mod error;
 mod joining;
 
 use super::{Driver, is_host_network};
@@ -11,6 +12,7 @@ use crate::pods::protections;
 use crate::pods::published_logs;
 use crate::pods::shared_network::joined_by;
 use crate::pods::view::PodAddresses;
+pub(super) use error::SandboxError;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_dns::internal::WatchedPod;
 use pontoon_dns::resolv::{self, ClusterDns, HostAlias, PodDnsConfig, Policy, ResolvConf};
@@ -37,14 +39,17 @@ impl Driver {
                 self.introduce();
                 Input::SandboxCreated { attempt, ips }
             }
-            Err(message) => Input::SandboxFailed { attempt, message },
+            Err(error) => Input::SandboxFailed {
+                attempt,
+                message: error.to_string(),
+            },
         }
     }
 
-    async fn try_create(&self, attempt: u32) -> Result<PodAddresses, String> {
+    async fn try_create(&self, attempt: u32) -> Result<PodAddresses, SandboxError> {
         let pod = self.snapshot().pod;
-        if let Some(message) = self.handler_problem(&pod) {
-            return Err(message);
+        if let Some(error) = self.handler_problem(&pod) {
+            return Err(error);
         }
         super::bounds::disk_io(&pod)?;
         if let Some(name) = joined_by(&pod) {
@@ -56,25 +61,30 @@ impl Driver {
         let (place, logs) = tokio::join!(self.attach(&pod), self.make_logs());
         let place = place?;
         if let Some(policies) = self.node.network.policies.as_ref().filter(|_| !place.host) {
-            policies.protect(&self.view.pod.uid, &place.ips).await?;
+            policies
+                .protect(&self.view.pod.uid, &place.ips)
+                .await
+                .map_err(SandboxError::Policies)?;
         }
         self.await_confinement(&place).await?;
         self.limit_bandwidth(&pod).await?;
-        logs.map_err(|error| format!("{}: {error}", self.view.logs.display()))?;
+        logs.map_err(|error| SandboxError::File {
+            path: self.view.logs.clone(),
+            error,
+        })?;
         let mut spec = self.sandbox_spec(&pod, attempt, &place);
         // With a runtime that cannot, each container waits and says why.
         let runtime = self.view.runtime.capabilities();
         if protections::has_own_users(&pod) && runtime.enforces(Protection::UserNamespace).is_ok() {
             spec.set_own_users();
         }
-        let made = runtime_call("run_podsandbox", self.view.runtime.create_sandbox(&spec)).await;
-        let id = made.map_err(|error| error.to_string())?;
+        let id = runtime_call("run_podsandbox", self.view.runtime.create_sandbox(&spec)).await?;
         let own = self.view.runtime.own_network(&id);
         *self.sandbox.lock() = Some(id);
         if let Some(namespace) = own {
             let uid = PodUid::new(&self.view.pod.uid);
             let moved = self.node.network.dataplane.move_into(&uid, namespace).await;
-            moved.map_err(|error| format!("network: {error}"))?;
+            moved.map_err(SandboxError::Network)?;
             // The link is a new one, and needs all that was set on the first.
             self.limit_bandwidth(&pod).await?;
             let place = self.attach(&pod).await?;
@@ -91,14 +101,17 @@ impl Driver {
         let ports = super::host_ports::bound(&pod);
         let bound = self.node.network.dataplane.bind_ports(&uid, &ports).await;
         let limited = self.limit_bandwidth(&pod).await;
-        if let Err(error) = bound.map_err(|error| error.to_string()).and(limited) {
+        if let Err(error) = bound
+            .map_err(|error| error.to_string())
+            .and(limited.map_err(|error| error.to_string()))
+        {
             tracing::warn!(pod = %self.view.pod.name, error, "a repaired link lacks a setting");
         }
     }
 
     /// A wrong annotation keeps the pod from starting, as in Kubernetes. A node that cannot limit
     /// traffic runs the pod and says so.
-    async fn limit_bandwidth(&self, pod: &Pod) -> Result<(), String> {
+    async fn limit_bandwidth(&self, pod: &Pod) -> Result<(), SandboxError> {
         let Some(limits) = bandwidth::of(pod)? else {
             return Ok(());
         };
@@ -131,20 +144,26 @@ impl Driver {
 
     /// A pod whose RuntimeClass names a handler that this node has not is held back, never run by
     /// another.
-    fn handler_problem(&self, pod: &Pod) -> Option<String> {
+    fn handler_problem(&self, pod: &Pod) -> Option<SandboxError> {
         let class = pod.spec.as_ref()?.runtime_class_name.as_ref()?;
         let references = self.snapshot().references;
         let named = references.handlers.get(class);
         match named.map(|handler| self.node.host.resolve_alias(handler)) {
             Some(handler) if self.view.runtime.other_handlers().contains(handler) => None,
-            None => Some(format!("RuntimeClass \"{class}\" not found")),
+            None => Some(SandboxError::NoClass {
+                class: class.clone(),
+            }),
             Some(handler) if !self.node.host.runtimes.contains_key(handler) => {
-                Some(format!("no runtime for \"{handler}\" is configured"))
+                Some(SandboxError::NoRuntime {
+                    handler: handler.clone(),
+                })
             }
-            Some(handler) if handler != self.view.runtime.handler() => Some(format!(
-                "the pod was begun by runtime \"{}\" and cannot move to \"{handler}\"",
-                self.view.runtime.handler()
-            )),
+            Some(handler) if handler != self.view.runtime.handler() => {
+                Some(SandboxError::OtherRuntime {
+                    first: self.view.runtime.handler().to_owned(),
+                    handler: handler.clone(),
+                })
+            }
             Some(_) => None,
         }
     }
@@ -288,12 +307,14 @@ impl Driver {
         }
         match self.free().await {
             Ok(()) => Input::SandboxStopped,
-            Err(message) => Input::SandboxTeardownFailed { message },
+            Err(error) => Input::SandboxTeardownFailed {
+                message: error.to_string(),
+            },
         }
     }
 
     /// Frees the pod's network, volumes and devices.
-    async fn free(&self) -> Result<(), String> {
+    async fn free(&self) -> Result<(), SandboxError> {
         if let Some(ip) = self.own_ip() {
             self.node.network.names.pod_left(ip);
         }
@@ -301,28 +322,36 @@ impl Driver {
         self.node.network.names.set_container(uid.as_str(), None);
         self.node.network.names.watch_lookups(uid.as_str(), None);
         let detached = self.node.network.dataplane.detach(&uid).await;
-        detached.map_err(|error| format!("network: {error}"))?;
+        detached.map_err(SandboxError::Network)?;
         (self.node.network_owners).note(&self.snapshot().pod, &self.view);
         self.set_confinement(None);
-        self.volumes.release().await.map_err(|it| it.to_string())?;
-        self.node.plugins.release(&self.view.pod.uid).await
+        self.volumes
+            .release()
+            .await
+            .map_err(SandboxError::Volumes)?;
+        Ok(self.node.plugins.release(&self.view.pod.uid).await?)
     }
 
     pub(super) async fn remove_sandbox(&self) -> Input {
         match self.remove_everything().await {
             Ok(()) => Input::SandboxRemoved,
-            Err(message) => Input::SandboxTeardownFailed { message },
+            Err(error) => Input::SandboxTeardownFailed {
+                message: error.to_string(),
+            },
         }
     }
 
     /// Leaves only the kept writable layers, for a pod that the next agent runs again.
-    pub(crate) async fn remove_all_but_layers(&self) -> Result<(), String> {
+    pub(crate) async fn remove_all_but_layers(&self) -> Result<(), SandboxError> {
         let home = self.node.host.pod_directory(&self.view.pod.uid);
         let (layers, aside) = (home.join(LAYERS), home.with_extension(LAYERS));
         if !layers.exists() {
             return self.remove_everything().await;
         }
-        let failed = |error: std::io::Error| format!("{}: {error}", layers.display());
+        let failed = |error: std::io::Error| SandboxError::File {
+            path: layers.clone(),
+            error,
+        };
         let mode = fs::metadata(&home).map_err(failed)?.permissions();
         self.remove_sandboxes(None).await?;
         // Volumes are released only with the whole directory.
@@ -335,7 +364,7 @@ impl Driver {
     }
 
     /// Removes all there is of the pod: sandboxes, containers, network, volumes, logs.
-    async fn remove_everything(&self) -> Result<(), String> {
+    async fn remove_everything(&self) -> Result<(), SandboxError> {
         self.remove_sandboxes(None).await?;
         self.free().await?;
         let (uid, logs) = (self.view.pod.uid.clone(), self.view.logs.clone());
@@ -344,22 +373,23 @@ impl Driver {
             .run(move |past| past.logs.keep_pod(&uid, &logs))
             .await;
         let removed = published_logs::remove(&self.view.logs).await;
-        removed.map_err(|error| format!("{}: {error}", self.view.logs.display()))
+        removed.map_err(|error| SandboxError::File {
+            path: self.view.logs.clone(),
+            error,
+        })
     }
 
     /// Removes the pod's sandboxes, but for the one of this attempt.
-    async fn remove_sandboxes(&self, keep: Option<u32>) -> Result<(), String> {
+    async fn remove_sandboxes(&self, keep: Option<u32>) -> Result<(), SandboxError> {
         let runtime = &self.view.runtime;
-        let inventory = runtime.list().await.map_err(|error| error.to_string())?;
+        let inventory = runtime.list().await?;
         let uid = &self.view.pod.uid;
         let ours = inventory
             .sandboxes
             .into_iter()
             .filter(|s| s.pod.uid == *uid);
         for sandbox in ours.filter(|s| Some(s.attempt) != keep) {
-            let removed =
-                runtime_call("remove_podsandbox", runtime.remove_sandbox(&sandbox.id)).await;
-            removed.map_err(|error| error.to_string())?;
+            runtime_call("remove_podsandbox", runtime.remove_sandbox(&sandbox.id)).await?;
         }
         Ok(())
     }

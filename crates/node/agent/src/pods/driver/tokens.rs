@@ -14,6 +14,21 @@ use std::path::Path;
 use std::time::Duration;
 use tonic::Code;
 
+/// Why a server gave no token.
+#[derive(Debug, thiserror::Error)]
+enum TokenError {
+    #[error("there is no session with a server")]
+    NoSession,
+    #[error(
+        "the server issues no tokens of service accounts: upgrade it, or leave the serviceAccountToken source out"
+    )]
+    Unsupported,
+    #[error("the server did not answer in time")]
+    Timeout,
+    #[error("{}", pontoon_client::error::words(.0))]
+    Server(Box<tonic::Status>),
+}
+
 impl Driver {
     /// Every token that the pod asks for: the one in its file, or another when that is due. A token that cannot be renewed stays
     /// as it is: a pod outlives its servers.
@@ -25,17 +40,17 @@ impl Driver {
                 Some(token) if !self.until_renewal(&wanted.place, &token).is_zero() => token,
                 Some(token) => match self.ask(&wanted, Duration::ZERO).await {
                     Ok(newer) => newer,
-                    Err(message) => {
+                    Err(error) => {
                         let pod = &self.view.pod;
-                        tracing::warn!(pod = %pod.name, message, "a token cannot be renewed yet");
+                        tracing::warn!(pod = %pod.name, message = error.to_string(), "a token cannot be renewed yet");
                         token
                     }
                 },
                 None => {
                     let asked = self.ask(&wanted, TOKEN_TIMEOUT).await;
-                    asked.map_err(|message| VolumeError {
+                    asked.map_err(|error| VolumeError {
                         volume: wanted.place.0.clone(),
-                        message: format!("failed to fetch token: {message}"),
+                        message: format!("failed to fetch token: {error}"),
                     })?
                 }
             };
@@ -87,12 +102,12 @@ impl Driver {
     }
 
     /// Asks the server of the session. Waits at most `patience` for a session.
-    async fn ask(&self, wanted: &Wanted, patience: Duration) -> Result<String, String> {
+    async fn ask(&self, wanted: &Wanted, patience: Duration) -> Result<String, TokenError> {
         let mut line = self.node.cluster.line.subscribe();
         let server = tokio::time::timeout(patience, line.wait_for(Option::is_some)).await;
         let server = server.ok().and_then(Result::ok);
         let server = server.and_then(|server| server.clone());
-        let server = server.ok_or_else(|| "there is no session with a server".to_owned())?;
+        let server = server.ok_or(TokenError::NoSession)?;
         let pod = &self.view.pod;
         let request = AccountTokenRequest {
             namespace: pod.namespace.clone(),
@@ -105,12 +120,9 @@ impl Driver {
         let answer = tokio::time::timeout(TOKEN_TIMEOUT, client.account_token(request)).await;
         match answer {
             Ok(Ok(answer)) => Ok(answer.into_inner().token),
-            Ok(Err(status)) if status.code() == Code::Unimplemented => Err(
-                "the server issues no tokens of service accounts: upgrade it, or leave the serviceAccountToken source out"
-                    .to_owned(),
-            ),
-            Ok(Err(status)) => Err(pontoon_client::error::words(&status).to_string()),
-            Err(_) => Err("the server did not answer in time".to_owned()),
+            Ok(Err(status)) if status.code() == Code::Unimplemented => Err(TokenError::Unsupported),
+            Ok(Err(status)) => Err(TokenError::Server(Box::new(status))),
+            Err(_) => Err(TokenError::Timeout),
         }
     }
 

@@ -1,5 +1,6 @@
 //! gRPC probes: the health checking protocol, grpc.health.v1, in clear text as kubelet speaks it.
 
+use super::ProbeError;
 use k8s_openapi::api::core::v1::GRPCAction;
 use std::net::{IpAddr, SocketAddr};
 use tonic::Code;
@@ -10,19 +11,17 @@ use tonic_health::pb::health_client::HealthClient;
 
 /// Asks the server in the pod for its health. Every answer except `SERVING` is a failure, which is
 /// reported in kubelet's words.
-pub(super) async fn check(action: &GRPCAction, ip: Option<IpAddr>) -> Result<(), String> {
-    let port = u16::try_from(action.port)
-        .map_err(|_| "the probe's port is not a valid port".to_owned())?;
-    let ip = ip.ok_or("the pod has no address yet")?;
+pub(super) async fn check(action: &GRPCAction, ip: Option<IpAddr>) -> Result<(), ProbeError> {
+    let port = u16::try_from(action.port).map_err(|_| ProbeError::InvalidPort)?;
+    let ip = ip.ok_or(ProbeError::NoAddress)?;
     let address = SocketAddr::new(ip, port);
     let service = action.service.clone().unwrap_or_default();
     let endpoint = Endpoint::from_shared(format!("http://{address}"))
-        .and_then(|endpoint| endpoint.user_agent("kube-probe/1.36"))
-        .map_err(|error| error.to_string())?;
-    let channel = endpoint.connect().await.map_err(|error| {
-        let cause = innermost(&error);
-        format!("dial tcp {address}: connect: {cause}")
-    })?;
+        .and_then(|endpoint| endpoint.user_agent("kube-probe/1.36"))?;
+    let channel = endpoint
+        .connect()
+        .await
+        .map_err(|error| ProbeError::GrpcConnect { address, error })?;
     let request = HealthCheckRequest {
         service: service.clone(),
     };
@@ -35,25 +34,27 @@ pub(super) async fn check(action: &GRPCAction, ip: Option<IpAddr>) -> Result<(),
     if status == ServingStatus::Serving {
         return Ok(());
     }
-    Err(format!(
-        "service unhealthy (responded with {:?})",
-        status.as_str_name()
-    ))
+    Err(ProbeError::Unhealthy {
+        status: status.as_str_name(),
+    })
 }
 
-fn refused(service: &str, status: &tonic::Status) -> String {
+fn refused(service: &str, status: &tonic::Status) -> ProbeError {
     match status.code() {
-        Code::Unimplemented => format!(
-            "error: this server does not implement the grpc health protocol (grpc.health.v1.Health): {}",
-            status.message()
-        ),
-        Code::NotFound => format!("error: the server does not know the service {service:?}"),
-        _ => format!("error: health rpc probe failed: {}", status.message()),
+        Code::Unimplemented => ProbeError::NoHealthProtocol {
+            message: status.message().to_owned(),
+        },
+        Code::NotFound => ProbeError::UnknownService {
+            service: service.to_owned(),
+        },
+        _ => ProbeError::HealthCall {
+            message: status.message().to_owned(),
+        },
     }
 }
 
 /// The operating system's own words, which the transport wraps several times.
-fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
+pub(super) fn innermost(error: &(dyn std::error::Error + 'static)) -> String {
     let mut error = error;
     while let Some(source) = error.source() {
         error = source;
@@ -80,7 +81,9 @@ mod tests {
 
     async fn probe(port: u16, service: &str) -> Result<(), String> {
         let action = serde_json::from_value(json!({"port": port, "service": service})).unwrap();
-        check(&action, Some("127.0.0.1".parse().unwrap())).await
+        check(&action, Some("127.0.0.1".parse().unwrap()))
+            .await
+            .map_err(|error| error.to_string())
     }
 
     #[tokio::test]

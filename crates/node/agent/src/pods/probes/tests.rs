@@ -21,7 +21,9 @@ async fn server(answer: &'static str) -> u16 {
 
 async fn get(port: u16) -> Result<Option<String>, String> {
     let action = serde_json::from_value(json!({"port": port, "path": "healthz"})).unwrap();
-    http_get(&action, None, Some("127.0.0.1".parse().unwrap())).await
+    http_get(&action, None, Some("127.0.0.1".parse().unwrap()))
+        .await
+        .map_err(|error| error.to_string())
 }
 
 #[tokio::test]
@@ -33,8 +35,8 @@ async fn an_http_probe_is_good_from_200_to_399() {
     assert_eq!(get(moved).await, Ok(Some(format!("{warning}away"))));
     let other = serde_json::from_value(json!({"port": moved, "host": "127.0.0.1"})).unwrap();
     assert_eq!(
-        http_get(&other, None, None).await,
-        Ok(Some(warning.to_owned()))
+        http_get(&other, None, None).await.unwrap(),
+        Some(warning.to_owned())
     );
     let bad = server("HTTP/1.1 503 No\r\ncontent-length: 0\r\n\r\n").await;
     assert_eq!(
@@ -125,7 +127,7 @@ async fn looks(runtime: FakeRuntime) -> (ProbeOutcome, Result<(), String>) {
     let outcome = probe(&target, ProbeKind::Readiness, Duration::from_secs(5)).await;
     let hook = container.lifecycle.as_ref().unwrap().post_start.as_ref();
     let hook = hooks::run(hook.unwrap(), &runtime, &id, ip, Some(&container)).await;
-    (outcome, hook)
+    (outcome, hook.map_err(|error| error.to_string()))
 }
 
 #[tokio::test]

@@ -56,7 +56,7 @@ impl PodTask {
         };
         let (driver, answers) = (Arc::clone(&self.driver), self.answers.clone());
         self.actions.spawn(async move {
-            let failure = driver.resize(&pod).await.err();
+            let failure = driver.resize(&pod).await.err().map(|it| it.to_string());
             // The task may be over: then nobody needs to know.
             let _ = answers
                 .send(Answer::Input(Input::Resized { failure }))

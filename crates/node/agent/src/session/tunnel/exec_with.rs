@@ -4,20 +4,54 @@ use super::TERMINAL;
 use crate::pods::Pods;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::internal::{container_spec, security};
+use pontoon_runtime::RuntimeError;
 use pontoon_runtime::internal::{AccountFiles, ExecOverrides, ExecUser};
 use pontoon_runtime::{ContainerId, ContainerState, ExecSession, ExecSpec, Runtime};
 use pontoon_types::internal::container_options::ContainerOptions;
 use pontoon_wire::internal::node::v1::ExecWithTunnel;
+use std::io;
 use std::path::PathBuf;
+use tokio::task::JoinError;
 
-pub(super) async fn start(pods: &Pods, order: ExecWithTunnel) -> Result<ExecSession, String> {
+/// Why a command does not start.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ExecError {
+    #[error(transparent)]
+    Runtime(#[from] RuntimeError),
+    #[error(transparent)]
+    Panicked(#[from] JoinError),
+    #[error("pod {uid} is not on this node")]
+    NoPod { uid: String },
+    #[error("container {container:?} has not started")]
+    NotStarted { container: String },
+    #[error("container {id} has no running process")]
+    NoProcess { id: ContainerId },
+    #[error("the users of the container cannot be read: {error}")]
+    Accounts { error: io::Error },
+    #[error("the pod has no such container")]
+    NoContainer,
+    #[error("user {name:?} is root, and container {container} has runAsNonRoot")]
+    Root { name: String, container: String },
+    /// The words of the parser of the annotations.
+    #[error("{0}")]
+    Annotation(String),
+    /// The words of the reader of the container's accounts.
+    #[error("{0}")]
+    UnknownAccount(String),
+}
+
+pub(super) async fn start(pods: &Pods, order: ExecWithTunnel) -> Result<ExecSession, ExecError> {
     let exec = order.exec.unwrap_or_default();
     let (uid, container) = (&exec.pod_uid, &exec.container);
     pods.unpaused(uid).await;
     let found = pods.view(uid).zip(pods.pod_object(uid));
-    let (view, pod) = found.ok_or_else(|| format!("pod {uid} is not on this node"))?;
+    let (view, pod) = found.ok_or_else(|| ExecError::NoPod {
+        uid: uid.to_owned(),
+    })?;
     let attempt = view.attempt(container);
-    let attempt = attempt.ok_or_else(|| format!("container {container:?} has not started"))?;
+    let attempt = attempt.ok_or_else(|| ExecError::NotStarted {
+        container: container.to_owned(),
+    })?;
     let mut overrides = ExecOverrides::default();
     if !order.working_dir.is_empty() {
         overrides.working_dir = Some(order.working_dir.into());
@@ -32,27 +66,32 @@ pub(super) async fn start(pods: &Pods, order: ExecWithTunnel) -> Result<ExecSess
         stdin: exec.stdin,
         env: order.env.into_iter().collect(),
     };
-    let session = view.runtime.exec_with(&attempt.id, &spec, &overrides).await;
-    session.map_err(|error| error.to_string())
+    Ok(view
+        .runtime
+        .exec_with(&attempt.id, &spec, &overrides)
+        .await?)
 }
 
 /// Those of the running container, because entry points add users and change their ids.
-async fn account_files(runtime: &dyn Runtime, id: &ContainerId) -> Result<AccountFiles, String> {
-    let status = runtime.container_status(id).await;
-    let state = status.map_err(|error| error.to_string())?.state;
+async fn account_files(runtime: &dyn Runtime, id: &ContainerId) -> Result<AccountFiles, ExecError> {
+    let state = runtime.container_status(id).await?.state;
     let ContainerState::Running { pid: Some(pid), .. } = state else {
-        return Err(format!("container {id} has no running process"));
+        return Err(ExecError::NoProcess { id: id.clone() });
     };
     let root = PathBuf::from(format!("/proc/{pid}/root"));
-    let read = tokio::task::spawn_blocking(move || AccountFiles::read(&root)).await;
-    let read = read.map_err(|error| error.to_string())?;
-    read.map_err(|error| format!("the users of the container cannot be read: {error}"))
+    let read = tokio::task::spawn_blocking(move || AccountFiles::read(&root)).await?;
+    read.map_err(|error| ExecError::Accounts { error })
 }
 
 /// Resolves `USER[:GROUP]` within the pod's security context.
-fn user(files: AccountFiles, name: &str, pod: &Pod, container: &str) -> Result<ExecUser, String> {
+fn user(
+    files: AccountFiles,
+    name: &str,
+    pod: &Pod,
+    container: &str,
+) -> Result<ExecUser, ExecError> {
     let all = security(pod).cloned().unwrap_or_default();
-    let own = container_spec(pod, container).ok_or("the pod has no such container")?;
+    let own = container_spec(pod, container).ok_or(ExecError::NoContainer)?;
     let non_root = own
         .security_context
         .as_ref()
@@ -60,13 +99,18 @@ fn user(files: AccountFiles, name: &str, pod: &Pod, container: &str) -> Result<E
     let mut regular = pod.spec.iter().flat_map(|it| &it.containers);
     let mut groups = Vec::new();
     if regular.any(|it| it.name == container) {
-        groups = files.gids(&ContainerOptions::of(pod.metadata.annotations.as_ref())?.groups)?;
+        let asked = ContainerOptions::of(pod.metadata.annotations.as_ref())
+            .map_err(ExecError::Annotation)?;
+        groups = files
+            .gids(&asked.groups)
+            .map_err(ExecError::UnknownAccount)?;
     }
-    let mut user = files.user(name)?;
+    let mut user = files.user(name).map_err(ExecError::UnknownAccount)?;
     if user.uid == 0 && non_root.or(all.run_as_non_root) == Some(true) {
-        return Err(format!(
-            "user {name:?} is root, and container {container} has runAsNonRoot"
-        ));
+        return Err(ExecError::Root {
+            name: name.to_owned(),
+            container: container.to_owned(),
+        });
     }
     if all.supplemental_groups_policy.as_deref() == Some("Strict") {
         user.memberships.clear();

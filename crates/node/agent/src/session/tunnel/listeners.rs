@@ -3,6 +3,7 @@
 use crate::limits::LISTENERS_COUNT;
 use crate::pods::view::PodView;
 use pontoon_runtime::ContainerState;
+use pontoon_runtime::RuntimeError;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -19,29 +20,43 @@ const TABLES: [(&str, &str, &str); 4] = [
     ("udp6", "UDP", "07"),
 ];
 
+/// Why the ports on which a pod listens are unknown.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ListenersError {
+    #[error(transparent)]
+    Runtime(#[from] RuntimeError),
+    #[error("the pod has no network of its own")]
+    NoNetwork,
+    #[error("the pod's sockets cannot be read: {error}")]
+    Sockets { error: io::Error },
+    #[error("the pod has no process")]
+    NoProcess,
+    #[error("the pod is not on its node")]
+    NoPod,
+}
+
 /// A protocol, a port and an address.
 type Listener = (&'static str, u16, IpAddr);
 
 /// A pod's listeners as JSON, or why they are not known.
-pub(super) async fn of(view: &PodView) -> Result<Value, String> {
+pub(super) async fn of(view: &PodView) -> Result<Value, ListenersError> {
     if view.place.read().netns.is_none() {
         // The node's own sockets are not for everybody who may read the pod.
-        return Err("the pod has no network of its own".to_owned());
+        return Err(ListenersError::NoNetwork);
     }
     for attempt in view.attempts().into_values().filter(|it| it.running) {
-        let status = view.runtime.container_status(&attempt.id).await;
-        let state = status.map_err(|error| error.to_string())?.state;
+        let state = view.runtime.container_status(&attempt.id).await?.state;
         let ContainerState::Running { pid: Some(pid), .. } = state else {
             continue;
         };
         let tables = format!("/proc/{pid}/net");
         let read = tokio::task::spawn_blocking(move || read(Path::new(&tables))).await;
         let all = read.unwrap_or_else(|error| Err(io::Error::other(error)));
-        let all = all.map_err(|error| format!("the pod's sockets cannot be read: {error}"))?;
+        let all = all.map_err(|error| ListenersError::Sockets { error })?;
         let item = |(protocol, port, address): Listener| json!({"protocol": protocol, "address": address, "port": port});
         return Ok(json!({"items": Vec::from_iter(all.into_iter().map(item))}));
     }
-    Err("the pod has no process".to_owned())
+    Err(ListenersError::NoProcess)
 }
 
 fn read(tables: &Path) -> io::Result<BTreeSet<Listener>> {

@@ -1,6 +1,7 @@
 //! Tunnels to the node itself, for the `proxy` part of a Node. The agent answers in kubelet's place,
 //! also when that port is switched off.
 
+use super::listeners::ListenersError;
 use super::{Frame, Gone, Tunnel, Tunnels, carry_bytes, carry_stream};
 use crate::limits::{FORWARD_CONNECT_TIMEOUT, LOG_CHUNK_BYTES};
 use crate::pods::Pods;
@@ -50,10 +51,10 @@ async fn page(
     };
     let listeners = match pods.view(uid) {
         Some(view) => super::listeners::of(&view).await,
-        None => Err("the pod is not on its node".to_owned()),
+        None => Err(ListenersError::NoPod),
     };
     Ok(match listeners {
         Ok(listeners) => pages::json(listeners.to_string()),
-        Err(why) => pages::text(StatusCode::CONFLICT, why),
+        Err(why) => pages::text(StatusCode::CONFLICT, why.to_string()),
     })
 }

@@ -1,6 +1,6 @@
 //! What the pods of compose projects ask of their images.
 
-use super::cause;
+use crate::pods::driver::ContainerError;
 use crate::pods::driver::Driver;
 use crate::sharing::pins;
 use k8s_openapi::api::core::v1::{Container, Pod};
@@ -41,7 +41,7 @@ impl Driver {
         &self,
         pod: &Pod,
         container: &Container,
-    ) -> Result<(), String> {
+    ) -> Result<(), ContainerError> {
         let image = container.image.clone().unwrap_or_default();
         if !is_annotated(pod, IMAGE_UNKNOWN) || image == "host" {
             return Ok(());
@@ -55,15 +55,13 @@ impl Driver {
             logins: self.snapshot().references.logins(pod),
         };
         let details = store.inspect(&request).await;
-        let details = details
-            .map_err(|error| format!("cannot read the image's volumes: {}", cause(&error)))?;
-        let config: Option<ImageConfig> =
-            serde_json::from_slice(&details.config).map_err(|error| error.to_string())?;
+        let details = details.map_err(ContainerError::ImageVolumes)?;
+        let config: Option<ImageConfig> = serde_json::from_slice(&details.config)?;
         match config.as_ref().and_then(|it| unmounted(it, container)) {
             None => Ok(()),
-            Some(path) => Err(format!(
-                "the image keeps data in the VOLUME {path:?}, which was unknown at the last apply; apply the compose file again"
-            )),
+            Some(path) => Err(ContainerError::UnknownVolume {
+                path: path.to_owned(),
+            }),
         }
     }
 }

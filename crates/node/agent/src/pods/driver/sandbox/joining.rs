@@ -1,5 +1,6 @@
 //! A sandbox in the network namespace of another pod.
 
+use super::SandboxError;
 use crate::metrics::runtime_call;
 use crate::pods::driver::{Driver, is_host_network};
 use crate::pods::protections;
@@ -7,7 +8,6 @@ use crate::pods::shared_network::{Membership, inode, joined_by, shared_by};
 use crate::pods::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_runtime::{Capability, ContainerSpec, Mount};
-use pontoon_types::internal::traffic::NETWORK_OF;
 use pontoon_volumes::internal::mounts;
 use std::path::Path;
 use std::{fs, io};
@@ -19,22 +19,25 @@ impl Driver {
         pod: &Pod,
         attempt: u32,
         name: &str,
-    ) -> Result<PodAddresses, String> {
+    ) -> Result<PodAddresses, SandboxError> {
         if is_host_network(pod) || protections::has_own_users(pod) {
-            return Err(format!(
-                "{NETWORK_OF} excludes hostNetwork and hostUsers: false"
-            ));
+            return Err(SandboxError::JoinExcluded);
         }
         let (node, own, runtime) = (&*self.node, &self.view.pod, &self.view.runtime);
-        let failed = |error: io::Error| format!("network of {name}: {error}");
-        let missing = || format!("{name} has no network namespace to share");
+        let failed = |error: io::Error| SandboxError::Join {
+            name: name.to_owned(),
+            error,
+        };
+        let missing = || SandboxError::NothingToJoin {
+            name: name.to_owned(),
+        };
         Membership::remove(node, &own.uid).map_err(failed)?;
         // An earlier try may have joined another owner.
         *self.sandbox.lock() = None;
         self.remove_sandboxes(None).await?;
         let owner = node.network_owners.find(&own.namespace, name);
-        let owner = owner.ok_or_else(|| {
-            format!("it uses the network of {name}, which does not run on this node")
+        let owner = owner.ok_or_else(|| SandboxError::OwnerAbsent {
+            name: name.to_owned(),
         })?;
         let netns = owner.place.read().netns.clone();
         let membership = Membership {
@@ -44,14 +47,13 @@ impl Driver {
         let place = membership.place(node).ok_or_else(missing)?;
         self.make_logs().await.map_err(failed)?;
         let spec = self.sandbox_spec(pod, attempt, &place);
-        let made = runtime_call("run_podsandbox", runtime.create_sandbox(&spec)).await;
-        let id = made.map_err(|error| error.to_string())?;
+        let id = runtime_call("run_podsandbox", runtime.create_sandbox(&spec)).await?;
         let entered = runtime.own_network(&id);
         *self.sandbox.lock() = Some(id);
         if entered.is_some_and(|it| inode(&it) != Some(membership.inode)) {
-            return Err(format!(
-                "the runtime cannot join the network of {name}; give both pods the same runtime"
-            ));
+            return Err(SandboxError::RuntimeCannotJoin {
+                name: name.to_owned(),
+            });
         }
         membership.write(node, &own.uid).map_err(failed)?;
         // The owner may have left before the file was there.
