@@ -2,8 +2,7 @@
 
 use crate::long_form::port_range;
 use crate::node::{Node, Place, Result};
-use crate::render::HOSTNAME_LABEL;
-use crate::running::{list, service, text};
+use crate::object::{Object, Pod, Volume};
 use crate::{Manifests, Model, units::label};
 use pontoon_types::internal::volume_annotations::REPLICA_VOLUMES;
 use serde_json::Value;
@@ -86,29 +85,27 @@ impl Footprint {
     pub fn of(model: &Model, manifests: &Manifests, running: &[Value]) -> Result<Self> {
         let written = model.root.entries("services");
         let mut written = BTreeMap::from_iter(written.map(|it| (label(it.0), it)));
-        let running = BTreeMap::from_iter(running.iter().filter_map(|it| Some((service(it)?, it))));
+        let running = running.iter().map(|it| Object::of(it).spec.template);
+        let running = BTreeMap::from_iter(running.filter_map(|it| Some((it.service()?, it))));
         let mut services = Vec::new();
         for (workload, _) in &manifests.objects {
-            let name = service(workload).unwrap_or_default();
+            let spec = Object::of(workload).spec;
+            let name = spec.template.service().unwrap_or_default();
             let Some((key, node)) = written.remove(name) else {
                 continue;
             };
-            let (old, image) = (running.get(name).copied(), node.word("image")?);
-            let host = &workload["spec"]["template"]["spec"]["nodeSelector"][HOSTNAME_LABEL];
+            let (old, image) = (running.get(name), node.word("image")?);
             services.push(ServiceFootprint {
                 key: key.clone(),
                 at: node.at.clone(),
                 image: node.get("build").is_none().then(|| image.to_owned()),
                 restart: node.word("restart")?.to_owned(),
-                replicas: ["replicas", "parallelism"]
-                    .into_iter()
-                    .find_map(|it| workload["spec"][it].as_u64())
-                    .unwrap_or(1),
-                node: host.as_str().map(str::to_owned),
+                replicas: spec.replicas.or(spec.parallelism).unwrap_or(1),
+                node: spec.template.node().map(str::to_owned),
                 has_host_network: node.word("network_mode")? == "host",
                 is_deployed: old.is_some(),
                 ports: ports(node)?,
-                mounts: mounts(model, node, workload, old)?,
+                mounts: mounts(model, node, &spec.template, old)?,
             });
         }
         Ok(Self {
@@ -144,49 +141,38 @@ fn ports(service: &Node) -> Result<Vec<PublishedPort>> {
     Ok(ports)
 }
 
-fn volumes(workload: &Value) -> BTreeMap<&str, &Value> {
-    let all = list(workload, "/spec/template/spec/volumes").iter();
-    all.map(|it| (text(it, "/name"), it)).collect()
+fn volumes<'a>(pod: &'a Pod<'a>) -> BTreeMap<&'a str, &'a Volume<'a>> {
+    pod.spec.volumes.iter().map(|it| (it.name, it)).collect()
 }
 
 fn mounts(
     model: &Model,
     service: &Node,
-    workload: &Value,
-    old: Option<&Value>,
+    pod: &Pod<'_>,
+    old: Option<&Pod<'_>>,
 ) -> Result<BTreeMap<String, DataMount>> {
     let mut lines = BTreeMap::new();
     for node in service.items("volumes") {
         lines.insert(node.word("target")?.trim_end_matches('/'), node);
     }
-    let (sources, old) = (volumes(workload), old.map(volumes).unwrap_or_default());
-    let listed = workload["spec"]["template"]["metadata"]["annotations"][REPLICA_VOLUMES].as_str();
+    let (sources, old) = (volumes(pod), old.map(volumes).unwrap_or_default());
+    let listed = pod.annotation(REPLICA_VOLUMES);
     let per_replica = BTreeSet::from_iter(listed.unwrap_or_default().split(','));
     let mut mounts = BTreeMap::new();
-    for mount in list(workload, "/spec/template/spec/containers/0/volumeMounts") {
-        let name = text(mount, "/name");
-        let target = text(mount, "/mountPath").trim_end_matches('/');
+    for mount in pod.mounts() {
+        let (name, target) = (mount.name, mount.mount_path.trim_end_matches('/'));
         let Some(&source) = sources.get(name) else {
             continue;
         };
-        let (line, path) = (
-            lines.get(target).copied(),
-            source["hostPath"]["path"].as_str(),
-        );
+        let (line, path) = (lines.get(target).copied(), source.host_path.path);
         let entry = DataMount {
             at: line.unwrap_or(service).at.clone(),
             docker_volume: line.map_or(Ok(None), |it| docker_volume(model, it))?,
-            claim: source["persistentVolumeClaim"]["claimName"]
-                .as_str()
-                .map(str::to_owned),
+            claim: source.persistent_volume_claim.claim_name.map(str::to_owned),
             is_per_replica: per_replica.contains(name),
-            sub_path: text(mount, "/subPath").to_owned(),
-            written_path: path
-                .filter(|_| mount["readOnly"] != true)
-                .map(PathBuf::from),
-            is_deployed: old
-                .get(name)
-                .is_some_and(|it| it["hostPath"]["path"].as_str() == path),
+            sub_path: mount.sub_path.to_owned(),
+            written_path: path.filter(|_| !mount.read_only).map(PathBuf::from),
+            is_deployed: old.get(name).is_some_and(|it| it.host_path.path == path),
         };
         mounts.insert(target.to_owned(), entry);
     }

@@ -2,8 +2,8 @@
 
 pub(crate) mod last;
 
-use crate::render::SERVICE_LABEL;
-use crate::running::{BUILT, list, service, text};
+use crate::object::{List, Object, Pod, Strings, decode, partial_structs};
+use crate::running::BUILT;
 use crate::{Manifests, Place};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,6 +63,34 @@ pub struct ImageUse {
     pub at: Place,
 }
 
+partial_structs! {
+    "PascalCase"
+
+    /// The section `config` of an image. A record has the first three fields too.
+    struct Record<'a> {
+        #[serde(rename = "name")]
+        name: &'a str,
+        #[serde(rename = "reference")]
+        reference: &'a str,
+        #[serde(rename = "digest")]
+        digest: &'a str,
+        volumes: Strings<'a>,
+        exposed_ports: Strings<'a>,
+        healthcheck: RecordedCheck<'a>,
+    }
+
+    /// The times are in nanoseconds.
+    struct RecordedCheck<'a> {
+        #[serde(borrow)]
+        test: List<Option<&'a str>>,
+        interval: u64,
+        timeout: u64,
+        start_period: u64,
+        start_interval: u64,
+        retries: u64,
+    }
+}
+
 impl ImageUse {
     /// Whether its name can never mean another image.
     #[must_use]
@@ -75,21 +103,20 @@ impl ImageConfig {
     /// Reads the section `config` of an image. What Docker would not understand is left out.
     #[must_use]
     pub fn declared(config: &Value) -> Self {
-        let keys = |key: &str| config[key].as_object().into_iter().flat_map(|it| it.keys());
-        let check = &config["Healthcheck"];
-        let number = |key: &str| check[key].as_u64().unwrap_or_default();
-        let words = list(check, "/Test").iter().filter_map(Value::as_str);
+        let config: Record<'_> = decode(config);
+        let check = config.healthcheck;
+        let words = check.test.iter().flatten().copied();
         let check = ImageHealthcheck {
             test: words.map(str::to_owned).collect(),
-            interval: Duration::from_nanos(number("Interval")),
-            timeout: Duration::from_nanos(number("Timeout")),
-            start_period: Duration::from_nanos(number("StartPeriod")),
-            start_interval: Duration::from_nanos(number("StartInterval")),
-            retries: u32::try_from(number("Retries")).unwrap_or(u32::MAX),
+            interval: Duration::from_nanos(check.interval),
+            timeout: Duration::from_nanos(check.timeout),
+            start_period: Duration::from_nanos(check.start_period),
+            start_interval: Duration::from_nanos(check.start_interval),
+            retries: u32::try_from(check.retries).unwrap_or(u32::MAX),
         };
         Self {
-            volumes: keys("Volumes").filter_map(|it| volume_path(it)).collect(),
-            exposed_ports: keys("ExposedPorts").filter_map(|it| port(it)).collect(),
+            volumes: config.volumes.keys().filter_map(volume_path).collect(),
+            exposed_ports: config.exposed_ports.keys().filter_map(port).collect(),
             healthcheck: (check != ImageHealthcheck::default()).then_some(check),
             ..Self::default()
         }
@@ -114,10 +141,11 @@ impl ImageConfig {
 
     fn from_record(record: &str) -> Option<Self> {
         let record: Value = serde_json::from_str(record).ok()?;
+        let names: Record<'_> = decode(&record);
         Some(Self {
-            name: text(&record, "/name").to_owned(),
-            reference: text(&record, "/reference").to_owned(),
-            digest: text(&record, "/digest").to_owned(),
+            name: names.name.to_owned(),
+            reference: names.reference.to_owned(),
+            digest: names.digest.to_owned(),
             ..Self::declared(&record)
         })
     }
@@ -148,36 +176,42 @@ impl ImageConfig {
 /// The images that workloads run, for [`crate::Target::image_configs`].
 #[must_use]
 pub fn recorded_images(running: &[Value]) -> BTreeMap<String, ImageConfig> {
-    let mut running = Vec::from_iter(running);
-    running.sort_by_key(|it| text(it, "/metadata/creationTimestamp"));
-    let recorded = |workload: &Value| {
-        let config = ImageConfig::from_record(annotations(workload)[IMAGE].as_str()?)?;
-        Some((service(workload)?.to_owned(), config))
+    let recorded = |workload: &Object<'_>| {
+        let config = ImageConfig::from_record(workload.spec.template.annotation(IMAGE)?)?;
+        Some((workload.service()?.to_owned(), config))
     };
-    running.into_iter().filter_map(recorded).collect()
+    Object::by_age(running)
+        .iter()
+        .filter_map(recorded)
+        .collect()
 }
 
 /// The services with running containers whose image neither an apply nor a node has checked for volumes.
 #[must_use]
 pub fn unchecked_services<'a>(running: &'a [Value], pods: &[Value]) -> BTreeSet<&'a str> {
-    let started: BTreeSet<&str> = (pods.iter())
-        .filter(|pod| pod["status"]["containerStatuses"][0]["state"]["running"].is_object())
-        .filter_map(|pod| pod["metadata"]["labels"][SERVICE_LABEL].as_str())
-        .collect();
-    let is_unchecked = |workload: &&Value| {
+    let is_running = |pod: &Pod<'_>| {
+        let status = pod.status.container_statuses.first();
+        status.is_some_and(|it| it.state.running.is_some())
+    };
+    let pods = pods.iter().map(decode).filter(is_running);
+    let started = BTreeSet::from_iter(pods.filter_map(|it| it.service()));
+    let is_unchecked = |Object { spec, status, .. }: &Object<'_>| {
         // The user may not see pods.
-        let is_ready = ["readyReplicas", "numberReady", "ready"]
-            .iter()
-            .any(|key| workload["status"][*key].as_u64() > Some(0));
-        (is_ready || service(workload).is_some_and(|it| started.contains(it)))
+        let is_ready = status.ready_replicas > 0 || status.number_ready > 0 || status.ready > 0;
+        (is_ready
+            || spec
+                .template
+                .service()
+                .is_some_and(|it| started.contains(it)))
             && IMAGE_CHECKS
                 .iter()
-                .all(|key| annotations(workload)[*key].is_null())
+                .all(|key| spec.template.annotation(key).is_none())
     };
     running
         .iter()
+        .map(Object::of)
         .filter(is_unchecked)
-        .filter_map(service)
+        .filter_map(|it| it.service())
         .collect()
 }
 
@@ -185,7 +219,9 @@ pub fn unchecked_services<'a>(running: &'a [Value], pods: &[Value]) -> BTreeSet<
 #[must_use]
 pub fn image_uses(manifests: &Manifests) -> Vec<(String, ImageUse, Value)> {
     let of = |workload: &Value| {
-        let (service, image) = manifests.images.get_key_value(service(workload)?)?;
+        let (service, image) = manifests
+            .images
+            .get_key_value(Object::of(workload).service()?)?;
         let mut template = workload["spec"]["template"].clone();
         let container = template.pointer_mut("/spec/containers/0")?;
         container["image"] = json!(image.name);
@@ -197,10 +233,6 @@ pub fn image_uses(manifests: &Manifests) -> Vec<(String, ImageUse, Value)> {
         .iter()
         .filter_map(|it| of(&it.0))
         .collect()
-}
-
-fn annotations(workload: &Value) -> &Value {
-    &workload["spec"]["template"]["metadata"]["annotations"]
 }
 
 fn volume_path(written: &str) -> Option<String> {

@@ -28,6 +28,7 @@ mod merge;
 mod model;
 mod neighbours;
 mod node;
+mod object;
 mod port_nodes;
 mod render;
 mod resume;

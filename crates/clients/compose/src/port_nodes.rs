@@ -2,9 +2,8 @@
 
 use crate::Manifests;
 use crate::node::Remark;
+use crate::object::{NodeAddress, Object};
 use crate::render::HOSTNAME_LABEL;
-use crate::running::{list, service, text};
-use crate::stored::named;
 use pontoon_types::internal::traffic::NODE_ADDRESSES;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,15 +19,11 @@ pub struct PortNodes {
 impl PortNodes {
     /// Notes the addresses of Nodes.
     pub fn note_nodes(&mut self, nodes: &[Value]) {
-        for node in nodes {
-            let name = node["metadata"]["labels"][HOSTNAME_LABEL].as_str();
-            let entry = |it: &Value| {
-                Some((
-                    text(it, "/address").parse::<IpAddr>().ok()?,
-                    name?.to_owned(),
-                ))
-            };
-            let entries = list(node, "/status/addresses").iter().filter_map(entry);
+        for node in nodes.iter().map(Object::of) {
+            let name = node.metadata.labels.get(HOSTNAME_LABEL);
+            let entry =
+                |it: &NodeAddress<'_>| Some((it.address.parse::<IpAddr>().ok()?, name?.to_owned()));
+            let entries = node.status.addresses.iter().filter_map(entry);
             self.by_address
                 .extend(entries.filter(|it| !it.0.is_loopback()));
         }
@@ -37,42 +32,35 @@ impl PortNodes {
     /// Notes where the project's workloads are tied.
     pub fn note_workloads(&mut self, running: &[Value]) {
         self.by_service.extend(running.iter().filter_map(|it| {
-            let node = it["spec"]["template"]["spec"]["nodeSelector"][HOSTNAME_LABEL].as_str()?;
-            Some((service(it)?.to_owned(), node.to_owned()))
+            let pod = Object::of(it).spec.template;
+            Some((pod.service()?.to_owned(), pod.node()?.to_owned()))
         }));
     }
 }
 
 impl Manifests {
     /// Warns of ports that open on more nodes than before, or on fewer than all.
-    pub(crate) fn port_warnings(&self, cluster: &[Value]) -> Vec<Remark> {
-        let has_policy =
-            |it: &Value, policy: &str| text(it, "/spec/externalTrafficPolicy") == policy;
-        let local = BTreeSet::from_iter(
-            cluster
-                .iter()
-                .filter(|it| has_policy(it, "Local"))
-                .map(named),
-        );
+    pub(crate) fn port_warnings(&self, cluster: &[Object<'_>]) -> Vec<Remark> {
+        let local = cluster
+            .iter()
+            .filter(|it| it.spec.external_traffic_policy == "Local");
+        let local = BTreeSet::from_iter(local.map(Object::named));
         // Zero for a user who may not list them.
         let nodes = cluster
             .iter()
-            .filter(|it| !list(it, "/status/addresses").is_empty())
+            .filter(|it| !it.status.addresses.is_empty())
             .count();
         let mut warnings = Vec::new();
-        for (new, at) in self
-            .objects
-            .iter()
-            .filter(|it| has_policy(&it.0, "Cluster"))
-        {
-            let name = text(new, "/metadata/name");
-            if nodes != 1 && local.contains(&named(new)) {
+        let objects = self.objects.iter().map(|(new, at)| (Object::of(new), at));
+        for (new, at) in objects.filter(|it| it.0.spec.external_traffic_policy == "Cluster") {
+            let name = new.metadata.name;
+            if nodes != 1 && local.contains(&new.named()) {
                 warnings.push(at.says(format!(
                     "the ports of service/{name} now open on all nodes, and a client through another node has a private address; \
                      mode: host keeps a port on the service's own node"
                 )));
             }
-            if nodes > NODE_ADDRESSES && text(new, "/spec/type") == "LoadBalancer" {
+            if nodes > NODE_ADDRESSES && new.spec.r#type == "LoadBalancer" {
                 warnings.push(at.says(format!(
                     "without an address pool, the ports of service/{name} open on only {NODE_ADDRESSES} of {nodes} nodes; its status lists them"
                 )));

@@ -40,8 +40,10 @@ use crate::secret_versions::SecretVersions;
 use crate::stored::StoredProject;
 use crate::{Machine, Model, units::label};
 pub use build::Build;
-pub(crate) use placement::{GROUP_LABEL, REQUIRED};
+use k8s_openapi::api::core::v1::{Container, PodSpec};
+pub(crate) use placement::GROUP_LABEL;
 use pontoon_types::internal::memory_of;
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 pub(crate) use writers::{WRITER_LABEL, WRITES_BESIDE, WRITES_CLAIM, WRITES_PATH, peer_label};
@@ -130,8 +132,10 @@ struct Draft<'a> {
     image: Option<&'a ImageConfig>,
     labels: Value,
     annotations: Value,
-    pod: Value,
-    container: Value,
+    pod: PodSpec,
+    container: Container,
+    /// Of the container. It has a hook's command as written, also if that is not a list of words.
+    lifecycle: BTreeMap<&'static str, Value>,
     /// What is not in the pod, and restarts it when it changes.
     inputs: String,
     /// The mounts to which it writes lasting data, by their labels.
@@ -214,8 +218,16 @@ impl<'a> Renderer<'a> {
             image: self.target.image_configs.get(&name),
             labels: self.selector(&name),
             annotations: json!({}),
-            pod: json!({"enableServiceLinks": false, "automountServiceAccountToken": false}),
-            container: json!({"name": name}),
+            pod: PodSpec {
+                enable_service_links: Some(false),
+                automount_service_account_token: Some(false),
+                ..Default::default()
+            },
+            container: Container {
+                name: name.clone(),
+                ..Default::default()
+            },
+            lifecycle: BTreeMap::new(),
             name,
             inputs: String::new(),
             writes: BTreeMap::new(),
@@ -280,7 +292,7 @@ impl<'a> Renderer<'a> {
         metadata["name"] = json!(name);
         metadata["namespace"] = json!(self.namespace);
         metadata["labels"][PROJECT_LABEL] = json!(self.model.name);
-        self.model.record_spelling(kind, metadata);
+        self.model.record_spelling(kind, &mut object);
         self.budget.pay(&from.at, memory_of(&object))?;
         let key = (kind.to_owned(), name.to_owned());
         let position = *self.positions.entry(key).or_insert(self.out.objects.len());
@@ -315,18 +327,15 @@ fn draft_bytes(service: &Node) -> usize {
 }
 
 /// Adds to a list that may not exist yet.
-fn push(list: &mut Value, item: Value) {
-    match list {
-        Value::Array(items) => items.push(item),
-        _ => *list = json!([item]),
-    }
+fn push<T>(list: &mut Option<Vec<T>>, item: T) {
+    list.get_or_insert_default().push(item);
 }
 
-/// Keeps the first of equal items in the list at `pointer`.
-fn deduplicate(parent: &mut Value, pointer: &str) {
-    if let Some(Value::Array(items)) = parent.pointer_mut(pointer) {
+/// Keeps the first of equal items.
+fn deduplicate<T: Serialize>(list: &mut Option<Vec<T>>) {
+    if let Some(items) = list {
         let mut seen = BTreeSet::new();
-        items.retain(|it| seen.insert(it.to_string()));
+        items.retain(|it| seen.insert(json!(it).to_string()));
     }
 }
 

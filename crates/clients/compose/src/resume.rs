@@ -3,12 +3,12 @@
 //! A rerun is a change of the objects, so that a plan shows it and it is part of the transaction.
 //! A counter in the template replaces exited pods. A Job cannot change, so each run has its own name.
 
-use crate::running::{service, text, writes};
-use crate::service_state::{has_exited, hold, holds, is_active, service_of_pod};
-use crate::stored::named;
+use crate::object::{Metadata, Object, Pod, annotate, decode};
+use crate::running::writes;
+use crate::service_state::{has_exited, is_active};
 use crate::units::digest;
 use crate::{Manifests, Remark};
-use pontoon_types::internal::restart::RESTART;
+use pontoon_types::internal::restart::{HOLD, RESTART};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -33,24 +33,36 @@ impl Manifests {
     /// Continues from the project's workloads and pods. Call it once, after [`Manifests::succeed`].
     #[doc(hidden)]
     pub fn resume(&mut self, running: &[Value], pods: &[Value], rerun: Rerun) {
+        let running = running
+            .iter()
+            .map(Object::of)
+            .filter(|it| is_active(&it.metadata, &it.status));
+        let pods = pods
+            .iter()
+            .map(decode::<Pod<'_>>)
+            .filter(|it| is_active(&it.metadata, &it.status));
         let (running, pods) = (
-            by_service(running, service),
-            by_service(pods, service_of_pod),
+            by_service(running, Object::service),
+            by_service(pods, Pod::service),
         );
         let mut renamed = BTreeMap::new();
         for (new, _) in &mut self.objects {
-            let Some((name, old)) = service(new).and_then(|it| running.get_key_value(it)) else {
+            let next = Object::of(new);
+            let Some((name, old)) = next.service().and_then(|it| running.get_key_value(it)) else {
                 continue;
             };
-            if new["kind"] == "Job" {
+            if next.kind == "Job" {
                 renamed.extend(resume_job(new, old, rerun));
-            } else if let Some(old) = old.iter().find(|it| it["kind"] == new["kind"]) {
+            } else if let Some(old) = old.iter().find(|it| it.kind == next.kind) {
                 let pods = pods.get(name).map(Vec::as_slice).unwrap_or_default();
-                keep_host_name(new, old, pods);
+                if let Some(name) = kept_host_name(&next, old, pods) {
+                    annotate(new, HOST_NAME, name);
+                    new["spec"]["template"]["spec"]["hostname"] = json!(name);
+                }
                 // A stopped service starts in its pods after the apply, so that it keeps its files.
-                let is_held = pods.iter().any(|it| hold(it).is_some());
+                let is_held = pods.iter().any(|it| it.annotation(HOLD).is_some());
                 let again = !is_held && pods.iter().any(|it| needs_replacement(it, rerun));
-                let count = reruns(&old["spec"]["template"]).wrapping_add(u32::from(again));
+                let count = reruns(&old.spec.template.metadata).wrapping_add(u32::from(again));
                 set_reruns(&mut new["spec"]["template"], count);
             }
         }
@@ -60,26 +72,28 @@ impl Manifests {
     }
 
     /// Warns of the services that always restart today, as under earlier releases, and never will.
-    pub(crate) fn lost_restarts(&self, cluster: &[Value]) -> Vec<Remark> {
+    pub(crate) fn lost_restarts(&self, cluster: &[Object<'_>]) -> Vec<Remark> {
         let earlier = cluster
             .iter()
-            .filter(|it| service(it).is_some() && restart(it).is_none());
-        let earlier = BTreeSet::from_iter(earlier.map(named));
+            .filter(|it| it.service().is_some() && restart(it).is_none());
+        let earlier = BTreeSet::from_iter(earlier.map(Object::named));
         self.objects
             .iter()
-            .filter(|it| restart(&it.0) == Some("no") && earlier.contains(&named(&it.0)))
+            .map(|(new, at)| (Object::of(new), at))
+            .filter(|it| restart(&it.0) == Some("no") && earlier.contains(&it.0.named()))
             .map(|(new, at)| {
                 at.says(format!(
                     "{} will no longer be restarted when it exits, as in Docker. To keep its restarts, set restart: unless-stopped",
-                    text(new, "/metadata/name")
+                    new.metadata.name
                 ))
             })
             .collect()
     }
 }
 
-fn needs_replacement(pod: &Value, rerun: Rerun) -> bool {
-    let has_container = pod["status"]["containerStatuses"][0]["containerID"].is_string();
+fn needs_replacement(pod: &Pod<'_>, rerun: Rerun) -> bool {
+    let status = pod.status.container_statuses.first();
+    let has_container = status.is_some_and(|it| it.container_id.is_some());
     match rerun {
         Rerun::Nothing => false,
         Rerun::Usual => has_exited(pod),
@@ -87,37 +101,37 @@ fn needs_replacement(pod: &Value, rerun: Rerun) -> bool {
     }
 }
 
-fn restart(workload: &Value) -> Option<&str> {
-    workload["spec"]["template"]["metadata"]["annotations"][RESTART].as_str()
+fn restart<'a>(workload: &Object<'a>) -> Option<&'a str> {
+    workload.spec.template.annotation(RESTART)
 }
 
-fn by_service(
-    objects: &[Value],
-    name: fn(&Value) -> Option<&str>,
-) -> BTreeMap<String, Vec<&Value>> {
-    let mut all = BTreeMap::<String, Vec<&Value>>::new();
-    for object in objects.iter().filter(|it| is_active(it)) {
-        if let Some(name) = name(object) {
-            all.entry(name.to_owned()).or_default().push(object);
+fn by_service<'a, T>(
+    objects: impl Iterator<Item = T>,
+    name: fn(&T) -> Option<&'a str>,
+) -> BTreeMap<&'a str, Vec<T>> {
+    let mut all = BTreeMap::<&str, Vec<T>>::new();
+    for object in objects {
+        if let Some(name) = name(&object) {
+            all.entry(name).or_default().push(object);
         }
     }
     all
 }
 
-fn reruns(object: &Value) -> u32 {
-    let count = object["metadata"]["annotations"][RERUNS].as_str();
+fn reruns(metadata: &Metadata<'_>) -> u32 {
+    let count = metadata.annotations.get(RERUNS);
     count.and_then(|it| it.parse().ok()).unwrap_or(0)
 }
 
 fn set_reruns(object: &mut Value, count: u32) {
     if count > 0 {
-        object["metadata"]["annotations"][RERUNS] = json!(count.to_string());
+        annotate(object, RERUNS, &count.to_string());
     }
 }
 
 /// Gives the Job's rendered name and its final one, each as `job/NAME`.
-fn resume_job(new: &mut Value, old: &[&Value], rerun: Rerun) -> Option<(String, String)> {
-    let first = text(new, "/metadata/name").to_owned();
+fn resume_job(new: &mut Value, old: &[Object<'_>], rerun: Rerun) -> Option<(String, String)> {
+    let first = Metadata::of(new).name.to_owned();
     let (stem, version) = first.rsplit_once('-')?;
     let name = |count: u32| match count {
         0 => first.clone(),
@@ -125,22 +139,22 @@ fn resume_job(new: &mut Value, old: &[&Value], rerun: Rerun) -> Option<(String, 
     };
     let runs = old
         .iter()
-        .filter(|it| text(it, "/metadata/name") == name(reruns(it)));
-    let last = runs.max_by_key(|it| reruns(it))?;
-    let has_failed = holds(last, "Failed") || holds(last, "FailureTarget");
+        .filter(|it| it.metadata.name == name(reruns(&it.metadata)));
+    let last = runs.max_by_key(|it| reruns(&it.metadata))?;
+    let has_failed = last.status.holds("Failed") || last.status.holds("FailureTarget");
     let again = match rerun {
         Rerun::Nothing => false,
         Rerun::Usual => has_failed,
-        Rerun::All => has_failed || holds(last, "Complete"),
+        Rerun::All => has_failed || last.status.holds("Complete"),
     };
-    let count = reruns(last).wrapping_add(u32::from(again));
+    let count = reruns(&last.metadata).wrapping_add(u32::from(again));
     set_reruns(new, count);
     new["metadata"]["name"] = json!(name(count));
     Some((format!("job/{first}"), format!("job/{}", name(count))))
 }
 
 fn follow_renames(object: &mut Value, renamed: &BTreeMap<String, String>) {
-    let Some(order) = object["metadata"]["annotations"][START_AFTER].as_str() else {
+    let Some(order) = Metadata::of(object).annotations.get(START_AFTER) else {
         return;
     };
     let waits = order.split(',').filter_map(|it| it.split_once('='));
@@ -151,26 +165,19 @@ fn follow_renames(object: &mut Value, renamed: &BTreeMap<String, String>) {
         )
     });
     let order = Vec::from_iter(waits).join(",");
-    object["metadata"]["annotations"][START_AFTER] = json!(order);
+    annotate(object, START_AFTER, &order);
 }
 
 /// A pod without a `hostname` has its own name as one, and may have named its data after it.
-fn keep_host_name(new: &mut Value, old: &Value, pods: &[&Value]) {
-    if new["metadata"]["annotations"][HOST_NAME].is_null() {
-        return;
-    }
-    let has_own_name = |pod: &Value| {
-        ["hostname", "hostnameOverride", "hostNetwork"]
-            .iter()
-            .all(|it| pod["spec"][*it].is_null())
+fn kept_host_name<'a>(new: &Object<'_>, old: &Object<'a>, pods: &[Pod<'a>]) -> Option<&'a str> {
+    new.metadata.annotations.get(HOST_NAME)?;
+    let has_own_name = |Pod { spec, .. }: &Pod<'_>| {
+        spec.hostname.or(spec.hostname_override).is_none() && spec.host_network.is_none()
     };
-    let name = match (old["metadata"]["annotations"][HOST_NAME].as_str(), pods) {
-        (Some(name), _) => name,
+    match (old.metadata.annotations.get(HOST_NAME), pods) {
         (None, [pod]) if has_own_name(pod) && writes(new).next().is_some() => {
-            text(pod, "/metadata/name")
+            Some(pod.metadata.name)
         }
-        (None, _) => return,
-    };
-    new["metadata"]["annotations"][HOST_NAME] = json!(name);
-    new["spec"]["template"]["spec"]["hostname"] = json!(name);
+        (kept, _) => kept,
+    }
 }

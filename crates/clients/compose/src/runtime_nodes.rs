@@ -2,10 +2,9 @@
 
 use crate::Manifests;
 use crate::node::Remark;
-use crate::running::{service, text};
+use crate::object::{Object, PodSpec};
 use crate::volume_nodes::unmet;
 use pontoon_types::internal::container_options::{DEVICES, KEEP_WRITABLE_LAYER};
-use serde_json::Value;
 
 /// By the annotation that this runtime does not fully honour.
 const LOSSES: [(&str, &str); 2] = [
@@ -17,19 +16,20 @@ const LOSSES: [(&str, &str); 2] = [
 ];
 
 /// The version is that of the node's default runtime.
-fn has_docker(node: &Value) -> bool {
-    text(node, "/status/nodeInfo/containerRuntimeVersion").starts_with("docker:")
+fn has_docker(node: &Object<'_>) -> bool {
+    let version = node.status.node_info.container_runtime_version;
+    version.starts_with("docker:")
 }
 
 /// Says how a pod can come to run under Docker.
-fn cause(pod: &Value, nodes: &[&Value]) -> Option<String> {
-    if let Some(class) = pod["runtimeClassName"].as_str() {
+fn cause(pod: &PodSpec<'_>, nodes: &[&Object<'_>]) -> Option<String> {
+    if let Some(class) = pod.runtime_class_name {
         return (class == "docker").then(|| "asks for the runtime docker".to_owned());
     }
     let node = nodes
         .iter()
-        .find(|it| unmet(pod, &it["metadata"]["labels"]).is_none())?;
-    let name = text(node, "/metadata/name");
+        .find(|it| unmet(pod, &it.metadata.labels).is_none())?;
+    let name = node.metadata.name;
     Some(format!(
         "may run on the node {name} with the runtime docker"
     ))
@@ -37,13 +37,12 @@ fn cause(pod: &Value, nodes: &[&Value]) -> Option<String> {
 
 impl Manifests {
     /// Warns of each service that such a node could run.
-    pub(crate) fn runtime_warnings(&self, cluster: &[Value]) -> Vec<Remark> {
+    pub(crate) fn runtime_warnings(&self, cluster: &[Object<'_>]) -> Vec<Remark> {
         let nodes = Vec::from_iter(cluster.iter().filter(|it| has_docker(it)));
         let warnings = self.objects.iter().filter_map(|(workload, at)| {
-            let (name, template) = (service(workload)?, &workload["spec"]["template"]);
-            let cause = cause(&template["spec"], &nodes)?;
-            let annotations = &template["metadata"]["annotations"];
-            let losses = LOSSES.iter().filter(|it| annotations.get(it.0).is_some());
+            let template = Object::of(workload).spec.template;
+            let (name, cause) = (template.service()?, cause(&template.spec, &nodes)?);
+            let losses = LOSSES.iter().filter(|it| template.annotation(it.0).is_some());
             let losses = Vec::from_iter(losses.map(|it| it.1)).join(", and ");
             (!losses.is_empty()).then(|| {
                 at.says(format!(

@@ -4,7 +4,7 @@
 //! of the values alone, against which guesses could be tested. Only the Secret itself records which
 //! values its version stands for. Nothing here is random, so a plan names the Jobs of its apply.
 
-use crate::running::text;
+use crate::object::{Metadata, annotate};
 use crate::{PROJECT_LABEL, units::digest};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -42,21 +42,24 @@ impl SecretVersions {
 
     /// Notes a Secret as the cluster has it.
     pub fn add(&mut self, secret: &Value) {
-        let (metadata, present) = (&secret["metadata"], digest(&secret["data"].to_string()));
-        let noted = metadata["annotations"][VERSION].as_str();
+        let (metadata, present) = (Metadata::of(secret), digest(&secret["data"].to_string()));
+        let noted = metadata.annotations.get(VERSION);
         let (version, data_digest) = match noted.and_then(|it| it.split_once(':')) {
             Some(noted) => noted,
             // Release 0.2.0 used the digest as the version. Another would restart its pods.
-            None if metadata["labels"][PROJECT_LABEL].is_string() => (&*present, &*present),
+            None if metadata.labels.get(PROJECT_LABEL).is_some() => (&*present, &*present),
             None => ("", ""),
         };
         let stored = StoredVersion {
             version: version.to_owned(),
             data_digest: data_digest.to_owned(),
-            salt: format!("{} {}", metadata["uid"], metadata["resourceVersion"]),
+            salt: format!(
+                "{} {}",
+                json!(metadata.uid),
+                json!(metadata.resource_version)
+            ),
         };
-        self.stored
-            .insert(text(secret, "/metadata/name").to_owned(), stored);
+        self.stored.insert(metadata.name.to_owned(), stored);
     }
 
     /// Makes the Secrets that were not added count as changed, if `nonce` was not used before.
@@ -72,7 +75,7 @@ impl SecretVersions {
             None => digest(&format!("{} {name}", self.seed)),
         };
         if version != data_digest {
-            secret["metadata"]["annotations"][VERSION] = json!(format!("{version}:{data_digest}"));
+            annotate(secret, VERSION, &format!("{version}:{data_digest}"));
         }
         version
     }

@@ -1,7 +1,6 @@
 //! The state of a service in Docker's terms, and the merge patches that stop and start it.
 
-use crate::render::SERVICE_LABEL;
-use crate::running::{list, text};
+use crate::object::{ContainerStatus, Metadata, Object, Pod, Status, decode};
 use pontoon_types::internal::restart::{HOLD, Outcome, STOPPED_WORKLOAD as STOPPED, UNHEALTHY};
 use serde_json::{Value, json};
 use std::fmt;
@@ -36,24 +35,27 @@ impl ServiceState {
     /// Reads a pod's status.
     #[must_use]
     pub fn of(pod: &Value) -> Self {
-        let status = &pod["status"]["containerStatuses"][0];
-        let code = |state: &str| status[state]["terminated"]["exitCode"].as_i64();
-        let code = code("state").or_else(|| code("lastState"));
-        if pod["metadata"]["deletionTimestamp"].is_string() {
+        let (pod, absent) = (&decode::<Pod<'_>>(pod), ContainerStatus::default());
+        let status = pod.status.container_statuses.first().unwrap_or(&absent);
+        let code = status.state.terminated.exit_code;
+        let code = code.or(status.last_state.terminated.exit_code);
+        let container = pod.spec.containers.first();
+        if pod.metadata.deletion_timestamp.is_some() {
             Self::Removing
-        } else if let Some(hold) =
-            hold(pod).filter(|_| has_exited(pod) || pod["spec"]["nodeName"].is_null())
+        } else if let Some(hold) = pod
+            .annotation(HOLD)
+            .filter(|_| has_exited(pod) || pod.spec.node_name.is_none())
         {
             // The replacement of a stopped pod has never run.
             Self::Exited(code.unwrap_or(i64::from(hold == "failed")))
-        } else if !is_active(pod) || has_exited(pod) {
+        } else if !is_active(&pod.metadata, &pod.status) || has_exited(pod) {
             // Docker gives 128 to a container that could not start.
             Self::Exited(code.unwrap_or(128))
-        } else if status["state"]["running"].is_null() {
+        } else if status.state.running.is_none() {
             code.map_or(Self::Created, Self::Restarting)
-        } else if pod["spec"]["containers"][0]["readinessProbe"].is_null() {
+        } else if container.is_none_or(|it| it.readiness_probe.is_none()) {
             Self::Running(None)
-        } else if status["ready"] == true {
+        } else if status.ready {
             Self::Running(Some(Health::Healthy))
         } else if ready_reason(pod) == UNHEALTHY {
             Self::Running(Some(Health::Unhealthy))
@@ -101,16 +103,16 @@ impl fmt::Display for ServiceState {
 /// Ends a workload's pods. `None` if it is stopped, or a Job that has ended.
 #[must_use]
 pub fn stop_patch(workload: &Value) -> Option<Value> {
-    let spec = &workload["spec"];
-    match text(workload, "/kind") {
+    let workload = &Object::of(workload);
+    match workload.kind {
         _ if is_stopped(workload) => None,
-        "Job" if holds(workload, "Complete") || holds(workload, "Failed") => None,
+        "Job" if workload.status.holds("Complete") || workload.status.holds("Failed") => None,
         "Job" => Some(json!({"spec": {"suspend": true}})),
         "DaemonSet" => {
             Some(json!({"spec": {"template": {"spec": {"nodeSelector": {STOPPED: "true"}}}}}))
         }
         _ => Some(json!({
-            "metadata": {"annotations": {STOPPED: spec["replicas"].to_string()}},
+            "metadata": {"annotations": {STOPPED: json!(workload.spec.replicas).to_string()}},
             "spec": {"replicas": 0},
         })),
     }
@@ -119,15 +121,13 @@ pub fn stop_patch(workload: &Value) -> Option<Value> {
 /// Takes a stop back. `None` if there was none, as for a service that is scaled to zero.
 #[must_use]
 pub fn start_patch(workload: &Value) -> Option<Value> {
-    Some(match text(workload, "/kind") {
+    let workload = &Object::of(workload);
+    Some(match workload.kind {
         _ if !is_stopped(workload) => return None,
         "Job" => json!({"spec": {"suspend": false}}),
         "DaemonSet" => json!({"spec": {"template": {"spec": {"nodeSelector": {STOPPED: null}}}}}),
         _ => {
-            let replicas: u32 = workload["metadata"]["annotations"][STOPPED]
-                .as_str()?
-                .parse()
-                .ok()?;
+            let replicas: u32 = workload.metadata.annotations.get(STOPPED)?.parse().ok()?;
             json!({"metadata": {"annotations": {STOPPED: null}}, "spec": {"replicas": replicas}})
         }
     })
@@ -136,49 +136,31 @@ pub fn start_patch(workload: &Value) -> Option<Value> {
 /// Takes a stop back, or else replaces the pods, except those of a Job. `now` is a time in RFC 3339.
 #[must_use]
 pub fn restart_patch(workload: &Value, now: &str) -> Option<Value> {
-    if is_stopped(workload) || workload["kind"] == "Job" {
+    let object = Object::of(workload);
+    if is_stopped(&object) || object.kind == "Job" {
         return start_patch(workload);
     }
     let annotations = json!({"kubectl.kubernetes.io/restartedAt": now});
     Some(json!({"spec": {"template": {"metadata": {"annotations": annotations}}}}))
 }
 
-pub(crate) fn service_of_pod(pod: &Value) -> Option<&str> {
-    pod["metadata"]["labels"][SERVICE_LABEL].as_str()
-}
-
 /// Whether an object is neither being deleted nor a pod that has ended.
-pub(crate) fn is_active(object: &Value) -> bool {
-    object["metadata"]["deletionTimestamp"].is_null()
-        && !matches!(text(object, "/status/phase"), "Succeeded" | "Failed")
+pub(crate) fn is_active(metadata: &Metadata<'_>, status: &Status<'_>) -> bool {
+    metadata.deletion_timestamp.is_none() && !matches!(status.phase, "Succeeded" | "Failed")
 }
 
 /// Whether a pod stays in the place of a container that has exited for good.
-pub(crate) fn has_exited(pod: &Value) -> bool {
+pub(crate) fn has_exited(pod: &Pod<'_>) -> bool {
     Outcome::from_reason(ready_reason(pod)).is_some()
 }
 
-pub(crate) fn hold(pod: &Value) -> Option<&str> {
-    pod["metadata"]["annotations"][HOLD].as_str()
+fn is_stopped(workload: &Object<'_>) -> bool {
+    let spec = &workload.spec;
+    spec.replicas == Some(0)
+        || spec.suspend
+        || spec.template.spec.node_selector.get(STOPPED).is_some()
 }
 
-pub(crate) fn holds(object: &Value, kind: &str) -> bool {
-    condition(object, kind).is_some_and(|it| it["status"] == "True")
-}
-
-fn is_stopped(workload: &Value) -> bool {
-    let spec = &workload["spec"];
-    spec["replicas"] == 0
-        || spec["suspend"] == true
-        || spec["template"]["spec"]["nodeSelector"][STOPPED].is_string()
-}
-
-fn ready_reason(pod: &Value) -> &str {
-    condition(pod, "Ready").map_or("", |it| text(it, "/reason"))
-}
-
-fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
-    list(object, "/status/conditions")
-        .iter()
-        .find(|it| it["type"] == kind)
+fn ready_reason<'a>(pod: &'a Pod<'_>) -> &'a str {
+    pod.status.condition("Ready").map_or("", |it| it.reason)
 }

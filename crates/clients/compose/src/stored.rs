@@ -1,6 +1,6 @@
 //! Where a project in the cluster has its data.
 
-use crate::running::{list, service, text};
+use crate::object::{Metadata, Object, Pod, SecretItem, decode};
 use crate::{Manifests, Model, Place, Remark};
 use pontoon_replication::internal::{SUMMARY, Summary};
 use serde_json::Value;
@@ -122,8 +122,8 @@ impl ContainerData {
 }
 
 /// A refused conversion has a summary too.
-fn has_replicas(claim: &Value) -> bool {
-    let text = claim["metadata"]["annotations"][SUMMARY].as_str();
+fn has_replicas(claim: &Object<'_>) -> bool {
+    let text = claim.metadata.annotations.get(SUMMARY);
     let summary = text.and_then(|it| serde_json::from_str::<Summary>(it).ok());
     summary.is_some_and(|it| !it.replicas.is_empty())
 }
@@ -133,19 +133,20 @@ impl StoredProject {
     #[must_use]
     pub fn new(workloads: &[Value], claims: &[Value]) -> Self {
         let mut workloads = Vec::from_iter(workloads);
-        workloads.sort_by_key(|it| text(it, "/metadata/creationTimestamp"));
+        workloads.sort_by_cached_key(|it| Metadata::of(it).creation_timestamp);
         let services = workloads
             .into_iter()
-            .filter_map(|it| Some((service(it)?.to_owned(), StoredService::of(it))));
-        let claims = claims.iter().map(|it| {
+            .filter_map(|it| Some((Object::of(it).service()?.to_owned(), StoredService::of(it))));
+        let claims = claims.iter().map(Object::of).map(|it| {
+            let request = it.spec.resources.requests.get("storage");
             let claim = StoredClaim {
-                last_images: crate::image::last::of_claim(it),
-                class: text(it, "/spec/storageClassName").to_owned(),
-                request: text(it, "/spec/resources/requests/storage").to_owned(),
-                is_replicated: has_replicas(it),
-                is_bound: text(it, "/status/phase") == "Bound",
+                last_images: crate::image::last::of_claim(&it),
+                class: it.spec.storage_class_name.to_owned(),
+                request: request.unwrap_or_default().to_owned(),
+                is_replicated: has_replicas(&it),
+                is_bound: it.status.phase == "Bound",
             };
-            (text(it, "/metadata/name").to_owned(), claim)
+            (it.metadata.name.to_owned(), claim)
         });
         Self {
             services: services.collect(),
@@ -159,7 +160,7 @@ impl StoredProject {
     pub fn former_template(&self, name: &str, next: &Manifests) -> Option<(&Value, &str)> {
         let old = self.services.get(name)?;
         let template = old.old_template.as_ref()?;
-        let image = text(template, "/spec/containers/0/image");
+        let image = decode::<Pod<'_>>(template).image();
         let differs = next.images.get(name).is_none_or(|it| it.name != image);
         differs.then_some((template, old.workload.as_str()))
     }
@@ -176,7 +177,7 @@ impl StoredProject {
         let workloads = BTreeMap::from_iter(
             next.objects
                 .iter()
-                .filter_map(|it| Some((service(&it.0)?, it))),
+                .filter_map(|it| Some((Object::of(&it.0).service()?, it))),
         );
         let services = self.services.iter().filter(|it| it.1.has_data_in_container);
         let found = services.filter_map(|(name, old)| {
@@ -207,53 +208,47 @@ impl StoredService {
         around.any(|it| self.mount_paths.contains(it))
     }
 
-    fn of(workload: &Value) -> Self {
-        let template = &workload["spec"]["template"];
-        let recorded = template["metadata"]["annotations"][IMAGE_VOLUMES].as_str();
-        let mounts = list(template, "/spec/containers/0/volumeMounts").iter();
-        let is_public = |item: &Value| item["mode"].as_u64().is_none_or(|it| it & 0o004 != 0);
+    fn of(json: &Value) -> Self {
+        let workload = &Object::of(json);
+        let (template, volumes) = (
+            &workload.spec.template,
+            &workload.spec.template.spec.volumes,
+        );
+        let is_public = |item: &SecretItem| item.mode.is_none_or(|it| it & 0o004 != 0);
         Self {
-            workload: named(workload),
-            namespace: text(workload, "/metadata/namespace").to_owned(),
-            anchor: list(template, "/spec/volumes")
+            workload: workload.named(),
+            namespace: workload.metadata.namespace.to_owned(),
+            anchor: volumes
                 .iter()
-                .find(|it| it["name"] == ANCHOR)
-                .map(|it| text(it, "/persistentVolumeClaim/claimName").to_owned()),
+                .find(|it| it.name == ANCHOR)
+                .map(|it| it.claim().to_owned()),
             has_data_in_container: has_data_in_container(workload),
-            old_template: has_data_in_container(workload).then(|| template.clone()),
-            mount_paths: mounts
-                .map(|it| text(it, "/mountPath").trim_end_matches('/').to_owned())
+            old_template: has_data_in_container(workload).then(|| json["spec"]["template"].clone()),
+            mount_paths: template
+                .mounts()
+                .iter()
+                .map(|it| it.mount_path.trim_end_matches('/').to_owned())
                 .collect(),
-            image_volumes: recorded
+            image_volumes: template
+                .annotation(IMAGE_VOLUMES)
                 .and_then(|it| serde_json::from_str(it).ok())
                 .unwrap_or_default(),
-            public_copies: list(template, "/spec/volumes")
+            public_copies: volumes
                 .iter()
-                .filter(|it| list(it, "/secret/items").iter().all(is_public))
-                .filter_map(|it| it["secret"]["secretName"].as_str().map(str::to_owned))
+                .filter(|it| it.secret.items.iter().all(is_public))
+                .filter_map(|it| it.secret.secret_name.map(str::to_owned))
                 .collect(),
         }
     }
 }
 
 /// Whether the next pod would lack what a VOLUME of the workload's image has now.
-pub(crate) fn has_data_in_container(workload: &Value) -> bool {
-    let annotations = &workload["spec"]["template"]["metadata"]["annotations"];
-    annotations[IMAGE_VOLUMES].is_null() && !is_at_rest(workload)
+pub(crate) fn has_data_in_container(workload: &Object<'_>) -> bool {
+    workload.spec.template.annotation(IMAGE_VOLUMES).is_none() && !is_at_rest(workload)
 }
 
-/// The words for an object in a command.
-pub(crate) fn named(object: &Value) -> String {
-    format!(
-        "-n {} {}/{}",
-        text(object, "/metadata/namespace"),
-        text(object, "/kind").to_lowercase(),
-        text(object, "/metadata/name")
-    )
-}
-
-pub(crate) fn is_at_rest(workload: &Value) -> bool {
-    let ends =
-        |it: &Value| it["status"] == "True" && matches!(text(it, "/type"), "Complete" | "Failed");
-    workload["spec"]["replicas"] == 0 || list(workload, "/status/conditions").iter().any(ends)
+pub(crate) fn is_at_rest(workload: &Object<'_>) -> bool {
+    let mut conditions = workload.status.conditions.iter();
+    workload.spec.replicas == Some(0)
+        || conditions.any(|it| it.status == "True" && matches!(it.r#type, "Complete" | "Failed"))
 }

@@ -9,10 +9,12 @@ mod image;
 mod keys;
 mod life;
 mod names;
+mod object;
 mod placement;
 mod replicas;
 mod warnings;
 
+use crate::object::Object;
 use crate::{Choices, Entry, Machine, Manifests, Model, Remark, Target, is_compose, load, render};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, io, path::Path};
@@ -89,6 +91,20 @@ impl Files<'_> {
     }
 }
 
+fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
+    object
+        .pointer(pointer)
+        .and_then(Value::as_str)
+        .unwrap_or_default()
+}
+
+fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
+    object
+        .pointer(pointer)
+        .and_then(Value::as_array)
+        .map_or(&[], Vec::as_slice)
+}
+
 fn convert(keys: &str, more: &str) -> Manifests {
     Files(&[]).convert(keys, more, None).unwrap()
 }
@@ -100,6 +116,10 @@ fn all(manifests: &Manifests, kind: &str) -> Vec<Value> {
         .map(|it| it.0.clone())
         .filter(|it| it["kind"] == kind)
         .collect()
+}
+
+fn decoded(objects: &[Value]) -> Vec<Object<'_>> {
+    objects.iter().map(Object::of).collect()
 }
 
 fn template(manifests: &Manifests, name: &str) -> Value {

@@ -2,28 +2,29 @@
 
 use crate::Manifests;
 use crate::node::Result;
-use crate::render::{GROUP_LABEL, REQUIRED};
-use crate::running::{list, service, text};
+use crate::object::{Metadata, Object, PodSpec, Strings};
+use crate::render::GROUP_LABEL;
 use pontoon_types::volume::local;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// What a pod asks of its node, and these labels do not give.
-pub(crate) fn unmet(pod: &Value, labels: &Value) -> Option<String> {
-    let mut selector = pod["nodeSelector"].as_object().into_iter().flatten();
-    if let Some((key, value)) = selector.find(|it| labels[it.0] != *it.1) {
-        return Some(format!("{key}={}", value.as_str().unwrap_or_default()));
+pub(crate) fn unmet(pod: &PodSpec<'_>, labels: &Strings<'_>) -> Option<String> {
+    let selector = &pod.node_selector;
+    if let Some(key) = selector
+        .keys()
+        .find(|it| labels.get(it) != selector.get(it))
+    {
+        return Some(format!("{key}={}", selector.get(key).unwrap_or_default()));
     }
-    let required = &pod["affinity"]["nodeAffinity"][REQUIRED];
-    let expressions = list(required, "/nodeSelectorTerms/0/matchExpressions");
-    expressions.iter().find_map(|it| {
-        let key = text(it, "/key");
-        let is_listed = list(it, "/values").contains(&labels[key]);
-        let is_met = match text(it, "/operator") {
-            "In" => is_listed,
-            "NotIn" => !is_listed,
-            "Exists" => !labels[key].is_null(),
-            _ => labels[key].is_null(),
+    let terms = &pod.affinity.node_affinity.required.node_selector_terms;
+    terms.first()?.match_expressions.iter().find_map(|it| {
+        let (key, value) = (it.key, labels.get(it.key));
+        let is_met = match it.operator {
+            "In" => it.values.contains(&value),
+            "NotIn" => !it.values.contains(&value),
+            "Exists" => value.is_some(),
+            _ => value.is_none(),
         };
         (!is_met).then(|| format!("another {key}"))
     })
@@ -31,10 +32,12 @@ pub(crate) fn unmet(pod: &Value, labels: &Value) -> Option<String> {
 
 /// The namespace and name of a local volume's PVC, and its node.
 fn home(volume: &Value) -> Option<((&str, &str), &str)> {
-    let node = volume["metadata"]["labels"][local::NODE].as_str()?;
-    let claim = &volume["spec"]["claimRef"];
-    let claim = (text(claim, "/namespace"), text(claim, "/name"));
-    (volume["status"]["phase"] == "Bound").then_some((claim, node))
+    let volume = Object::of(volume);
+    let (node, claim) = (
+        volume.metadata.labels.get(local::NODE)?,
+        volume.spec.claim_ref,
+    );
+    (volume.status.phase == "Bound").then_some(((claim.namespace, claim.name), node))
 }
 
 impl Manifests {
@@ -44,7 +47,12 @@ impl Manifests {
     /// When a service would fit on no node because of where a volume is.
     #[doc(hidden)]
     pub fn fit_volumes(&self, nodes: &[Value], volumes: &[Value]) -> Result<()> {
-        let nodes = BTreeMap::from_iter(nodes.iter().map(|it| (text(it, "/metadata/name"), it)));
+        let nodes = BTreeMap::from_iter(
+            nodes
+                .iter()
+                .map(Metadata::of)
+                .map(|it| (it.name, it.labels)),
+        );
         let mut homes = BTreeMap::<(&str, &str), Option<&str>>::new();
         for (claim, node) in volumes.iter().filter_map(home) {
             // A PVC that is moving has two volumes.
@@ -55,22 +63,18 @@ impl Manifests {
         }
         let mut groups = BTreeMap::new();
         for (workload, at) in &self.objects {
-            let Some(name) = service(workload).filter(|_| workload["spec"]["replicas"] != 0) else {
+            let Object { metadata, spec, .. } = Object::of(workload);
+            let template = spec.template;
+            let Some(name) = template.service().filter(|_| spec.replicas != Some(0)) else {
                 continue;
             };
-            let template = &workload["spec"]["template"];
-            let group = template["metadata"]["labels"][GROUP_LABEL]
-                .as_str()
-                .ok_or(name);
-            let namespace = text(workload, "/metadata/namespace");
-            for volume in list(template, "/spec/volumes") {
-                let claim = text(volume, "/persistentVolumeClaim/claimName");
-                let Some(&Some(node)) = homes.get(&(namespace, claim)) else {
+            let group = template.label(GROUP_LABEL).ok_or(name);
+            for claim in template.spec.volumes.iter().map(|it| it.claim()) {
+                let Some(&Some(node)) = homes.get(&(metadata.namespace, claim)) else {
                     continue;
                 };
                 let (other, there) = *groups.entry(group).or_insert((claim, node));
-                let labels = nodes.get(node).map(|it| &it["metadata"]["labels"]);
-                let obstacle = match labels.and_then(|it| unmet(&template["spec"], it)) {
+                let obstacle = match nodes.get(node).and_then(|it| unmet(&template.spec, it)) {
                     Some(label) => format!(
                         "a bind mount, device, port or constraint asks for a node with {label}"
                     ),

@@ -4,9 +4,9 @@
 //! Only images of registries are recorded. A loaded name means the same on all nodes.
 
 use super::ImageConfig;
-use crate::running::{list, service, text};
+use crate::object::{Object, annotate};
 use crate::{Machine, Manifests, Model, Target};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// On a PVC: its [`LastImages`], in JSON.
@@ -44,8 +44,8 @@ pub fn recall_images(machine: &dyn Machine, model: &Model, target: &mut Target) 
         .retain(|name, _| !absent.contains_key(name));
 }
 
-pub(crate) fn of_claim(claim: &Value) -> LastImages {
-    let written = claim["metadata"]["annotations"][LAST_IMAGES].as_str();
+pub(crate) fn of_claim(claim: &Object<'_>) -> LastImages {
+    let written = claim.metadata.annotations.get(LAST_IMAGES);
     written
         .and_then(|it| serde_json::from_str(it).ok())
         .unwrap_or_default()
@@ -72,12 +72,12 @@ pub(crate) fn record(manifests: &mut Manifests, target: &Target) {
             .insert(name.to_owned(), (generation, record));
     }
     for (object, _) in &mut manifests.objects {
-        if text(object, "/kind") == "PersistentVolumeClaim"
-            && let Some(images) = claims.get(text(object, "/metadata/name"))
+        let Object { kind, metadata, .. } = Object::of(object);
+        if kind == "PersistentVolumeClaim"
+            && let Some(images) = claims.get(metadata.name)
             && !images.is_empty()
         {
-            object["metadata"]["annotations"][LAST_IMAGES] =
-                Value::String(json!(images).to_string());
+            annotate(object, LAST_IMAGES, &json!(images).to_string());
         }
     }
 }
@@ -96,14 +96,14 @@ fn newest(target: &Target) -> LastImages {
 fn claim_uses<'a>(manifests: &'a Manifests, target: &Target) -> Vec<(&'a str, &'a str)> {
     let mut uses = Vec::new();
     for (workload, _) in &manifests.objects {
-        if let Some(name) = service(workload)
+        let pod = Object::of(workload).spec.template;
+        if let Some(name) = pod.service()
             && let Some(image) = manifests.images.get(name)
             && let Some(config) = target.image_configs.get(name)
             && config.is_of(&image.name)
             && config.reference.contains('@')
         {
-            let volumes = list(workload, "/spec/template/spec/volumes").iter();
-            let claims = volumes.map(|it| text(it, "/persistentVolumeClaim/claimName"));
+            let claims = pod.spec.volumes.iter().map(|it| it.claim());
             uses.extend(claims.filter(|it| !it.is_empty()).map(|it| (name, it)));
         }
     }

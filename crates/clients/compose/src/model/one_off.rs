@@ -11,10 +11,10 @@ use crate::limits::LOADED_PER_BYTE;
 use crate::long_form::Origin;
 use crate::merge::{merge, settle};
 use crate::node::{Content, Node, Place, Result};
+use crate::object::{Metadata, Object};
 use crate::render::{
     PROJECT_LABEL, SERVICE_LABEL, WRITER_LABEL, WRITES_BESIDE, WRITES_CLAIM, WRITES_PATH,
 };
-use crate::running::{service, text};
 use crate::units::{digest, label};
 use crate::{Machine, Manifests};
 use pontoon_types::internal::{
@@ -129,22 +129,27 @@ impl OneOff {
             .map_or_else(|| format!("{part:.30}-run-{}", digest(&self.nonce)), label);
         let (workload, at) = all
             .iter()
-            .find(|it| service(&it.0) == Some(part.as_str()))
+            .find(|it| Object::of(&it.0).service() == Some(part.as_str()))
             .ok_or_else(|| self.unknown())?;
-        let mut pod = pod(workload, &name);
-        pod["metadata"]["labels"][ONE_OFF_LABEL] = json!(part);
-        let labels =
-            json!({PROJECT_LABEL: pod["metadata"]["labels"][PROJECT_LABEL], ONE_OFF_LABEL: part});
+        let mut pod = pod(workload, &name, &part);
+        let project = Metadata::of(&pod).labels.get(PROJECT_LABEL);
+        let labels = json!({PROJECT_LABEL: project, ONE_OFF_LABEL: part});
         let renamed = |old: &str| format!("{name}-{}", digest(&format!("{old} {}", self.nonce)));
         let used = used_by(&pod);
         let (mut own, mut claims, mut secrets) = (Vec::new(), Vec::new(), BTreeSet::new());
         for (object, line) in all {
-            let old = text(object, "/metadata/name");
+            let Object {
+                kind,
+                metadata,
+                spec,
+                ..
+            } = Object::of(object);
+            let old = metadata.name;
             let is_used = |kind: &'static str| used.contains(&(kind, old.to_owned()));
             let is_part = service_of(object) == Some(part.as_str());
-            let is_published = matches!(text(object, "/spec/type"), "LoadBalancer" | "NodePort");
+            let is_published = matches!(spec.r#type, "LoadBalancer" | "NodePort");
             let mut copy = object.clone();
-            match text(object, "/kind") {
+            match kind {
                 "PersistentVolumeClaim" if is_used("PersistentVolumeClaim") => {
                     claims.push((copy, line.clone()));
                     continue;
@@ -181,39 +186,33 @@ impl OneOff {
     }
 }
 
-fn pod(workload: &Value, name: &str) -> Value {
-    let template = &workload["spec"]["template"];
-    let (mut metadata, mut spec) = (template["metadata"].clone(), template["spec"].clone());
-    metadata["name"] = json!(name);
-    metadata["namespace"] = workload["metadata"]["namespace"].clone();
-    metadata["labels"][SERVICE_LABEL] = json!(name);
-    if let Some(labels) = metadata["labels"].as_object_mut() {
-        labels.retain(|key, _| {
-            ![WRITES_CLAIM, WRITES_PATH, WRITES_BESIDE, WRITER_LABEL]
-                .into_iter()
-                .any(|it| key.starts_with(it))
-        });
-    }
+fn pod(json: &Value, name: &str, service: &str) -> Value {
+    let workload = Object::of(json);
+    let template = &workload.spec.template;
+    let is_of_writer = |key: &str| {
+        [WRITES_CLAIM, WRITES_PATH, WRITES_BESIDE, WRITER_LABEL]
+            .into_iter()
+            .any(|it| key.starts_with(it))
+    };
+    let mut labels = template.metadata.labels.to_map();
+    labels.retain(|key, _| !is_of_writer(key));
+    labels.extend([(SERVICE_LABEL, name), (ONE_OFF_LABEL, service)]);
+    let mut annotations = template.metadata.annotations.to_map();
+    annotations.retain(|key, _| ![RESTART, SHARE_NETWORK, REPLICA_VOLUMES].contains(key));
     // The service's name must lead to the service, as in `run db psql -h db`.
-    if let Some(names) = metadata["annotations"].get_mut(NAMES) {
-        *names = json!(name);
-    }
-    if spec["hostname"].as_str() == service(workload) {
+    annotations.entry(NAMES).and_modify(|it| *it = name);
+    let metadata = json!({
+        "name": name, "namespace": workload.metadata.namespace,
+        "labels": labels, "annotations": annotations,
+    });
+    let mut spec = json["spec"]["template"]["spec"].clone();
+    if template.spec.hostname == Some(service) {
         remove(&mut spec, "", "hostname");
     }
-    for key in [RESTART, SHARE_NETWORK] {
-        remove(&mut metadata, "/annotations", key);
-    }
-    remove(&mut metadata, "/annotations", REPLICA_VOLUMES);
-    let anonymous = anonymous_volumes(workload);
-    for volume in spec
-        .get_mut("volumes")
-        .and_then(Value::as_array_mut)
-        .into_iter()
-        .flatten()
-    {
-        if anonymous.contains(text(volume, "/name")) {
-            *volume = json!({"name": volume["name"], "emptyDir": {}});
+    let anonymous = anonymous_volumes(template);
+    for (position, volume) in template.spec.volumes.iter().enumerate() {
+        if anonymous.contains(volume.name) {
+            spec["volumes"][position] = json!({"name": volume.name, "emptyDir": {}});
         }
     }
     remove(&mut spec, "/affinity", "podAntiAffinity");

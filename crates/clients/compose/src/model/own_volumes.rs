@@ -2,10 +2,9 @@
 
 use super::Model;
 use crate::Manifests;
-use crate::running::{list, service, text};
+use crate::object::{Object, Pod};
 use crate::units::label;
 use pontoon_types::internal::volume_annotations::REPLICA_VOLUMES;
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The PVCs of some services' volumes. External volumes and bind mounts are not among them.
@@ -19,27 +18,27 @@ impl OwnVolumes {
     /// `services` are DNS labels.
     #[must_use]
     pub fn of(model: &Model, manifests: &Manifests, services: &BTreeSet<String>) -> Self {
-        let objects = || manifests.objects.iter().map(|it| &it.0);
-        let claims = objects().filter(|it| it["kind"] == "PersistentVolumeClaim");
-        let claims = BTreeSet::from_iter(claims.map(|it| text(it, "/metadata/name")));
-        let workloads = BTreeMap::from_iter(objects().filter_map(|it| Some((service(it)?, it))));
+        let objects = Vec::from_iter(manifests.objects.iter().map(|it| Object::of(&it.0)));
+        let claims = objects
+            .iter()
+            .filter(|it| it.kind == "PersistentVolumeClaim");
+        let claims = BTreeSet::from_iter(claims.map(|it| it.metadata.name));
+        let pods = objects.iter().map(|it| &it.spec.template);
+        let pods = BTreeMap::from_iter(pods.filter_map(|it| Some((it.service()?, it))));
         let mut own = Self::default();
         for (key, node) in model.root.entries("services") {
             let part = label(key);
-            let Some(workload) = workloads
-                .get(part.as_str())
-                .filter(|_| services.contains(&part))
-            else {
+            let Some(pod) = pods.get(part.as_str()).filter(|_| services.contains(&part)) else {
                 continue;
             };
             let written = node.items("volumes").iter();
             let types = BTreeMap::from_iter(
                 written.filter_map(|it| it.word("target").ok().zip(it.word("type").ok())),
             );
-            let anonymous = anonymous_volumes(workload);
+            let anonymous = anonymous_volumes(pod);
             // A pod's volume has the name of its PVC.
-            for mount in list(workload, "/spec/template/spec/containers/0/volumeMounts") {
-                let (name, target) = (text(mount, "/name"), text(mount, "/mountPath"));
+            for mount in pod.mounts() {
+                let (name, target) = (mount.name, mount.mount_path);
                 let written = types.get(target).copied();
                 if !claims.contains(name) || written.is_some_and(|it| it != "volume") {
                     continue;
@@ -73,7 +72,7 @@ impl OwnVolumes {
     }
 }
 
-pub(super) fn anonymous_volumes(workload: &Value) -> BTreeSet<&str> {
-    let names = workload["spec"]["template"]["metadata"]["annotations"][REPLICA_VOLUMES].as_str();
+pub(super) fn anonymous_volumes<'a>(pod: &Pod<'a>) -> BTreeSet<&'a str> {
+    let names = pod.annotation(REPLICA_VOLUMES);
     names.unwrap_or_default().split_terminator(',').collect()
 }

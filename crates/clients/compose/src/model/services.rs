@@ -2,8 +2,9 @@
 
 use super::{Model, one_off::ONE_OFF_LABEL};
 use crate::node::{Node, Result};
+use crate::object::{Metadata, Object};
 use crate::render::{PART_LABEL, SERVICE_LABEL};
-use crate::running::text;
+use crate::resume::START_AFTER;
 use crate::units::label;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,14 +43,14 @@ impl ServiceGraph {
 
     /// Those that objects of the cluster belong to.
     pub fn of_objects<'a>(objects: impl Iterator<Item = &'a Value>) -> Self {
-        let objects = Vec::from_iter(objects.filter_map(|it| Some((service_of(it)?, it))));
-        let names = BTreeMap::from_iter(objects.iter().map(|&(service, object)| {
-            let kind = object["kind"].as_str().unwrap_or_default().to_lowercase();
-            let name = object["metadata"]["name"].as_str().unwrap_or_default();
-            (format!("{kind}/{name}"), service)
+        let objects =
+            Vec::from_iter(objects.filter_map(|it| Some((service_of(it)?, Object::of(it)))));
+        let names = BTreeMap::from_iter(objects.iter().map(|(service, object)| {
+            let (kind, name) = (object.kind.to_lowercase(), object.metadata.name);
+            (format!("{kind}/{name}"), *service)
         }));
         let services = objects.into_iter().map(|(name, object)| {
-            let conditions = object["metadata"]["annotations"]["pontoon/start-after"].as_str();
+            let conditions = object.metadata.annotations.get(START_AFTER);
             let needs = conditions
                 .unwrap_or_default()
                 .split(',')
@@ -197,10 +198,10 @@ impl Service {
 /// The DNS label of the service that an object or a pod belongs to.
 #[must_use]
 pub fn service_of(object: &Value) -> Option<&str> {
-    let labels = &object["metadata"]["labels"];
+    let labels = Metadata::of(object).labels;
     [ONE_OFF_LABEL, PART_LABEL, SERVICE_LABEL]
         .into_iter()
-        .find_map(|it| labels[it].as_str())
+        .find_map(|it| labels.get(it))
 }
 
 /// The label selector for the workload and the pods of the service with this key.
@@ -216,10 +217,10 @@ pub fn used_by(object: &Value) -> BTreeSet<(&'static str, String)> {
     references(&mut object["spec"].clone(), &mut |kind, name| {
         used.insert((kind, name.clone()));
     });
-    let annotations = object["metadata"]["annotations"].as_object();
-    for (key, value) in annotations.into_iter().flatten() {
+    let annotations = Metadata::of(object).annotations;
+    for key in annotations.keys() {
         if key.ends_with("/auth-secret") {
-            used.extend(value.as_str().map(|it| ("Secret", it.to_owned())));
+            used.extend(annotations.get(key).map(|it| ("Secret", it.to_owned())));
         }
     }
     used
@@ -228,10 +229,11 @@ pub fn used_by(object: &Value) -> BTreeSet<(&'static str, String)> {
 /// Whether an object is a Secret or a PVC, and none of `used`.
 #[must_use]
 pub fn is_unused(object: &Value, used: &BTreeSet<(&'static str, String)>) -> bool {
-    let name = text(object, "/metadata/name");
+    let object = Object::of(object);
+    let name = object.metadata.name;
     ["Secret", "PersistentVolumeClaim"]
         .into_iter()
-        .any(|kind| object["kind"] == kind && !used.contains(&(kind, name.to_owned())))
+        .any(|kind| object.kind == kind && !used.contains(&(kind, name.to_owned())))
 }
 
 pub(super) fn references(spec: &mut Value, visit: &mut dyn FnMut(&'static str, &mut String)) {

@@ -3,19 +3,20 @@
 use super::Model;
 use crate::footprint::docker_name;
 use crate::node::Result;
+use crate::object::{Object, annotate};
 use pontoon_types::internal::restart::SERVICE_VARIABLES;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 /// The project's name in Docker: on PVCs, and on workloads if that is not its name in the cluster.
 const SPELLING: &str = "compose.pontoon/project-name";
 
 impl Model {
-    pub(crate) fn record_spelling(&self, kind: &str, metadata: &mut Value) {
+    pub(crate) fn record_spelling(&self, kind: &str, object: &mut Value) {
         if kind == "PersistentVolumeClaim"
             || (docker_name(self) != self.name
                 && matches!(kind, "Deployment" | "DaemonSet" | "Job"))
         {
-            metadata["annotations"][SPELLING] = json!(docker_name(self));
+            annotate(object, SPELLING, docker_name(self));
         }
     }
 
@@ -25,10 +26,10 @@ impl Model {
     /// When it belongs to a project that Docker would keep apart from this one.
     #[doc(hidden)]
     pub fn check_spelling(&self, object: &Value) -> Result<()> {
+        let Object { metadata, spec, .. } = Object::of(object);
         // Earlier releases set neither annotation.
-        let is_recent =
-            object["spec"]["template"]["metadata"]["annotations"][SERVICE_VARIABLES].is_string();
-        let recorded = object["metadata"]["annotations"][SPELLING].as_str();
+        let is_recent = spec.template.annotation(SERVICE_VARIABLES).is_some();
+        let recorded = metadata.annotations.get(SPELLING);
         let own = docker_name(self);
         match recorded.or(is_recent.then_some(self.name.as_str())) {
             Some(other) if other != own => Err(self.root.at.says(format!(

@@ -60,9 +60,9 @@ pub(super) fn share_networks(drafts: &mut [Draft<'_>]) -> Result<()> {
 }
 
 fn join(draft: &mut Draft<'_>, owner: &mut Draft<'_>) -> Result<()> {
-    if owner.pod["hostNetwork"] == true {
-        draft.pod["hostNetwork"] = json!(true);
-        draft.pod["dnsPolicy"] = json!("ClusterFirstWithHostNet");
+    if owner.pod.host_network == Some(true) {
+        draft.pod.host_network = Some(true);
+        draft.pod.dns_policy = Some("ClusterFirstWithHostNet".into());
     } else {
         owner.annotations[SHARE_NETWORK] = json!(owner.name);
         draft.annotations[NETWORK_OF] = json!(owner.name);

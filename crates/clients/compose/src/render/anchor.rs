@@ -1,16 +1,16 @@
 //! The first pod of a group chooses the node for all. One that has none of the group's existing
 //! PVCs names one without mounting it. Unlike a node's name, that stays right when volumes move.
 
-use super::{Draft, Renderer, push};
+use super::{Draft, Renderer, push, volumes::claim_volume};
+use crate::object::Object;
 use crate::stored::ANCHOR;
 use pontoon_types::internal::volume_annotations::ENFORCED_SIZE;
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 impl Renderer<'_> {
-    pub(super) fn rendered_claim(&self, name: &str) -> Option<&Value> {
+    pub(super) fn rendered_claim(&self, name: &str) -> Option<Object<'_>> {
         let key = ("PersistentVolumeClaim".to_owned(), name.to_owned());
-        self.positions.get(&key).map(|&it| &self.out.objects[it].0)
+        Some(Object::of(&self.out.objects[*self.positions.get(&key)?].0))
     }
 
     pub(super) fn anchor(&self, drafts: &mut [Draft<'_>], group: &[usize]) {
@@ -36,12 +36,9 @@ impl Renderer<'_> {
             // The node needs all pods of the volume to stop for a new size.
             draft.inputs += self
                 .rendered_claim(name)
-                .and_then(|it| it["metadata"]["annotations"][ENFORCED_SIZE].as_str())
+                .and_then(|it| it.metadata.annotations.get(ENFORCED_SIZE))
                 .unwrap_or_default();
-            push(
-                &mut draft.pod["volumes"],
-                json!({"name": ANCHOR, "persistentVolumeClaim": {"claimName": name}}),
-            );
+            push(&mut draft.pod.volumes, claim_volume(ANCHOR, name));
         }
     }
 }

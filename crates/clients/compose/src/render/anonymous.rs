@@ -2,14 +2,17 @@
 //!
 //! Their PVC is named by service and path, so every version of the service finds it.
 
-use super::{Draft, Renderer};
+use super::{
+    Draft, Renderer,
+    volumes::{mount_at, volume},
+};
 use crate::budget::MAP_BYTES;
 use crate::node::{Node, Result};
-use crate::running::{list, text};
 use crate::stored::IMAGE_VOLUMES;
 use crate::{Entry, units::unique_label};
+use k8s_openapi::api::core::v1::Volume;
 use pontoon_types::internal::volume_annotations::REPLICA_VOLUMES;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -22,21 +25,21 @@ pub(super) struct ImageVolume {
 }
 
 /// The volume and the `subPath` of each mount, by its path in the container.
-type Mounted = BTreeMap<String, (Value, String)>;
+type Mounted = BTreeMap<String, (Volume, String)>;
 
 fn claim_name(owner: &str, path: &str) -> String {
     unique_label(&format!("{owner}{path}"))
 }
 
 fn mounted(draft: &Draft<'_>) -> Mounted {
-    let volumes = list(&draft.pod, "/volumes").iter();
-    let volumes = BTreeMap::from_iter(volumes.map(|it| (text(it, "/name"), it)));
-    let mounts = list(&draft.container, "/volumeMounts").iter();
+    let volumes = draft.pod.volumes.iter().flatten();
+    let volumes = BTreeMap::from_iter(volumes.map(|it| (&it.name, it)));
+    let mounts = draft.container.volume_mounts.iter().flatten();
     mounts
         .filter_map(|it| {
-            let volume = Value::clone(volumes.get(text(it, "/name"))?);
-            let path = text(it, "/mountPath").trim_end_matches('/');
-            Some((path.to_owned(), (volume, text(it, "/subPath").to_owned())))
+            let volume = Volume::clone(volumes.get(&it.name)?);
+            let path = it.mount_path.trim_end_matches('/').to_owned();
+            Some((path, (volume, it.sub_path.clone().unwrap_or_default())))
         })
         .collect()
 }
@@ -50,14 +53,17 @@ impl<'a> Renderer<'a> {
         owner: &str,
         path: &str,
         is_read_only: bool,
-    ) -> Result<Value> {
+    ) -> Result<Volume> {
         let name = claim_name(owner, path);
         if owner == draft.key {
             draft.annotate_with(REPLICA_VOLUMES, &name);
             // Only a Deployment numbers its pods. Swarm too gives each such task a new volume.
             if draft.is_global() || self.is_parallel_job(draft) {
                 self.warn(node, format!("each pod of {owner} has its own {path}, which goes with the pod and is in no backup; mount a path of the node there to keep it"));
-                return Ok(json!({"name": name, "emptyDir": {}}));
+                return Ok(Volume {
+                    empty_dir: Some(Default::default()),
+                    ..volume(&name)
+                });
             }
         }
         self.add_claim(&node.at.fields(&[]), &name)?;
@@ -92,16 +98,16 @@ impl<'a> Renderer<'a> {
                 self.warn(node, format!("the image has no VOLUME {path} any more, and {key} keeps its volume there. List {path} under volumes, or to go without it, first run: pontoon delete {}", stored.workload));
             }
             let volume = self.anonymous(draft, node, key, path, false)?;
-            if let Some(claim) = volume["persistentVolumeClaim"]["claimName"].as_str() {
+            if let Some(source) = &volume.persistent_volume_claim {
                 passed_on.push(ImageVolume {
                     path: path.clone(),
-                    claim: claim.to_owned(),
+                    claim: source.claim_name.clone(),
                     is_read_only: false,
                 });
             }
-            draft.annotate_with(super::volumes::FILL, text(&volume, "/name"));
+            draft.annotate_with(super::volumes::FILL, &volume.name);
             mounts.insert(path.clone(), (volume.clone(), String::new()));
-            draft.attach(volume, "", json!({"mountPath": path}));
+            draft.attach(volume, "", mount_at(path, false));
             own.push(path);
         }
         draft.annotations[IMAGE_VOLUMES] = json!(json!(own).to_string());
@@ -125,12 +131,8 @@ impl<'a> Renderer<'a> {
                 }
                 it.is_read_only |= mode != "rw";
                 let volume = draft.use_claim(from, &it.claim, it.is_read_only);
-                let mut mount = json!({"mountPath": it.path});
-                if it.is_read_only {
-                    mount["readOnly"] = json!(true);
-                }
                 mounts.insert(it.path.clone(), (volume.clone(), String::new()));
-                draft.attach(volume, "", mount);
+                draft.attach(volume, "", mount_at(&it.path, it.is_read_only));
                 inherited.push(it);
             }
         }
@@ -148,20 +150,21 @@ impl<'a> Renderer<'a> {
         let (outer, (volume, sub_path)) =
             around.find_map(|it| mounts.get_key_value(it.to_str()?))?;
         let claims = &self.target.stored.claims;
-        if volume.get("emptyDir").is_some() || claims.contains_key(&claim_name(draft.key, path)) {
+        if volume.empty_dir.is_some() || claims.contains_key(&claim_name(draft.key, path)) {
             return None;
         }
         let stored = self.target.stored.services.get(&draft.name);
-        let has_data = match (stored, volume["hostPath"]["path"].as_str()) {
+        let has_data = match (stored, &volume.host_path) {
             (Some(it), _) => it.mount_paths.contains(outer) && !it.mount_paths.contains(path),
             (None, Some(root)) => {
                 let within = Path::new(path).strip_prefix(outer).ok()?;
-                let place = Path::new(root).join(sub_path).join(within);
+                let place = Path::new(&root.path).join(sub_path).join(within);
                 let is_empty = matches!(self.machine.entry(&place), Ok(Entry::Missing))
                     || self.machine.names(&place).is_ok_and(|it| it.is_empty());
                 !(is_empty && self.is_local(draft))
             }
-            (None, None) => claims.contains_key(text(volume, "/persistentVolumeClaim/claimName")),
+            (None, None) => (volume.persistent_volume_claim.as_ref())
+                .is_some_and(|it| claims.contains_key(&it.claim_name)),
         };
         has_data.then_some(outer.as_str())
     }

@@ -1,10 +1,13 @@
 //! Bind mounts. A path is mounted where the node has it, and copied where it does not.
 
-use super::{Draft, Renderer, WRITES_PATH, volumes::Mount};
+use super::{
+    Draft, Renderer, WRITES_PATH,
+    volumes::{Mount, host_volume},
+};
 use crate::node::Result;
 use crate::{Entry, machine::join, units::unique_label};
+use k8s_openapi::api::core::v1::Volume;
 use pontoon_types::volume::host_paths::INCLUDE;
-use serde_json::{Value, json};
 use std::path::Path;
 
 /// Whether a path is a part of every node's system, and holds no application's data.
@@ -22,7 +25,7 @@ impl<'a> Renderer<'a> {
         &mut self,
         draft: &mut Draft<'a>,
         mount: Mount<'a>,
-    ) -> Result<(Value, String)> {
+    ) -> Result<(Volume, String)> {
         let (node, source) = (mount.node, mount.node.word("source")?);
         let path = Path::new(source);
         let is_ours = node.flag("x-relative")?
@@ -75,7 +78,7 @@ impl<'a> Renderer<'a> {
         // People leave `:ro` away from configuration, which must not keep replicas from rolling.
         let mut counted = mount;
         counted.is_read_only |= is_file && draft.has_several_replicas();
-        let host_path = self.host_path(draft, counted, source, kind)?;
+        let volume = self.host_path(draft, counted, &self.volume_name(path), source, kind)?;
         let mut annotations = draft.service.entries("annotations");
         let has_chosen = annotations.any(|(key, _)| key == INCLUDE);
         if !is_file && !mount.is_read_only && !is_system(source) && !has_chosen {
@@ -84,20 +87,18 @@ impl<'a> Renderer<'a> {
                 format!("{source} is in no backup of the cluster; a named volume would be, or add annotations: {{{INCLUDE}: '*'}}"),
             );
         }
-        Ok((
-            json!({"name": self.volume_name(path), "hostPath": host_path}),
-            String::new(),
-        ))
+        Ok((volume, String::new()))
     }
 
-    /// Ties the service to the node that has the path.
+    /// The volume `name` for a path. It ties the service to the node that has the path.
     pub(super) fn host_path(
         &self,
         draft: &mut Draft<'a>,
         mount: Mount<'a>,
+        name: &str,
         path: &str,
         kind: &str,
-    ) -> Result<Value> {
+    ) -> Result<Volume> {
         if !is_system(path) {
             if !mount.is_read_only {
                 let name = unique_label(&join(Path::new("/"), path).to_string_lossy());
@@ -117,7 +118,7 @@ impl<'a> Renderer<'a> {
                 draft.pin(node);
             }
         }
-        Ok(json!({"path": path, "type": kind}))
+        Ok(host_volume(name, path, kind))
     }
 
     pub(super) fn is_local(&self, draft: &Draft<'_>) -> bool {
@@ -147,7 +148,7 @@ impl<'a> Renderer<'a> {
         draft: &mut Draft<'a>,
         mount: Mount<'a>,
         path: &Path,
-    ) -> Result<(Value, String)> {
+    ) -> Result<(Volume, String)> {
         let (node, files) = (mount.node, self.gather(mount.node, path)?);
         if !files.is_empty() {
             if !mount.is_read_only {

@@ -107,8 +107,8 @@ fn pin(draft: &mut Draft<'_>, image: &ImageUse) {
             draft.annotations[IMAGE_UNKNOWN] = json!("true");
         }
     }
-    draft.container["imagePullPolicy"] = json!(policy);
-    draft.container["image"] = json!(name);
+    draft.container.image_pull_policy = Some(policy.to_owned());
+    draft.container.image = Some(name.clone());
 }
 
 fn arguments(service: &Node, build: &Node) -> Result<Vec<String>> {

@@ -3,6 +3,7 @@
 use super::Renderer;
 use crate::footprint::docker_name;
 use crate::node::{Node, Result};
+use crate::object::annotate;
 use crate::stored::StoredClaim;
 use crate::units::{label, size};
 use pontoon_replication::internal::CLASS;
@@ -121,7 +122,7 @@ impl Renderer<'_> {
             claim["spec"]["storageClassName"] = json!(class);
         }
         if let Some(size) = &enforced {
-            claim["metadata"]["annotations"][ENFORCED_SIZE] = json!(size);
+            annotate(&mut claim, ENFORCED_SIZE, size);
         }
         self.add(volume, "PersistentVolumeClaim", name, claim)?;
         Ok(enforced)

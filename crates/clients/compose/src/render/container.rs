@@ -3,6 +3,8 @@
 use super::{Draft, Renderer, push};
 use crate::node::{Node, Result};
 use crate::{budget::Budget, long_form, units};
+use k8s_openapi::api::core::v1::{Container, EnvVar, EnvVarSource, PodOS, SecretKeySelector};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use pontoon_types::internal::volume_annotations::bytes;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -20,33 +22,31 @@ impl<'a> Renderer<'a> {
                 return entrypoint.refuse("an empty entrypoint needs a command");
             }
         }
-        for (field, words) in [("command", command), ("args", args)] {
-            if !words.is_empty() {
-                container[field] = words.into_iter().map(literal).collect();
-            }
-        }
+        let literals = |words: Vec<&str>| {
+            (!words.is_empty()).then(|| words.into_iter().map(literal).collect())
+        };
+        (container.command, container.args) = (literals(command), literals(args));
         if let Some(directory) = service.get("working_dir") {
-            container["workingDir"] = json!(directory.text()?);
+            container.working_dir = Some(directory.text()?.to_owned());
         }
-        for (key, field) in [("tty", "tty"), ("stdin_open", "stdin")] {
-            if service.flag(key)? {
-                container[field] = json!(true);
-            }
-        }
+        container.tty = service.flag("tty")?.then_some(true);
+        container.stdin = service.flag("stdin_open")?.then_some(true);
         if let Some(signal) = service
             .get("stop_signal")
             .filter(|it| it.scalar() != Some(""))
         {
-            container["lifecycle"]["stopSignal"] = json!(signal_name(signal)?);
-            draft.pod["os"] = json!({"name": "linux"});
+            draft
+                .lifecycle
+                .insert("stopSignal", json!(signal_name(signal)?));
+            draft.pod.os = Some(PodOS {
+                name: "linux".into(),
+            });
         }
-        hooks(service, container, &self.budget)?;
+        hooks(service, &mut draft.lifecycle, &self.budget)?;
         resources(service, container)?;
-        draft.pod["terminationGracePeriodSeconds"] = json!(
-            service
-                .get("stop_grace_period")
-                .map_or(Ok(10), units::seconds)?
-        );
+        let grace = service.get("stop_grace_period");
+        draft.pod.termination_grace_period_seconds =
+            Some(grace.map_or(Ok(10), units::seconds)?.into());
         for (key, value) in service.entries("annotations") {
             draft.annotations[key] = json!(value.scalar().unwrap_or_default());
         }
@@ -69,9 +69,11 @@ impl<'a> Renderer<'a> {
             {
                 return node.refuse(format!("{name:?} is not the name of a variable"));
             }
-            let variable = if value.is_empty() {
-                json!({"name": name})
-            } else if node.is_private || looks_secret(name, value) {
+            let mut variable = EnvVar {
+                name: name.clone(),
+                ..Default::default()
+            };
+            if !value.is_empty() && (node.is_private || looks_secret(name, value)) {
                 let is_key = name.bytes().all(|c| c.is_ascii_alphanumeric() || c == b'_');
                 let key = if is_key {
                     name.clone()
@@ -79,11 +81,16 @@ impl<'a> Renderer<'a> {
                     units::unique_label(name)
                 };
                 data.insert(key.clone(), value.as_bytes().to_vec());
-                json!({"name": name, "valueFrom": {"secretKeyRef": {"name": secret, "key": key}}})
-            } else {
-                json!({"name": name, "value": literal(value)})
-            };
-            push(&mut draft.container["env"], variable);
+                let source = variable.value_from.insert(EnvVarSource::default());
+                source.secret_key_ref = Some(SecretKeySelector {
+                    name: secret.clone(),
+                    key,
+                    optional: None,
+                });
+            } else if !value.is_empty() {
+                variable.value = Some(literal(value));
+            }
+            push(&mut draft.container.env, variable);
         }
         if data.is_empty() {
             return Ok(());
@@ -132,14 +139,14 @@ fn signal_name(node: &Node) -> Result<String> {
     }
 }
 
-fn hooks(service: &Node, container: &mut Value, budget: &Budget) -> Result<()> {
+fn hooks(service: &Node, lifecycle: &mut BTreeMap<&str, Value>, budget: &Budget) -> Result<()> {
     for (key, field) in [("post_start", "postStart"), ("pre_stop", "preStop")] {
         match service.items(key) {
             [] => {}
             [hook] => {
                 let mut command = hook.need("command")?.clone();
                 long_form::words(&mut command, budget)?;
-                container["lifecycle"][field] = json!({"exec": {"command": command.json()}});
+                lifecycle.insert(field, json!({"exec": {"command": command.json()}}));
             }
             [_, second, ..] => {
                 return second.refuse(format!("{key} takes one command; join them with sh -c"));
@@ -149,7 +156,7 @@ fn hooks(service: &Node, container: &mut Value, budget: &Budget) -> Result<()> {
     Ok(())
 }
 
-fn resources(service: &Node, container: &mut Value) -> Result<()> {
+fn resources(service: &Node, container: &mut Container) -> Result<()> {
     let deployed = |key: &str| service.get(&format!("deploy.resources.{key}"));
     let number = |node: Option<&Node>, usual: f64| node.map_or(Ok(usual), Node::number);
     let cpu = |cores: f64| match (cores * 1e3).round() as u32 {
@@ -185,12 +192,16 @@ fn resources(service: &Node, container: &mut Value) -> Result<()> {
             memory("reservations.memory", "mem_reservation")?,
         ),
     ] {
-        if limit != "0" {
-            container["resources"]["limits"][name] = json!(limit);
+        if limit == "0" && request == "0" {
+            continue;
         }
+        let resources = container.resources.get_or_insert_default();
         // A limit without a request would reserve all of it.
-        if limit != "0" || request != "0" {
-            container["resources"]["requests"][name] = json!(request);
+        let requests = resources.requests.get_or_insert_default();
+        requests.insert(name.into(), Quantity(request));
+        if limit != "0" {
+            let limits = resources.limits.get_or_insert_default();
+            limits.insert(name.into(), Quantity(limit));
         }
     }
     Ok(())

@@ -1,6 +1,6 @@
 //! `devices`. The node looks them up, because only it knows a device from a directory of them.
 
-use super::{Draft, Renderer, push};
+use super::{Draft, Renderer, push, volumes::host_volume};
 use crate::Entry;
 use crate::node::{Node, Result};
 use pontoon_types::internal::container_options::{DEVICES, device};
@@ -43,8 +43,8 @@ impl Renderer<'_> {
         if !by_target.is_empty() {
             draft.annotations[DEVICES] = json!(Vec::from_iter(by_target.into_values()).join(","));
             // No container mounts it. It shows admission that the pod reaches into the node.
-            let volume = json!({"name": "pontoon-devices", "hostPath": {"path": "/dev", "type": "Directory"}});
-            push(&mut draft.pod["volumes"], volume);
+            let volume = host_volume("pontoon-devices", "/dev", "Directory");
+            push(&mut draft.pod.volumes, volume);
         }
         Ok(())
     }

@@ -1,10 +1,9 @@
 //! Lets services follow their replicated volume to another node, and warns of those that cannot.
 
-use super::{Draft, Renderer, placement::sharing, push};
+use super::{Draft, Renderer, placement::sharing, push, volumes::claim_volume};
 use crate::stored::ANCHOR;
 use pontoon_replication::internal::CLASS;
 use pontoon_types::internal::volume_annotations::{REPLICA_VOLUMES, items};
-use serde_json::json;
 use std::collections::BTreeMap;
 
 impl Renderer<'_> {
@@ -17,8 +16,7 @@ impl Renderer<'_> {
         for &position in group {
             let draft = &mut drafts[position];
             if !draft.claims.contains(&name) {
-                let volume = json!({"name": ANCHOR, "persistentVolumeClaim": {"claimName": name}});
-                push(&mut draft.pod["volumes"], volume);
+                push(&mut draft.pod.volumes, claim_volume(ANCHOR, &name));
             }
         }
         true
@@ -103,7 +101,6 @@ impl Renderer<'_> {
         if let Some(stored) = self.target.stored.claims.get(claim) {
             return Some(&stored.class);
         }
-        let class = &self.rendered_claim(claim)?["spec"]["storageClassName"];
-        Some(class.as_str().unwrap_or_default())
+        Some(self.rendered_claim(claim)?.spec.storage_class_name)
     }
 }

@@ -1,13 +1,17 @@
 //! Files that travel in Secrets: `secrets`, `configs`, and copies of bind mounts. None goes into a
 //! ConfigMap, because configuration often holds passwords.
 
-use super::{Draft, Renderer, external};
+use super::{
+    Draft, Renderer, external,
+    volumes::{self, mount_at},
+};
 use crate::Entry;
 use crate::limits::{COPIED_BYTES, COPIED_ENTRIES};
 use crate::machine::FileAccess;
 use crate::node::{Node, Result};
 use crate::units::{digest, label, unique_label};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use k8s_openapi::api::core::v1::{KeyToPath, SecretVolumeSource, Volume};
 use pontoon_types::internal::volume_annotations::FILE_OWNERS;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::Path};
@@ -107,7 +111,7 @@ impl Renderer<'_> {
         name: &str,
         volume: &str,
         files: Files,
-    ) -> Result<(Value, String)> {
+    ) -> Result<(Volume, String)> {
         self.warn_of_closed_files(draft, from, name, &files);
         let usual = files.values().next().map_or(PUBLIC.owner, |it| it.1.owner);
         if usual != PUBLIC.owner {
@@ -124,14 +128,11 @@ impl Renderer<'_> {
             if owner != usual {
                 set_owner(draft, &format!("{volume}/{key}"), owner);
             }
-            items.push(json!({"key": key, "path": path, "mode": mode}));
+            items.push(item(&key, &path, mode));
             data.insert(key, bytes);
         }
         self.secret(draft, from, name, &data)?;
-        Ok((
-            json!({"name": volume, "secret": {"secretName": name, "items": items}}),
-            SINGLE.to_owned(),
-        ))
+        Ok((secret_volume(volume, name, items), SINGLE.to_owned()))
     }
 
     fn warn_of_closed_files(&mut self, draft: &Draft<'_>, from: &Node, name: &str, files: &Files) {
@@ -162,8 +163,7 @@ impl Renderer<'_> {
                     if owner != PUBLIC.owner {
                         set_owner(draft, &own, owner);
                     }
-                    let item = json!({"key": SINGLE, "path": SINGLE, "mode": mode});
-                    json!({"name": own, "secret": {"secretName": name, "items": [item]}})
+                    secret_volume(&own, &name, vec![item(SINGLE, SINGLE, mode)])
                 } else {
                     let mut files = self.contents(definition)?;
                     for (_, access) in files.values_mut() {
@@ -172,11 +172,7 @@ impl Renderer<'_> {
                     let name = format!("{}.{word}", label(key));
                     self.copy(draft, definition, &name, &own, files)?.0
                 };
-                draft.attach(
-                    volume,
-                    SINGLE,
-                    json!({"mountPath": target, "readOnly": true}),
-                );
+                draft.attach(volume, SINGLE, mount_at(target, true));
             }
         }
         Ok(())
@@ -198,6 +194,26 @@ impl Renderer<'_> {
             return file.refuse(format!("{} does not exist", file.text()?));
         }
         Ok(files)
+    }
+}
+
+fn secret_volume(name: &str, secret: &str, items: Vec<KeyToPath>) -> Volume {
+    let source = SecretVolumeSource {
+        secret_name: Some(secret.to_owned()),
+        items: Some(items),
+        ..Default::default()
+    };
+    Volume {
+        secret: Some(source),
+        ..volumes::volume(name)
+    }
+}
+
+fn item(key: &str, path: &str, mode: u32) -> KeyToPath {
+    KeyToPath {
+        key: key.to_owned(),
+        path: path.to_owned(),
+        mode: Some(mode.cast_signed()),
     }
 }
 

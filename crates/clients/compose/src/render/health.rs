@@ -8,6 +8,7 @@ use super::{Draft, Renderer, container::literal};
 use crate::image::ImageHealthcheck;
 use crate::node::{Node, Result};
 use crate::units;
+use k8s_openapi::api::core::v1::{ExecAction, Probe};
 use pontoon_types::internal::restart::START_PERIOD;
 use serde_json::json;
 use std::time::Duration;
@@ -39,9 +40,14 @@ impl<'a> Renderer<'a> {
             .get("healthcheck.retries")
             .map_or(Ok(0), Node::number)?;
         let retries = first_set([retries, i32::try_from(image.retries).unwrap_or(i32::MAX), 3]);
-        draft.container["readinessProbe"] = json!({
-            "exec": {"command": words},
-            "periodSeconds": interval, "timeoutSeconds": timeout, "failureThreshold": retries,
+        draft.container.readiness_probe = Some(Probe {
+            exec: Some(ExecAction {
+                command: Some(words),
+            }),
+            period_seconds: Some(interval),
+            timeout_seconds: Some(timeout),
+            failure_threshold: Some(retries),
+            ..Default::default()
         });
         // Without a start period, Docker's first check comes after one interval.
         let start_period = seconds("healthcheck.start_period", image.start_period, interval)?;

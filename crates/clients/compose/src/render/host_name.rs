@@ -5,14 +5,14 @@ use crate::budget::NODE_BYTES;
 use crate::node::Result;
 use crate::resume::HOST_NAME;
 use crate::units::label;
-use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 impl Renderer<'_> {
     /// Pods that run side by side keep their own names, because programs tell peers apart by them.
     pub(super) fn host_name(
         &mut self,
         draft: &mut Draft<'_>,
-        metadata: &mut Value,
+        annotations: &mut BTreeMap<&str, String>,
         is_single: bool,
     ) -> Result<()> {
         let service = draft.service;
@@ -23,15 +23,15 @@ impl Renderer<'_> {
                 }
             }
             "" if is_single => {
-                draft.pod["hostname"] = json!(draft.name);
-                metadata["annotations"][HOST_NAME] = json!(draft.name);
+                draft.pod.hostname = Some(draft.name.clone());
+                annotations.insert(HOST_NAME, draft.name.clone());
             }
             "" => {}
-            name if name == label(name) => draft.pod["hostname"] = json!(name),
+            name if name == label(name) => draft.pod.hostname = Some(name.to_owned()),
             name => {
                 self.budget.pay(&service.at, name.len() * NODE_BYTES)?;
                 let labels = Vec::from_iter(name.split('.').map(label));
-                draft.pod["hostnameOverride"] = json!(labels.join("."));
+                draft.pod.hostname_override = Some(labels.join("."));
             }
         }
         Ok(())

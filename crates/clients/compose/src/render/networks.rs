@@ -1,6 +1,6 @@
 //! The networks of services: who may reach whom.
 
-use super::{Draft, PROJECT_LABEL, Renderer, external, keys::unenforced, push, traefik};
+use super::{Draft, PROJECT_LABEL, Renderer, external, keys::unenforced, traefik};
 use crate::node::{Node, Result};
 use crate::units::{digest, label};
 use pontoon_types::internal::container_dns::{
@@ -22,7 +22,7 @@ impl<'a> Renderer<'a> {
             "" | "bridge" | "default" => self.policy(draft)?,
             "none" => json!({"policyTypes": ["Ingress", "Egress"]}),
             "host" => {
-                draft.pod["hostNetwork"] = json!(true);
+                draft.pod.host_network = Some(true);
                 draft.holds_node_ports = true;
                 return Ok(());
             }
@@ -81,26 +81,26 @@ impl<'a> Renderer<'a> {
                 "podSelector": {"matchLabels": {key: name}},
             }])
         };
-        let mut spec = json!({"policyTypes": ["Ingress"], "ingress": [{"from": peers}]});
+        let mut ingress = vec![json!({"from": peers})];
         if !is_internal
             || draft.service.get("x-pontoon.host").is_some()
             || (self.model.root.flag(traefik::OPTION)? && traefik::has_router(draft.service))
         {
-            push(
-                &mut spec["ingress"],
-                json!({"from": system("app.kubernetes.io/name", "pontoon-gateway")}),
-            );
+            ingress.push(json!({"from": system("app.kubernetes.io/name", "pontoon-gateway")}));
         }
         if is_internal {
-            push(&mut spec["policyTypes"], json!("Egress"));
-            spec["egress"] = json!([{"to": peers}, {"to": system("k8s-app", "kube-dns")}]);
             if let Some(ports) = draft.service.get("ports") {
                 self.warn(ports, "ports stay closed to other machines, because all networks of the service are internal");
             }
-        } else if !draft.open_ports.is_empty() {
-            push(&mut spec["ingress"], json!({"ports": draft.open_ports}));
+            let egress = json!([{"to": peers}, {"to": system("k8s-app", "kube-dns")}]);
+            return Ok(
+                json!({"policyTypes": ["Ingress", "Egress"], "ingress": ingress, "egress": egress}),
+            );
         }
-        Ok(spec)
+        if !draft.open_ports.is_empty() {
+            ingress.push(json!({"ports": draft.open_ports}));
+        }
+        Ok(json!({"policyTypes": ["Ingress"], "ingress": ingress}))
     }
 
     fn check_network(&mut self, network: &Node) -> Result<()> {

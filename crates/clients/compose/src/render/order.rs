@@ -3,7 +3,6 @@
 use super::{Draft, Renderer};
 use crate::node::{Node, Result};
 use crate::resume::START_AFTER;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 pub(super) const COMPLETED: &str = "service_completed_successfully";
@@ -90,7 +89,7 @@ impl<'a> Renderer<'a> {
     pub(super) fn start_after(
         &mut self,
         draft: &mut Draft<'a>,
-        metadata: &mut Value,
+        annotations: &mut BTreeMap<&str, String>,
     ) -> Result<()> {
         let mut waits = Vec::new();
         for (name, node) in self.dependencies(draft.service)? {
@@ -127,7 +126,7 @@ impl<'a> Renderer<'a> {
             }
         }
         if !waits.is_empty() {
-            metadata["annotations"][START_AFTER] = json!(waits.join(","));
+            annotations.insert(START_AFTER, waits.join(","));
         }
         Ok(())
     }

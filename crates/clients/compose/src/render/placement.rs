@@ -2,13 +2,16 @@
 
 use super::{Draft, HOSTNAME_LABEL, PROJECT_LABEL, Renderer, keys::unenforced, push};
 use crate::node::{Node, Result};
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{
+    NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, PodAffinityTerm,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 
 const ARCH_LABEL: &str = "kubernetes.io/arch";
 const SERVER_LABEL: &str = "node-role.kubernetes.io/control-plane";
 pub(crate) const GROUP_LABEL: &str = "compose.pontoon/volumes-with";
-pub(crate) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 
 fn architecture(name: &str) -> String {
     name.to_lowercase()
@@ -19,35 +22,39 @@ fn architecture(name: &str) -> String {
 impl Renderer<'_> {
     pub(super) fn constrain(&mut self, draft: &mut Draft<'_>) -> Result<()> {
         if let Some(name) = draft.service.word("platform")?.split('/').nth(1) {
-            draft.pod["nodeSelector"][ARCH_LABEL] = json!(architecture(name));
+            draft.select(ARCH_LABEL, &architecture(name));
         }
         let mut expressions = Vec::new();
         for constraint in draft.service.items("deploy.placement.constraints") {
             let expression = self.requirement(constraint)?;
-            let (label, values) = (
-                expression["key"].as_str().unwrap_or_default(),
-                &expression["values"],
-            );
             // Bind mounts find their node in the selector.
-            if expression["operator"] != "In" || values.get(1).is_some() {
+            let ("In", Some([value])) = (&*expression.operator, expression.values.as_deref())
+            else {
                 expressions.push(expression);
                 continue;
-            }
-            let chosen = &mut draft.pod["nodeSelector"][label];
-            if !chosen.is_null() && *chosen != values[0] {
+            };
+            let label = &expression.key;
+            if let Some(chosen) = draft.select(label, value).filter(|it| it != value) {
+                let chosen = json!(chosen);
                 return constraint.refuse(format!("no node fits: {label} must also be {chosen}"));
             }
-            *chosen = values[0].clone();
         }
         if !expressions.is_empty() {
-            draft.pod["affinity"]["nodeAffinity"][REQUIRED] =
-                json!({"nodeSelectorTerms": [{"matchExpressions": expressions}]});
+            let term = NodeSelectorTerm {
+                match_expressions: Some(expressions),
+                match_fields: None,
+            };
+            let affinity = draft.pod.affinity.get_or_insert_default();
+            let of_nodes = affinity.node_affinity.get_or_insert_default();
+            of_nodes.required_during_scheduling_ignored_during_execution = Some(NodeSelector {
+                node_selector_terms: vec![term],
+            });
         }
         Ok(())
     }
 
-    /// A constraint of Swarm as a `NodeSelectorRequirement`.
-    fn requirement(&mut self, constraint: &Node) -> Result<Value> {
+    /// Translates a constraint of Swarm.
+    fn requirement(&mut self, constraint: &Node) -> Result<NodeSelectorRequirement> {
         let text = constraint.text()?;
         let is_equal = text.contains("==");
         let (key, value) = text
@@ -67,15 +74,18 @@ impl Renderer<'_> {
             (_, Some(label)) => (label, value.trim().to_owned()),
             _ => return unenforced(constraint, &format!("the constraint {text}")),
         };
-        let operator = if is_equal { "In" } else { "NotIn" };
-        Ok(json!({"key": label, "operator": operator, "values": [value]}))
+        Ok(among(label, is_equal, vec![value]))
     }
 
-    fn role(&mut self, constraint: &Node, is_manager: bool) -> Value {
+    fn role(&mut self, constraint: &Node, is_manager: bool) -> NodeSelectorRequirement {
         if self.target.server_nodes.is_empty() {
             self.warn(constraint, format!("no node of a server is known, so managers are the nodes with the label {SERVER_LABEL}"));
             let operator = if is_manager { "Exists" } else { "DoesNotExist" };
-            return json!({"key": SERVER_LABEL, "operator": operator});
+            return NodeSelectorRequirement {
+                key: SERVER_LABEL.into(),
+                operator: operator.into(),
+                values: None,
+            };
         }
         if !is_manager && self.target.only_node.is_some() {
             self.warn(
@@ -83,18 +93,33 @@ impl Renderer<'_> {
                 "the only node is a manager, so the service waits for a worker",
             );
         }
-        let operator = if is_manager { "In" } else { "NotIn" };
-        json!({"key": HOSTNAME_LABEL, "operator": operator, "values": self.target.server_nodes})
+        let servers = self.target.server_nodes.iter().cloned();
+        among(HOSTNAME_LABEL, is_manager, servers.collect())
+    }
+}
+
+/// The nodes whose label has one of these values, or else all others.
+fn among(label: &str, is_in: bool, values: Vec<String>) -> NodeSelectorRequirement {
+    NodeSelectorRequirement {
+        key: label.into(),
+        operator: if is_in { "In" } else { "NotIn" }.into(),
+        values: Some(values),
     }
 }
 
 impl Draft<'_> {
     pub(super) fn node(&self) -> Option<&str> {
-        self.pod["nodeSelector"][HOSTNAME_LABEL].as_str()
+        Some(self.pod.node_selector.as_ref()?.get(HOSTNAME_LABEL)?)
     }
 
     pub(super) fn pin(&mut self, node: &str) {
-        self.pod["nodeSelector"][HOSTNAME_LABEL] = json!(node);
+        self.select(HOSTNAME_LABEL, node);
+    }
+
+    /// Gives the value that the node selector had for this label.
+    fn select(&mut self, label: &str, value: &str) -> Option<String> {
+        let selector = self.pod.node_selector.get_or_insert_default();
+        selector.insert(label.to_owned(), value.to_owned())
     }
 }
 
@@ -129,15 +154,29 @@ impl Renderer<'_> {
                 if follows_primary {
                     continue;
                 }
-                let peers =
-                    json!({"matchLabels": {PROJECT_LABEL: self.model.name, GROUP_LABEL: name}});
+                let peers = [(PROJECT_LABEL, &*self.model.name), (GROUP_LABEL, &name)];
+                let affinity = draft.pod.affinity.get_or_insert_default();
+                let of_pods = affinity.pod_affinity.get_or_insert_default();
                 push(
-                    &mut draft.pod["affinity"]["podAffinity"][REQUIRED],
-                    json!({"labelSelector": peers, "topologyKey": HOSTNAME_LABEL}),
+                    &mut of_pods.required_during_scheduling_ignored_during_execution,
+                    pods_with(&peers, HOSTNAME_LABEL),
                 );
             }
         }
         Ok(())
+    }
+}
+
+/// The pods with these labels, as a term of an affinity.
+pub(super) fn pods_with(labels: &[(&str, &str)], topology: &str) -> PodAffinityTerm {
+    let labels = labels.iter().map(|it| (it.0.to_owned(), it.1.to_owned()));
+    PodAffinityTerm {
+        label_selector: Some(LabelSelector {
+            match_labels: Some(labels.collect()),
+            match_expressions: None,
+        }),
+        topology_key: topology.to_owned(),
+        ..Default::default()
     }
 }
 

@@ -4,7 +4,10 @@ use super::{Draft, Renderer, push};
 use crate::budget::{MAP_BYTES, NODE_BYTES};
 use crate::long_form::port_range;
 use crate::node::{Node, Result};
+use crate::object::annotate;
+use k8s_openapi::api::core::v1::ContainerPort;
 use pontoon_types::internal::traffic::{EVERY_NODE, PREFER_READY};
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -25,6 +28,15 @@ pub(super) struct Port<'a> {
     /// Zero means any free port.
     published: u16,
     target: NonZeroU16,
+    protocol: String,
+}
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct ServicePort {
+    name: String,
+    port: u16,
+    target_port: u16,
     protocol: String,
 }
 
@@ -50,11 +62,11 @@ impl<'a> Renderer<'a> {
                 protocol,
                 ..
             } = port;
-            let entry = |number: u16| {
-                json!({
-                    "name": format!("{}-{number}", protocol.to_lowercase()),
-                    "port": number, "targetPort": target, "protocol": protocol,
-                })
+            let entry = |number: u16| ServicePort {
+                name: format!("{}-{number}", protocol.to_lowercase()),
+                port: number,
+                target_port: target.get(),
+                protocol: protocol.clone(),
             };
             if address.is_some_and(|it| it.is_ipv6() || published == 0) {
                 self.warn(node, "the port is not published: one address needs IPv4 and a fixed port; use pontoon port-forward");
@@ -62,15 +74,19 @@ impl<'a> Renderer<'a> {
             } else if published == 0 {
                 chosen.push(entry(target.get()));
             } else if address.is_some() || node.word("mode")? == "host" {
-                let mut entry =
-                    json!({"containerPort": target, "hostPort": published, "protocol": protocol});
+                let entry = ContainerPort {
+                    container_port: target.get().into(),
+                    host_ip: address.map(|it| it.to_string()),
+                    host_port: Some(published.into()),
+                    name: None,
+                    protocol: Some(protocol.clone()),
+                };
                 let mut place = format!("port {published}");
                 if let Some(address) = address {
                     self.tie_to_address(draft, node, address)?;
-                    entry["hostIP"] = json!(address);
                     place = format!("{address}:{published}");
                 }
-                push(&mut draft.container["ports"], entry);
+                push(&mut draft.container.ports, entry);
                 draft.holds_node_ports = true;
                 self.out
                     .addresses
@@ -92,14 +108,12 @@ impl<'a> Renderer<'a> {
             ("ports", fixed, balancer),
             ("any-port", chosen, json!({"type": "NodePort"})),
         ] {
-            let Some(first) = ports.first().map(|it| it["port"].clone()) else {
+            let Some(first) = ports.first().map(|it| it.port) else {
                 continue;
             };
-            let is_mail = ports.iter().any(|it| {
-                SMTP_PORTS
-                    .iter()
-                    .any(|port| it["port"] == *port || it["targetPort"] == *port)
-            });
+            let is_mail = ports
+                .iter()
+                .any(|it| SMTP_PORTS.contains(&it.port) || SMTP_PORTS.contains(&it.target_port));
             if is_mail && self.target.only_node.is_none() {
                 self.out.addresses.push(format!("{} has an SMTP port, so it answers only on its own nodes, where it sees its clients' addresses.", draft.key));
             }
@@ -243,7 +257,7 @@ impl<'a> Renderer<'a> {
 
     /// Such a service binds its ports itself. If none is known, it may bind any.
     pub(super) fn warn_of_host_networks(&mut self, drafts: &[Draft<'_>]) -> Result<()> {
-        for draft in drafts.iter().filter(|it| it.pod["hostNetwork"] == true) {
+        for draft in drafts.iter().filter(|it| it.pod.host_network == Some(true)) {
             let mut ports = named_ports(draft.service);
             ports.extend(image_ports(draft));
             if ports.is_empty() || ports.contains(&80) || ports.contains(&443) {
@@ -265,17 +279,18 @@ impl<'a> Renderer<'a> {
             format!("{}-{suffix}", draft.name),
             format!("compose.pontoon/{suffix}"),
         );
-        spec["selector"] = self.selector(&draft.name);
-        spec["selector"][&mark] = json!("true");
+        let mut selector = self.selector(&draft.name);
+        selector[&mark] = json!("true");
         draft.labels[&mark] = json!("true");
+        spec["selector"] = selector;
         let mut object = json!({"spec": spec});
         if spec.get("externalTrafficPolicy").is_some() {
-            object["metadata"]["annotations"][EVERY_NODE] = json!("true");
+            annotate(&mut object, EVERY_NODE, "true");
         }
         // The request that wakes a service must wait until it is ready.
         if draft.service.get("x-pontoon.sleep-after").is_none() {
             object["spec"]["publishNotReadyAddresses"] = json!(true);
-            object["metadata"]["annotations"][PREFER_READY] = json!("true");
+            annotate(&mut object, PREFER_READY, "true");
         }
         self.add_for(draft.key, draft.service, "Service", &name, object)?;
         Ok(name)
@@ -316,7 +331,7 @@ impl<'a> Renderer<'a> {
         let (mut ingress, mut scheme) = (json!({"spec": {"rules": rules}}), "http");
         let authority = own.get("authority").map_or(Ok("default"), Node::text)?;
         if authority != "none" {
-            ingress["metadata"] = json!({"annotations": {"acme.pontoon/authority": authority}});
+            annotate(&mut ingress, "acme.pontoon/authority", authority);
             ingress["spec"]["tls"] =
                 json!([{"hosts": hosts, "secretName": format!("{}-tls", draft.name)}]);
             scheme = "https";

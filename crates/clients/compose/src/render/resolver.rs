@@ -2,8 +2,8 @@
 
 use super::{Draft, Renderer, names::annotation, push};
 use crate::node::{Node, Result};
+use k8s_openapi::api::core::v1::{HostAlias, PodDNSConfigOption};
 use pontoon_types::internal::container_dns::{NODE_ALIASES, SERVERS, SERVERS_COUNT, is_server};
-use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -14,28 +14,26 @@ impl Renderer<'_> {
         let service = draft.service;
         let servers = self.dns_servers(service)?;
         match (servers.is_empty(), service.word("network_mode")?) {
-            (true, "host") => draft.pod["dnsPolicy"] = json!("ClusterFirstWithHostNet"),
+            (true, "host") => draft.pod.dns_policy = Some("ClusterFirstWithHostNet".into()),
             (true, _) => {}
             (false, "host") => {
-                draft.pod["dnsPolicy"] = json!("None");
-                draft.pod["dnsConfig"]["nameservers"] = json!(servers);
+                draft.pod.dns_policy = Some("None".into());
+                draft.pod.dns_config.get_or_insert_default().nameservers = Some(servers);
             }
             (false, _) => draft.annotations[SERVERS] = annotation(SERVERS, service, servers)?,
         }
         for domain in service.words("dns_search")? {
             if !matches!(domain, "" | ".") {
-                push(
-                    &mut draft.pod["dnsConfig"]["searches"],
-                    json!(domain.to_lowercase()),
-                );
+                let config = draft.pod.dns_config.get_or_insert_default();
+                push(&mut config.searches, domain.to_lowercase());
             }
         }
         for option in service.words("dns_opt")? {
-            let option = option.split_once(':').map_or(
-                json!({"name": option}),
-                |(name, value)| json!({"name": name, "value": value}),
-            );
-            push(&mut draft.pod["dnsConfig"]["options"], option);
+            let pair = option.split_once(':');
+            let name = Some(pair.map_or(option, |it| it.0).to_owned());
+            let value = pair.map(|it| it.1.to_owned());
+            let config = draft.pod.dns_config.get_or_insert_default();
+            push(&mut config.options, PodDNSConfigOption { name, value });
         }
         self.extra_hosts(draft)
     }
@@ -77,10 +75,8 @@ impl Renderer<'_> {
             }
         }
         for (address, names) in hosts {
-            push(
-                &mut draft.pod["hostAliases"],
-                json!({"ip": address, "hostnames": names}),
-            );
+            let (ip, hostnames) = (address.to_string(), Some(names));
+            push(&mut draft.pod.host_aliases, HostAlias { ip, hostnames });
         }
         if !of_node.is_empty() {
             draft.annotations[NODE_ALIASES] = annotation(NODE_ALIASES, draft.service, of_node)?;

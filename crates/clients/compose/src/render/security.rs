@@ -3,39 +3,40 @@
 use super::{Draft, Renderer, deduplicate, keys::unenforced, push};
 use crate::node::{Node, Result};
 use crate::units::label;
+use k8s_openapi::api::core::v1::{
+    AppArmorProfile, Capabilities, SeccompProfile, SecurityContext, Sysctl,
+};
 use pontoon_types::internal::container_options::{
     self, ALLOW_SYSCTLS, GROUPS, KEEP_WRITABLE_LAYER, PIDS_COUNT, PIDS_LIMIT, ULIMITS,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 
 impl Renderer<'_> {
     pub(super) fn security(&mut self, draft: &mut Draft<'_>) -> Result<()> {
         let service = draft.service;
-        let mut context = if service.flag("privileged")? {
-            json!({"privileged": true})
+        let mut context = SecurityContext::default();
+        if service.flag("privileged")? {
+            context.privileged = Some(true);
         } else {
-            json!({"seccompProfile": {"type": "RuntimeDefault"}})
-        };
+            context.seccomp_profile = Some(seccomp("RuntimeDefault"));
+        }
         if service.flag("read_only")? {
-            context["readOnlyRootFilesystem"] = json!(true);
+            context.read_only_root_filesystem = Some(true);
         } else {
             draft.annotations[KEEP_WRITABLE_LAYER] = json!("true");
         }
-        for (key, field) in [("cap_add", "add"), ("cap_drop", "drop")] {
-            for name in service.words(key)? {
-                push(
-                    &mut context["capabilities"][field],
-                    json!(name.to_uppercase().trim_start_matches("CAP_")),
-                );
-            }
+        let (add, drop) = (
+            capabilities(service, "cap_add")?,
+            capabilities(service, "cap_drop")?,
+        );
+        if add.is_some() || drop.is_some() {
+            context.capabilities = Some(Capabilities { add, drop });
         }
-        deduplicate(&mut context, "/capabilities/add");
-        deduplicate(&mut context, "/capabilities/drop");
         for option in service.items("security_opt") {
             self.security_option(option, &mut context)?;
         }
         user(draft, &mut context)?;
-        draft.container["securityContext"] = context;
+        draft.container.security_context = Some(context);
         groups(draft)?;
         sysctls(draft)?;
         ulimits(draft)?;
@@ -43,23 +44,15 @@ impl Renderer<'_> {
         self.isolation(draft)
     }
 
-    fn security_option(&mut self, option: &Node, context: &mut Value) -> Result<()> {
+    fn security_option(&mut self, option: &Node, context: &mut SecurityContext) -> Result<()> {
         let text = option.text()?;
         match text.split_once([':', '=']).unwrap_or((text, "true")) {
-            ("no-new-privileges", "true") if context.get("privileged").is_none() => {
-                context["allowPrivilegeEscalation"] = json!(false)
+            ("no-new-privileges", "true") if context.privileged.is_none() => {
+                context.allow_privilege_escalation = Some(false)
             }
             ("no-new-privileges", "false") | ("label", "disable") => {}
-            ("seccomp", "unconfined") => context["seccompProfile"] = json!({"type": "Unconfined"}),
-            ("apparmor", "unconfined") => {
-                context["appArmorProfile"] = json!({"type": "Unconfined"})
-            }
-            ("apparmor", "docker-default") => {
-                context["appArmorProfile"] = json!({"type": "RuntimeDefault"})
-            }
-            ("apparmor", name) => {
-                context["appArmorProfile"] = json!({"type": "Localhost", "localhostProfile": name})
-            }
+            ("seccomp", "unconfined") => context.seccomp_profile = Some(seccomp("Unconfined")),
+            ("apparmor", name) => context.app_armor_profile = Some(app_armor(name)),
             ("systempaths", "unconfined") => {
                 self.warn(option, format!("security_opt {text} is ignored"))
             }
@@ -70,10 +63,13 @@ impl Renderer<'_> {
 
     fn isolation(&mut self, draft: &mut Draft<'_>) -> Result<()> {
         let service = draft.service;
-        for (key, field) in [("pid", "hostPID"), ("ipc", "hostIPC")] {
+        for (key, field) in [
+            ("pid", &mut draft.pod.host_pid),
+            ("ipc", &mut draft.pod.host_ipc),
+        ] {
             match service.word(key)? {
                 "" | "private" | "shareable" => {}
-                "host" => draft.pod[field] = json!(true),
+                "host" => *field = Some(true),
                 other => self.warn(
                     service.need(key)?,
                     format!("{key}: {other} is ignored; each service has its own"),
@@ -81,14 +77,14 @@ impl Renderer<'_> {
             }
         }
         if service.flag("init")? && service.word("pid")? != "host" {
-            draft.pod["shareProcessNamespace"] = json!(true);
+            draft.pod.share_process_namespace = Some(true);
         }
         if !matches!(service.word("userns_mode")?, "" | "host") {
             return unenforced(service.need("userns_mode")?, "userns_mode");
         }
         let runtime = service.word("runtime")?;
         if !matches!(runtime, "" | "runc") {
-            draft.pod["runtimeClassName"] = json!(label(runtime));
+            draft.pod.runtime_class_name = Some(label(runtime));
         }
         // The cluster makes the classes of its own runtimes.
         if !matches!(runtime, "" | "runc" | "process" | "containerd" | "docker") {
@@ -101,19 +97,49 @@ impl Renderer<'_> {
     }
 }
 
+fn seccomp(kind: &str) -> SeccompProfile {
+    SeccompProfile {
+        type_: kind.to_owned(),
+        localhost_profile: None,
+    }
+}
+
+fn app_armor(name: &str) -> AppArmorProfile {
+    let (kind, localhost_profile) = match name {
+        "unconfined" => ("Unconfined", None),
+        "docker-default" => ("RuntimeDefault", None),
+        _ => ("Localhost", Some(name.to_owned())),
+    };
+    AppArmorProfile {
+        type_: kind.to_owned(),
+        localhost_profile,
+    }
+}
+
+fn capabilities(service: &Node, key: &str) -> Result<Option<Vec<String>>> {
+    let mut names = None;
+    for name in service.words(key)? {
+        let name = name.to_uppercase();
+        push(&mut names, name.trim_start_matches("CAP_").to_owned());
+    }
+    deduplicate(&mut names);
+    Ok(names)
+}
+
 fn groups(draft: &mut Draft<'_>) -> Result<()> {
-    let mut names = Vec::new();
+    let (mut ids, mut names) = (None, Vec::new());
     for group in draft.service.items("group_add") {
         let text = group.text()?;
         match id(text) {
-            Some(id) => push(
-                &mut draft.pod["securityContext"]["supplementalGroups"],
-                json!(id),
-            ),
+            Some(id) => push(&mut ids, i64::from(id)),
             None => names.push(container_options::group(text).map_err(|why| group.at.says(why))?),
         }
     }
-    deduplicate(&mut draft.pod, "/securityContext/supplementalGroups");
+    deduplicate(&mut ids);
+    if ids.is_some() {
+        let context = draft.pod.security_context.get_or_insert_default();
+        context.supplemental_groups = ids;
+    }
     if !names.is_empty() {
         draft.annotations[GROUPS] = json!(names.join(","));
     }
@@ -137,10 +163,9 @@ fn sysctls(draft: &mut Draft<'_>) -> Result<()> {
                 "sysctls: {name} cannot be set for this service alone; set it on the node"
             ));
         }
-        push(
-            &mut draft.pod["securityContext"]["sysctls"],
-            json!({"name": name, "value": text}),
-        );
+        let context = draft.pod.security_context.get_or_insert_default();
+        let (name, value) = (name.to_owned(), text.to_owned());
+        push(&mut context.sysctls, Sysctl { name, value });
         draft.annotations[ALLOW_SYSCTLS] = json!("true");
     }
     Ok(())
@@ -189,30 +214,31 @@ fn id(name: &str) -> Option<u32> {
     }
 }
 
-fn user(draft: &mut Draft<'_>, context: &mut Value) -> Result<()> {
+fn user(draft: &mut Draft<'_>, context: &mut SecurityContext) -> Result<()> {
     let written = draft.service.word("user")?;
     let (user, group) = written.split_once(':').unwrap_or((written, ""));
     // With a group, Docker leaves out the user's memberships in /etc/group.
     if !group.is_empty() {
-        draft.pod["securityContext"]["supplementalGroupsPolicy"] = json!("Strict");
+        let of_pod = draft.pod.security_context.get_or_insert_default();
+        of_pod.supplemental_groups_policy = Some("Strict".into());
     }
     match (id(user), id(group)) {
         _ if user.is_empty() && group.is_empty() => {}
         (Some(uid), Some(gid)) => {
-            context["runAsUser"] = json!(uid);
-            if !group.is_empty() {
-                context["runAsGroup"] = json!(gid);
-            }
+            context.run_as_user = Some(uid.into());
+            context.run_as_group = (!group.is_empty()).then_some(gid.into());
         }
         (uid, _) => {
             draft.annotations["pontoon/user"] = json!(written);
             // The level `restricted` needs this beside the other two. For any other service it
             // would only forbid `exec --user root`.
-            let dropped = context["capabilities"]["drop"].as_array();
-            if dropped.is_some_and(|all| all.contains(&json!("ALL")))
-                && context["allowPrivilegeEscalation"] == false
-            {
-                context["runAsNonRoot"] = json!(uid != Some(0));
+            let mut dropped = context
+                .capabilities
+                .iter()
+                .flat_map(|it| &it.drop)
+                .flatten();
+            if dropped.any(|it| it == "ALL") && context.allow_privilege_escalation == Some(false) {
+                context.run_as_non_root = Some(uid != Some(0));
             }
         }
     }

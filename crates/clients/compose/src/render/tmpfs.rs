@@ -1,9 +1,14 @@
 //! Mounts in memory. Each is an `emptyDir`, with its mount options in an annotation.
 
-use super::{Draft, Renderer};
+use super::{
+    Draft, Renderer,
+    volumes::{self, mount_at},
+};
 use crate::budget::NODE_BYTES;
 use crate::node::{Node, Result};
 use crate::units::{size, unique_label};
+use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, Volume};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use pontoon_types::internal::container_options::{TMPFS, tmpfs_option};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -13,14 +18,14 @@ impl Renderer<'_> {
     pub(super) fn tmpfs(&mut self, draft: &mut Draft<'_>, node: &Node) -> Result<()> {
         let (target, written) = node.text()?.split_once(':').unwrap_or((node.text()?, ""));
         let mut options = BTreeMap::from([("exec", "noexec"), ("suid", "nosuid")]);
-        let (mut limit, mut mount) = (None, json!({"mountPath": target}));
+        let (mut limit, mut mount) = (None, mount_at(target, false));
         for option in written.split(',') {
             self.budget.pay(&node.at, NODE_BYTES)?;
             let (name, value) = option.split_once('=').unwrap_or((option, ""));
             match name {
                 "" | "defaults" | "nodev" | "relatime" => {}
                 "size" => limit = Some(node.at.text(value)),
-                "ro" | "rw" => mount["readOnly"] = json!(name == "ro"),
+                "ro" | "rw" => mount.read_only = Some(name == "ro"),
                 "exec" | "suid" => {
                     options.remove(name);
                 }
@@ -42,7 +47,7 @@ impl Renderer<'_> {
 }
 
 /// The volume for an entry of `volumes` with the type `tmpfs`.
-pub(super) fn volume(draft: &mut Draft<'_>, target: &str, node: &Node) -> Result<Value> {
+pub(super) fn volume(draft: &mut Draft<'_>, target: &str, node: &Node) -> Result<Volume> {
     let mut options = "noexec,nosuid".to_owned();
     if let Some(mode) = node.get("tmpfs.mode") {
         // It is a number of YAML, so only a leading zero makes it octal.
@@ -63,16 +68,19 @@ pub(super) fn shared_memory(draft: &mut Draft<'_>, limit: &Node) -> Result<()> {
     let target = "/dev/shm";
     let volume = memory(target, Some(limit))?;
     annotate(draft, target, "noexec,nosuid");
-    draft.attach(volume, "", json!({"mountPath": target}));
+    draft.attach(volume, "", mount_at(target, false));
     Ok(())
 }
 
-fn memory(target: &str, limit: Option<&Node>) -> Result<Value> {
-    let mut source = json!({"medium": "Memory"});
-    if let Some(limit) = limit {
-        source["sizeLimit"] = json!(size(limit)?);
-    }
-    Ok(json!({"name": volume_name(target), "emptyDir": source}))
+fn memory(target: &str, limit: Option<&Node>) -> Result<Volume> {
+    let source = EmptyDirVolumeSource {
+        medium: Some("Memory".into()),
+        size_limit: limit.map(size).transpose()?.map(Quantity),
+    };
+    Ok(Volume {
+        empty_dir: Some(source),
+        ..volumes::volume(&volume_name(target))
+    })
 }
 
 fn volume_name(target: &str) -> String {

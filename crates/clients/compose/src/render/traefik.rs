@@ -12,6 +12,7 @@ use super::{Draft, Renderer};
 use crate::budget::MAP_BYTES;
 use crate::limits::RULE_ROUTES;
 use crate::node::{Node, Result};
+use crate::object::annotate;
 use crate::units::{digest, label};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use labels::{Options, Section};
@@ -264,15 +265,15 @@ impl<'a> Renderer<'a> {
         let http = json!({"paths": [{"path": text, "pathType": kind, "backend": backend}]});
         let mut ingress = json!({"spec": {"ingressClassName": "pontoon", "rules": [{"host": host, "http": http}]}});
         for (annotation, value) in annotations {
-            ingress["metadata"]["annotations"]
-                [format!("nginx.ingress.kubernetes.io/{annotation}")] = json!(value);
+            let key = format!("nginx.ingress.kubernetes.io/{annotation}");
+            annotate(&mut ingress, &key, value);
         }
         if router.has_tls {
             ingress["spec"]["tls"] =
                 json!([{"hosts": [host], "secretName": format!("{host}-tls")}]);
         }
         if orders_certificate {
-            ingress["metadata"]["annotations"]["acme.pontoon/authority"] = json!("default");
+            annotate(&mut ingress, "acme.pontoon/authority", "default");
         }
         let scheme = if router.has_tls { "https" } else { "http" };
         self.out.addresses.push(format!(

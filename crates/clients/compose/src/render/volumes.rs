@@ -3,6 +3,9 @@
 use super::{Draft, Renderer, WRITES_CLAIM, external, push, tmpfs};
 use crate::node::{Node, Result};
 use crate::units::{label, unique_label};
+use k8s_openapi::api::core::v1::{
+    HostPathVolumeSource, ImageVolumeSource, PersistentVolumeClaimVolumeSource, Volume, VolumeMount,
+};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,22 +30,20 @@ impl<'a> Draft<'a> {
     }
 
     /// The pod's volume for a claim.
-    pub(super) fn use_claim(&mut self, from: &'a Node, name: &str, is_read_only: bool) -> Value {
+    pub(super) fn use_claim(&mut self, from: &'a Node, name: &str, is_read_only: bool) -> Volume {
         self.claims.insert(name.to_owned());
         if !is_read_only {
             self.writes.insert(format!("{WRITES_CLAIM}{name}"), from);
         }
-        json!({"name": name, "persistentVolumeClaim": {"claimName": name}})
+        claim_volume(name, name)
     }
 
     /// Shows a volume, or the part of it at `sub_path`, as `mount` says.
-    pub(super) fn attach(&mut self, volume: Value, sub_path: &str, mut mount: Value) {
-        mount["name"] = volume["name"].clone();
-        if !sub_path.is_empty() {
-            mount["subPath"] = json!(sub_path);
-        }
-        push(&mut self.pod["volumes"], volume);
-        push(&mut self.container["volumeMounts"], mount);
+    pub(super) fn attach(&mut self, volume: Volume, sub_path: &str, mut mount: VolumeMount) {
+        mount.name.clone_from(&volume.name);
+        mount.sub_path = (!sub_path.is_empty()).then(|| sub_path.to_owned());
+        push(&mut self.pod.volumes, volume);
+        push(&mut self.container.volume_mounts, mount);
     }
 }
 
@@ -55,14 +56,21 @@ impl<'a> Renderer<'a> {
                 "bind" if self.omits_docker_socket(draft, node) => continue,
                 "bind" => self.bind(draft, mount)?,
                 "tmpfs" => (tmpfs::volume(draft, target, node)?, String::new()),
-                "image" => (
-                    json!({"name": unique_label(source), "image": {"reference": source}}),
-                    node.word("image.subpath")?.to_owned(),
-                ),
+                "image" => {
+                    let image = Some(ImageVolumeSource {
+                        reference: Some(source.to_owned()),
+                        pull_policy: None,
+                    });
+                    let volume = Volume {
+                        image,
+                        ..volume(&unique_label(source))
+                    };
+                    (volume, node.word("image.subpath")?.to_owned())
+                }
                 "volume" => {
                     let volume = self.named(draft, mount)?;
                     if !node.flag("volume.nocopy")? {
-                        filled.extend(volume["name"].as_str().map(str::to_owned));
+                        filled.insert(volume.name.clone());
                     }
                     (volume, node.word("volume.subpath")?.to_owned())
                 }
@@ -70,19 +78,16 @@ impl<'a> Renderer<'a> {
                     return node.refuse(format!("a volume of the type {other} is not supported"));
                 }
             };
-            let mut entry = json!({"mountPath": target});
-            if mount.is_read_only {
-                entry["readOnly"] = json!(true);
-            }
+            let mut entry = mount_at(target, mount.is_read_only);
             match node.word("bind.propagation")?.trim_start_matches('r') {
                 "shared" if draft.service.flag("privileged")? => {
-                    entry["mountPropagation"] = json!("Bidirectional")
+                    entry.mount_propagation = Some("Bidirectional".into())
                 }
                 "shared" => {
                     return node
                         .refuse("shared propagation needs privileged: true; rslave does not");
                 }
-                "slave" => entry["mountPropagation"] = json!("HostToContainer"),
+                "slave" => entry.mount_propagation = Some("HostToContainer".into()),
                 _ => {}
             }
             draft.attach(volume, &sub_path, entry);
@@ -134,7 +139,7 @@ impl<'a> Renderer<'a> {
         Ok(all)
     }
 
-    fn named(&mut self, draft: &mut Draft<'a>, mount: Mount<'a>) -> Result<Value> {
+    fn named(&mut self, draft: &mut Draft<'a>, mount: Mount<'a>) -> Result<Volume> {
         let (node, key) = (mount.node, mount.node.word("source")?);
         if key.is_empty() {
             let target = node.word("target")?;
@@ -151,9 +156,7 @@ impl<'a> Renderer<'a> {
             let (device, flags) = (options.word("device")?, options.word("o")?);
             if matches!(flags, "bind" | "rbind" | "bind,rw" | "rw,bind") && device.starts_with('/')
             {
-                return Ok(
-                    json!({"name": label(key), "hostPath": self.host_path(draft, mount, device, "Directory")?}),
-                );
+                return self.host_path(draft, mount, &label(key), device, "Directory");
             }
             return options.refuse("driver_opts can only bind a path, with o: bind; make a PVC for this storage, and set external: true");
         }
@@ -176,7 +179,42 @@ impl<'a> Renderer<'a> {
 }
 
 impl<'a> Mount<'a> {
-    pub(super) fn claim(self, draft: &mut Draft<'a>, name: &str) -> Value {
+    pub(super) fn claim(self, draft: &mut Draft<'a>, name: &str) -> Volume {
         draft.use_claim(self.node, name, self.is_read_only)
+    }
+}
+
+/// A volume that still needs its source.
+pub(super) fn volume(name: &str) -> Volume {
+    Volume {
+        name: name.to_owned(),
+        ..Default::default()
+    }
+}
+
+pub(super) fn claim_volume(name: &str, claim: &str) -> Volume {
+    Volume {
+        persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
+            claim_name: claim.to_owned(),
+            read_only: None,
+        }),
+        ..volume(name)
+    }
+}
+
+pub(super) fn host_volume(name: &str, path: &str, kind: &str) -> Volume {
+    let (path, type_) = (path.to_owned(), Some(kind.to_owned()));
+    Volume {
+        host_path: Some(HostPathVolumeSource { path, type_ }),
+        ..volume(name)
+    }
+}
+
+/// For [`Draft::attach`], which adds the volume's name.
+pub(super) fn mount_at(path: &str, is_read_only: bool) -> VolumeMount {
+    VolumeMount {
+        mount_path: path.to_owned(),
+        read_only: is_read_only.then_some(true),
+        ..Default::default()
     }
 }

@@ -2,9 +2,11 @@
 
 use super::{Draft, Renderer, deduplicate, draft_bytes};
 use crate::node::{Node, Result};
+use crate::object::annotate;
 use crate::units::{digest, own_seconds};
 use pontoon_types::internal::restart::{RESTART, Restart, SERVICE_VARIABLES, SPARES};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// A Job's usual `backoffLimit`, for a task whose file sets no count.
 const JOB_RETRIES: u16 = 6;
@@ -60,11 +62,15 @@ impl Draft<'_> {
     }
 
     fn template(&mut self) -> Value {
-        deduplicate(&mut self.pod, "/volumes");
-        deduplicate(&mut self.container, "/volumeMounts");
-        self.pod["containers"] = json!([self.container]);
+        deduplicate(&mut self.pod.volumes);
+        deduplicate(&mut self.container.volume_mounts);
+        let (mut pod, mut container) = (json!(self.pod), json!(self.container));
+        if !self.lifecycle.is_empty() {
+            container["lifecycle"] = json!(self.lifecycle);
+        }
+        pod["containers"] = json!([container]);
         self.annotations["compose.pontoon/inputs"] = json!(digest(&self.inputs));
-        json!({"metadata": {"labels": self.labels, "annotations": self.annotations}, "spec": self.pod})
+        json!({"metadata": {"labels": self.labels, "annotations": self.annotations}, "spec": pod})
     }
 }
 
@@ -116,15 +122,12 @@ impl<'a> Renderer<'a> {
         let (service, replicas) = (draft.service, draft.replicas()?);
         let (kind, restart) = (self.kind(&draft)?, restart(service)?);
         let rolling = self.rolling_update(&draft)?;
-        let (mut name, mut metadata) = (
-            draft.name.clone(),
-            json!({"labels": self.selector(&draft.name)}),
-        );
-        self.start_after(&mut draft, &mut metadata)?;
+        let (mut name, mut annotations) = (draft.name.clone(), BTreeMap::new());
+        self.start_after(&mut draft, &mut annotations)?;
         let is_single = kind == "Deployment" && replicas < 2 && rolling.is_none();
-        self.host_name(&mut draft, &mut metadata, is_single)?;
+        self.host_name(&mut draft, &mut annotations, is_single)?;
         if kind == "Deployment" && replicas > 1 && draft.writes.is_empty() {
-            metadata["annotations"][SPARES] = json!("true");
+            annotations.insert(SPARES, "true".to_owned());
         }
         draft.annotations[SERVICE_VARIABLES] = json!("false");
         if kind != "Job" {
@@ -157,8 +160,7 @@ impl<'a> Renderer<'a> {
                     "sleep-after needs a replicated service with a host, whose requests wake it",
                 );
             }
-            metadata["annotations"]["pontoon/sleep-after"] =
-                json!(format!("{}s", own_seconds(after)?));
+            annotations.insert("pontoon/sleep-after", format!("{}s", own_seconds(after)?));
         }
         // Nobody waits for a service that has no pods.
         if replicas > 0 {
@@ -168,13 +170,11 @@ impl<'a> Renderer<'a> {
             );
         }
         self.budget.refund(draft_bytes(service));
-        self.add_for(
-            draft.key,
-            service,
-            kind,
-            &name,
-            json!({"metadata": metadata, "spec": spec}),
-        )
+        let mut object = json!({"metadata": {"labels": self.selector(&draft.name)}, "spec": spec});
+        for (key, value) in annotations {
+            annotate(&mut object, key, &value);
+        }
+        self.add_for(draft.key, service, kind, &name, object)
     }
 }
 

@@ -8,12 +8,16 @@
 //! So the scheduler also holds a pod back after a rename, an undo or a deletion, which the strategy
 //! `Recreate` does not cover.
 
-use super::{Draft, HOSTNAME_LABEL, PROJECT_LABEL, Renderer, placement::REQUIRED, push};
+use super::{
+    Draft, HOSTNAME_LABEL, PROJECT_LABEL, Renderer, SERVICE_LABEL, placement::pods_with, push,
+};
 use crate::budget::{MAP_BYTES, NODE_BYTES};
 use crate::node::Result;
 use crate::units::{digest, unique_label};
+use k8s_openapi::api::core::v1::PodAffinityTerm;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 use pontoon_types::internal::volume_annotations::{REPLICA, REPLICA_VOLUMES};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::BTreeMap;
 
 /// Begins the label for a claim, which counts within a namespace.
@@ -40,15 +44,23 @@ fn topology(place: &str) -> &'static str {
     }
 }
 
-/// The pods with these labels that write to a place, except the `allowed` ones.
-fn other_writers(place: &str, labels: &Value, allowed: &[&String]) -> Value {
-    json!({"topologyKey": topology(place), "labelSelector": {
-        "matchLabels": labels,
-        "matchExpressions": [
-            {"key": place, "operator": "Exists"},
-            {"key": place, "operator": "NotIn", "values": allowed},
-        ],
-    }})
+/// The pods with this label that write to a place, except the `allowed` ones.
+fn other_writers(place: &str, label: (&str, &str), allowed: &[&String]) -> PodAffinityTerm {
+    let mut term = pods_with(&[label], topology(place));
+    let allowed = allowed.iter().copied().cloned().collect();
+    require(&mut term, place, "Exists", None);
+    require(&mut term, place, "NotIn", Some(allowed));
+    term
+}
+
+fn require(term: &mut PodAffinityTerm, key: &str, operator: &str, values: Option<Vec<String>>) {
+    let requirement = LabelSelectorRequirement {
+        key: key.into(),
+        operator: operator.into(),
+        values,
+    };
+    let selector = term.label_selector.get_or_insert_default();
+    push(&mut selector.match_expressions, requirement);
 }
 
 /// The service's name and that of its image, without registry and version.
@@ -62,9 +74,11 @@ fn identity(draft: &Draft<'_>) -> Result<String> {
     )))
 }
 
-fn avoid(draft: &mut Draft<'_>, term: Value) {
+fn avoid(draft: &mut Draft<'_>, term: PodAffinityTerm) {
+    let affinity = draft.pod.affinity.get_or_insert_default();
+    let anti = affinity.pod_anti_affinity.get_or_insert_default();
     push(
-        &mut draft.pod["affinity"]["podAntiAffinity"][REQUIRED],
+        &mut anti.required_during_scheduling_ignored_during_execution,
         term,
     );
 }
@@ -84,33 +98,30 @@ impl Renderer<'_> {
                 writers.entry(key.as_str()).or_default().push(own);
             }
         }
-        let project = json!({PROJECT_LABEL: self.model.name});
+        let project = (PROJECT_LABEL, &*self.model.name);
         for (draft, (own, writes)) in drafts.iter_mut().zip(&all) {
             // Claims sort before paths.
             let Some(widest) = writes.keys().next() else {
                 continue;
             };
             let writer = identity(draft)?;
-            let namesakes = json!({WRITER_LABEL: writer});
+            let namesakes = (WRITER_LABEL, &*writer);
             for (key, mount) in writes {
                 let peers = &writers[key.as_str()];
                 self.budget
                     .pay(&mount.at, 5 * MAP_BYTES + 2 * peers.len() * NODE_BYTES)?;
-                let mut strangers = other_writers(key, &project, peers);
-                push(
-                    &mut strangers["labelSelector"]["matchExpressions"],
-                    json!({"key": peer_label(key, own), "operator": "DoesNotExist"}),
-                );
+                let mut strangers = other_writers(key, project, peers);
+                require(&mut strangers, &peer_label(key, own), "DoesNotExist", None);
                 avoid(draft, strangers);
                 for peer in peers.iter().filter(|it| **it != own) {
                     draft.labels[peer_label(key, peer)] = json!("true");
                 }
                 if key.starts_with(WRITES_PATH) {
-                    let mut term = other_writers(key, &namesakes, &[own]);
-                    term["namespaceSelector"] = json!({});
+                    let mut term = other_writers(key, namesakes, &[own]);
+                    term.namespace_selector = Some(LabelSelector::default());
                     avoid(draft, term);
                 } else if self.target.namespace.is_some() {
-                    avoid(draft, other_writers(key, &namesakes, &[own]));
+                    avoid(draft, other_writers(key, namesakes, &[own]));
                 }
                 draft.labels[key] = json!(own);
             }
@@ -122,20 +133,19 @@ impl Renderer<'_> {
 
     /// A pod that lacks the label of a rule avoids all pods of its service.
     fn avoid_predecessors(&self, draft: &mut Draft<'_>, topology: &str) {
-        let rules: &[(&str, &str)] = if self.is_parallel_job(draft) {
-            &[("mismatchLabelKeys", "batch.kubernetes.io/controller-uid")]
+        let own = [
+            (PROJECT_LABEL, &*self.model.name),
+            (SERVICE_LABEL, &draft.name),
+        ];
+        let (mut versions, mut replica) = (pods_with(&own, topology), pods_with(&own, topology));
+        if self.is_parallel_job(draft) {
+            versions.mismatch_label_keys = Some(vec!["batch.kubernetes.io/controller-uid".into()]);
+            avoid(draft, versions);
         } else {
-            &[
-                ("mismatchLabelKeys", "pod-template-hash"),
-                ("matchLabelKeys", REPLICA),
-            ]
-        };
-        for &(field, label) in rules {
-            let pods = json!({"matchLabels": self.selector(&draft.name)});
-            avoid(
-                draft,
-                json!({"topologyKey": topology, "labelSelector": pods, field: [label]}),
-            );
+            versions.mismatch_label_keys = Some(vec!["pod-template-hash".into()]);
+            replica.match_label_keys = Some(vec![REPLICA.into()]);
+            avoid(draft, versions);
+            avoid(draft, replica);
         }
         if draft.annotations.get(REPLICA_VOLUMES).is_none() {
             draft.annotations[REPLICA_VOLUMES] = json!("");

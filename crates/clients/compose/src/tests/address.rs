@@ -1,4 +1,4 @@
-use super::{Files, all, convert, template};
+use super::{Files, all, convert, decoded, template};
 use crate::image::ImageConfig;
 use crate::{Manifests, Target, render};
 use serde_json::json;
@@ -90,7 +90,7 @@ fn ports_that_open_on_more_nodes_or_not_on_all_are_named() {
         let mut cluster = vec![json!({"status": {"addresses": [{}]}}); nodes];
         cluster.push(old);
         assert_eq!(
-            manifests.port_warnings(&cluster).len(),
+            manifests.port_warnings(&decoded(&cluster)).len(),
             expected,
             "{policy} {nodes}"
         );

@@ -1,8 +1,7 @@
 //! Volumes of images, shared data, owners and sizes.
 
-use super::{Files, all, template};
+use super::{Files, all, list, template, text};
 use crate::internal::{FileAccess, ImageConfig, StoredProject};
-use crate::running::{list, text};
 use crate::stored::IMAGE_VOLUMES;
 use crate::{Entry, Machine, Manifests, Remark, Target, render};
 use serde_json::{Value, json};

@@ -50,11 +50,7 @@ fn keys_of_the_life_cycle_mean_what_they_do_in_docker() {
         ("scale: 2", host, ""),
     ] {
         let made = all(&convert(keys, ""), "Deployment");
-        assert_eq!(
-            crate::running::text(&made[0]["spec"], path),
-            expected,
-            "{keys}"
-        );
+        assert_eq!(text(&made[0]["spec"], path), expected, "{keys}");
     }
     for keys in [
         "stop_signal: 32",
@@ -201,12 +197,12 @@ fn only_replicas_without_data_ask_for_spares() {
 fn a_service_that_an_earlier_release_restarted_gets_a_warning() {
     let made = convert("", "");
     let mut running = all(&made, "Deployment");
-    assert!(made.lost_restarts(&running).is_empty());
+    assert!(made.lost_restarts(&decoded(&running)).is_empty());
     running[0]["spec"]["template"]["metadata"]["annotations"] = json!({});
-    assert_eq!(made.lost_restarts(&running)[0].at.line, 2);
+    assert_eq!(made.lost_restarts(&decoded(&running))[0].at.line, 2);
     assert!(
         convert("restart: always", "")
-            .lost_restarts(&running)
+            .lost_restarts(&decoded(&running))
             .is_empty()
     );
 }

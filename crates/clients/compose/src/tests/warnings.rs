@@ -1,4 +1,4 @@
-use super::{Files, convert};
+use super::{Files, convert, decoded};
 use crate::{Remark, Target, render};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -93,7 +93,7 @@ fn a_service_that_docker_could_run_is_told_what_it_loses() {
         ("runtime: process", 0),
         ("deploy: {placement: {constraints: [node.hostname==n1]}}", 0),
     ] {
-        let found = convert(keys, "").runtime_warnings(&nodes);
+        let found = convert(keys, "").runtime_warnings(&decoded(&nodes));
         assert_eq!(found.len(), count, "{keys}");
         assert!(found.iter().all(|it| it.at.line == 2));
     }
