@@ -115,7 +115,6 @@ impl Gateways {
         certificates: Vec<String>,
     ) -> Result<(), Fault> {
         let by = parent.author(&parent.name, spec);
-
         let claim = parent.port_claim(spec, place.address.is_none());
         if spec.is_relay() {
             compiler

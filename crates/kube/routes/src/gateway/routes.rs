@@ -10,8 +10,7 @@ use crate::compile::Compiler;
 use crate::entry::Rule;
 use crate::guards::CLOSED;
 use crate::object::{Kind, Name};
-use crate::sites::SiteError;
-use crate::sites::{MeantAddress, Rank, RefusedPaths, SiteAddress};
+use crate::sites::{MeantAddress, Rank, RefusedPaths, SiteAddress, SiteError};
 use crate::store::{Object, Reader};
 use crate::tenancy::Author;
 use crate::{CONTROLLER, Tls};
@@ -287,7 +286,7 @@ fn serve_all(
     route: &RouteSpec,
     rules: &Rules<'_>,
 ) -> Result<Option<Fault>, Fault> {
-    let (mut lost, mut foreign, mut is_wanted) = (None::<SiteError>, None, false);
+    let (mut lost, mut foreign, mut is_wanted) = (None, None, false);
     for (spec, listener) in listeners {
         let is_new = listener.routes.insert(rules.route.clone());
         let Some(place) = listener.place.as_ref().filter(|_| is_new) else {

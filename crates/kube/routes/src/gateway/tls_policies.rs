@@ -110,6 +110,7 @@ impl TlsPolicies {
         };
         let name = || policy.name.clone();
         match (kind, &policy.tls) {
+            // The client of a TLSRoute checks the pod itself, and a policy concerns only TCP.
             (Kind::TLSRoute | Kind::UDPRoute, _) => Ok(None),
             (Kind::TCPRoute, _) => Err(PolicyError::TcpRoute {
                 policy: name(),

@@ -1,8 +1,7 @@
 //! The annotations `auth-*` of ingress-nginx. One that is wrong or incomplete closes the Ingress.
 
-use super::IngressError;
 use super::annotations::{Annotations, list, made_of};
-use super::{redirects, url};
+use super::{IngressError, redirects, url};
 use crate::compile::Compiler;
 use crate::hop_by_hop::is_hop_by_hop;
 use crate::limits::{BCRYPT_COST, SECRET_BYTES};

@@ -1,7 +1,6 @@
 //! The hosts of all Ingresses: who has which path, and which certificate fits.
 
-use super::IngressError;
-use super::{Action, Claim, Served};
+use super::{Action, Claim, IngressError, Served};
 use crate::compile::Compiler;
 use crate::entry::Rule;
 use crate::sites::{Rank, SiteAddress};

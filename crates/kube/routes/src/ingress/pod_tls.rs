@@ -4,8 +4,7 @@ use super::IngressError;
 use super::annotations::{Annotations, switch};
 use crate::compile::Compiler;
 use crate::limits::SECRET_BYTES;
-use crate::secrets::SecretError;
-use crate::secrets::has_authority;
+use crate::secrets::{SecretError, has_authority};
 use crate::steps::PodTls;
 use rustls::pki_types::ServerName;
 
@@ -49,25 +48,18 @@ impl PodTlsSettings {
             return Ok(tls);
         };
         let secret = compiler.own_secret(namespace, name)?;
-
         let [roots, chain, key] = ["ca.crt", "tls.crt", "tls.key"].map(|key| secret.text(key));
         let texts = [&roots, &chain, &key].into_iter().flatten();
         if texts.map(String::len).sum::<usize>() > SECRET_BYTES {
-            return Err(SecretError::TooLarge {
-                secret: name.clone(),
-            }
-            .into());
+            let secret = name.clone();
+            return Err(SecretError::TooLarge { secret }.into());
         }
         if chain.is_some() {
-            tls.certificate =
-                Some(
-                    secret
-                        .certificate()
-                        .map_err(|why| IngressError::ClientCertificate {
-                            secret: name.clone(),
-                            why,
-                        })?,
-                );
+            let wrong = |why| IngressError::ClientCertificate {
+                secret: name.clone(),
+                why,
+            };
+            tls.certificate = Some(secret.certificate().map_err(wrong)?);
         }
         if self.verifies {
             let roots = roots.filter(|pem| has_authority(pem));

@@ -3,8 +3,7 @@
 //! A node gives a request to the most specific site of its port, and there falls back on wider rules.
 //! Where that would lead to a stranger, the host gets a site of its own with only the allowed rules.
 
-use super::SiteError;
-use super::{ClosedPaths, Draft, Rank, SiteAddress, Sites};
+use super::{ClosedPaths, Draft, Rank, SiteAddress, SiteError, Sites};
 use crate::object::Name;
 use crate::tenancy::{Author, Tenancy, names};
 use crate::{Match, Tls};

@@ -1,8 +1,7 @@
 //! Which namespace owns which name. Claims are decided one after the other, the stored ones first.
 
-use super::TenancyError;
 use super::wishes::Origin;
-use super::{Author, Claim, GRANT_ANNOTATION, Wish, names};
+use super::{Author, Claim, GRANT_ANNOTATION, TenancyError, Wish, names};
 use crate::limits::HELD_PER_NAMESPACE;
 use crate::object::Kind;
 use crate::store::{Object, Reader};

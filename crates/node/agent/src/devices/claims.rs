@@ -3,8 +3,7 @@
 //! A server says once which claims are reserved for the pod. The answer is kept in the pod's
 //! directory, so its containers start again without a server.
 
-use super::DeviceError;
-use super::{Plugins, PodDevices};
+use super::{DeviceError, Plugins, PodDevices};
 use crate::limits::{DRA_LOOK_PERIOD, DRA_NOTE_TIMEOUT};
 use pontoon_devices::claims::Claim;
 use pontoon_runtime::{PodIdentity, records};

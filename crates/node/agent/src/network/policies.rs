@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 /// What a pod waits for until the network policies are in force for it.
-#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unprotected {
     #[error("no server has sent them")]
     NotSent,

@@ -9,7 +9,7 @@ use std::ops::RangeInclusive;
 const RANGE: RangeInclusive<u64> = 1_000..=10_u64.pow(15);
 
 /// An annotation does not give a rate.
-#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum BadBandwidth {
     #[error("annotation {name}: \"{text:.40}\" must be bits per second from 1k to 1P, such as 10M")]
     Rate { name: String, text: String },
@@ -18,7 +18,7 @@ pub(crate) enum BadBandwidth {
 /// The limits of a pod, if it has any.
 ///
 /// # Errors
-/// A message that names an annotation with a wrong value.
+/// When an annotation has a wrong value.
 pub(crate) fn of(pod: &Pod) -> Result<Option<Bandwidth>, BadBandwidth> {
     let ingress = rate(pod, "kubernetes.io/ingress-bandwidth")?;
     let egress = rate(pod, "kubernetes.io/egress-bandwidth")?;

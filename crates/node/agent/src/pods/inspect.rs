@@ -4,9 +4,8 @@
 //! registry says today. A node's own tag may be older than what runs, and an older program can damage
 //! its data. Servers name the last pull in `running`, unless that tells of a pod without `current`.
 
-use super::BadAssignment;
 use super::driver::pulls::cause;
-use super::{Pods, assignment, prefetch};
+use super::{BadAssignment, Pods, assignment, prefetch};
 use crate::sharing::pins::{follow_tag, held, like};
 use pontoon_runtime::internal::{ImageDetails, LoadedImage, LoadedImages};
 use pontoon_runtime::{ImageRequest, PullPolicy, Runtime, RuntimeError};

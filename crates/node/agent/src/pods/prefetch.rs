@@ -1,15 +1,13 @@
 //! Pulls the images of a pod that is yet to come, and keeps them from being removed as unused.
 
-use super::BadAssignment;
 use super::container::pull_policy;
 use super::driver::pulls::cause_with_secrets;
-use super::{Pods, assignment};
+use super::{BadAssignment, Pods, assignment};
 use crate::limits::{PREFETCH_HOLD, PREFETCH_HOLDS_COUNT};
 use crate::sharing::pulls;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::internal::{containers, volumes};
-use pontoon_runtime::RuntimeError;
-use pontoon_runtime::{ImageRequest, PullPolicy};
+use pontoon_runtime::{ImageRequest, PullPolicy, RuntimeError};
 use pontoon_wire::node::v1::Assign;
 use std::collections::BTreeMap;
 use tokio::time::Instant;

@@ -11,7 +11,7 @@ use pontoon_volumes::internal::mounts::mount_path;
 const APPARMOR_ANNOTATION: &str = "container.apparmor.security.beta.kubernetes.io/";
 
 /// A protection that a container asks for and cannot get.
-#[derive(PartialEq, Eq, Debug, thiserror::Error)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unenforceable {
     #[error("{field} cannot be enforced: {why}")]
     Runtime { field: &'static str, why: String },

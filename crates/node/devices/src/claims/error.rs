@@ -1,4 +1,4 @@
-//! Why a claim is not prepared or released. Each text follows the names of the claim and its driver.
+//! Why a claim is not prepared or released. The caller names the claim and its driver.
 
 use crate::limits::CLAIM_TIMEOUT;
 use std::io;

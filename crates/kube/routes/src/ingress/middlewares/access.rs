@@ -1,7 +1,6 @@
 //! The Middlewares that keep clients out.
 
-use super::Chain;
-use super::MiddlewareError;
+use super::{Chain, MiddlewareError};
 use crate::Filter;
 use crate::ingress::annotations::ranges;
 use crate::ingress::authentication::{header_name, realm, users, without_credentials};

@@ -1,7 +1,6 @@
 //! The Middlewares that redirect, or change the path.
 
-use super::MiddlewareError;
-use super::parse;
+use super::{MiddlewareError, parse};
 use crate::ingress::annotations::word;
 use crate::limits::{REPLACEMENT_BYTES, REPLACEMENT_GROUPS};
 use crate::steps::Step;

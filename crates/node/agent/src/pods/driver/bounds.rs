@@ -101,7 +101,7 @@ impl Driver {
     }
 }
 
-/// The limits in a pod's annotations, or a message that names a wrong one.
+/// The limits in a pod's annotations, or an error that names a wrong one.
 pub(super) fn disk_io(pod: &Pod) -> Result<DiskIo, LimitError> {
     // Below the least, a program would hang in the kernel for hours.
     let rate = |name: &str, least: u64, most: u64| {

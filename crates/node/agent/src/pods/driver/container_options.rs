@@ -1,8 +1,7 @@
 //! Carries out the annotations for the options of Docker's containers. A container that cannot get
 //! one waits with the reason.
 
-use super::ContainerError;
-use super::{Driver, device_mappings, sandbox::LAYERS};
+use super::{ContainerError, Driver, device_mappings, sandbox::LAYERS};
 use k8s_openapi::api::core::v1::{Container, Pod};
 use pontoon_runtime::internal::{AccountFiles, ulimits};
 use pontoon_runtime::{Capability, ContainerSpec, Protection, RunAs, SandboxId, StartOptions};

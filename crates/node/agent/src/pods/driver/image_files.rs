@@ -1,8 +1,7 @@
 //! What a pod takes from the files of its image when it asks to: a user by name, and the first
 //! content of its claims. Containers of Docker get both, so compose files count on them.
 
-use super::ContainerError;
-use super::Driver;
+use super::{ContainerError, Driver};
 use k8s_openapi::api::core::v1::{Container, Pod, Volume};
 use pontoon_runtime::SandboxId;
 use pontoon_runtime::runc::account::{Account, Accounts};

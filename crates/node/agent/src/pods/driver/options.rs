@@ -1,8 +1,7 @@
 //! What only some containers need at their start: a target, kernel parameters, propagation, and
 //! images as volumes.
 
-use super::ContainerError;
-use super::Driver;
+use super::{ContainerError, Driver};
 use crate::pods::privileges;
 use crate::pods::protections;
 use k8s_openapi::api::core::v1::{Container, ImageVolumeSource, Pod};

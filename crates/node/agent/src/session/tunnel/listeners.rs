@@ -2,8 +2,7 @@
 
 use crate::limits::LISTENERS_COUNT;
 use crate::pods::view::PodView;
-use pontoon_runtime::ContainerState;
-use pontoon_runtime::RuntimeError;
+use pontoon_runtime::{ContainerState, RuntimeError};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs::File;

@@ -1,7 +1,6 @@
 //! What the pods of compose projects ask of their images.
 
-use crate::pods::driver::ContainerError;
-use crate::pods::driver::Driver;
+use crate::pods::driver::{ContainerError, Driver};
 use crate::sharing::pins;
 use k8s_openapi::api::core::v1::{Container, Pod};
 use pontoon_runtime::{ImageRequest, PullPolicy};
