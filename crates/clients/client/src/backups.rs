@@ -1,8 +1,8 @@
 //! Backups in a target, and restores from them.
 
-use crate::internal::{Backups, messages};
 use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
 use pontoon_wire::MAX_MESSAGE_BYTES;
+use pontoon_wire::internal::pontoon::v1 as messages;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_world::World;
 
@@ -13,6 +13,11 @@ pub fn new_passphrase() -> String {
     let groups = [(); 6].map(|()| world.entropy().name_suffix());
     groups.join("-")
 }
+
+/// The calls about backups, with the messages as `proto/` has them.
+#[derive(Clone, Copy)]
+#[doc(hidden)]
+pub struct Backups<'a>(pub &'a Client);
 
 macro_rules! send {
     ($client:expr, $wire:ident, $call:ident, $method:ident, $request:ident) => {

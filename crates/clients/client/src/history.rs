@@ -1,6 +1,6 @@
 //! The history of changes, and their undo.
 
-use crate::{Client, ClientError, Selection, failover::Call, internal::History, sign_in::Signed};
+use crate::{Client, ClientError, Selection, failover::Call, sign_in::Signed};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::internal::compat::transcode;
 use pontoon_wire::internal::pontoon::v1::{self as current, history_client::HistoryClient};
@@ -17,6 +17,11 @@ use tonic::{Code, Request, Response, Status};
 pub fn agent_of_one_run(product: &str) -> String {
     format!("{product} (session {:016x})", World::real().entropy().u64())
 }
+
+/// The calls about the history, with the messages as `proto/` has them.
+#[derive(Clone, Copy)]
+#[doc(hidden)]
+pub struct History<'a>(pub &'a Client);
 
 impl History<'_> {
     /// See [`Client::history`].

@@ -1,7 +1,9 @@
 //! Upgrades and reboots of the cluster's machines.
 
-use crate::internal::messages::{self, maintenance_client::MaintenanceClient};
 use crate::{Client, ClientError, failover::Call, sign_in::Signed};
+use pontoon_wire::internal::pontoon::v1::{
+    self as messages, maintenance_client::MaintenanceClient,
+};
 
 /// The calls of `pontoon.v1.Maintenance`.
 #[derive(Clone, Copy)]

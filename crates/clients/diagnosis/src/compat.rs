@@ -9,9 +9,13 @@ use crate::{
     Finding, Listener, Query, Sample, Survey, Unchecked,
     alerts::{Key, Timers},
     events::Times,
-    internal::{self, Object, Unavailable},
+    finding,
+    object::Object,
+    snapshot,
     survey::amend,
     wait,
+    wait::progress,
+    wording::Unavailable,
 };
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize as _;
@@ -35,7 +39,7 @@ pub enum Answer {
 /// Answers. Each judgement gives its result, or the queries that it still needs answers to. It needs
 /// a few rounds at most, and asks nothing twice.
 #[derive(Debug, Default)]
-pub struct Snapshot(pub(crate) internal::Snapshot);
+pub struct Snapshot(pub(crate) snapshot::Snapshot);
 
 /// How far a change has come.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -73,11 +77,11 @@ impl Snapshot {
         };
         let answer = match answer {
             Answer::Objects(all) => {
-                internal::Answer::Objects(all.into_iter().map(decode).collect())
+                snapshot::Answer::Objects(all.into_iter().map(decode).collect())
             }
-            Answer::Log(text) => internal::Answer::Log(text),
-            Answer::Listeners(all) => internal::Answer::Listeners(all),
-            Answer::Unavailable(why) => internal::Answer::Unavailable(Unavailable::failed(why)),
+            Answer::Log(text) => snapshot::Answer::Log(text),
+            Answer::Listeners(all) => snapshot::Answer::Listeners(all),
+            Answer::Unavailable(why) => snapshot::Answer::Unavailable(Unavailable::failed(why)),
         };
         self.0.insert(query, answer);
     }
@@ -103,9 +107,9 @@ impl Snapshot {
     ) -> Result<Progress, Vec<Query>> {
         let present = &completed(present.clone());
         Ok(match self.0.progress(applied, present, now)? {
-            internal::Progress::Done => Progress::Done,
-            internal::Progress::Waiting(what) => Progress::Waiting(what.to_string()),
-            internal::Progress::Failed(why) => Progress::Failed(why.to_string()),
+            progress::Progress::Done => Progress::Done,
+            progress::Progress::Waiting(what) => Progress::Waiting(what.to_string()),
+            progress::Progress::Failed(why) => Progress::Failed(why.to_string()),
         })
     }
 
@@ -162,7 +166,7 @@ fn completed(mut object: Value) -> Value {
 impl Survey {
     /// Puts the fault of a server first. The subject's kind is `Server`, which the API does not serve.
     pub fn add_server_fault(&mut self, member: u64, message: &str) {
-        let finding = internal::Finding::of_server(member, "", message);
+        let finding = finding::Finding::of_server(member, "", message);
         self.causes.insert(0, ((&finding).into(), Vec::new()));
     }
 

@@ -31,6 +31,8 @@ pub mod enrolment;
 pub mod epoch;
 mod expiry;
 mod files;
+#[doc(hidden)]
+mod flow_control;
 pub mod id_token;
 #[doc(hidden)]
 pub mod internal;

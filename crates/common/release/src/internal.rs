@@ -1,15 +1,16 @@
 //! What Pontoon's other crates use. It may change in any release.
 
-mod failure;
-mod format;
-mod keys;
-pub mod limits;
-mod mailbox;
-mod protocol;
-pub mod testing;
-pub mod updater;
+pub mod limits {
+    pub use crate::limits::*;
+}
+pub mod testing {
+    pub use crate::testing::*;
+}
+pub mod updater {
+    pub use crate::updater::*;
+}
 
-pub use failure::Failure;
-pub use format::{Header, Manifest, architecture, is_older};
-pub use mailbox::{DEFAULT_DIRECTORY, Mailbox, Upload};
-pub use protocol::{Action, Order, Outcome, Phase, Status};
+pub use crate::failure::Failure;
+pub use crate::format::{Header, Manifest, architecture, is_older};
+pub use crate::mailbox::{DEFAULT_DIRECTORY, Mailbox, Upload};
+pub use crate::protocol::{Action, Order, Outcome, Phase, Status};

@@ -4,4 +4,20 @@
 //! on its machine. This crate knows nothing of clusters, and all its calls block.
 
 #[doc(hidden)]
+mod failure;
+#[doc(hidden)]
+mod format;
+#[doc(hidden)]
 pub mod internal;
+#[doc(hidden)]
+mod keys;
+#[doc(hidden)]
+mod limits;
+#[doc(hidden)]
+mod mailbox;
+#[doc(hidden)]
+mod protocol;
+#[doc(hidden)]
+mod testing;
+#[doc(hidden)]
+mod updater;

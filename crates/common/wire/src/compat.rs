@@ -4,11 +4,11 @@
 pub(crate) mod notes;
 
 use crate::POD_ROUTES;
-use crate::internal::Outage;
-use crate::internal::node::v1::open_tunnel::Request;
-use crate::internal::node::v1::{
+use crate::current::node::v1::open_tunnel::Request;
+use crate::current::node::v1::{
     Capabilities, ForwardTunnel, Hello, MoveTunnel, PastTunnel, RelayOpen,
 };
+use crate::outage::Outage;
 use prost::Message;
 use tonic::Status;
 use tonic::metadata::{MetadataMap, MetadataValue};

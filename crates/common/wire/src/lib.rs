@@ -15,6 +15,8 @@
 pub mod codec;
 mod compat;
 #[doc(hidden)]
+mod current;
+#[doc(hidden)]
 pub mod internal;
 mod outage;
 mod pinned;

@@ -1,9 +1,9 @@
 //! Today's protocol against the released one.
 #![allow(clippy::unwrap_used)]
 
-use crate::internal::CAPABILITIES;
-use crate::internal::compat::*;
-use crate::internal::node::v1::{self as current, Capabilities, open_tunnel::Request};
+use crate::compat::{notes::*, *};
+use crate::current::CAPABILITIES;
+use crate::current::node::v1::{self as current, Capabilities, open_tunnel::Request};
 use crate::node::v1 as released;
 use prost::Message as _;
 use prost_types::field_descriptor_proto::{Label, Type};
@@ -106,7 +106,7 @@ fn only_what_contains_a_change_is_generated_twice() {
     fn same<A: 'static, B: 'static>() -> bool {
         TypeId::of::<A>() == TypeId::of::<B>()
     }
-    use {crate::internal::raft::v1::raft_client::RaftClient, current::nodes_client::NodesClient};
+    use {crate::current::raft::v1::raft_client::RaftClient, current::nodes_client::NodesClient};
     assert!(same::<current::VolumeReport, released::VolumeReport>());
     assert!(same::<
         RaftClient<()>,

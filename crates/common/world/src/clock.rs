@@ -1,5 +1,8 @@
 //! The time of day, and the time that has passed.
 
+#[doc(hidden)]
+pub(crate) mod steps;
+
 use jiff::Timestamp;
 use std::time::{Duration, Instant};
 

@@ -4,7 +4,7 @@ use crate::records::JobResult;
 use pontoon_state::{View, level};
 
 /// The level from which on there are groups, follow-ups and cancellations.
-const LEVEL: u32 = 9;
+const LEVEL: u32 = level::REPLICATED_VOLUMES;
 
 /// Whether no server runs 0.2.0, which drops the fields that it does not know from each record
 /// that it changes.

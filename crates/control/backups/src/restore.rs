@@ -49,7 +49,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 /// The level from which on every leader knows groups, lost nodes and each [`Method`].
-const LEVEL: u32 = 9;
+const LEVEL: u32 = pontoon_state::level::REPLICATED_VOLUMES;
 
 /// The pods that have not ended, by the names of their claims.
 type Users = HashMap<String, Vec<(Arc<Object>, Arc<Pod>)>>;

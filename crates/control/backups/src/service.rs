@@ -36,3 +36,17 @@ fn identity<T>(request: &Request<T>) -> Result<Identity, Status> {
     let identity = request.extensions().get::<Identity>().cloned();
     identity.ok_or_else(|| Status::unauthenticated("Unauthorized"))
 }
+
+/// The service that clients call.
+pub fn for_clients(
+    backups: crate::Backups,
+) -> impl pontoon_wire::internal::pontoon::v1::backups_server::Backups {
+    ForClients(backups.0)
+}
+
+/// The service that nodes call.
+pub fn for_nodes(
+    backups: crate::Backups,
+) -> impl pontoon_wire::internal::node::v1::backups_server::Backups {
+    ForNodes::new(backups.0)
+}

@@ -15,7 +15,7 @@ use pontoon_state::{View, Write, level};
 use pontoon_wire::internal::pontoon::v1 as wire;
 
 /// The level from which on all servers know virtual-hosted buckets and their own credentials.
-const S3_SETTINGS_LEVEL: u32 = 9;
+const S3_SETTINGS_LEVEL: u32 = level::REPLICATED_VOLUMES;
 
 pub(crate) fn parse(location: &str, s3: Option<wire::S3Credentials>) -> Result<Target, Error> {
     let s3 = s3.unwrap_or_default();

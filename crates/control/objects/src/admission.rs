@@ -23,6 +23,8 @@ mod cordons;
 mod critical;
 mod devices;
 pub mod encryption;
+#[doc(hidden)]
+pub(crate) mod folder;
 mod folders;
 mod host_image;
 mod lifecycle;

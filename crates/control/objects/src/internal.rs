@@ -1,17 +1,41 @@
 //! What Pontoon's other crates need of this one. It may change in any release.
 
-pub mod compose_versions;
-pub mod external_ips;
-pub mod folder;
-pub mod image_name;
-pub mod memory;
-pub mod namespaces;
-pub mod prefetch;
-pub mod replication;
-pub mod reserved_ports;
-pub mod restored;
-pub mod scratch;
-pub mod trial;
+pub mod compose_versions {
+    pub use crate::compose_versions::*;
+}
+pub mod external_ips {
+    pub use crate::traffic::external_ips::*;
+}
+pub mod folder {
+    pub use crate::admission::folder::*;
+}
+pub mod image_name {
+    pub use crate::image_name::*;
+}
+pub mod memory {
+    pub use crate::memory::*;
+}
+pub mod namespaces {
+    pub use crate::namespaces::*;
+}
+pub mod prefetch {
+    pub use crate::prefetch::*;
+}
+pub mod replication {
+    pub use crate::volumes::replication::*;
+}
+pub mod reserved_ports {
+    pub use crate::traffic::reserved_ports::*;
+}
+pub mod restored {
+    pub use crate::restore::store::*;
+}
+pub mod scratch {
+    pub use crate::restore::scratch::*;
+}
+pub mod trial {
+    pub use crate::restore::trial::*;
+}
 
 pub use crate::admission::client_events::is_altered_event;
 pub use crate::admission::pod_security::allows_host_ports;
@@ -20,8 +44,5 @@ pub use crate::history::{difference::Difference, kind_name, relations::relations
 pub use crate::quota::rules::Quota;
 pub use crate::target::{core_target, key_target};
 pub use crate::unreadable::readable;
+pub use crate::volumes::USED_BYTES;
 pub use crate::write::own::OwnStore;
-
-/// The annotation of a volume that has released its unused disk space for a restore: about what it
-/// still takes.
-pub const USED_BYTES: &str = "pontoon/used-bytes";

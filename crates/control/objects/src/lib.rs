@@ -23,24 +23,35 @@ mod catalogue;
 pub mod certificates;
 mod choices;
 mod compat;
+#[doc(hidden)]
+mod compose_versions;
 pub mod devices;
 pub mod disruption;
 mod error;
 pub mod fields;
 pub mod history;
 #[doc(hidden)]
+mod image_name;
+#[doc(hidden)]
 pub mod internal;
 pub mod json;
 pub mod limits;
+#[doc(hidden)]
+mod memory;
+#[doc(hidden)]
+mod namespaces;
 pub mod node_restriction;
 pub mod notes;
 mod outline;
 pub mod pools;
+#[doc(hidden)]
+mod prefetch;
 pub mod quota;
 pub mod rbac;
 pub mod references;
 mod request;
 pub mod respond;
+mod restore;
 pub mod routing;
 pub mod scale;
 pub mod services;

@@ -1,8 +1,12 @@
 //! Whose traffic is whose, as a view gives it (ADR 30). `pontoon_routes::tenancy` decides about
 //! host names. Here is what needs more than routes: ports of nodes, and network policies.
 
+#[doc(hidden)]
+pub(crate) mod external_ips;
 pub(crate) mod isolation;
 pub mod ports;
+#[doc(hidden)]
+pub(crate) mod reserved_ports;
 mod service_addresses;
 
 pub(crate) use service_addresses::ServiceAddresses;

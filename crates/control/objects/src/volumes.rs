@@ -1,14 +1,20 @@
 //! What controllers and the sessions of nodes must agree on about local volumes: which of them are
 //! kept after their claim, and which take room on a node's disk.
 
-use crate::internal::USED_BYTES;
-use crate::internal::replication::ReplicatedVolume;
+#[doc(hidden)]
+pub(crate) mod replication;
+
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{CLAIMS, VOLUMES, annotation, capacity, local};
 use pontoon_state::{Key, Object, Transaction, View, encode};
+use replication::ReplicatedVolume;
 
+/// The annotation of a volume that has released its unused disk space for a restore: about what it
+/// still takes.
+#[doc(hidden)]
+pub const USED_BYTES: &str = "pontoon/used-bytes";
 /// The `status.reason` of a volume whose claim was deleted, while its data is kept.
 pub const KEPT: &str = "Kept";
 /// The parameter of a class that, with the value `false`, deletes data together with its claim.
@@ -76,7 +82,7 @@ pub fn left_on(view: &View, node: &str) -> Option<i64> {
     let volumes = view.labelled(VOLUMES, None, local::NODE, node);
     let sizes = volumes
         .filter_map(|volume| volume.decode::<PersistentVolume>().ok())
-        .filter(|it| local::is_local(it) && crate::internal::replication::enforces_size(it))
+        .filter(|it| local::is_local(it) && replication::enforces_size(it))
         .filter(|it| kept_since(view, it).is_none())
         .map(|it| reserved(view, &it));
     let secondaries = ReplicatedVolume::on_node(view, node)

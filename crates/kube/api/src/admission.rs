@@ -6,6 +6,8 @@
 mod compat;
 #[cfg(test)]
 mod fixture;
+#[doc(hidden)]
+pub(crate) mod plugins;
 
 pub use compat::{
     create, create_node, create_with, is_not_ready, service_account, update, without_tokens,

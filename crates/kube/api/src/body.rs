@@ -3,6 +3,9 @@
 //! Invariant: a kind gives the same answer with and without the decoded object. So each way to
 //! change the JSON drops the decoded object, or marks the part that must be decoded again.
 
+#[doc(hidden)]
+pub(crate) mod typed;
+
 use crate::kind::Admitted;
 use serde_json::{Map, Value};
 use std::any::Any;

@@ -1,11 +1,26 @@
 //! What Pontoon's other crates need of this one. It may change in any release.
 
-pub mod admission;
-pub mod body;
-pub mod checks;
-pub mod protobuf;
-pub mod rollout;
-pub mod surge;
+pub mod admission {
+    pub use crate::admission::plugins::*;
+}
+pub mod body {
+    pub use crate::body::typed::*;
+}
+pub mod checks {
+    pub use crate::kinds::checks::*;
+}
+pub mod protobuf {
+    pub use crate::protobuf::encode::*;
+}
+pub mod rollout {
+    pub use crate::rollout::{
+        AWAITING_IMAGES, FAILING_DURING, HEALTHY_FOR, MAX_ERROR_RATE, PREFETCH, PULL_FAILED,
+        READY_WITHIN,
+    };
+}
+pub mod surge {
+    pub use crate::surge::*;
+}
 
 pub use crate::patch::json::apply_if_tests_hold;
 pub use pontoon_types::internal::restart;

@@ -62,6 +62,8 @@ mod volume_claim;
 mod without_effect;
 mod workload;
 
+#[doc(hidden)]
+pub(crate) mod checks;
 #[cfg(test)]
 mod golden;
 #[cfg(test)]

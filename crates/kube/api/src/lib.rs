@@ -36,12 +36,15 @@ pub mod manifest;
 mod overwrite;
 pub mod patch;
 pub mod pretty;
+mod protobuf;
 pub mod recorder;
 pub mod reviews;
 pub mod rollout;
 pub mod schema;
 pub mod start_order;
 pub mod status;
+#[doc(hidden)]
+mod surge;
 pub mod usage;
 
 pub use body::{Body, Decoded, Validated};

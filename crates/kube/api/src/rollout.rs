@@ -1,9 +1,6 @@
 //! Annotations by which a workload asks for a careful rollout. Kubernetes ignores them, so a
 //! manifest that has them stays portable.
 
-use crate::internal::rollout::{
-    FAILING_DURING, HEALTHY_FOR, MAX_ERROR_RATE, PREFETCH, READY_WITHIN,
-};
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -13,6 +10,27 @@ use pontoon_types::internal::duration;
 pub const PREFIX: &str = "rollout.pontoon/";
 /// `true` rolls the pods when a ConfigMap or Secret that they use changes.
 pub const ON_CONFIG_CHANGE: &str = "rollout.pontoon/on-config-change";
+/// How long new pods must stay ready.
+#[doc(hidden)]
+pub const HEALTHY_FOR: &str = "rollout.pontoon/healthy-for";
+/// How long a new pod may be not ready.
+#[doc(hidden)]
+pub const READY_WITHIN: &str = "rollout.pontoon/ready-within";
+/// `false` lets `Recreate` stop the old pods before the new images are pulled.
+#[doc(hidden)]
+pub const PREFETCH: &str = "rollout.pontoon/prefetch";
+/// The type of the condition that a Deployment has while it waits for those images.
+#[doc(hidden)]
+pub const AWAITING_IMAGES: &str = "AwaitingImages";
+/// The reason of that condition after a failed pull.
+#[doc(hidden)]
+pub const PULL_FAILED: &str = "ErrImagePull";
+/// The share of the gateway's requests that new pods may fail.
+#[doc(hidden)]
+pub const MAX_ERROR_RATE: &str = "rollout.pontoon/max-error-rate";
+/// Set by the cluster on the good ReplicaSet: the revision in whose trial it was over that share too.
+#[doc(hidden)]
+pub const FAILING_DURING: &str = "rollout.pontoon/failing-during";
 /// The revision whose canary a person has promoted.
 pub const PROMOTE: &str = "rollout.pontoon/promote";
 /// Set by the cluster on a Deployment: why its last change was rolled back.

@@ -28,6 +28,7 @@ mod evaluator;
 mod fact;
 mod index;
 mod memory;
+mod pod_addresses;
 mod policy;
 mod snapshot;
 mod verdict;

@@ -5,7 +5,7 @@
 //! small body becomes a large value.
 
 pub(crate) mod pasted;
-mod stored;
+pub(crate) mod stored;
 
 pub use stored::stored;
 

@@ -12,24 +12,46 @@
     )
 )]
 
+#[doc(hidden)]
+mod alerts;
+#[doc(hidden)]
+mod changes;
+#[doc(hidden)]
+mod compose;
 pub mod decode;
+#[doc(hidden)]
+mod duration;
 #[doc(hidden)]
 pub mod internal;
 pub mod limits;
+#[doc(hidden)]
+mod maintenance;
 pub mod name;
 pub mod node_features;
 pub mod pod;
 pub mod pod_metadata;
 pub mod pool;
+#[doc(hidden)]
+mod public_address;
 pub mod quantity;
+#[doc(hidden)]
+mod reports;
 pub mod reservations;
 mod resource;
 pub mod revision;
+#[doc(hidden)]
+mod scratch;
 pub mod selector;
+#[doc(hidden)]
+mod signals;
 pub mod sleep;
 pub mod text;
+#[doc(hidden)]
+mod traffic;
 pub mod usage;
 pub mod validation;
+#[doc(hidden)]
+mod version;
 pub mod volume;
 
 pub use name::{NodeName, PodUid};

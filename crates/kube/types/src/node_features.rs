@@ -3,8 +3,12 @@
 //! An agent lists those that it knows in its Node's `status.declaredFeatures`. Whether its machine
 //! can enforce one is the agent's own check. To add a field, add an entry to `FEATURES`.
 
-use crate::internal::compose_feature;
+use crate::compose;
 use k8s_openapi::api::core::v1::{Container, PodSpec};
+
+/// In a Node's `declaredFeatures`: it pulls images for pods that are yet to come.
+#[doc(hidden)]
+pub const NODE_PREFETCHES: &str = "ImagePrefetch";
 
 struct Feature {
     /// In `declaredFeatures`.
@@ -29,7 +33,7 @@ const FEATURES: &[Feature] = &[
         },
     },
     Feature {
-        name: compose_feature::NAME,
+        name: compose::NAME,
         field: "the annotations of compose services",
         // See `Features::with_annotations`.
         is_used: |_, _| false,
@@ -105,8 +109,8 @@ impl Features {
     #[doc(hidden)]
     #[must_use]
     pub fn with_annotations<'a>(self, mut keys: impl Iterator<Item = &'a String>) -> Self {
-        let is_used = keys.any(|key| compose_feature::covers(key));
-        Self(self.0 | Self::matching(|it| is_used && it.name == compose_feature::NAME).0)
+        let is_used = keys.any(|key| compose::covers(key));
+        Self(self.0 | Self::matching(|it| is_used && it.name == compose::NAME).0)
     }
 
     /// Those that a node lacks, by its `kubeletVersion`, `containerRuntimeVersion` and

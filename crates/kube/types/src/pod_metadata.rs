@@ -1,6 +1,6 @@
 //! Pontoon's own labels and annotations of pods.
 
-use crate::internal::duration;
+use crate::duration;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 

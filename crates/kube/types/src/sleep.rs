@@ -1,10 +1,13 @@
 //! The annotation by which an idle Deployment sleeps, and the condition that holds its state (ADR 40).
 
 mod compat;
+mod conditions;
 #[doc(hidden)]
-pub mod internal;
+pub mod internal {
+    pub use super::conditions::{read_state, write_state};
+}
 
-use crate::internal::duration;
+use crate::duration;
 use crate::limits::SLEEP_AFTER_SECONDS;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::DeploymentCondition;

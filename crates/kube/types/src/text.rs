@@ -168,6 +168,11 @@ fn line(before: &str) -> usize {
     ends.matches(['\n', '\r']).count() + 1
 }
 
+/// A regular expression for a colour code in a log: SGR of ECMA-48, or the "erase in line" that grep
+/// and GCC put after it. No other escape matches, so none can hide text.
+#[doc(hidden)]
+pub const COLOUR_CODE: &str = r"\x1b\[[0-9;:]*[mK]";
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]

@@ -90,7 +90,8 @@ pub(crate) const ALL_PODS_FORWARDS_COUNT: usize = 500;
 pub(crate) const POD_FAILED_NAMES_COUNT: usize = 16;
 
 /// Failed names in a report to the agent: two for each address of the node.
-pub(crate) const FAILED_NAMES_COUNT: usize = 512;
+#[doc(hidden)]
+pub const FAILED_NAMES_COUNT: usize = 512;
 
 /// How long after its first query a lookup may go on: several domains, each with two tries of 5 s.
 pub(crate) const LOOKUP_SECONDS: u32 = 60;

@@ -296,3 +296,13 @@ pub(crate) fn trusting(roots: RootCertStore) -> ClientConfig {
         .with_root_certificates(roots)
         .with_no_client_auth()
 }
+
+/// Turns the counting of traffic off or on, so that a benchmark can measure its cost.
+pub fn set_counts_traffic(gateway: &Gateway, counts: bool) {
+    gateway.shared.counts_traffic.store(counts, Relaxed);
+}
+
+/// The traffic of a gateway in this process since the last call.
+pub fn take_traffic(gateway: &Gateway) -> crate::traffic::TrafficSamples {
+    gateway.take_tally().traffic
+}

@@ -61,29 +61,10 @@ pub use settings::Settings;
 
 #[doc(hidden)]
 pub mod internal {
-    pub use crate::gateway::Change;
+    pub use crate::gateway::{Change, set_counts_traffic, take_traffic};
+    pub use crate::metrics::route_metrics;
+    pub use crate::process::supervisor::apply;
     pub use crate::traffic::{Latency, Outcome, OutcomeCount, RouteKey, TrafficSamples};
-    use std::sync::atomic::Ordering::Relaxed;
-
-    /// Turns the counting of traffic off or on, so that a benchmark can measure its cost.
-    pub fn set_counts_traffic(gateway: &crate::Gateway, counts: bool) {
-        gateway.shared.counts_traffic.store(counts, Relaxed);
-    }
-
-    /// The traffic of a gateway in this process since the last call.
-    pub fn take_traffic(gateway: &crate::Gateway) -> TrafficSamples {
-        gateway.take_tally().traffic
-    }
-
-    /// As [`crate::Supervisor::apply`], with the current form of the table.
-    pub fn apply(to: &mut crate::Supervisor, change: Change) -> std::io::Result<Vec<String>> {
-        to.update(change)
-    }
-
-    /// The series of each route, as of the last [`crate::Supervisor::check`], for Prometheus.
-    pub fn route_metrics() -> String {
-        crate::metrics::ROUTE_TOTALS.lock().to_string()
-    }
 }
 
 /// A connection with or without TLS.

@@ -148,6 +148,12 @@ fn describe_counter(f: &mut fmt::Formatter<'_>, name: &str, help: &str) -> fmt::
     writeln!(f, "# HELP {name} {help}\n# TYPE {name} counter")
 }
 
+/// The series of each route, as of the last [`crate::Supervisor::check`], for Prometheus.
+#[doc(hidden)]
+pub fn route_metrics() -> String {
+    ROUTE_TOTALS.lock().to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

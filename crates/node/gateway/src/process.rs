@@ -1,7 +1,7 @@
 //! The gateway as a process that outlives its agent.
 
 mod control;
-mod supervisor;
+pub(crate) mod supervisor;
 
 pub use supervisor::Supervisor;
 

@@ -13,7 +13,8 @@ use std::time::Duration;
 use crate::encryption::Mesh;
 use crate::exposure::{BoundPort, ServiceChange};
 use crate::floating::Claims;
-use crate::internal::{PeerNode, Precedences};
+use crate::floating::precedence::Precedences;
+use crate::peer_node::PeerNode;
 use crate::upkeep::{Faults, Upkeep};
 use async_trait::async_trait;
 use ipnet::Ipv4Net;
@@ -358,7 +359,7 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     #[doc(hidden)]
     async fn failed_flows(
         &self,
-    ) -> Result<Vec<(crate::internal::FailedFlow, u64)>, DataplaneError> {
+    ) -> Result<Vec<(crate::failed_flow::FailedFlow, u64)>, DataplaneError> {
         Ok(Vec::new())
     }
 

@@ -9,13 +9,15 @@ mod frames;
 #[doc(hidden)]
 pub mod fuzz;
 mod links;
+#[doc(hidden)]
+pub(crate) mod precedence;
 
-use crate::internal::Precedences;
 use crate::limits::{FLOAT_SURVEY_TICKS, FLOAT_TICK, MACHINE_LEASE_SECONDS, PROCESS_LEASE_SECONDS};
 use crate::linux::netlink::{self, Netlink};
 use election::Seat;
 use links::{Interface, Links, Wire};
 use parking_lot::Mutex;
+use precedence::Precedences;
 use std::collections::{BTreeMap, btree_map::Entry};
 use std::io;
 use std::net::IpAddr;
@@ -176,10 +178,14 @@ pub fn rank(address: IpAddr, node: &str, nodes: &[&str]) -> Option<u32> {
 /// The kernel chooses a floating address as the source of packets to that address.
 #[must_use]
 pub fn fixed(address: IpAddr) -> IpAddr {
-    stable(address).unwrap_or(address)
+    stable_address(address).unwrap_or(address)
 }
 
-pub(crate) fn stable(source: IpAddr) -> Option<IpAddr> {
+/// The address to tell other machines, for a source that the routes chose. It is never a floating
+/// or an IPv6 link-local one, and a temporary one only if its network has no other.
+#[must_use]
+#[doc(hidden)]
+pub fn stable_address(source: IpAddr) -> Option<IpAddr> {
     Links::read().map_or(Some(source), |links| links.stable(source))
 }
 

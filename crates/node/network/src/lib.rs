@@ -24,6 +24,8 @@ pub mod conformance;
 pub mod dataplane;
 pub mod encryption;
 pub mod exposure;
+#[doc(hidden)]
+mod failed_flow;
 pub mod fake;
 pub mod floating;
 pub mod hollow;
@@ -36,6 +38,8 @@ pub mod ledger;
 pub mod limits;
 pub mod linux;
 pub mod metrics;
+#[doc(hidden)]
+mod peer_node;
 pub mod probing;
 mod ranges;
 pub mod rootless;

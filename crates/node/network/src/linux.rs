@@ -91,11 +91,13 @@ use crate::dataplane::{
 use crate::dataplane::{Enforced, PolicyDelta};
 use crate::encryption::Mesh;
 use crate::exposure::{BoundPort, ServiceChange};
+use crate::failed_flow::FailedFlow;
+use crate::floating::precedence::Precedences;
 use crate::floating::{Announcer, Claims};
-use crate::internal::{FailedFlow, PeerNode, Precedences};
 use crate::ledger::Ledger;
 use crate::limits::{NODES_COUNT, PORTS_PER_OBJECT_COUNT, SERVICES_COUNT};
 use crate::metrics;
+use crate::peer_node::PeerNode;
 use crate::ranges::first_host;
 use crate::rootless::{Inside, ports::LocalPorts};
 use crate::upkeep::{Faults, Upkeep};

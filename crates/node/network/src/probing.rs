@@ -1,7 +1,7 @@
 //! The port through which an agent tests the paths to other nodes.
 
 use crate::dataplane::RemoteNode;
-use crate::internal::PeerNode;
+use crate::peer_node::PeerNode;
 use crate::ranges::first_host;
 use std::collections::BTreeSet;
 use std::fmt;

@@ -70,6 +70,7 @@ pub use error::RuntimeError;
 pub mod internal {
     pub use crate::cgroup::freezer::Freezer;
     pub use crate::changes::Changes;
+    pub use crate::contract::exec::PROBE_VARIABLE;
     pub use crate::contract::loaded::{
         ImageArchive, ImageDetails, LoadedImage, LoadedImages, NameConflict,
     };
@@ -84,6 +85,4 @@ pub mod internal {
     pub mod machine {
         pub use crate::machine::*;
     }
-    /// Set in the environment of an exec probe. A runtime may kill what such a command leaves behind.
-    pub const PROBE_VARIABLE: &str = "PONTOON_PROBE";
 }

@@ -11,6 +11,7 @@ use openraft::Instant as _;
 use openraft::async_runtime::WatchReceiver as _;
 use parking_lot::Mutex;
 use pontoon_wire::NO_MAJORITY;
+use pontoon_wire::internal::Outage;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::time::Duration;
@@ -169,6 +170,13 @@ impl Consensus {
         }
         *was_lost = lost.is_some();
     }
+}
+
+/// Why this replica refuses requests at present, if that lasts until a person acts.
+#[must_use]
+pub fn outage(replica: &Consensus) -> Option<Outage> {
+    let no_quorum = replica.no_majority().map(|_| Outage::NoQuorum);
+    no_quorum.or_else(|| replica.space.is_refusing().then_some(Outage::DiskFull))
 }
 
 #[cfg(test)]

@@ -65,3 +65,15 @@ impl Consensus {
         ))
     }
 }
+
+/// What to tell an administrator if this replica votes, lags and makes no progress.
+#[must_use]
+pub fn stall_fault(replica: &Consensus) -> Option<String> {
+    replica.stall_fault()
+}
+
+/// What to tell an administrator if this replica leads and cannot yet count a rolled-back member.
+#[must_use]
+pub fn rollback_fault(replica: &Consensus) -> Option<String> {
+    replica.rollback_fault()
+}

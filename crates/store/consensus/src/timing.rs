@@ -300,6 +300,12 @@ pub(crate) async fn elect(replica: Weak<Consensus>, tuning: Tuning, world: World
     }
 }
 
+/// For tests on real time, in which a stalled process looks like a lost leader. Without its timer,
+/// a replica still votes, and leads when leadership is handed to it.
+pub fn set_election_timer(replica: &Consensus, is_on: bool) {
+    replica.election_timer.store(is_on, Ordering::Relaxed);
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,3 +1,8 @@
 //! Shared with the other crates of Pontoon. It may change in any release.
 
-pub mod marker;
+pub mod level {
+    pub use crate::level::{MARKERS, REPLICATED_VOLUMES, SHORT_JOURNAL};
+}
+pub mod marker {
+    pub use crate::marker::*;
+}

@@ -48,6 +48,22 @@ pub const COMPRESSION: u32 = 7;
 /// The level from which on the store has the kinds of dynamic resource allocation.
 pub const DEVICES: u32 = 8;
 
+/// The level from which on there are replicated volumes, loaded and prefetched images, records of
+/// what controllers remember, the annotations of compose services, durations in all forms, and
+/// backups with groups and more S3 settings.
+#[doc(hidden)]
+pub const REPLICATED_VOLUMES: u32 = 9;
+
+/// The level from which on a marker follows a transaction that changes several objects of one
+/// resource (ADR 60).
+#[doc(hidden)]
+pub const MARKERS: u32 = 10;
+
+/// The level from which on an entry of the journal leaves its user and tool to its segment, and has
+/// UUIDs in binary. Values are encrypted one by one, so the engine cannot compress that away.
+#[doc(hidden)]
+pub const SHORT_JOURNAL: u32 = 11;
+
 /// A program is too old for a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(

@@ -42,6 +42,8 @@ pub mod keys;
 pub mod kv;
 pub mod level;
 pub mod limits;
+#[doc(hidden)]
+mod marker;
 pub mod membership;
 pub mod object;
 pub mod outcome;

@@ -2,9 +2,9 @@
 
 use crate::{
     fields,
-    internal::NetworkPath,
     node::{Fault, Harm, PATHS, unreached},
     reports::UNREACHABLE_NODES,
+    wording::NetworkPath,
     wording::explanation,
 };
 use serde_json::Value;

@@ -1,9 +1,6 @@
 //! The rollout of a workload that is given as JSON, in kubectl's words.
 
-use crate::{
-    fields,
-    internal::{Object, Rollout},
-};
+use crate::{fields, object::Object, wording::Rollout};
 use pontoon_api::rollout::ROLLED_BACK;
 use serde_json::Value;
 

@@ -4,7 +4,10 @@ mod causes;
 use super::outage;
 use crate::{
     Query,
-    internal::{Answer, Level, Object, Snapshot, Survey},
+    finding::Level,
+    object::Object,
+    snapshot::{Answer, Snapshot},
+    survey::Survey,
 };
 use serde_json::{Value, json};
 
@@ -91,7 +94,7 @@ fn answered<T, Q: IntoIterator<Item = Query>>(
                     )
                 }
                 Query::Log { .. } => Answer::Log(log.into()),
-                _ => Answer::Unavailable(crate::internal::Unavailable::Forbidden),
+                _ => Answer::Unavailable(crate::wording::Unavailable::Forbidden),
             };
             snapshot.insert(query, answer);
         }

@@ -1,7 +1,10 @@
 #![allow(clippy::unwrap_used)]
 use crate::{
     Query,
-    internal::{Answer, Finding, Level, Object, Snapshot, Unavailable},
+    finding::{Finding, Level},
+    object::Object,
+    snapshot::{Answer, Snapshot},
+    wording::Unavailable,
 };
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! The calls of `calls.proto` as the JSON that programs up to 0.2.0 send through `Tell`.
 
-use crate::internal::node::v1::deployment_activity::Activity;
-use crate::internal::node::v1::peer_path::{Answers, Reach};
-use crate::internal::node::v1::{
+use crate::current::node::v1::deployment_activity::Activity;
+use crate::current::node::v1::peer_path::{Answers, Reach};
+use crate::current::node::v1::{
     Accepted, AccessDecision, AccessReview, ClockReport, DeploymentActivity, DeviceCount,
     DeviceReport, OriginsRequest, PathReport, PeerPath, PodOrigin, PodOrigins, PodReference,
     ServerTime, SleepReport, TrustReport,

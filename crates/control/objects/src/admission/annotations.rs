@@ -6,7 +6,7 @@
 mod durations;
 
 use super::pod_view::PodView;
-use crate::internal::compose_versions::check_servers;
+use crate::compose_versions::check_servers;
 use crate::limits::MISSPELLING_EDITS;
 use crate::outline::Metadata;
 use crate::typed::Lazy;

@@ -5,7 +5,7 @@
 //! controllers may make pods from it. A stored object that cannot be read counts against the writer.
 
 use super::cluster_defaults;
-use crate::internal::folder;
+use crate::admission::folder;
 use crate::json::config_sources;
 use crate::outline::{self, Metadata, PodOutline};
 use crate::rbac::{self, Access};

@@ -1,7 +1,7 @@
 //! Kubernetes' NamespaceLifecycle: new objects need a living namespace, and some namespaces stay.
 
-use crate::internal::namespaces::is_permanent;
 use crate::json::namespace_key;
+use crate::namespaces::is_permanent;
 use crate::{Operation, Request, Review, Stop, Target, VerbError};
 use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::{Resource as _, kinds};

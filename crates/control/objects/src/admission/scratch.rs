@@ -1,7 +1,7 @@
 //! The scratch namespaces of rehearsals. Only the cluster writes there, and it confines each pod.
 
-use crate::internal::scratch::{ORIGINAL, confine, is_scratch, retain, take};
 use crate::json::namespace_key;
+use crate::restore::scratch::{ORIGINAL, confine, is_scratch, retain, take};
 use crate::{Operation, Origin, Review, Stop, references};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Pod};
 use pontoon_api::Body;
@@ -72,7 +72,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::admission::host_image::tests::{Cluster, Who};
-    use crate::internal::scratch::scratch_name;
+    use crate::restore::scratch::scratch_name;
     use serde_json::json;
 
     #[test]

@@ -2,8 +2,8 @@
 
 use super::revive::{named_owner, revive};
 use super::{Deed, Step, Undo};
-use crate::internal::namespaces::is_of_present_namespace;
 use crate::json::{encoded, meta_text};
+use crate::namespaces::is_of_present_namespace;
 use crate::{Catalogue, Draft, Effect, Foreseen, Stop, Target, VerbError, fields};
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Service};
 use pontoon_api::deletion::{Options, Propagation};

@@ -22,7 +22,7 @@ const OWN: [&str; 14] = [
     "topology.kubernetes.io/region",
     "topology.kubernetes.io/zone",
     pontoon_api::volume::local::NODE_KEEPS,
-    crate::internal::replication::NODE_REPLICATES,
+    crate::volumes::replication::NODE_REPLICATES,
     "pontoon/runs-host-image",
 ];
 

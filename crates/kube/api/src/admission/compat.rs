@@ -2,7 +2,7 @@
 //! on such that does not fit its kind.
 
 use super::{MIRROR, PREEMPTION, PRIORITIES, Refused, TAINTS, TOKEN_PATH, TOKEN_VOLUME};
-use crate::internal::admission::{ACCOUNT, TOLERATION_SECONDS, merge, token_source};
+use crate::admission::plugins::{ACCOUNT, TOLERATION_SECONDS, merge, token_source};
 use crate::quantity::Quantity;
 use k8s_openapi::api::core::v1::Toleration;
 use serde_json::{Map, Value, json};

@@ -1,8 +1,8 @@
 //! Runs the typed plug-ins on the JSON of tests.
 
 use super::Refused;
+use crate::admission::plugins::{self as typed, named};
 use crate::decode;
-use crate::internal::admission::{self as typed, named};
 use k8s_openapi::api::core::v1::Pod;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

@@ -1,8 +1,8 @@
 //! APIService: who serves a group and version, the cluster itself or a service in it.
 
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::{
     APIService, APIServiceCondition, APIServiceSpec, APIServiceStatus,

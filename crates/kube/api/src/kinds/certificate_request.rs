@@ -5,8 +5,8 @@
 
 use super::duration::human;
 use super::typed::{Definition, selectable};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource, Verb};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

@@ -1,6 +1,6 @@
 //! The rules for conditions in Kubernetes' standard form (`metav1.Condition`).
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use std::collections::BTreeSet;

@@ -1,9 +1,9 @@
 //! ConfigMap: named texts and bytes for pods.
 
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::Value;

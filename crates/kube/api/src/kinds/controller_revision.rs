@@ -1,8 +1,8 @@
 //! ControllerRevision: one version of a StatefulSet's or DaemonSet's template. Its data never changes.
 
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path};
 use k8s_openapi::api::apps::v1::ControllerRevision;
 use serde_json::Value;

@@ -3,8 +3,8 @@
 use super::pod::{defaults::set_absent, resources};
 use super::typed::{Definition, spec_and_status};
 use super::{label_selector, persistent_volume, storage};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, VolumeAttachment};
 use serde_json::Value;

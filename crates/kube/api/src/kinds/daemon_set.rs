@@ -3,8 +3,8 @@
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::rollout;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetUpdateStrategy};

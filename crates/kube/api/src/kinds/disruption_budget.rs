@@ -2,8 +2,8 @@
 
 use super::typed::{Definition, spec_and_status};
 use super::{conditions, label_selector, workload};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;

@@ -1,9 +1,9 @@
 //! EndpointSlice: some of the addresses behind a service.
 
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, EndpointPort, EndpointSlice};
 use serde_json::Value;

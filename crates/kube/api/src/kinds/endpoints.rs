@@ -1,8 +1,8 @@
 //! Endpoints: the addresses behind a service, in their older form.
 
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints};
 use serde_json::Value;

@@ -2,8 +2,8 @@
 
 use super::duration::since;
 use super::typed::{Definition, selectable};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;

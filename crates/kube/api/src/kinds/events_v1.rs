@@ -4,8 +4,8 @@
 use super::conditions::ZERO_TIME_SECONDS;
 use super::event::{self, Events};
 use super::typed::{Definition, selectable};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor, Form, Part};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1 as core;

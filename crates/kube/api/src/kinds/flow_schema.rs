@@ -2,8 +2,8 @@
 
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, BuiltIn, CATCH_ALL, EXEMPT};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::flowcontrol::v1::{
     FlowSchema, FlowSchemaSpec, NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule,

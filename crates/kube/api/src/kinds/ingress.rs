@@ -1,8 +1,8 @@
 //! Ingress: which HTTP requests from outside go to which service.
 
 use super::typed::{Definition, spec_and_status};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::networking::v1::{HTTPIngressPath, Ingress, IngressBackend, IngressRule};
 use serde_json::Value;

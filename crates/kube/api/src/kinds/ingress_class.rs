@@ -2,8 +2,8 @@
 
 use super::ingress;
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::networking::v1::IngressClass;
 use serde_json::Value;

@@ -1,8 +1,8 @@
 //! IPAddress: an address that is in use, and the object that has it.
 
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::networking::v1::{IPAddress, ParentReference};
 use serde_json::Value;

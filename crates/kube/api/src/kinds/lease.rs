@@ -1,8 +1,8 @@
 //! Lease: who holds a role, and until when.
 
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::coordination::v1::Lease;
 use serde_json::Value;

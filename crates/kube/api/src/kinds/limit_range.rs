@@ -2,8 +2,8 @@
 
 use super::pod::resources::{self, amount};
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::quantity::Quantity;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{LimitRange, LimitRangeItem};

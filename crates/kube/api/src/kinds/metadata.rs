@@ -2,8 +2,8 @@
 
 use super::typed::immutable_fields;
 use crate::deletion::{FOREGROUND, ORPHAN};
-use crate::internal::checks::Checks as _;
 use crate::kind::Scope;
+use crate::kinds::checks::Checks as _;
 use crate::limits::{ANNOTATIONS_BYTES, FIELDS_NAMED};
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};

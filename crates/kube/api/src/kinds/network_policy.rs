@@ -2,8 +2,8 @@
 
 use super::typed::Definition;
 use super::{label_selector, workload};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use ipnet::IpNet;
 use k8s_openapi::api::networking::v1::{

@@ -2,9 +2,9 @@
 
 use super::pod::resources;
 use super::typed::{Definition, selectable};
-use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{Node, NodeSpec, NodeStatus, Taint};
 use serde_json::Value;

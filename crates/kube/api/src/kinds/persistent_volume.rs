@@ -7,8 +7,8 @@ use super::pod::{
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{in_tree, storage};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, Path, format};
 use crate::volume;

@@ -2,8 +2,8 @@
 
 use super::typed::{Definition, selectable};
 use super::without_effect::Patterns;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource, Verb};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec, PodStatus};

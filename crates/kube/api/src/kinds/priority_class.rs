@@ -2,8 +2,8 @@
 
 use super::typed::Definition;
 use crate::admission::{PREEMPTION, PRIORITIES};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path};
 use k8s_openapi::api::scheduling::v1::PriorityClass;
 use serde_json::Value;

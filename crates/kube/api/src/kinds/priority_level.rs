@@ -3,8 +3,8 @@
 use super::flow_schema::{BEHAVIOUR, conditions, fixed, instead_of_zero};
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, CATCH_ALL, EXEMPT};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::flowcontrol::v1::{
     LimitedPriorityLevelConfiguration as Limited, PriorityLevelConfiguration as Level,

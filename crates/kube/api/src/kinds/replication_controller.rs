@@ -3,8 +3,8 @@
 use super::typed::{Definition, selectable, spec_and_status};
 use super::without_effect::Patterns;
 use super::{pod, replica_set, workload};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::ReplicationController;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;

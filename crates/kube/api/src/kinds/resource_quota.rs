@@ -2,8 +2,8 @@
 
 use super::pod::resources;
 use super::typed::{Definition, spec_and_status};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{
     ResourceQuota, ResourceQuotaSpec, ScopedResourceSelectorRequirement,

@@ -2,8 +2,8 @@
 
 use super::label_selector;
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Scope};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::rbac::v1::{ClusterRole, PolicyRule, Role};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

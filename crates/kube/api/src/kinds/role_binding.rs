@@ -2,8 +2,8 @@
 
 use super::role::{BEHAVIOUR, ROLE};
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Scope};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::rbac::v1::{ClusterRoleBinding, RoleBinding, RoleRef, Subject};
 use serde_json::Value;

@@ -3,9 +3,9 @@
 use super::metadata;
 use super::pod::{placement, resources};
 use super::typed::Definition;
-use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use serde_json::Value;

@@ -2,9 +2,9 @@
 
 use super::config_map::{DATA_BYTES, SEALED};
 use super::typed::{Definition, selectable};
-use crate::internal::checks::Checks as _;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;

@@ -1,8 +1,8 @@
 //! ServiceCIDR: a range from which services get their cluster addresses.
 
 use super::typed::{Definition, spec_and_status};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use serde_json::Value;

@@ -5,8 +5,8 @@
 use super::typed::{Definition, spec_and_status};
 use super::without_effect::Patterns;
 use super::{pod, volume_claim, workload};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Column, Descriptor, Part, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::rollout;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy};

@@ -1,7 +1,7 @@
 //! The rules that the kinds of storage share.
 
-use crate::internal::checks::Checks as _;
 use crate::kind::Behaviour;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;

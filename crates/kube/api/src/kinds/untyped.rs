@@ -1,8 +1,8 @@
 //! What all kinds share, for kinds that work on JSON: metadata, generation, and who owns status.
 
 use super::{metadata, reader};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Descriptor, Part, Refusal};
+use crate::kinds::checks::Checks as _;
 use crate::schema::Schema;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;

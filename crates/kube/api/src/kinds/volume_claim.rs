@@ -2,8 +2,8 @@
 
 use super::typed::Definition;
 use super::{label_selector, pod, storage};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
+use crate::kinds::checks::Checks as _;
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, Path};
 use crate::volume;

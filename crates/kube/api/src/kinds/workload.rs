@@ -2,8 +2,8 @@
 
 use super::pod::{annotations, spec, warnings};
 use super::{label_selector, metadata};
-use crate::internal::checks::Checks as _;
 use crate::kind::Column;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;

@@ -5,7 +5,6 @@
 //! has compiled it for the same type. So this crate compiles [`stored`] for the types in
 //! [`COMPILED`], and all other crates link to that code (ADR 24).
 
-use crate::internal::RESERVED_KEY;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{
@@ -16,6 +15,9 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use k8s_openapi::api::storage::v1::{CSIDriver, StorageClass, VolumeAttachment};
 use serde::de::DeserializeOwned;
+
+/// A key as it stands in compact JSON. `serde_json::Value` reads its value as JSON text, in place of the map.
+pub const RESERVED_KEY: &str = r#""$serde_json::private::RawValue":"#;
 
 /// As `serde_json::from_slice`. Use it for Kubernetes' types: it keeps the build short.
 ///

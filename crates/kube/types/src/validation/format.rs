@@ -393,6 +393,19 @@ pub fn percent(text: &str) -> Vec<String> {
     ]
 }
 
+/// The name of a controller, such as `example.com/ingress`. Its path has the characters of RFC 3986.
+#[must_use]
+#[doc(hidden)]
+pub fn domain_and_path(text: &str) -> Vec<String> {
+    let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&it);
+    match text.split_once('/') {
+        Some((domain, path)) if !path.is_empty() && path.bytes().all(is_allowed) => {
+            dns_subdomain(domain)
+        }
+        _ => vec!["must be a domain-prefixed path (such as \"acme.io/foo\")".to_owned()],
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,7 +2,8 @@
 
 use crate::entry::Entry;
 use crate::handler::Dns;
-use crate::internal::{ConfinedPod, LookupReport, WatchedPod};
+use crate::handler::confined::ConfinedPod;
+use crate::lookups::{LookupReport, WatchedPod};
 use crate::networks::{Membership, NetworkNames, NetworkPod};
 use crate::packed::PackedEntry;
 use k8s_openapi::api::core::v1::Service;

@@ -221,3 +221,8 @@ impl Supervisor {
 fn traces() -> Option<TraceSettings> {
     trace_settings().map(|own| own.for_child("gateway"))
 }
+
+/// As [`Supervisor::apply`], with the current form of the table.
+pub fn apply(to: &mut Supervisor, change: Change) -> io::Result<Vec<String>> {
+    to.update(change)
+}

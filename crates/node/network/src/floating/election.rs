@@ -6,7 +6,7 @@
 
 use super::Tenure;
 use super::frames::{Mac, Sign};
-use crate::internal::Precedence;
+use crate::floating::precedence::Precedence;
 use crate::limits::{
     FLOAT_APPOINTED_TICKS, FLOAT_CHECK_TICKS, FLOAT_DISPUTE_TICKS, FLOAT_LOUD_TICKS,
     FLOAT_MISSES_COUNT, FLOAT_QUICK_RANK, FLOAT_REMINDER_TICKS, FLOAT_SPEAKER_TICKS,

@@ -60,7 +60,7 @@ impl Links {
         found.map(|found| found.index)
     }
 
-    /// See [`crate::internal::stable_address`].
+    /// See [`crate::floating::stable_address`].
     pub(super) fn stable(&self, source: IpAddr) -> Option<IpAddr> {
         let Some(found) = self.addresses.iter().find(|it| it.network.addr() == source) else {
             return source.is_ipv4().then_some(source);

@@ -11,7 +11,7 @@ use super::nfnetlink::{self, attribute, find};
 use super::plumbing::failed;
 use super::programs::Nft;
 use crate::dataplane::DataplaneError;
-use crate::internal::FailedFlow;
+use crate::failed_flow::FailedFlow;
 use crate::limits::{FAILED_FLOW_EXPIRY_JITTER, FAILURE_RULES_RETRY};
 use nix::libc;
 use pontoon_types::internal::signals::ConnectionFailure;

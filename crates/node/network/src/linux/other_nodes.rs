@@ -6,7 +6,7 @@ use super::openings::Firewall;
 use super::plumbing::failed;
 use super::{LinuxDataplane, mtu, remote, trial};
 use crate::dataplane::DataplaneError;
-use crate::internal::PeerNode;
+use crate::peer_node::PeerNode;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 

@@ -21,8 +21,8 @@ use super::netlink::{
 use super::plumbing::{LOOPBACK, failed, refused};
 use super::sysctls::Sysctl;
 use crate::dataplane::DataplaneError;
-use crate::internal::{PeerNode, ipv4};
 use crate::limits::{ETHERNET_MTU_BYTES, MTU_NODES_COUNT};
+use crate::peer_node::{PeerNode, ipv4};
 use crate::ranges::{first_host, overlap};
 use ipnet::Ipv4Net;
 use parking_lot::Mutex;

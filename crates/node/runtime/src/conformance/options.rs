@@ -5,7 +5,8 @@ use std::path::Path;
 use super::attempts::{Attempts, volume};
 use super::case::{Case, Subject};
 use super::exec::collect;
-use crate::internal::{AccountFiles, ExecOverrides, ulimits};
+use crate::exec_user::{AccountFiles, ExecOverrides};
+use crate::ulimits;
 use crate::{Capability, ContainerState, ExecSpec};
 
 /// Ulimits, a tmpfs, and a command with another user and directory.

@@ -5,6 +5,10 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::error::RuntimeError;
 
+/// Set in the environment of an exec probe. A runtime may kill what such a command leaves behind.
+#[doc(hidden)]
+pub const PROBE_VARIABLE: &str = "PONTOON_PROBE";
+
 /// Size of a terminal in characters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TerminalSize {

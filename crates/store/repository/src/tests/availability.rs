@@ -1,7 +1,7 @@
 //! Targets that fail for a while, and targets that forbid deletion.
 
 use super::*;
-use crate::internal::{Patience, fenced, patient, target_error};
+use crate::target::{Patience, fenced, patient, target_error};
 
 fn waiting(target: &Target, progress: &Progress) -> Arc<dyn Store> {
     let patience = Patience {

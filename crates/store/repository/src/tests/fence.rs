@@ -1,7 +1,8 @@
 //! A writer stalls just after its fence has let it pass, and another takes its turn.
 
 use super::*;
-use crate::internal::{empty_repository, fenced, rename_index};
+use crate::prune::rename_index;
+use crate::target::{empty_repository, fenced};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 

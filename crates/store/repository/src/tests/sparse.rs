@@ -150,7 +150,7 @@ fn a_hard_link_needs_no_disk_space_of_its_own() {
     rig.write("a", noise(1, 4096));
     fs::hard_link(rig.data.join("a"), rig.data.join("b")).unwrap();
     let id = rig.back_up().unwrap().id;
-    let bytes = crate::internal::verify_snapshot(&rig.repository, &id, 0, &Progress::default());
+    let bytes = crate::verify::verify_snapshot(&rig.repository, &id, 0, &Progress::default());
     assert_eq!(bytes.unwrap(), 4096);
 }
 
@@ -190,6 +190,6 @@ fn a_new_hole_in_a_dense_file_needs_no_disk_space() {
     image.set_len(16 * MIB).unwrap();
     image.set_len(20 * MIB).unwrap();
     let id = rig.back_up().unwrap().id;
-    let bytes = crate::internal::verify_snapshot(&rig.repository, &id, 0, &Progress::default());
+    let bytes = crate::verify::verify_snapshot(&rig.repository, &id, 0, &Progress::default());
     assert!(bytes.unwrap() < 18 * MIB);
 }

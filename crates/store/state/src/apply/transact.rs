@@ -6,12 +6,12 @@ use crate::change::{Change, ChangeSet};
 use crate::command::{Precondition, Transaction, Write};
 use crate::compression;
 use crate::encoding::{Encoded, is_stored, with_revision};
-use crate::internal::marker;
 use crate::journal::Note;
 use crate::key::Key;
 use crate::kv::{Family, Kv};
 use crate::level::{self, LARGE_TRANSACTIONS};
 use crate::limits::{PRECONDITIONS_PER_WRITE, TRANSACTION_WRITES, TRANSACTION_WRITES_AT_LEVEL_1};
+use crate::marker;
 use crate::object::{Meta, Object};
 use crate::outcome::{Outcome, Refusal};
 use crate::requests::{self, Done, RequestTag};
@@ -36,7 +36,7 @@ impl<K: Kv> Stage<'_, K> {
         // The level is read for each transaction: replicas cut the log into different batches.
         let marks = planned.len() > 1 + usize::from(note.is_some())
             && !self.is_fork
-            && level::is_reached(&self.view, marker::LEVEL);
+            && level::is_reached(&self.view, level::MARKERS);
         let place = self.changes.len();
         let outcome = self.commit(planned, note, transaction);
         if marks && (self.changes.get(place)).is_some_and(|set| marker::is_needed(set)) {

@@ -71,7 +71,7 @@ impl Ledger {
             segment,
             room: JOURNAL_ENTRY_BYTES,
             // Read for each entry: sizes decide what is dropped, and replicas have different batches.
-            is_short: level::is_reached(view, stored::SHORT_LEVEL),
+            is_short: level::is_reached(view, level::SHORT_JOURNAL),
         };
         let mut items: Vec<_> = made.iter().map(|change| writing.change(change)).collect();
         let dependents = note.dependents.iter().filter_map(|key| Key::decode(key));

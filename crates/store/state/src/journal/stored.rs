@@ -8,10 +8,6 @@ use crate::kv::{Family, Kv, KvError};
 use bytes::Bytes;
 use prost::Message;
 
-/// From this level on, an entry leaves its user and tool to its segment, and has UUIDs in binary.
-/// Values are encrypted one by one, so the engine cannot compress that away.
-pub(super) const SHORT_LEVEL: u32 = 11;
-
 pub(super) const EXTENT: [u8; 2] = [PREFIX, b'x'];
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -5,7 +5,10 @@ mod alerts;
 use super::*;
 use crate::{
     Query,
-    internal::{Answer, Finding, Next, Object, Snapshot, Unavailable},
+    finding::{Finding, Next},
+    object::Object,
+    snapshot::{Answer, Snapshot},
+    wording::Unavailable,
 };
 use pontoon_replication::internal::REPLICAS;
 use serde_json::{Value, json};

@@ -1,7 +1,10 @@
 //! Causes that take a change of the shop's objects.
 
 use super::{answered, down, object, pod, shop, survey, survey_of, tally};
-use crate::internal::{Acknowledgement, Acknowledgements, Level, Object, Survey};
+use crate::acknowledgement::Acknowledgements;
+use crate::finding::{Acknowledgement, Level};
+use crate::object::Object;
+use crate::survey::Survey;
 use serde_json::{Value, json};
 
 /// The shop, with one field in the spec of an object.

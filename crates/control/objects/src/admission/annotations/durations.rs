@@ -9,7 +9,7 @@ use pontoon_types::internal::duration;
 use std::time::Duration;
 
 /// The level from which on every server reads all forms of [`duration::parse`].
-const LEVEL: u32 = 9;
+const LEVEL: u32 = level::REPLICATED_VOLUMES;
 
 /// Velero's annotations are not checked: they may be meant for Velero.
 const BACKUP_TIMEOUTS: [&str; 3] = [

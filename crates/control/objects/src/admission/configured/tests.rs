@@ -2,9 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::internal::trial::Trial;
 use crate::json::meta_text;
 use crate::respond::http_code;
+use crate::restore::trial::Trial;
 use crate::{
     Answer, Catalogue, Drafted, Origin, Question, Request, Start, Target, User, VerbError,
     Webhooks, Writer,

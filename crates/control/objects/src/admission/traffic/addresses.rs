@@ -5,10 +5,10 @@
 //! `edit` can write neither, but a Role with `*` can. So a right in one namespace is not enough: the
 //! programs that write these for a living have theirs in the whole cluster.
 
-use crate::internal::external_ips::Grants;
 use crate::rbac::{self, Access};
 use crate::summaries::{NodeSummary, PodSummary};
 use crate::traffic::ServiceAddresses;
+use crate::traffic::external_ips::Grants;
 use crate::typed::Lazy;
 use crate::{Review, Target, VerbError};
 use ipnet::IpNet;

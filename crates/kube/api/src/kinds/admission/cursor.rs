@@ -1,6 +1,6 @@
 //! A value of an object together with its path, and the checks that many fields share.
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path};
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -1,8 +1,8 @@
 //! The specs of admission policies and of their bindings.
 
 use super::{Cursor, Phase, fill, matching};
-use crate::internal::checks::Checks as _;
 use crate::jsonpath::Template;
+use crate::kinds::checks::Checks as _;
 use crate::limits::AUDIT_ANNOTATIONS;
 use crate::validation::{Errors, FieldError, format};
 use serde_json::{Value, json};

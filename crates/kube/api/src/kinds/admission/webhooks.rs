@@ -1,7 +1,7 @@
 //! The webhooks of a MutatingWebhookConfiguration or a ValidatingWebhookConfiguration.
 
 use super::{Cursor, Phase, fill, matching};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
 //! What an autoscaler may ask for.
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::pod::resources::{self, amount};
 use crate::quantity::Quantity;
 use crate::validation::{Errors, FieldError, Path, format};

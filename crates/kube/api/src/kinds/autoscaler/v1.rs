@@ -2,8 +2,8 @@
 //! utilisation of processors. Annotations carry the rest, so a client of `v1` loses nothing.
 
 use super::Autoscalers;
-use crate::internal::checks::Checks as _;
 use crate::kind::{Descriptor, Form, Part};
+use crate::kinds::checks::Checks as _;
 use crate::kinds::reader;
 use crate::kinds::typed::Definition;
 use crate::validation::{Errors, Path};

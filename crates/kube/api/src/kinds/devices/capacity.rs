@@ -1,7 +1,7 @@
 //! The amounts of a slice: capacities with their request policies, and counters.
 
 use super::rules::{self, ENTRIES};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::pod::resources::amount;
 use crate::quantity::Quantity;
 use crate::validation::{Errors, Path};

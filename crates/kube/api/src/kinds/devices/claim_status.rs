@@ -2,7 +2,7 @@
 
 use super::{requests, rules};
 use crate::device_claim::{allocation, consumers, results};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::conditions;
 use crate::kinds::pod::placement::required_nodes;
 use crate::kinds::storage::driver_name;

@@ -1,8 +1,8 @@
 //! DeviceClass: the selectors and the configuration that all requests for it share.
 
 use super::rules::{self, ENTRIES};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Descriptor};
+use crate::kinds::checks::Checks as _;
 use crate::kinds::pod::resources::is_extended;
 use crate::kinds::typed::Definition;
 use crate::validation::{Errors, Path, format};

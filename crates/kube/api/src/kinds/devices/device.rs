@@ -2,7 +2,7 @@
 
 use super::capacity;
 use super::rules::{self, EFFECTS, ENTRIES};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::pod::placement::required_nodes;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::NodeSelector;

@@ -2,7 +2,7 @@
 
 use super::rules::{self, EFFECTS, ENTRIES};
 use crate::device_claim::{alternatives, requests};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::resource::v1::{
     DeviceRequest, DeviceToleration, ExactDeviceRequest, ResourceClaimSpec,

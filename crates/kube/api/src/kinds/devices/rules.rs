@@ -1,6 +1,6 @@
 //! The rules that several kinds of the group share.
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::storage::driver_name;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::resource::v1::{DeviceSelector, OpaqueDeviceConfiguration};

@@ -2,8 +2,8 @@
 
 use super::device::{self, Nodes};
 use super::{capacity, rules};
-use crate::internal::checks::Checks as _;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
+use crate::kinds::checks::Checks as _;
 use crate::kinds::storage::driver_name;
 use crate::kinds::typed::{Definition, immutable_fields, selectable};
 use crate::validation::{self, Errors, Path};

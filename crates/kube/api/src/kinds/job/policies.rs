@@ -2,7 +2,7 @@
 
 use super::spec::NEEDS_INDEXES;
 use crate::batch::{self, Indexes};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::workload;
 use crate::limits::{JOB_EXIT_CODES, JOB_INDEXES_BYTES, JOB_RULES};
 use crate::validation::{Errors, Path, format};

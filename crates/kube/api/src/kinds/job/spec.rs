@@ -2,7 +2,7 @@
 
 use super::policies;
 use crate::batch;
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::{pod, workload};
 use crate::limits::{JOB_INDEXES, JOB_INDEXES_OF_LARGE};
 use crate::validation::{self, Errors, Path, format};

@@ -1,7 +1,7 @@
 //! The rules for a Job's status. They hold for every writer, so a Job that has finished stays so.
 
 use crate::batch::{self, Indexes, holds};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::workload;
 use crate::validation::{Errors, Path, immutable};
 use k8s_openapi::api::batch::v1::{JobSpec, JobStatus};

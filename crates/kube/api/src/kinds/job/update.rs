@@ -1,7 +1,7 @@
 //! What may change in the spec of a Job.
 
 use crate::batch;
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::typed::immutable_fields;
 use crate::validation::{Errors, IMMUTABLE, Path, immutable};
 use k8s_openapi::api::batch::v1::{JobSpec, JobStatus};

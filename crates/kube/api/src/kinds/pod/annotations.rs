@@ -2,7 +2,7 @@
 
 use super::volumes;
 use crate::admission::MIRROR;
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{AppArmorProfile, Pod, PodSpec, SeccompProfile};
 use pontoon_types::internal::container_options::{self, ContainerOptions};

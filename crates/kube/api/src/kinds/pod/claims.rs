@@ -1,6 +1,6 @@
 //! A pod's claims of devices (dynamic resource allocation), and where it refers to them.
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{Container, Pod, PodExtendedResourceClaimStatus, PodSpec};
 use std::collections::{BTreeMap, BTreeSet};

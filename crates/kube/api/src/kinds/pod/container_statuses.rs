@@ -1,7 +1,7 @@
 //! The users and the devices in the statuses of containers.
 
 use super::{security, transitions};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{Container, LinuxContainerUser, Pod, ResourceStatus};
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,7 +2,7 @@
 
 use super::volumes::Volumes;
 use super::{env, probes, resources, security, volumes};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, ContainerPort, ContainerResizePolicy, ContainerRestartRule, PodSpec,

@@ -1,7 +1,7 @@
 //! Environment variables and where their values come from.
 
 use super::volumes::{self, Volumes};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, EnvFromSource, EnvVar, EnvVarSource, FileKeySelector, ObjectFieldSelector, PodSpec,

@@ -2,7 +2,7 @@
 
 use super::containers;
 use super::volumes::Volumes;
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{Container, EphemeralContainer, PodSpec};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! Where a pod may run: node selector, affinity, tolerations, spread.
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::{label_selector, metadata};
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{

@@ -1,7 +1,7 @@
 //! Projected volumes: files from several sources in one directory.
 
 use super::volumes::{downward_file, file_path, items, mode};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{PodSpec, ProjectedVolumeSource, VolumeProjection};
 use std::collections::BTreeSet;

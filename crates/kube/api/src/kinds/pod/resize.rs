@@ -1,7 +1,7 @@
 //! Resizing: the amounts of cpu and memory that a pod and its containers have may change while it runs.
 
 use crate::admission::MIRROR;
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::pod::qos_class;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, ResourceRequirements};

@@ -2,7 +2,7 @@
 
 pub(super) mod whole;
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::quantity::Quantity;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::ResourceRequirements;

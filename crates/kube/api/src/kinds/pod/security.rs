@@ -1,7 +1,7 @@
 //! Security contexts, and what the host's namespaces exclude.
 
 use super::volumes;
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::core::v1::{
     AppArmorProfile, Container, PodSpec, SeccompProfile, SecurityContext, Sysctl,

@@ -1,7 +1,7 @@
 //! The rules for a pod's spec as a whole, in the order in which Kubernetes reports them.
 
 use super::{containers, env, ephemeral, placement, resources, security, system, volumes};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{HostAlias, PodDNSConfig, PodSpec};
 use std::collections::BTreeSet;

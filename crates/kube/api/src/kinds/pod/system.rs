@@ -1,6 +1,6 @@
 //! What a pod may ask for on the operating system that it names.
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{PodSpec, SecurityContext};
 

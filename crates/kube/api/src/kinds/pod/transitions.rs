@@ -2,7 +2,7 @@
 //!
 //! Source: `ValidateContainerStateTransition` in Kubernetes' `pkg/apis/core/validation`.
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{Container, ContainerStatus, PodSpec, PodStatus};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! What an update may change in a pod: nearly nothing of its spec.
 
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{Affinity, NodeAffinity, PodSpec, Toleration};
 use std::collections::BTreeSet;

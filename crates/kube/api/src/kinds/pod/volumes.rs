@@ -1,7 +1,7 @@
 //! Volumes and the mounts that use them.
 
 use super::{env, projected};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::{in_tree, metadata, storage, volume_claim};
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{

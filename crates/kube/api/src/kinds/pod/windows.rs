@@ -1,7 +1,7 @@
 //! The rules for `windowsOptions`. Pontoon's nodes do not act on them.
 
 use super::system::contexts;
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{PodSpec, WindowsSecurityContextOptions};
 

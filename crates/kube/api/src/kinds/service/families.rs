@@ -5,7 +5,7 @@
 //! selector may have any families, because whoever writes its endpoints chooses their addresses.
 
 use super::{has_cluster_ip, is_headless};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::ServiceSpec;
 use std::collections::BTreeSet;

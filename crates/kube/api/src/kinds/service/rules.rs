@@ -1,7 +1,7 @@
 //! What may stand in a service.
 
 use super::{has_cluster_ip, is_balanced, is_external, is_headless, needs_health_check};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::kinds::metadata;
 use crate::kinds::pod::probes;
 use crate::validation::{self, Errors, Path, format};

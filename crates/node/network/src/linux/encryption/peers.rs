@@ -4,10 +4,10 @@
 //! reached, so an endpoint is left alone for as long as the peer is heard.
 
 use crate::dataplane::Protocol;
-use crate::internal::PeerNode;
 use crate::limits::{ENDPOINT_SILENCE, ENDPOINT_TRIAL, KEEPALIVE_SECONDS};
 use crate::linux::remote::Here;
 use crate::linux::wireguard::{Peer, PeerChange};
+use crate::peer_node::PeerNode;
 use crate::ranges::overlap;
 use ipnet::Ipv4Net;
 use pontoon_policy::encryption::{Announcement, Member, PublicKey};

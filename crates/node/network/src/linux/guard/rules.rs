@@ -9,10 +9,10 @@
 //! - Packets for the pods of a node of the other address family do not take the default route.
 
 use super::{Denials, Sealed, outsiders};
-use crate::internal::ipv4;
 use crate::linux::names::Names;
 use crate::linux::openings::Firewall;
 use crate::linux::remote::{self, Here, VXLAN_PORT};
+use crate::peer_node::ipv4;
 use ipnet::Ipv4Net;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};

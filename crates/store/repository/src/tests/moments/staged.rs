@@ -1,7 +1,9 @@
 //! Files that are staged while they change, and patched afterwards.
 
 use super::*;
-use crate::internal::{Cutoff, Medium, Pass, StageError, StagedBackup, StagingSpace};
+use crate::backup::cutoff::Cutoff;
+use crate::backup::staged::{Pass, StageError, StagedBackup};
+use crate::backup::staging::{Medium, StagingSpace};
 use rustix::fs::{FallocateFlags, MemfdFlags, fallocate, memfd_create};
 use std::cell::{Cell, RefCell};
 use std::os::unix::fs::FileExt;

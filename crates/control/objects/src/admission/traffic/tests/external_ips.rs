@@ -1,6 +1,6 @@
 use super::{BOB, Cluster, ROOT, balancer, object, service, target};
 use crate::fields::Mode;
-use crate::internal::external_ips::Grants;
+use crate::traffic::external_ips::Grants;
 use pontoon_api::Part;
 use pontoon_state::Replica as _;
 use serde_json::{Value, json};

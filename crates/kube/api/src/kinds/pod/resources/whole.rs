@@ -1,7 +1,7 @@
 //! Requests and limits of a pod as a whole: `spec.resources` (KEP-2837).
 
 use super::{HUGE_PAGES, Resources};
-use crate::internal::checks::Checks as _;
+use crate::kinds::checks::Checks as _;
 use crate::pod::{self, Amounts, limited, requested};
 use crate::validation::{Errors, Path};
 use k8s_openapi::api::core::v1::{PodSpec, ResourceRequirements};
