@@ -165,6 +165,7 @@ fn completed(mut object: Value) -> Value {
 
 impl Survey {
     /// Puts the fault of a server first. The subject's kind is `Server`, which the API does not serve.
+    #[deprecated(note = "push a `Finding`")]
     pub fn add_server_fault(&mut self, member: u64, message: &str) {
         let finding = finding::Finding::of_server(member, "", message);
         self.causes.insert(0, ((&finding).into(), Vec::new()));

@@ -25,6 +25,7 @@ mod write;
 
 pub use attribution::Attribution;
 pub(crate) use attribution::Recording;
+#[allow(deprecated)]
 pub use compat::{latest, objects_at};
 pub use past::{between, created, walk_at};
 pub use runs::{Run, run_at};

@@ -9,6 +9,7 @@ pub(crate) mod rules;
 mod tests;
 mod usage;
 
+#[allow(deprecated)]
 pub use compat::{concerns, count, taken};
 
 use crate::{Target, VerbError};

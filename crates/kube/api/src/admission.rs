@@ -4,11 +4,10 @@
 //! they are made: by a client or by a controller. Nodes: TaintNodesByCondition.
 
 mod compat;
-#[cfg(test)]
-mod fixture;
 #[doc(hidden)]
 pub(crate) mod plugins;
 
+#[allow(deprecated)]
 pub use compat::{
     create, create_node, create_with, is_not_ready, service_account, update, without_tokens,
 };
@@ -43,8 +42,7 @@ pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::fixture::{create, create_node, service_account, update};
+    #![allow(clippy::unwrap_used, deprecated)]
     use super::*;
     use serde_json::{Value, json};
 

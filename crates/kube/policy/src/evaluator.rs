@@ -71,6 +71,18 @@ impl Evaluator {
         touched: &Touched,
         all_pods: impl FnOnce() -> Vec<Name>,
     ) -> Option<Snapshot> {
+        self.update_for(None, cluster, touched, all_pods)
+    }
+
+    /// With a `node`, only the facts of that node are kept. A pod of another node is then read only
+    /// if a group selects it.
+    pub(crate) fn update_for(
+        &mut self,
+        node: Option<&str>,
+        cluster: &dyn Cluster,
+        touched: &Touched,
+        all_pods: impl FnOnce() -> Vec<Name>,
+    ) -> Option<Snapshot> {
         if !cluster.has_policies() {
             return std::mem::take(self).is_active().then(Snapshot::default);
         }
@@ -90,6 +102,11 @@ impl Evaluator {
         }
         for namespace in &touched.namespaces {
             stale.extend(candidates(cluster, namespace, &LabelSelector::default()));
+        }
+        if let Some(node) = node {
+            stale.iter().for_each(|name| self.regroup(cluster, name));
+            let is_here = |name: &Name| cluster.glance(name).is_some_and(|it| it.1 == node);
+            stale.retain(|name| is_here(name) || self.endpoints.contains_key(name));
         }
         for name in stale {
             self.evaluate(cluster, name);
@@ -205,6 +222,20 @@ impl Evaluator {
         }
     }
 
+    /// Updates all groups for an endpoint whose earlier labels are not known.
+    fn regroup(&mut self, cluster: &dyn Cluster, name: &Name) {
+        let labels = cluster.glance(name).map(|(labels, _)| labels);
+        let may_select = |group: &Group| {
+            group.covers(cluster, name.namespace())
+                && labels.is_none_or(|it| selects(&group.selection.pods, it))
+        };
+        let is_needed = self.groups.values().any(may_select);
+        let endpoint = is_needed.then(|| read(cluster, name)).flatten();
+        for id in Vec::from_iter(self.groups.keys().copied()) {
+            self.set_member(cluster, id, name, endpoint.as_ref());
+        }
+    }
+
     /// Puts an endpoint into a group, or takes it out.
     fn set_member(
         &mut self,
@@ -285,7 +316,7 @@ impl Group {
     }
 
     /// What an endpoint of a covered namespace is in this group.
-    pub(crate) fn member(&self, id: Id, endpoint: &Endpoint) -> Option<Member> {
+    fn member(&self, id: Id, endpoint: &Endpoint) -> Option<Member> {
         let port = match &self.port {
             Some((protocol, name)) => Some(endpoint.port(*protocol, name)?),
             None => None,

@@ -34,6 +34,7 @@ mod snapshot;
 mod verdict;
 
 pub use cluster::{Cluster, Touched};
+#[allow(deprecated)]
 pub use compat::Tracker;
 pub use endpoint::{Endpoint, GATEWAY_LABEL, Labels, NAME_SERVER_LABEL, Name, SYSTEM_NAMESPACE};
 pub use evaluator::Evaluator;

@@ -11,6 +11,7 @@ use std::collections::HashSet;
 impl Entry {
     /// As [`Entry::read`], with named ports only, and with endpoints only for a headless service.
     #[must_use]
+    #[deprecated(note = "use `Entry::read`")]
     pub fn of<'a>(
         service: &Service,
         slices: impl IntoIterator<Item = &'a EndpointSlice>,

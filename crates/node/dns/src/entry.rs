@@ -194,6 +194,7 @@ mod tests {
     }
 
     #[test]
+    #[allow(deprecated)]
     fn a_service_with_an_address_has_all_its_ports_and_its_endpoints() {
         let spec = json!({ "clusterIP": "10.96.0.20", "clusterIPs": ["10.96.0.20"],
             "ports": [{ "port": 80 }, { "name": "dns", "port": 53, "protocol": "UDP" }] });

@@ -44,6 +44,7 @@ use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
 
+#[allow(deprecated)]
 pub use self::compat::enter;
 pub use self::holder::holder_main;
 pub use self::outbound::Outbound;
@@ -397,6 +398,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[allow(deprecated)]
     fn a_process_with_threads_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         // The test runner has threads of its own.

@@ -3,6 +3,7 @@
 //!
 //! The test plays all parts: started without a part it directs the others. When it is root it also
 //! runs everything as user 65534 (`nobody`), from a directory which that user may write.
+#![allow(deprecated)]
 #![allow(clippy::unwrap_used)]
 
 use std::ffi::OsString;

@@ -19,6 +19,8 @@ impl Repository {
     ///
     /// # Errors
     /// Any file that cannot be read is an error, and there is no snapshot then.
+    #[deprecated(note = "nodes take backups in stages; ask the cluster for one")]
+    #[allow(deprecated)]
     pub fn back_up_directory(
         &self,
         directory: &Path,

@@ -1,4 +1,5 @@
 //! Whole backups in a directory, read by Debian's `restic` too, over a store that can fail.
+#![allow(deprecated)]
 #![allow(clippy::unwrap_used)]
 
 mod availability;

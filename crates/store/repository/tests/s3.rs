@@ -1,4 +1,5 @@
 //! A repository in a real S3 server, `rclone serve s3`. `make test-s3` runs it.
+#![allow(deprecated)]
 #![allow(clippy::unwrap_used)]
 
 use pontoon_repository::{

@@ -9,6 +9,7 @@ impl Kubeconfig {
     ///
     /// # Errors
     /// See [`KubeconfigError`].
+    #[deprecated(note = "use `Profile::parse`")]
     pub fn parse(path: &Path, text: &[u8], context: Option<&str>) -> Result<Self, KubeconfigError> {
         Profile::parse(path, text, context)?.into_base(path.to_owned())
     }

@@ -1,3 +1,4 @@
+#![allow(deprecated)]
 #![allow(clippy::unwrap_used)]
 use super::*;
 use crate::{Authorities, Identity, pem};

@@ -185,6 +185,7 @@ async fn the_list_counts_no_copy_whose_repository_was_removed() {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn an_unchanged_volume_gets_no_snapshot_that_needs_a_lost_pack() {
     let directory = tempfile::tempdir().unwrap();
     let stage = backed_up(directory.path()).await;

@@ -393,6 +393,7 @@ impl Stage {
     }
 
     /// Stores the snapshot of a backup job, and gives the result to report.
+    #[allow(deprecated)]
     pub(super) fn copy(&self, id: &str, job: &Job) -> node::BackupJobResult {
         let data = self.directory.join("data");
         std::fs::create_dir_all(&data).unwrap();

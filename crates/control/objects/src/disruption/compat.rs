@@ -28,6 +28,7 @@ impl Budget {
     ///
     /// # Errors
     /// Why the number of expected pods is not known.
+    #[deprecated(note = "use `count`")]
     pub fn balance<'a>(&self, view: &'a View) -> Result<Balance<'a>, String> {
         let count = self.count(view)?;
         Ok(Balance {

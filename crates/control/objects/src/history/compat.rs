@@ -11,6 +11,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// [`KvError`] when the store cannot be read.
+#[deprecated(note = "use `walk_at`")]
 pub fn objects_at(
     journal: &Journal,
     view: &View,
@@ -25,6 +26,7 @@ pub fn objects_at(
 ///
 /// # Errors
 /// [`KvError`] when the store cannot be read.
+#[deprecated(note = "ask the API server for the history")]
 pub fn latest(
     journal: &Journal,
     until: Revision,

@@ -3,6 +3,7 @@
 
 mod compat;
 
+#[allow(deprecated)]
 pub use compat::foreign_to_pods;
 
 use super::labels::is_other_node;

@@ -1,13 +1,12 @@
 //! The released forms of a quota's rules, which take JSON.
 
-mod untyped;
-
 use super::Count;
 use super::rules::Quota;
 use super::usage::Consumer;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ResourceQuota;
 use pontoon_api::decode;
+use pontoon_api::internal::{lenient, without_mistyped};
 use pontoon_api::quantity::Quantity;
 use pontoon_state::View;
 use serde_json::Value;
@@ -15,28 +14,25 @@ use std::collections::BTreeMap;
 
 /// Whether a quota counts objects of this resource.
 #[must_use]
+#[deprecated(note = "read the quota's `status`, which the cluster keeps")]
 pub fn concerns(quota: &Value, resource: &str) -> bool {
     read(quota).concerns(resource)
 }
 
 /// What an object takes from a quota.
 #[must_use]
+#[deprecated(note = "read the quota's `status`, which the cluster keeps")]
 pub fn taken(quota: &Value, resource: &str, object: &Value) -> BTreeMap<String, Quantity> {
-    let typed = decode::typed::<ResourceQuota>(quota);
-    if let (Ok(quota), Ok(object)) = (typed, Consumer::written(resource, object)) {
-        return Quota::from(quota).taken(resource, &object);
-    }
-    if !untyped::is_in_scope(quota, resource, object) {
-        return BTreeMap::new();
-    }
-    let mut taken = untyped::of(resource, object);
-    taken.retain(|name, amount| !amount.is_zero() && quota["spec"]["hard"].get(name).is_some());
-    taken
+    let read = |object: &Value| Consumer::written(resource, object).ok();
+    let object = without_mistyped(object, &|it| read(&it).is_some());
+    let object = object.as_ref().and_then(read).unwrap_or(Consumer::Other);
+    Quota::from(lenient::<ResourceQuota>(quota)).taken(resource, &object)
 }
 
 /// Counts what a quota's namespace uses. It decodes the pods, services and claims that the quota
 /// concerns; other objects cost nothing.
 #[must_use]
+#[deprecated(note = "read the quota's `status`, which the cluster keeps")]
 pub fn count(view: &View, quota: &Value, now: Timestamp) -> Count {
     read(quota).count(view, now)
 }
@@ -46,6 +42,7 @@ fn read(quota: &Value) -> Quota {
 }
 
 #[cfg(test)]
+#[allow(deprecated)]
 mod tests {
     use super::*;
     use serde_json::json;

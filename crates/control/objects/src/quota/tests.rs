@@ -1,3 +1,5 @@
+#![allow(deprecated)]
+
 use super::taken;
 use serde_json::{Value, json};
 

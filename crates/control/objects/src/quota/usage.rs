@@ -17,7 +17,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 /// What stands between a storage class and a resource in the name of a limit for that class.
-pub(super) const OF_CLASS: &str = ".storageclass.storage.k8s.io/";
+const OF_CLASS: &str = ".storageclass.storage.k8s.io/";
 
 /// What follows a device class in the name of a limit for its devices.
 const DEVICES: &str = ".deviceclass.resource.k8s.io/devices";
@@ -31,7 +31,7 @@ pub(super) const WEIGHED: [&str; 4] = [
 ];
 
 /// Resources that a quota can count without the prefix `count/`.
-pub(super) const PLAIN: [&str; 7] = [
+const PLAIN: [&str; 7] = [
     ConfigMap::RESOURCE,
     PersistentVolumeClaim::RESOURCE,
     Pod::RESOURCE,
@@ -41,9 +41,9 @@ pub(super) const PLAIN: [&str; 7] = [
     Service::RESOURCE,
 ];
 
-pub(super) const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
+const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
 
-pub(super) const ONE: Quantity = Quantity::from_units(1);
+const ONE: Quantity = Quantity::from_units(1);
 
 /// An object as quotas see it.
 pub(super) enum Consumer {

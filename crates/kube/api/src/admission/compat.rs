@@ -1,11 +1,13 @@
 //! The released forms of the plug-ins, and what agents without tokens need. They work on JSON, also
 //! on such that does not fit its kind.
 
-use super::{MIRROR, PREEMPTION, PRIORITIES, Refused, TAINTS, TOKEN_PATH, TOKEN_VOLUME};
-use crate::admission::plugins::{ACCOUNT, TOLERATION_SECONDS, merge, token_source};
-use crate::quantity::Quantity;
-use k8s_openapi::api::core::v1::Toleration;
-use serde_json::{Map, Value, json};
+use super::plugins::{self, named};
+use super::{Refused, TAINTS, TOKEN_VOLUME};
+use crate::decode::lenient::lenient;
+use k8s_openapi::api::core::v1::Pod;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
 /// Admits a pod of `namespace` for its service account: it pulls images as the account does, and
 /// gets the account's token in a volume unless the pod or the account does not want it. `find`
@@ -15,88 +17,20 @@ use serde_json::{Map, Value, json};
 ///
 /// # Errors
 /// Kubernetes' words for an account that does not exist.
+#[deprecated(note = "the API server admits objects; a dry run shows the result")]
 pub fn service_account(
     pod: &mut Value,
     namespace: &str,
     suffix: Option<&str>,
     find: impl FnOnce(&str) -> Option<Value>,
 ) -> Result<(), Refused> {
-    let is_mirror = !pod["metadata"]["annotations"][MIRROR].is_null();
-    let Some(spec) = pod.get_mut("spec").and_then(Value::as_object_mut) else {
-        return Ok(());
-    };
-    let name = account(spec).to_owned();
-    let account = match find(&name) {
-        Some(account) => account,
-        None if name == ACCOUNT => Value::Null,
-        None => {
-            return Err(Refused(format!(
-                "error looking up service account {namespace}/{name}: serviceaccount \"{name}\" not found"
-            )));
-        }
-    };
-    let wish = |of: &Value| of["automountServiceAccountToken"].as_bool();
-    let own = spec
-        .get("automountServiceAccountToken")
-        .and_then(Value::as_bool);
-    let wanted = own.or_else(|| wish(&account)).unwrap_or(true);
-    if let Some(suffix) = suffix.filter(|_| wanted && !is_mirror) {
-        mount_token(spec, suffix);
-    }
-    let own = spec.get("imagePullSecrets").and_then(Value::as_array);
-    if own.is_none_or(Vec::is_empty)
-        && let Some(secrets) = account["imagePullSecrets"].as_array()
-        && !secrets.is_empty()
-    {
-        let secrets = secrets.clone();
-        spec.insert("imagePullSecrets".into(), secrets.into());
-    }
-    Ok(())
-}
-
-/// Shows the token to every container that has nothing else at its path.
-fn mount_token(spec: &mut Map<String, Value>, suffix: &str) {
-    let volumes = spec.get("volumes").and_then(Value::as_array);
-    let present = volumes
-        .into_iter()
-        .flatten()
-        .filter_map(|volume| volume["name"].as_str())
-        .find(|name| name.starts_with(TOKEN_VOLUME))
-        .map(str::to_owned);
-    let is_there = present.is_some();
-    let name = present.unwrap_or_else(|| format!("{TOKEN_VOLUME}{suffix}"));
-    let mut is_needed = false;
-    for list in ["initContainers", "containers"] {
-        let containers = spec.get_mut(list).and_then(Value::as_array_mut);
-        for container in containers.into_iter().flatten() {
-            let mount = json!({"name": name, "readOnly": true, "mountPath": TOKEN_PATH});
-            let Some(container) = container.as_object_mut() else {
-                continue;
-            };
-            let Some(mounts) = list_in(container, "volumeMounts") else {
-                continue;
-            };
-            if mounts.iter().all(|mount| mount["mountPath"] != TOKEN_PATH) {
-                mounts.push(mount);
-                is_needed = true;
-            }
-        }
-    }
-    if is_needed
-        && !is_there
-        && let Some(volumes) = list_in(spec, "volumes")
-    {
-        volumes.push(json!({"name": name, "projected": token_source()}));
-    }
-}
-
-/// A list that is made where there is none. `None` for what is no list, which the kind refuses.
-fn list_in<'a>(object: &'a mut Map<String, Value>, name: &str) -> Option<&'a mut Vec<Value>> {
-    let list = object.entry(name).or_insert(Value::Null);
-    if list.is_null() {
-        *list = json!([]);
-    }
-    list.as_array_mut()
+    edit(pod, |pod: &mut Pod| {
+        let Some(spec) = &pod.spec else {
+            return Ok(());
+        };
+        let account = find(plugins::account_name(spec)).as_ref().map(lenient);
+        plugins::service_account(pod, namespace, suffix, account.as_ref())
+    })
 }
 
 /// Takes the tokens out of the volumes that admission gave a pod: for a node whose agent cannot
@@ -120,20 +54,13 @@ pub fn without_tokens(pod: &mut Value) -> bool {
     found
 }
 
-/// The service account that a pod's spec stands for.
-fn account(spec: &Map<String, Value>) -> &str {
-    ["serviceAccountName", "serviceAccount"]
-        .into_iter()
-        .filter_map(|member| spec.get(member)?.as_str())
-        .find(|name| !name.is_empty())
-        .unwrap_or(ACCOUNT)
-}
-
 /// Admits a pod that is about to be created. `runtime_class` finds a RuntimeClass by its name. A
 /// pod without the shape of one is left for its kind to refuse.
 ///
 /// # Errors
 /// Kubernetes' words for why it is forbidden.
+#[deprecated(note = "the API server admits objects; a dry run shows the result")]
+#[allow(deprecated)]
 pub fn create(
     pod: &mut Value,
     runtime_class: impl FnOnce(&str) -> Option<Value>,
@@ -145,43 +72,28 @@ pub fn create(
 ///
 /// # Errors
 /// As [`create`].
+#[deprecated(note = "the API server admits objects; a dry run shows the result")]
 pub fn create_with(
     pod: &mut Value,
     runtime_class: impl FnOnce(&str) -> Option<Value>,
     priority_class: impl FnOnce(Option<&str>) -> Option<Value>,
 ) -> Result<(), Refused> {
-    let Some(spec) = pod.get_mut("spec").and_then(Value::as_object_mut) else {
-        return Ok(());
-    };
-    let named = |spec: &Map<String, Value>, member: &str| {
-        let name = spec.get(member).and_then(Value::as_str).unwrap_or("");
-        (!name.is_empty()).then(|| name.to_owned())
-    };
-    if named(spec, "serviceAccountName").is_none() && named(spec, "serviceAccount").is_none() {
-        spec.insert("serviceAccountName".into(), ACCOUNT.into());
-    }
-    let class =
-        match named(spec, "runtimeClassName") {
-            None => None,
-            Some(name) => Some(runtime_class(&name).ok_or_else(|| {
-                Refused(format!("pod rejected: RuntimeClass \"{name}\" not found"))
-            })?),
+    edit(pod, |pod: &mut Pod| {
+        let Some(spec) = &mut pod.spec else {
+            return Ok(());
         };
-    let name = named(spec, "priorityClassName");
-    priority(
-        spec,
-        name.as_deref(),
-        priority_class(name.as_deref()).as_ref(),
-    )?;
-    overhead(spec, class.as_ref())?;
-    default_tolerations(spec);
-    if let Some(class) = &class {
-        scheduling(spec, &class["scheduling"])?;
-    }
-    Ok(())
+        let runtime = named(&spec.runtime_class_name).and_then(runtime_class);
+        let priority = priority_class(named(&spec.priority_class_name));
+        let (runtime, priority) = (
+            runtime.as_ref().map(lenient),
+            priority.as_ref().map(lenient),
+        );
+        plugins::create(spec, runtime.as_ref(), priority.as_ref())
+    })
 }
 
 /// Admits a changed pod: what admission gave it at creation and the change leaves out stays.
+#[deprecated(note = "the API server admits objects; a dry run shows the result")]
 pub fn update(pod: &mut Value, old: &Value) {
     let Some(spec) = pod.get_mut("spec").and_then(Value::as_object_mut) else {
         return;
@@ -193,32 +105,18 @@ pub fn update(pod: &mut Value, old: &Value) {
             spec.insert(member.into(), value.clone());
         }
     }
-    default_tolerations(spec);
+    edit(pod, |pod: &mut Pod| {
+        if let Some(spec) = &mut pod.spec {
+            plugins::update(spec, None, None);
+        }
+    });
 }
 
 /// Taints a node that is about to be created as not ready: no pod comes to it before the node
 /// controller has seen it ready (Kubernetes' plug-in TaintNodesByCondition).
+#[deprecated(note = "the API server admits objects; a dry run shows the result")]
 pub fn create_node(node: &mut Value) {
-    let Some(node) = node.as_object_mut() else {
-        return;
-    };
-    let spec = node.entry("spec").or_insert(Value::Null);
-    if spec.is_null() {
-        *spec = json!({});
-    }
-    let Some(spec) = spec.as_object_mut() else {
-        return;
-    };
-    let taints = spec.entry("taints").or_insert(Value::Null);
-    if taints.is_null() {
-        *taints = json!([]);
-    }
-    let Some(taints) = taints.as_array_mut() else {
-        return;
-    };
-    if !taints.iter().any(is_not_ready) {
-        taints.push(json!({"key": TAINTS[0], "effect": "NoSchedule"}));
-    }
+    edit(node, plugins::create_node);
 }
 
 /// Whether a taint is the one that [`create_node`] gives.
@@ -227,146 +125,66 @@ pub fn is_not_ready(taint: &Value) -> bool {
     taint["key"] == TAINTS[0] && taint["effect"] == "NoSchedule"
 }
 
-fn priority(
-    spec: &mut Map<String, Value>,
-    name: Option<&str>,
-    class: Option<&Value>,
-) -> Result<(), Refused> {
-    let policy = class
-        .and_then(|class| class["preemptionPolicy"].as_str())
-        .unwrap_or(PREEMPTION);
-    let computed = match (name, class) {
-        (_, Some(class)) => {
-            spec.insert(
-                "priorityClassName".into(),
-                class["metadata"]["name"].clone(),
-            );
-            class["value"].as_i64().unwrap_or(0)
-        }
-        (None, None) => 0,
-        (Some(name), None) => PRIORITIES
-            .iter()
-            .find(|(known, _)| *known == name)
-            .map(|(_, value)| *value)
-            .ok_or_else(|| Refused(format!("no PriorityClass with name {name} was found")))?,
-    };
-    if let Some(given) = spec.get("priority").and_then(Value::as_i64)
-        && given != computed
-    {
-        return Err(Refused(format!(
-            "the integer value of priority ({given}) must not be provided in pod spec; priority admission controller \
-             computed {computed} from the given PriorityClass name"
-        )));
+/// Makes a typed change in JSON.
+fn edit<K: Serialize + DeserializeOwned + Default, T>(
+    json: &mut Value,
+    change: impl FnOnce(&mut K) -> T,
+) -> T {
+    let mut object: K = lenient(json);
+    let before = json!(object);
+    let result = change(&mut object);
+    if json.is_object() {
+        copy_changes(json, &before, &json!(object));
     }
-    if let Some(given) = spec.get("preemptionPolicy").and_then(Value::as_str)
-        && given != policy
-    {
-        return Err(Refused(format!(
-            "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; priority admission controller \
-             computed {policy} from the given PriorityClass name"
-        )));
-    }
-    spec.insert("priority".into(), computed.into());
-    spec.insert("preemptionPolicy".into(), policy.into());
-    Ok(())
+    result
 }
 
-fn overhead(spec: &mut Map<String, Value>, class: Option<&Value>) -> Result<(), Refused> {
-    let wanted = class.and_then(|class| class["overhead"]["podFixed"].as_object());
-    let given = spec.get("overhead").and_then(Value::as_object);
-    let text = match (wanted, given) {
-        (None, None) => return Ok(()),
-        (None, Some(_)) => {
-            "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead"
-        }
-        (Some(wanted), Some(given)) if !same_amounts(wanted, given) => {
-            "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"
-        }
-        (Some(wanted), _) => {
-            let wanted = wanted.clone();
-            spec.insert("overhead".into(), wanted.into());
-            return Ok(());
-        }
-    };
-    Err(Refused(text.into()))
-}
-
-fn same_amounts(one: &Map<String, Value>, other: &Map<String, Value>) -> bool {
-    let amount = |value: &Value| Some(value.as_str()?.parse::<Quantity>().ok()?.nanos());
-    one.len() == other.len()
-        && one.iter().all(|(name, value)| {
-            other
-                .get(name)
-                .is_some_and(|other| other == value || amount(other) == amount(value))
-        })
-}
-
-/// Merges what a RuntimeClass says of where its pods can run.
-fn scheduling(spec: &mut Map<String, Value>, class: &Value) -> Result<(), Refused> {
-    if let Some(selector) = class["nodeSelector"].as_object() {
-        let own = spec.entry("nodeSelector").or_insert_with(|| json!({}));
-        if own.is_null() {
-            *own = json!({});
-        }
-        for (key, value) in selector {
-            let Some(own) = own.as_object_mut() else {
-                break;
-            };
-            let given = own.entry(key).or_insert_with(|| value.clone());
-            if given != value {
-                let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-                return Err(Refused(format!(
-                    "conflict: runtimeClass.scheduling.nodeSelector[{key}] = {}; pod.spec.nodeSelector[{key}] = {}",
-                    text(value),
-                    text(given)
-                )));
+/// Leaves alone what did not change, such as members that the type does not know. A
+/// mistyped list or map stays too, for its kind to refuse.
+fn copy_changes(json: &mut Value, before: &Value, after: &Value) {
+    match (json, after) {
+        _ if before == after => {}
+        (Value::Object(members), Value::Object(after)) => {
+            members.retain(|name, _| before[name].is_null() || after.contains_key(name));
+            for (name, after) in after.iter().filter(|(name, it)| before[name] != **it) {
+                copy_changes(
+                    members.entry(name).or_insert(Value::Null),
+                    &before[name],
+                    after,
+                );
             }
         }
-    }
-    if class["tolerations"].is_array()
-        && let (Some(own), Some(more)) = (
-            tolerations(spec.get("tolerations").unwrap_or(&Value::Null)),
-            tolerations(&class["tolerations"]),
-        )
-    {
-        let merged = merge(own.into_iter().chain(more).collect());
-        spec.insert("tolerations".into(), json!(merged));
-    }
-    Ok(())
-}
-
-fn tolerations(list: &Value) -> Option<Vec<Toleration>> {
-    match list {
-        Value::Null => Some(Vec::new()),
-        list => serde_json::from_value(list.clone()).ok(),
-    }
-}
-
-fn default_tolerations(spec: &mut Map<String, Value>) {
-    let list = spec.entry("tolerations").or_insert_with(|| json!([]));
-    if list.is_null() {
-        *list = json!([]);
-    }
-    let Some(list) = list.as_array_mut() else {
-        return;
-    };
-    for taint in TAINTS {
-        let known = list.iter().any(|toleration| {
-            let text = |member: &str| toleration[member].as_str().unwrap_or("");
-            (text("key") == taint || text("key").is_empty())
-                && (text("effect") == "NoExecute" || text("effect").is_empty())
-        });
-        if !known {
-            list.push(json!({
-                "key": taint, "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": TOLERATION_SECONDS,
-            }));
+        (Value::Array(items), Value::Array(after)) => {
+            items.resize(after.len(), Value::Null);
+            for (index, item) in items.iter_mut().enumerate() {
+                copy_changes(item, &before[index], &after[index]);
+            }
         }
+        (json, Value::Object(_) | Value::Array(_)) if !json.is_null() => {}
+        (json, _) => json.clone_from(after),
     }
 }
 
 #[cfg(test)]
+#[allow(deprecated)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mistyped_part_stays_and_its_neighbours_are_admitted() {
+        let containers = json!([5, {"name": "a", "ports": "x"}, {"volumeMounts": "x"}]);
+        let mut pod = json!({"spec": {"tolerations": "x", "containers": containers}});
+        assert_eq!(create(&mut pod, |_| None), Ok(()));
+        assert_eq!(service_account(&mut pod, "a", Some("b"), |_| None), Ok(()));
+        assert_eq!(pod["spec"]["tolerations"], "x");
+        let admitted = &pod["spec"]["containers"];
+        assert_eq!(
+            (&admitted[0], &admitted[2]),
+            (&containers[0], &containers[2])
+        );
+        assert_eq!(admitted[1]["ports"], "x");
+        assert_eq!(admitted[1]["volumeMounts"][0]["name"], "kube-api-access-b");
+    }
 
     #[test]
     fn a_pod_with_a_mistyped_field_is_admitted_like_any_other() {

@@ -12,10 +12,10 @@ use k8s_openapi::api::scheduling::v1::PriorityClass;
 
 /// How long a pod that says nothing of it stays on a node that is not ready or not reached
 /// (`--default-not-ready-toleration-seconds`, `--default-unreachable-toleration-seconds`).
-pub(crate) const TOLERATION_SECONDS: i64 = 300;
+const TOLERATION_SECONDS: i64 = 300;
 
 /// The account of a pod that names none. A controller gives it to every namespace.
-pub(crate) const ACCOUNT: &str = "default";
+const ACCOUNT: &str = "default";
 
 /// How long the token lasts. Kubernetes asks for these seven seconds more than an hour to tell its
 /// own requests from others'.
@@ -164,7 +164,7 @@ fn mount_token(spec: &mut PodSpec, suffix: &str) {
 }
 
 /// The files that client libraries read: the token, the cluster CA, the namespace.
-pub(crate) fn token_source() -> ProjectedVolumeSource {
+fn token_source() -> ProjectedVolumeSource {
     let [mut token, mut ca, mut namespace]: [VolumeProjection; 3] = Default::default();
     token.service_account_token = Some(ServiceAccountTokenProjection {
         audience: None,
@@ -267,7 +267,7 @@ fn scheduling(spec: &mut PodSpec, class: &Scheduling) -> Result<(), Refused> {
 }
 
 /// Leaves out what another toleration covers; of equal ones the first stays.
-pub(crate) fn merge(all: Vec<Toleration>) -> Vec<Toleration> {
+fn merge(all: Vec<Toleration>) -> Vec<Toleration> {
     if all.len() > crate::limits::TOLERATIONS_MERGED {
         return all;
     }

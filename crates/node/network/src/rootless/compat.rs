@@ -7,6 +7,7 @@ use nix::sched::CloneFlags;
 ///
 /// # Errors
 /// [`EnterError::Forbidden`] where user namespaces are not allowed; the process is then where it was, and may go on without.
+#[deprecated(note = "use `enter_node`")]
 pub fn enter(options: &Options) -> Result<Entered, EnterError> {
     let (entered, _) = enter_users_and_mounts(options)?;
     join(entered.holder, "net", CloneFlags::CLONE_NEWNET)?;

@@ -11,7 +11,9 @@ use crate::isolation::{
 };
 use crate::nodes::{Node, ip};
 use pontoon_network::dataplane::{self, Attached, Dataplane, Enforced, PolicyDelta};
-use pontoon_policy::{End, Endpoint, Fact, MemoryCluster, Name, Protocol, Tracker};
+use pontoon_policy::{
+    Cluster as _, End, Endpoint, Evaluator, Fact, MemoryCluster, Name, Protocol, Snapshot,
+};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
@@ -30,7 +32,10 @@ const RED_ADMITS_B: &str =
     "red policyTypes: [Ingress], ingress: [{from: [{podSelector: {matchLabels: {app: b}}}]}]";
 
 struct Stage {
-    nodes: [(Node, Tracker, BTreeMap<String, Fact>); 2],
+    nodes: [(Node, BTreeMap<String, Fact>); 2],
+    evaluator: Evaluator,
+    /// What both nodes enforce.
+    enforced: Snapshot,
     cluster: MemoryCluster,
     pods: Vec<Attached>,
     endpoints: BTreeMap<usize, Endpoint>,
@@ -47,11 +52,7 @@ impl Stage {
             ip(&format!(
                 "route add 10.244.{number}.0/24 via 192.168.77.{number}"
             ));
-            (
-                node,
-                Tracker::new(&(number - 1).to_string()),
-                BTreeMap::new(),
-            )
+            (node, BTreeMap::new())
         });
         let pods = PODS
             .iter()
@@ -60,6 +61,8 @@ impl Stage {
             .collect();
         let mut stage = Self {
             nodes,
+            evaluator: Evaluator::default(),
+            enforced: Snapshot::default(),
             cluster: MemoryCluster::default(),
             pods,
             endpoints: BTreeMap::new(),
@@ -104,9 +107,14 @@ impl Stage {
 
     fn follow(&mut self) {
         let touched = std::mem::take(&mut self.cluster.touched);
-        for (node, tracker, facts) in &mut self.nodes {
+        let pods = || ["0", "1"].map(|node| self.cluster.pods_on(node)).concat();
+        let newest = self.evaluator.update(&self.cluster, &touched, pods);
+        let newest = newest.unwrap_or_else(|| self.enforced.clone());
+        let earlier = std::mem::replace(&mut self.enforced, newest);
+        for (index, (node, facts)) in self.nodes.iter_mut().enumerate() {
             let mut delta = PolicyDelta::default();
-            for (key, fact) in tracker.update(&self.cluster, &touched) {
+            for (key, json) in self.enforced.changes_since(&earlier, &index.to_string()) {
+                let fact: Option<Fact> = json.map(|it| serde_json::from_slice(&it).unwrap());
                 delta.gone.extend(facts.remove(&key));
                 delta.new.extend(fact.clone());
                 facts.extend(fact.map(|fact| (key, fact)));

@@ -11,6 +11,7 @@ impl Consensus {
     ///
     /// # Errors
     /// [`MembershipError`].
+    #[deprecated(note = "the leader follows the records of members")]
     pub async fn add_learner(&self, id: u64, address: &str) -> Result<(), MembershipError> {
         let _turn = self.membership.lock().await;
         self.raft
@@ -24,6 +25,7 @@ impl Consensus {
     ///
     /// # Errors
     /// [`MembershipError`].
+    #[deprecated(note = "the leader follows the records of members")]
     pub async fn promote(&self, ids: BTreeSet<u64>) -> Result<(), MembershipError> {
         let _turn = self.membership.lock().await;
         self.change(ChangeMembers::AddVoterIds(ids)).await

@@ -138,6 +138,7 @@ async fn a_rotation_under_writes_loses_none_and_changes_no_digest() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[allow(deprecated)]
 async fn who_was_down_during_a_rotation_or_comes_later_gets_the_keys_before_the_snapshot() {
     let mut members = Members::certified(&[1, 2, 3], forgetful()).await;
     let leader = members.pin_leader().await;

@@ -280,6 +280,7 @@ impl Members {
     }
 
     /// Starts members, and has `leader` make them voters.
+    #[allow(deprecated)]
     pub async fn grow(&mut self, leader: u64, ids: &[u64]) {
         let replica = self.at(leader).clone();
         for id in ids {

@@ -34,6 +34,7 @@ impl DirectoryBackup {
     ///
     /// # Errors
     /// See [`Error`].
+    #[deprecated(note = "nodes take backups in stages; ask the cluster for one")]
     pub fn copy_settled(&mut self, settled: Timestamp) -> Result<(), Error> {
         self.archive_settled(&Cutoff::at(settled))
     }
@@ -43,6 +44,7 @@ impl DirectoryBackup {
     ///
     /// # Errors
     /// It gives up at `until`. The backup can go on after an error.
+    #[deprecated(note = "nodes take backups in stages; ask the cluster for one")]
     pub fn capture(
         &self,
         aside: File,
@@ -82,6 +84,7 @@ impl DirectoryBackup {
     ///
     /// # Errors
     /// See [`Error`].
+    #[deprecated(note = "nodes take backups in stages; ask the cluster for one")]
     pub fn stood_still(&self, moment: &Moment) -> Result<bool, Error> {
         let mut before = moment.entries.iter().map(|(entry, _)| entry);
         for visited in Walk::new(&self.root) {
@@ -97,6 +100,7 @@ impl DirectoryBackup {
     ///
     /// # Errors
     /// See [`Error`].
+    #[deprecated(note = "nodes take backups in stages; ask the cluster for one")]
     pub fn finish(mut self, moment: &Moment, new: &NewSnapshot) -> Result<Snapshot, Error> {
         let snapshot = self.archive_listed(&moment.entries, new)?;
         self.archiver.publish(&snapshot)
@@ -106,6 +110,7 @@ impl DirectoryBackup {
     ///
     /// # Errors
     /// See [`Error`].
+    #[deprecated(note = "nodes take backups in stages; ask the cluster for one")]
     pub fn finish_live(mut self, settled: Timestamp, new: &NewSnapshot) -> Result<Snapshot, Error> {
         let snapshot = self.archive_live(&Cutoff::at(settled), new)?;
         self.archiver.publish(&snapshot)

@@ -9,6 +9,7 @@ impl Target {
     ///
     /// # Errors
     /// See [`StoreError`].
+    #[deprecated(note = "a cluster has one repository; open it by its name")]
     pub fn repositories(&self) -> Result<Vec<String>, StoreError> {
         let objects = self.objects()?;
         let (mut found, mut waiting) = (Vec::new(), vec![(String::new(), 0)]);

@@ -10,6 +10,7 @@ impl Watch {
     ///
     /// # Errors
     /// [`WatchEnd`]; the watch is over.
+    #[deprecated(note = "use `next`")]
     pub fn next_blocking(&mut self) -> Result<Vec<Arc<ChangeSet>>, WatchEnd> {
         loop {
             let listener = self.feed.published.listen();

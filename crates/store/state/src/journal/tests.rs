@@ -144,10 +144,10 @@ fn create(name: &str, uid: &str) -> Command {
 fn entries_become_short_with_the_last_server_to_be_upgraded() {
     let kv = Arc::new(MemKv::default());
     let one_batch = [
-        server_at("1", level::SHORT_JOURNAL - 1),
-        server_at("2", level::SHORT_JOURNAL),
+        server_at("1", crate::level::SHORT_JOURNAL - 1),
+        server_at("2", crate::level::SHORT_JOURNAL),
         create("a", UUID),
-        server_at("1", level::SHORT_JOURNAL),
+        server_at("1", crate::level::SHORT_JOURNAL),
         create("b", UUID),
     ];
     apply(&mut Machine::open(kv.clone()).unwrap(), &one_batch);
@@ -181,7 +181,10 @@ fn a_uid_of_any_spelling_comes_back_from_a_short_entry() {
         "ffffffff-ffff-ffff-ffff-ffffffffffff",
     ] {
         let kv = Arc::new(MemKv::default());
-        let commands = [server_at("1", level::SHORT_JOURNAL), create("a", uid)];
+        let commands = [
+            server_at("1", crate::level::SHORT_JOURNAL),
+            create("a", uid),
+        ];
         apply(&mut Machine::open(kv.clone()).unwrap(), &commands);
         assert_eq!(all(&kv)[0].items[0].uid, uid);
     }

@@ -8,6 +8,7 @@ use serde_json::Value;
 /// The new addresses in a pod's status that are neither its node's nor in that node's range, each
 /// with its field: `podIP` or `hostIP`.
 #[must_use]
+#[deprecated(note = "the API server checks a pod's addresses")]
 pub fn foreign_to_pods<'a>(
     view: &View,
     node: &str,
