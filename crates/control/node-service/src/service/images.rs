@@ -18,8 +18,6 @@ use serde_json::json;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
-const LEVEL: u32 = 9;
-
 /// Whom a certificate in DER names, unless it has expired or is revoked.
 type Identify = Box<dyn Fn(&[u8]) -> Option<Identity> + Send + Sync>;
 
@@ -37,7 +35,7 @@ struct Fleet(NodeService);
 impl ImagesFront {
     fn caller<T>(&self, request: &Request<T>) -> Result<(String, Images), Status> {
         let node = node_of(request)?;
-        if level::of(&self.service.inner.replica.view()) < LEVEL {
+        if level::of(&self.service.inner.replica.view()) < level::REPLICATED_VOLUMES {
             return Err(Status::unimplemented("a server needs an upgrade"));
         }
         Ok((node, images_of(&self.service)))
