@@ -10,15 +10,12 @@ use crate::{
 };
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
-use pontoon_wire::{
-    MAX_MESSAGE_BYTES,
-    pontoon::v1::{
-        ApplyRequest, ApplyResponse, CreateRequest, DeleteRequest, GetRequest, KindInfo,
-        KindsRequest, ListRequest, ListResponse, Object, PatchRequest, PlanResponse, StatusRequest,
-        StatusResponse, Target, UpdateRequest, WatchEvent, WatchRequest, WriteOptions,
-        WriteResponse, answer::Said, call::Verb, cluster_client::ClusterClient,
-        objects_client::ObjectsClient, patch_request,
-    },
+use pontoon_wire::MAX_MESSAGE_BYTES;
+use pontoon_wire::internal::pontoon::v1::{
+    ApplyRequest, ApplyResponse, CreateRequest, DeleteRequest, GetRequest, KindInfo, KindsRequest,
+    ListRequest, ListResponse, Object, PatchRequest, PlanResponse, StatusRequest, StatusResponse,
+    Target, UpdateRequest, WatchEvent, WatchRequest, WriteOptions, WriteResponse, answer::Said,
+    call::Verb, cluster_client::ClusterClient, objects_client::ObjectsClient, patch_request,
 };
 use std::time::Duration;
 use tonic::{Request, Response};

@@ -1,7 +1,7 @@
 //! Replacing the cluster's certificate authorities.
 
 use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
-use pontoon_wire::pontoon::v1::{
+use pontoon_wire::internal::pontoon::v1::{
     AuthoritiesStatus, AuthoritiesStatusRequest, ReplaceAuthoritiesRequest,
     authorities_client::AuthoritiesClient,
 };

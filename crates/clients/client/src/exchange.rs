@@ -12,7 +12,7 @@ use crate::{error::STATUS_TRAILER, limits::EXCHANGE_BYTES, sign_in::Signed};
 use futures::{Stream, stream};
 use parking_lot::Mutex;
 use pontoon_telemetry::trace;
-use pontoon_wire::pontoon::v1::{
+use pontoon_wire::internal::pontoon::v1::{
     Answers, Call, Calls, Failure, answer::Said, call::Verb, objects_client::ObjectsClient,
 };
 use prost::Message as _;

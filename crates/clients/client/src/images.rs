@@ -4,11 +4,11 @@ use crate::{Client, ClientError, failover::Call, streams::begin};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::internal::pontoon::v1::{
-    ImageQuery, InspectedImage, image_lookups_client::ImageLookupsClient,
-};
-use pontoon_wire::pontoon::v1::{
     Image, ImagesOrder, ImagesRequest, PullProgress, image_transfers_client::ImageTransfersClient,
     images_client::ImagesClient, images_request::Part, images_update::Update,
+};
+use pontoon_wire::internal::pontoon::v1::{
+    ImageQuery, InspectedImage, image_lookups_client::ImageLookupsClient,
 };
 use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;

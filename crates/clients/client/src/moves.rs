@@ -1,11 +1,11 @@
 //! Moves of local volumes between nodes.
 
 use crate::{Client, ClientError, failover::Call};
+use pontoon_wire::internal::pontoon::v1::volume_moves_client::VolumeMovesClient;
+use pontoon_wire::internal::pontoon::v1::{GetMoveRequest, StartMovesRequest, VolumeMove};
 use pontoon_wire::internal::pontoon::v1::{
     PrefetchRequest, WaitingPod, drains_client::DrainsClient,
 };
-use pontoon_wire::pontoon::v1::volume_moves_client::VolumeMovesClient;
-use pontoon_wire::pontoon::v1::{GetMoveRequest, StartMovesRequest, VolumeMove};
 
 impl Client {
     /// Begins the moves from a cordoned node, and gives all that run.

@@ -3,7 +3,7 @@
 use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
-use pontoon_wire::pontoon::v1::{
+use pontoon_wire::internal::pontoon::v1::{
     HeldBackupRequest, RecoverRequest, RecoveryPlan, ServerCondition, ServerConditionsRequest,
     recovery_client::RecoveryClient,
 };

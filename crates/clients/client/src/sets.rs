@@ -1,7 +1,7 @@
 //! Applying objects as a named set, and pruning it.
 
 use crate::{Client, ClientError, failover::Call, sign_in::Signed};
-use pontoon_wire::pontoon::v1::{
+use pontoon_wire::internal::pontoon::v1::{
     ApplyRequest, ApplySetRequest, ApplySetResponse, PlanResponse, objects_client::ObjectsClient,
     sets_client::SetsClient,
 };

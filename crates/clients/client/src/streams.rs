@@ -4,11 +4,11 @@ use crate::{Client, ClientError, failover::Call, limits, sign_in::Signed};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::internal::pontoon::v1::{
-    ExecOverrides, ExecWithInput, LogChunk, pods_client::PodsClient,
-};
-use pontoon_wire::pontoon::v1::{
     ExecInput, ExecOutput, ExecStart, ForwardData, ForwardStart, LogsRequest, TerminalSize,
     exec_input, exec_output, forward_data,
+};
+use pontoon_wire::internal::pontoon::v1::{
+    ExecOverrides, ExecWithInput, LogChunk, pods_client::PodsClient,
 };
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},

@@ -1,7 +1,7 @@
 //! What a call is about: one object, or one collection.
 
 use k8s_openapi::Resource;
-use pontoon_wire::pontoon::v1::Target;
+use pontoon_wire::internal::pontoon::v1::Target;
 
 /// The objects of kind `K` in one namespace; in all of them, or of a kind that has none, when
 /// `namespace` is empty.

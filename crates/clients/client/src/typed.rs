@@ -7,7 +7,7 @@ use crate::{
 };
 use bytes::Bytes;
 use k8s_openapi::{ClusterResourceScope, NamespaceResourceScope, Resource};
-use pontoon_wire::pontoon::v1::{Object, Target, WriteOptions};
+use pontoon_wire::internal::pontoon::v1::{Object, Target, WriteOptions};
 use serde::{Serialize, de::DeserializeOwned};
 use std::marker::PhantomData;
 

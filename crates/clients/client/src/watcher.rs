@@ -24,7 +24,7 @@ use crate::{
     typed,
 };
 use futures::{Stream, StreamExt as _};
-use pontoon_wire::pontoon::v1::{Object, Target};
+use pontoon_wire::internal::pontoon::v1::{Object, Target};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
 

@@ -5,7 +5,7 @@ use crate::local::LocalEndpoints;
 use crate::service::{Name, Service};
 use crate::table::{Digests, Table};
 use bytes::Bytes;
-use pontoon_wire::node::v1::{self as wire, Fact, Facts};
+use pontoon_wire::internal::node::v1::{self as wire, Fact, Facts};
 use prost::Message as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;

@@ -6,7 +6,7 @@
 use crate::service::{Name, Service};
 use crate::slice::{Conditions, Endpoint, Placement, PodId};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use pontoon_wire::node::v1::{self as wire, Fact};
+use pontoon_wire::internal::node::v1::{self as wire, Fact};
 use prost::Message as _;
 use std::num::NonZeroU64;
 use std::sync::Arc;

@@ -4,7 +4,7 @@ use crate::hints::{Hints, Scope};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::discovery::v1::{self as api, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::node::v1 as wire;
 use prost::Message as _;
 use sha2::{Digest as _, Sha256};
 use std::net::IpAddr;

@@ -22,7 +22,7 @@ use pontoon_objects::VerbError;
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::{self, Member, Record, Wish};
 use pontoon_state::{Transaction, View, level};
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use tonic::Status;

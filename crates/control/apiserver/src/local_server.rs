@@ -2,7 +2,7 @@
 
 use pontoon_state::View;
 use pontoon_wire::internal::Outage;
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use std::net::IpAddr;
 use std::sync::Arc;
 use tonic::Status;

@@ -31,7 +31,7 @@ use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::{Draft, Start, Stop, VerbError};
 use pontoon_state::records::Record;
 use pontoon_state::{Key, Replica, Stored, View, level};
-use pontoon_wire::pontoon::v1::{self as wire, StartMovesRequest, VolumeMove};
+use pontoon_wire::internal::pontoon::v1::{self as wire, StartMovesRequest, VolumeMove};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use pontoon_leader::internal::async_trait;
 use pontoon_objects::VerbError;
-use pontoon_wire::node::v1::move_order::Order;
-use pontoon_wire::node::v1::{MoveReport, ReceiveVolume};
+use pontoon_wire::internal::node::v1::move_order::Order;
+use pontoon_wire::internal::node::v1::{MoveReport, ReceiveVolume};
 use std::sync::atomic::AtomicU64;
 
 /// Why an attempt of a move failed.

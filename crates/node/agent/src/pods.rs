@@ -20,7 +20,7 @@ use pontoon_runtime::{
     ContainerState, ContainerStatus, Inventory, PodIdentity, Runtime, RuntimeEvent, SandboxState,
     SandboxStatus,
 };
-use pontoon_wire::node::v1::Assign;
+use pontoon_wire::internal::node::v1::Assign;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

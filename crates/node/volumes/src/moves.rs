@@ -19,10 +19,10 @@ use crate::local::LocalVolumes;
 use crate::local::fit::{Filled, is_full};
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt as _};
-use pontoon_wire::node::v1::file_change::Change;
-use pontoon_wire::node::v1::move_order::Order;
-use pontoon_wire::node::v1::tunnel_frame::Frame;
-use pontoon_wire::node::v1::{
+use pontoon_wire::internal::node::v1::file_change::Change;
+use pontoon_wire::internal::node::v1::move_order::Order;
+use pontoon_wire::internal::node::v1::tunnel_frame::Frame;
+use pontoon_wire::internal::node::v1::{
     EndOfPass, FileChange, FileChanges, MoveOrder, MoveReport, ReceiveVolume, TunnelFrame,
 };
 use pontoon_world::World;

@@ -12,7 +12,7 @@ use crate::replicas::support::{self, NoReplicas};
 use crate::trash::Trash;
 use crate::{backups, disks, moves};
 use futures::Stream;
-use pontoon_wire::node::v1::{TunnelFrame, VolumeOrder, tunnel_frame::Frame};
+use pontoon_wire::internal::node::v1::{TunnelFrame, VolumeOrder, tunnel_frame::Frame};
 use std::sync::{Arc, OnceLock, Weak};
 use tokio::net::TcpStream;
 use tokio::sync::{OnceCell, mpsc};

@@ -17,8 +17,8 @@ use pontoon_identity::authority::generations::Generations;
 use pontoon_objects::internal::trial::Trial;
 use pontoon_state::View;
 use pontoon_state::records::members;
-use pontoon_wire::pontoon::v1::cluster_client::ClusterClient;
-use pontoon_wire::pontoon::v1::{StatusRequest, StatusResponse};
+use pontoon_wire::internal::pontoon::v1::cluster_client::ClusterClient;
+use pontoon_wire::internal::pontoon::v1::{StatusRequest, StatusResponse};
 use pontoon_world::World;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -143,7 +143,7 @@ fn has_quorum(status: &StatusResponse) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pontoon_wire::pontoon::v1::Member;
+    use pontoon_wire::internal::pontoon::v1::Member;
 
     #[test]
     fn a_surviving_minority_does_not_make_a_recovery_a_trial() {

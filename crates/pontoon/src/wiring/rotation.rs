@@ -11,7 +11,7 @@ use pontoon_client::messages::{CreateRequest, Target, WatchRequest};
 use pontoon_client::{Transport, transport};
 use pontoon_identity::lifetime::MACHINE;
 use pontoon_identity::{CertificateSummary, Presented, Role, Roots};
-use pontoon_wire::pontoon::v1::objects_client::ObjectsClient;
+use pontoon_wire::internal::pontoon::v1::objects_client::ObjectsClient;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;

@@ -39,7 +39,7 @@ use parking_lot::Mutex;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_storage::checkpoint::SnapshotFile;
 use pontoon_storage::limits::SNAPSHOT_CHUNK_BYTES;
-use pontoon_wire::raft::v1::{Envelope, FileChunk, SnapshotFrame, snapshot_frame::Frame};
+use pontoon_wire::internal::raft::v1::{Envelope, FileChunk, SnapshotFrame, snapshot_frame::Frame};
 use prost::Message as _;
 use std::collections::VecDeque;
 use std::io::Read as _;
@@ -137,8 +137,10 @@ impl Link {
     async fn client(
         &self,
         lane: Lane,
-    ) -> Result<pontoon_wire::raft::v1::raft_client::RaftClient<tonic::transport::Channel>, RpcError>
-    {
+    ) -> Result<
+        pontoon_wire::internal::raft::v1::raft_client::RaftClient<tonic::transport::Channel>,
+        RpcError,
+    > {
         let client = self.peers.client(self.target, &self.address, lane).await;
         client.map_err(|error| RPCError::Unreachable(Unreachable::new(&error)))
     }

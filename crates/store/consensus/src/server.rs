@@ -10,7 +10,7 @@ use crate::transport::{Acceptor, Stream};
 use pontoon_identity::strangers::Strangers;
 use pontoon_identity::{Caller, Member};
 use pontoon_wire::MAX_MESSAGE_BYTES;
-use pontoon_wire::raft::v1::raft_server::RaftServer;
+use pontoon_wire::internal::raft::v1::raft_server::RaftServer;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;

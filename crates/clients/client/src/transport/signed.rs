@@ -10,7 +10,7 @@ use crate::{
 use futures::{FutureExt as _, future::BoxFuture};
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use pontoon_identity::{kubeconfig::Profile, tls};
-use pontoon_wire::pontoon::v1::{CreateRequest, objects_client::ObjectsClient};
+use pontoon_wire::internal::pontoon::v1::{CreateRequest, objects_client::ObjectsClient};
 use std::sync::Arc;
 use tokio::time::{Instant, timeout_at};
 use tonic::{Status, transport::Uri};

@@ -7,7 +7,7 @@ use crate::{
     limits::{BACKOFF_FIRST, BACKOFF_LONGEST},
 };
 use futures::{Stream, StreamExt as _};
-use pontoon_wire::pontoon::v1::{Target, WatchEvent, watch_event};
+use pontoon_wire::internal::pontoon::v1::{Target, WatchEvent, watch_event};
 use std::{collections::HashSet, time::Duration};
 
 /// What was told: enough to ask for the rest, and to know what comes twice.
@@ -100,7 +100,7 @@ pub fn follow(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pontoon_wire::pontoon::v1::Object;
+    use pontoon_wire::internal::pontoon::v1::Object;
 
     fn event(kind: watch_event::Type, name: &str, revision: u64) -> WatchEvent {
         let object = Object {

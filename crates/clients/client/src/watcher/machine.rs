@@ -2,7 +2,7 @@
 
 use super::Event;
 use crate::limits;
-use pontoon_wire::pontoon::v1::{ListResponse, WatchEvent, watch_event};
+use pontoon_wire::internal::pontoon::v1::{ListResponse, WatchEvent, watch_event};
 use std::time::Duration;
 
 /// What the driver is to do next, and then tell.

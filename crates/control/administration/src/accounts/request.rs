@@ -11,7 +11,7 @@ use pontoon_identity::account_token::{Binding, Claims, Named};
 use pontoon_identity::users::ACCOUNT_PREFIX;
 use pontoon_objects::{ResourceName, VerbError};
 use pontoon_state::{Key, Object, View};
-use pontoon_wire::node::v1::AccountTokenRequest;
+use pontoon_wire::internal::node::v1::AccountTokenRequest;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -16,7 +16,7 @@ use pontoon_objects::access::nodes::addresses::hosts;
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::{self, Record, Revocation, Wish};
 use pontoon_state::{ObjectRef, Replica, Stored, Transaction, View};
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 

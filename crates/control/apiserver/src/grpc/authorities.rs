@@ -3,9 +3,9 @@
 use super::convert::caller;
 use super::{Answer, Front};
 use pontoon_identity::authority::Handed;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::authorities_server::Authorities;
-use pontoon_wire::pontoon::v1::peer_authorities_server::PeerAuthorities;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::authorities_server::Authorities;
+use pontoon_wire::internal::pontoon::v1::peer_authorities_server::PeerAuthorities;
 use tonic::{Request, Response, Status};
 
 /// The resource whose administrators may ask.

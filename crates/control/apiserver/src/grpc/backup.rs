@@ -5,7 +5,7 @@ use crate::server::ApiServer;
 use bytes::Bytes;
 use futures::Stream;
 use pontoon_administration::Backup;
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use std::pin::Pin;
 use std::sync::Arc;
 use tokio::sync::mpsc;

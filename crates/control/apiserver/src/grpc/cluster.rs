@@ -9,8 +9,8 @@ use pontoon_administration::{Issued, MemberView, RegistrarError, Revoke, Wanted}
 use pontoon_identity::{Authorities, CertificateSummary, Role, Target};
 use pontoon_state::keys::MemberKeys;
 use pontoon_state::records::{Revocation, Token};
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::cluster_server::Cluster;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::cluster_server::Cluster;
 use std::time::Duration;
 use tonic::{Request, Response};
 

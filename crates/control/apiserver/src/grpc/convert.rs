@@ -10,7 +10,7 @@ use pontoon_api::limits::BODY_BYTES;
 use pontoon_api::{Descriptor, Kind, Scope};
 use pontoon_custom::CustomKind;
 use pontoon_state::{Object, RawJson};
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use serde::Deserialize;
 use tonic::{Request, Status};
 

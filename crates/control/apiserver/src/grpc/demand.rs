@@ -4,7 +4,7 @@ use crate::gates::{Ticket, memory_of_json};
 use crate::request::Caller;
 use crate::server::ApiServer;
 use pontoon_objects::rbac::Request;
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 
 /// A call with its flow.
 pub(super) struct Demand {

@@ -22,7 +22,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, Stream, StreamExt as _};
 use pontoon_telemetry::internal::spans::{self, GrpcCall};
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use prost::Message as _;
 use std::sync::Arc;
 use tokio::sync::OwnedSemaphorePermit;

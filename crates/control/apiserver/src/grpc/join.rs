@@ -14,7 +14,7 @@ use pontoon_identity::{Caller, CertificateSummary};
 use pontoon_state::Progress;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use pontoon_wire::internal::pontoon::v1::join_server::Join;
-use pontoon_wire::pontoon::v1::replacement_server::Replacement;
+use pontoon_wire::internal::pontoon::v1::replacement_server::Replacement;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 

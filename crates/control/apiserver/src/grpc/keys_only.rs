@@ -1,7 +1,7 @@
 //! Lists of ConfigMaps, Secrets and ServiceAccounts for surveys, which need no values.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use serde::{Deserialize, de::IgnoredAny};
 use serde_json::json;
 use std::collections::BTreeMap;

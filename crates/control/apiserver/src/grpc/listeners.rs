@@ -15,7 +15,7 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
 use pontoon_node_service::NodeService;
 use pontoon_wire::AGENT_PORT;
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 
 pub(super) fn is_asked(target: &wire::Target) -> bool {
     target.group.is_empty() && target.resource == Pod::RESOURCE && target.subresource == "listeners"

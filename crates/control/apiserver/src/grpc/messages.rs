@@ -214,7 +214,7 @@ impl Fields {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use pontoon_wire::pontoon::v1::ApplyRequest;
+    use pontoon_wire::internal::pontoon::v1::ApplyRequest;
     use prost::Message as _;
 
     proptest::proptest! {

@@ -1,8 +1,8 @@
 //! `pontoon.v1.VolumeMoves`.
 
 use super::{Answer, Front};
-use pontoon_wire::pontoon::v1::volume_moves_server::VolumeMoves;
-use pontoon_wire::pontoon::v1::{
+use pontoon_wire::internal::pontoon::v1::volume_moves_server::VolumeMoves;
+use pontoon_wire::internal::pontoon::v1::{
     GetMoveRequest, StartMovesRequest, StartMovesResponse, VolumeMove,
 };
 use tonic::{Request, Response, Status};

@@ -4,9 +4,9 @@ use super::backup;
 use super::{Answer, Front};
 use crate::local_server::LocalServer;
 use pontoon_wire::internal::CLOCK_METADATA;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::peer_recovery_server::PeerRecovery;
-use pontoon_wire::pontoon::v1::recovery_server::Recovery;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::peer_recovery_server::PeerRecovery;
+use pontoon_wire::internal::pontoon::v1::recovery_server::Recovery;
 use tonic::{Request, Response, Status};
 
 impl Front {

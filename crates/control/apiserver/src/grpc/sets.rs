@@ -9,8 +9,8 @@ use crate::verbs::apply::culprit;
 use crate::verbs::apply::set::{Leftover, Pruning, Set};
 use crate::verbs::managed_by;
 use pontoon_wire::OBJECT_INDEX_TRAILER;
-use pontoon_wire::pontoon::v1 as wire;
-use pontoon_wire::pontoon::v1::sets_server::Sets;
+use pontoon_wire::internal::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1::sets_server::Sets;
 use tonic::{Request, Response, Status};
 
 #[tonic::async_trait]

@@ -23,7 +23,7 @@ use bytes::Bytes;
 use futures::{SinkExt as _, StreamExt as _};
 use pontoon_node_service::{ExecOptions, Tunnel};
 use pontoon_state::Object;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::node::v1 as wire;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tokio::sync::mpsc;

@@ -20,7 +20,7 @@ use crate::server::ApiServer;
 use bytes::{Buf as _, Bytes};
 use pontoon_node_service::{NodeService, Tunnel};
 use pontoon_state::Object;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::node::v1 as wire;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;

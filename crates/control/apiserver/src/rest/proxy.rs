@@ -25,7 +25,7 @@ use pontoon_api::{Resource as _, kinds};
 use pontoon_node_service::Tunnel;
 use pontoon_state::{DecodeError, Key, Object, Stored, View};
 use pontoon_wire::AGENT_PORT;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::node::v1 as wire;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use wire::tunnel_frame::Frame;

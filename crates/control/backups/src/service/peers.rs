@@ -7,9 +7,9 @@ use crate::error::unless_locked;
 use crate::limits::PROBE;
 use bytes::Bytes;
 use pontoon_repository::{FileKind, StoreError, Target};
-use pontoon_wire::pontoon::v1::backup_probes_client::BackupProbesClient;
-use pontoon_wire::pontoon::v1::backup_probes_server::BackupProbes;
-use pontoon_wire::pontoon::v1::{BackupProbeRequest, BackupProbeResponse};
+use pontoon_wire::internal::pontoon::v1::backup_probes_client::BackupProbesClient;
+use pontoon_wire::internal::pontoon::v1::backup_probes_server::BackupProbes;
+use pontoon_wire::internal::pontoon::v1::{BackupProbeRequest, BackupProbeResponse};
 use sha2::{Digest as _, Sha256};
 use tonic::{Code, Request, Response, Status};
 

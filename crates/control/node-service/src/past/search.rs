@@ -14,7 +14,7 @@ use pontoon_objects::VerbError;
 use pontoon_state::Object;
 use pontoon_wire::internal::node::v1::LogQuestion;
 use pontoon_wire::internal::pontoon::v1::SearchLogRangeRequest;
-use pontoon_wire::pontoon::v1::{FoundLine, FoundLines, SearchLogsRequest};
+use pontoon_wire::internal::pontoon::v1::{FoundLine, FoundLines, SearchLogsRequest};
 use prost::Message as _;
 use std::collections::VecDeque;
 
@@ -285,7 +285,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use pontoon_identity::places::{Holder, Places};
-    use pontoon_wire::node::v1::{TunnelFrame, tunnel_frame::Frame};
+    use pontoon_wire::internal::node::v1::{TunnelFrame, tunnel_frame::Frame};
     use tokio::sync::mpsc;
 
     /// A node that sends a batch for each time.

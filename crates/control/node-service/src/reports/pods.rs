@@ -12,7 +12,7 @@ use pontoon_objects::internal::core_target;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::write::{Current, StoredStatus};
 use pontoon_state::{Object, RawJson, View};
-use pontoon_wire::node::v1::PodReport;
+use pontoon_wire::internal::node::v1::PodReport;
 use serde_json::json;
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};

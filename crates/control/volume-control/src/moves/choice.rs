@@ -16,7 +16,7 @@ use pontoon_state::{Object, Stored, View};
 use pontoon_successors::internal::placement::{
     among, cluster, is_node, is_pinned, need, need_of_claim, nodes_that,
 };
-use pontoon_wire::pontoon::v1::StartMovesRequest;
+use pontoon_wire::internal::pontoon::v1::StartMovesRequest;
 use std::collections::{BTreeMap, BTreeSet};
 
 type Names = BTreeSet<String>;

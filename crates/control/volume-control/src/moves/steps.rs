@@ -15,7 +15,7 @@ use pontoon_objects::{Draft, Operation, Stop, VerbError};
 use pontoon_state::records::Record as _;
 use pontoon_state::{Key, Object, Precondition, Stored, View, Write};
 use pontoon_successors::internal::Departure;
-use pontoon_wire::pontoon::v1::StartMovesRequest;
+use pontoon_wire::internal::pontoon::v1::StartMovesRequest;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -14,7 +14,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use parking_lot::Mutex;
 use pontoon_runtime::PodIdentity;
 use pontoon_types::name::NodeName;
-use pontoon_wire::node::v1::{EventBatch, PodReport, StatusBatch};
+use pontoon_wire::internal::node::v1::{EventBatch, PodReport, StatusBatch};
 use pontoon_world::World;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

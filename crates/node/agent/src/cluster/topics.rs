@@ -7,7 +7,7 @@ use crate::ledger::Ledger;
 use crate::limits::TOPIC_SAVE_PAUSE;
 use parking_lot::Mutex;
 use pontoon_volumes::internal::is_kept_volume;
-use pontoon_wire::node::v1::Facts;
+use pontoon_wire::internal::node::v1::Facts;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -137,7 +137,7 @@ impl Topics {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use pontoon_wire::node::v1::Fact;
+    use pontoon_wire::internal::node::v1::Fact;
 
     fn facts(key: &str, all: bool, more: bool) -> Facts {
         let entries = vec![Fact {

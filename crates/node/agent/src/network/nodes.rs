@@ -6,7 +6,7 @@ use crate::limits::{RULES_RETRY_FIRST, RULES_RETRY_MAX};
 use parking_lot::Mutex;
 use pontoon_network::dataplane::{Dataplane, RemoteNode};
 use pontoon_network::internal::PeerNode;
-use pontoon_wire::node::v1::{Facts, NodeRoutes};
+use pontoon_wire::internal::node::v1::{Facts, NodeRoutes};
 use prost::Message as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -148,7 +148,7 @@ impl Nodes {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use pontoon_wire::node::v1::NodeRoute;
+    use pontoon_wire::internal::node::v1::NodeRoute;
 
     fn route(name: &str, address: &str, pods: &str) -> NodeRoute {
         NodeRoute {
@@ -222,7 +222,7 @@ mod tests {
         (all.nodes).extend(["a", "b"].map(|name| route(name, "10.0.0.1", "10.244.0.0/24")));
         let (key, value) = (String::new(), all.encode_to_vec().into());
         let facts = Facts {
-            entries: vec![pontoon_wire::node::v1::Fact { key, value }],
+            entries: vec![pontoon_wire::internal::node::v1::Fact { key, value }],
             revision: 7,
             ..Facts::default()
         };

@@ -11,7 +11,7 @@ use imbl::ordmap::DiffItem;
 use pontoon_network::dataplane::{Dataplane, Enforced, PolicyDelta};
 use pontoon_policy::{Fact, Subject, TOPIC};
 use pontoon_types::name::PodUid;
-use pontoon_wire::node::v1::Facts;
+use pontoon_wire::internal::node::v1::Facts;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use super::kept_logs::KeptLogs;
 use crate::limits::{LOG_CHUNK_BYTES, SEARCH_STEP_BLOCKS};
 use pontoon_types::selector::LabelSelector;
 use pontoon_wire::internal::node::v1::LogQuestion;
-use pontoon_wire::pontoon::v1::{FoundLine, FoundLines};
+use pontoon_wire::internal::pontoon::v1::{FoundLine, FoundLines};
 use prost::Message as _;
 use regex::bytes::RegexBuilder;
 use std::collections::BTreeMap;

@@ -8,7 +8,7 @@ use crate::sharing::pulls;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::internal::{containers, volumes};
 use pontoon_runtime::{ImageRequest, PullPolicy, RuntimeError};
-use pontoon_wire::node::v1::Assign;
+use pontoon_wire::internal::node::v1::Assign;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 

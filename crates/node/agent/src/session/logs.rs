@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 use jiff::Timestamp;
 use pontoon_runtime::internal::Changes;
 use pontoon_runtime::log::{LogStream, files_of, parse_entry};
-use pontoon_wire::node::v1::LogsTunnel;
+use pontoon_wire::internal::node::v1::LogsTunnel;
 use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::fs::MetadataExt;

@@ -2,7 +2,7 @@
 //! or writing before its type is known. So a pod gains nothing by swapping a name.
 
 use bytes::Bytes;
-use pontoon_wire::node::v1::{ExtendedAttribute, FileAttributes, FileTime};
+use pontoon_wire::internal::node::v1::{ExtendedAttribute, FileAttributes, FileTime};
 use rustix::fs::{CWD, FileType, Mode, OFlags, openat};
 use rustix::io::Errno;
 use std::fs::{File, Metadata};

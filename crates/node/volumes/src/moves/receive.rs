@@ -6,8 +6,8 @@ use super::files::{self, Handle, component};
 use super::scan::{BLOCK, Index, ZEROS, identity};
 use crate::limits::{MOVE_BLOCK_BYTES, MOVE_DEPTH_COUNT};
 use bytes::Bytes;
-use pontoon_wire::node::v1::file_change::Change;
-use pontoon_wire::node::v1::{FileAttributes, FileTime, LinkFile, MakeFile};
+use pontoon_wire::internal::node::v1::file_change::Change;
+use pontoon_wire::internal::node::v1::{FileAttributes, FileTime, LinkFile, MakeFile};
 use rustix::fs::{
     AtFlags, CWD, FallocateFlags, FileType, Mode, OFlags, Timespec, Timestamps, XattrFlags,
 };

@@ -2,7 +2,7 @@
 //! because its agent may compare with its own server.
 
 use crate::limits::SERVER_CLOCK_SKEW_SECONDS;
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use std::ops::Range;
 
 /// The other server read `theirs` while the clock of `member` went through `own`, in Unix seconds.

@@ -14,7 +14,7 @@ use crate::rest::upgrade::{Connection, Receive};
 use crate::rest::websocket::End;
 use bytes::Bytes;
 use pontoon_node_service::Tunnel;
-use pontoon_wire::node::v1 as wire;
+use pontoon_wire::internal::node::v1 as wire;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::future::pending;

@@ -12,7 +12,7 @@ use pontoon_api::kinds::duration::human;
 use pontoon_objects::history::{between, walk_at};
 use pontoon_objects::json::timestamp;
 use pontoon_state::Object;
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::internal::pontoon::v1 as wire;
 use std::sync::Arc;
 
 impl Verbs {

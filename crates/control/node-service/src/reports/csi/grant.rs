@@ -15,7 +15,7 @@ use pontoon_csi::notes::{Grant, Pairs, PodVolume, unique_name};
 use pontoon_objects::internal::core_target;
 use pontoon_objects::{Draft, Stop, VerbError};
 use pontoon_state::{Key, ObjectRef, View};
-use pontoon_wire::node::v1::AccountTokenRequest;
+use pontoon_wire::internal::node::v1::AccountTokenRequest;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 

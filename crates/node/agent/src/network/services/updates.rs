@@ -3,7 +3,7 @@
 use super::Services;
 use crate::ledger::{Ledger, ServiceEntry};
 use pontoon_services::{DifferenceError, Digests, Incoming, LocalEndpoints, Name, Service, Table};
-use pontoon_wire::node::v1::Facts;
+use pontoon_wire::internal::node::v1::Facts;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeSet;
