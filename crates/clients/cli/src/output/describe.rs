@@ -12,8 +12,16 @@ mod workload;
 use super::{or_none, sheet::Sheet};
 use crate::fields;
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Event;
+use k8s_openapi::apimachinery::pkg::{
+    apis::meta::v1::{ObjectMeta, OwnerReference, Time},
+    util::intstr::IntOrString,
+};
+use pontoon_api::{decode::typed, selector::LabelSelector};
 use pontoon_diagnosis::events::{age, last_seen};
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 pub(crate) use workload::template;
 
@@ -30,26 +38,40 @@ pub(crate) struct Related {
     pub slices: Vec<Value>,
 }
 
+/// What many kinds have, each in a type of its own. A part that does not decode is empty.
+struct Common {
+    metadata: ObjectMeta,
+    /// The label selector as text.
+    selector: String,
+    conditions: Vec<Condition>,
+}
+
+#[derive(Deserialize)]
+struct Condition {
+    r#type: Option<String>,
+    status: Option<String>,
+    reason: Option<String>,
+    message: Option<String>,
+}
+
+impl Common {
+    fn of(object: &Value) -> Self {
+        let selector = LabelSelector::of_spec(object).map(|it| it.to_string());
+        Self {
+            metadata: typed(&object["metadata"]).unwrap_or_default(),
+            selector: selector.unwrap_or_default(),
+            conditions: decoded(fields::list(object, "/status/conditions")),
+        }
+    }
+}
+
 /// Everything about an object.
 #[must_use]
 pub(crate) fn object(object: &Value, related: &Related, now: Timestamp) -> String {
     let mut sheet = Sheet::default();
-    match fields::built_in_kind(object) {
-        "Pod" => pod::describe(&mut sheet, object),
-        "Deployment" => workload::deployment(&mut sheet, object, related),
-        "StatefulSet" => sets_and_jobs::stateful_set(&mut sheet, object, related),
-        "DaemonSet" => sets_and_jobs::daemon_set(&mut sheet, object, related),
-        "Job" => sets_and_jobs::job(&mut sheet, object),
-        "CronJob" => sets_and_jobs::cron_job(&mut sheet, object),
-        "ReplicaSet" | "ReplicationController" => {
-            workload::replica_set(&mut sheet, object, related)
-        }
-        "Service" => service::describe(&mut sheet, object, related),
-        "Node" => node::describe(&mut sheet, object, related, now),
-        "Namespace" => config::namespace(&mut sheet, object),
-        "ConfigMap" => config::config_map(&mut sheet, object),
-        "Secret" => config::secret(&mut sheet, object),
-        _ => generic::describe(&mut sheet, object),
+    let common = Common::of(object);
+    if by_kind(&mut sheet, object, &common, related, now).is_err() {
+        generic::describe(&mut sheet, object, &common);
     }
     if !matches!(fields::text(object, "/kind"), "Namespace" | "Secret") {
         events(&mut sheet, &related.events, now);
@@ -57,39 +79,91 @@ pub(crate) fn object(object: &Value, related: &Related, now: Timestamp) -> Strin
     sheet.finish()
 }
 
-/// Name, and the namespace where there is one.
-fn identity(sheet: &mut Sheet, object: &Value) {
-    sheet.field(0, "Name", fields::name(object));
-    if !fields::namespace(object).is_empty() {
-        sheet.field(0, "Namespace", fields::namespace(object));
+/// Fails, and writes nothing, if the object does not fit its kind. A Secret must not fail, because
+/// the generic layout would show its values.
+fn by_kind(
+    sheet: &mut Sheet,
+    object: &Value,
+    common: &Common,
+    related: &Related,
+    now: Timestamp,
+) -> serde_json::Result<()> {
+    match fields::built_in_kind(object) {
+        "Pod" => pod::describe(sheet, typed(object)?),
+        "Deployment" => workload::deployment(sheet, typed(object)?, common, related),
+        "StatefulSet" => sets_and_jobs::stateful_set(sheet, typed(object)?, common, related),
+        "DaemonSet" => sets_and_jobs::daemon_set(sheet, typed(object)?, common, related),
+        "Job" => sets_and_jobs::job(sheet, typed(object)?, common),
+        "CronJob" => sets_and_jobs::cron_job(sheet, typed(object)?),
+        "ReplicaSet" | "ReplicationController" => {
+            workload::replica_set(sheet, typed(object)?, common, related)
+        }
+        "Service" => service::describe(sheet, typed(object)?, related),
+        "Node" => node::describe(sheet, typed(object)?, related, now),
+        "Namespace" => config::namespace(sheet, typed(object)?, common),
+        "ConfigMap" => config::config_map(sheet, object, common),
+        "Secret" => config::secret(sheet, object, common),
+        _ => generic::describe(sheet, object, common),
+    }
+    Ok(())
+}
+
+/// The objects that fit the type.
+fn decoded<T: DeserializeOwned>(objects: &[Value]) -> Vec<T> {
+    objects.iter().filter_map(|it| typed(it).ok()).collect()
+}
+
+/// An absent text reads as empty.
+fn text(text: &Option<String>) -> &str {
+    text.as_deref().unwrap_or_default()
+}
+
+/// An absent or empty text reads as `default`.
+fn text_or<'a>(text: &'a Option<String>, default: &'a str) -> &'a str {
+    text.as_deref()
+        .filter(|it| !it.is_empty())
+        .unwrap_or(default)
+}
+
+/// An absent list reads as empty.
+fn items<T>(list: &Option<Vec<T>>) -> &[T] {
+    list.as_deref().unwrap_or_default()
+}
+
+fn int_or_string(value: &IntOrString) -> String {
+    match value {
+        IntOrString::Int(number) => number.to_string(),
+        IntOrString::String(text) => text.clone(),
     }
 }
 
+/// Name, and the namespace where there is one.
+fn identity(sheet: &mut Sheet, metadata: &ObjectMeta) {
+    sheet.field(0, "Name", text(&metadata.name));
+    unless_empty(sheet, 0, "Namespace", &metadata.namespace);
+}
+
 /// Name, namespace, labels and annotations.
-fn header(sheet: &mut Sheet, object: &Value) {
-    identity(sheet, object);
-    map(sheet, 0, "Labels", object, "/metadata/labels", "=");
-    annotations(sheet, object);
+fn header(sheet: &mut Sheet, metadata: &ObjectMeta) {
+    identity(sheet, metadata);
+    labels_and_annotations(sheet, metadata);
 }
 
-/// Annotations, but for the copy of the whole object.
-fn annotations(sheet: &mut Sheet, object: &Value) {
+/// The annotation with a copy of the whole object is left out.
+fn labels_and_annotations(sheet: &mut Sheet, metadata: &ObjectMeta) {
     const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-    let shown: Vec<String> = fields::entries(object, "/metadata/annotations")
-        .into_iter()
-        .filter(|(key, _)| *key != LAST_APPLIED)
-        .map(|(key, value)| format!("{key}: {}", fields::plain(value)))
-        .collect();
-    lines(sheet, 0, "Annotations", &shown);
+    lines(sheet, 0, "Labels", &pairs(&metadata.labels, "="));
+    let mut annotations = metadata.annotations.clone();
+    annotations.get_or_insert_default().remove(LAST_APPLIED);
+    lines(sheet, 0, "Annotations", &pairs(&annotations, ": "));
 }
 
-/// A map, one entry a line.
-fn map(sheet: &mut Sheet, level: usize, label: &str, object: &Value, pointer: &str, between: &str) {
-    let shown: Vec<String> = fields::entries(object, pointer)
-        .into_iter()
-        .map(|(key, value)| format!("{key}{between}{}", fields::plain(value)))
-        .collect();
-    lines(sheet, level, label, &shown);
+/// Each entry of a map as one text.
+fn pairs(map: &Option<BTreeMap<String, String>>, between: &str) -> Vec<String> {
+    let entries = map.iter().flatten();
+    entries
+        .map(|(key, value)| format!("{key}{between}{value}"))
+        .collect()
 }
 
 /// A label and lines beside it.
@@ -106,29 +180,27 @@ fn lines(sheet: &mut Sheet, level: usize, label: &str, values: &[String]) {
 }
 
 /// A time as RFC 1123 with a zone in numbers, as kubectl prints it.
-fn moment(object: &Value, pointer: &str) -> String {
-    fields::time(object, pointer)
-        .map(|time| time.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string())
+fn moment(time: &Option<Time>) -> String {
+    time.as_ref()
+        .map(|time| time.0.strftime("%a, %d %b %Y %H:%M:%S +0000").to_string())
         .unwrap_or_default()
+}
+
+fn controller(metadata: &ObjectMeta) -> Option<&OwnerReference> {
+    items(&metadata.owner_references)
+        .iter()
+        .find(|owner| owner.controller == Some(true))
 }
 
 /// `ReplicaSet/web-abc`, of the owner that controls it.
-fn controlled_by(sheet: &mut Sheet, object: &Value) {
-    if let Some(owner) = fields::controller(object) {
-        let kind = fields::text(owner, "/kind");
+fn controlled_by(sheet: &mut Sheet, metadata: &ObjectMeta) {
+    if let Some(owner) = controller(metadata) {
         sheet.field(
             0,
             "Controlled By",
-            &format!("{kind}/{}", fields::text(owner, "/name")),
+            &format!("{}/{}", owner.kind, owner.name),
         );
     }
-}
-
-/// The words of a label selector.
-fn selector(object: &Value) -> String {
-    pontoon_api::selector::LabelSelector::of_spec(object)
-        .map(|selector| selector.to_string())
-        .unwrap_or_default()
 }
 
 /// What happened, the oldest first.
@@ -143,53 +215,39 @@ fn events(sheet: &mut Sheet, events: &[Value], now: Timestamp) {
     sheet.line(1, "Type\tReason\tAge\tFrom\tMessage");
     sheet.line(1, "----\t------\t----\t----\t-------");
     for event in events {
-        let source = [
-            fields::text(event, "/source/component"),
-            fields::text(event, "/reportingComponent"),
+        let age = age(event, now);
+        let event: Event = typed(event).unwrap_or_default();
+        let component = event.source.and_then(|source| source.component);
+        let source = text_or(&component, text(&event.reporting_component));
+        let message = text(&event.message).trim().replace('\n', " ");
+        let cells = [
+            text(&event.type_),
+            text(&event.reason),
+            &age,
+            source,
+            &message,
         ];
-        let source = source
-            .into_iter()
-            .find(|text| !text.is_empty())
-            .unwrap_or("");
-        let message = fields::text(event, "/message").trim().replace('\n', " ");
-        sheet.line(
-            1,
-            &format!(
-                "{}\t{}\t{}\t{source}\t{message}",
-                fields::text(event, "/type"),
-                fields::text(event, "/reason"),
-                age(event, now)
-            ),
-        );
+        sheet.line(1, &cells.join("\t"));
     }
 }
 
-/// A field for each label whose pointer leads to a text that is not empty.
-fn texts(sheet: &mut Sheet, level: usize, object: &Value, labelled: &[(&str, &str)]) {
-    for (label, pointer) in labelled {
-        match fields::text(object, pointer) {
-            "" => {}
-            text => sheet.field(level, label, text),
-        }
+/// A field, if its text is not empty.
+fn unless_empty(sheet: &mut Sheet, level: usize, label: &str, value: &Option<String>) {
+    if !text(value).is_empty() {
+        sheet.field(level, label, text(value));
     }
 }
 
-/// The items of the list at `pointer`, with `between` between them.
-fn joined(object: &Value, pointer: &str, between: &str) -> String {
-    Vec::from_iter(fields::list(object, pointer).iter().map(fields::plain)).join(between)
-}
-
-/// The table of conditions, if there are any. Each heading names a field.
-fn condition_table(sheet: &mut Sheet, object: &Value, headings: &[&str]) {
-    let conditions = fields::list(object, "/status/conditions");
+/// The table of conditions, if there are any.
+fn condition_table(sheet: &mut Sheet, conditions: &[Condition], with_messages: bool) {
+    let columns = if with_messages { 4 } else { 3 };
     if !conditions.is_empty() {
         sheet.line(0, "Conditions:");
-        sheet.headings(&headings.join("\t"));
+        sheet.headings(&["Type", "Status", "Reason", "Message"][..columns].join("\t"));
     }
-    for condition in conditions {
-        let cell =
-            |heading: &&str| fields::text(condition, &format!("/{}", heading.to_lowercase()));
-        sheet.line(1, &Vec::from_iter(headings.iter().map(cell)).join("\t"));
+    for it in conditions {
+        let cells = [&it.r#type, &it.status, &it.reason, &it.message].map(text);
+        sheet.line(1, &cells[..columns].join("\t"));
     }
 }
 

@@ -9,7 +9,6 @@ use crate::{
 use k8s_openapi::api::core::v1::{Container, EnvVar, PodSpec, Volume};
 use maud::{Markup, html};
 use pontoon_cli::{embed::Resource, internal::describe_probe};
-use serde_json::json;
 
 /// Names with their values.
 type Rows = Vec<(String, Markup)>;
@@ -117,9 +116,11 @@ fn probes(container: &Container) -> Rows {
         ("Readiness", &container.readiness_probe),
         ("Liveness", &container.liveness_probe),
     ];
-    let set = all.into_iter().filter(|it| it.1.is_some());
+    let set = all
+        .into_iter()
+        .filter_map(|(name, probe)| Some((name, probe.as_ref()?)));
     set.map(|(name, probe)| {
-        let text = short(&describe_probe(&json!(probe)));
+        let text = short(&describe_probe(probe));
         (name.to_owned(), html! { code { (text) } })
     })
     .collect()

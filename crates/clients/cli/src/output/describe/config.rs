@@ -1,20 +1,24 @@
 //! Namespaces, ConfigMaps and Secrets.
 
-use super::{Sheet, annotations, condition_table, header, map};
+use super::{Common, Sheet, condition_table, header, labels_and_annotations, text};
 use crate::fields;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use k8s_openapi::api::core::v1::Namespace;
 use serde_json::Value;
 
-pub(super) fn namespace(sheet: &mut Sheet, namespace: &Value) {
-    sheet.field(0, "Name", fields::name(namespace));
-    map(sheet, 0, "Labels", namespace, "/metadata/labels", "=");
-    annotations(sheet, namespace);
-    sheet.field(0, "Status", fields::text(namespace, "/status/phase"));
-    condition_table(sheet, namespace, &["Type", "Status", "Reason", "Message"]);
+pub(super) fn namespace(sheet: &mut Sheet, namespace: Namespace, common: &Common) {
+    sheet.field(0, "Name", text(&namespace.metadata.name));
+    labels_and_annotations(sheet, &namespace.metadata);
+    sheet.field(
+        0,
+        "Status",
+        text(&namespace.status.unwrap_or_default().phase),
+    );
+    condition_table(sheet, &common.conditions, true);
 }
 
-pub(super) fn config_map(sheet: &mut Sheet, object: &Value) {
-    header(sheet, object);
+pub(super) fn config_map(sheet: &mut Sheet, object: &Value, common: &Common) {
+    header(sheet, &common.metadata);
     sheet.line(0, "");
     sheet.line(0, "Data");
     sheet.line(0, "====");
@@ -37,8 +41,8 @@ pub(super) fn config_map(sheet: &mut Sheet, object: &Value) {
 }
 
 /// How large a Secret's values are, never what they are.
-pub(super) fn secret(sheet: &mut Sheet, object: &Value) {
-    header(sheet, object);
+pub(super) fn secret(sheet: &mut Sheet, object: &Value, common: &Common) {
+    header(sheet, &common.metadata);
     sheet.line(0, "");
     sheet.line(0, &format!("Type:  {}", fields::text(object, "/type")));
     sheet.line(0, "");

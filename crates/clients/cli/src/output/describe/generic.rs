@@ -1,6 +1,6 @@
 //! Kinds without a layout of their own: every field, in words.
 
-use super::{Sheet, header};
+use super::{Common, Sheet, header};
 use crate::{fields, output::replicas::replica_facts};
 use serde_json::Value;
 
@@ -15,8 +15,8 @@ const HIDDEN: [&str; 7] = [
     "generateName",
 ];
 
-pub(super) fn describe(sheet: &mut Sheet, object: &Value) {
-    header(sheet, object);
+pub(super) fn describe(sheet: &mut Sheet, object: &Value, common: &Common) {
+    header(sheet, &common.metadata);
     for (label, value) in replica_facts(object) {
         sheet.field(0, label, &value);
     }

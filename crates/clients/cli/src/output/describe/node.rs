@@ -1,182 +1,164 @@
 //! Nodes.
 
-use super::{Related, Sheet, annotations, lines, map, moment};
-use crate::fields;
+use super::{Related, Sheet, decoded, items, labels_and_annotations, lines, moment, or_none, text};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::{decode, kinds::duration::since, pod, quantity::Quantity};
-use serde_json::Value;
+use k8s_openapi::api::core::v1::{Node, NodeStatus, NodeSystemInfo, Pod, PodSpec, Taint};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use pontoon_api::{kinds::duration::since, pod, quantity::Quantity};
+use std::collections::BTreeMap;
 
-pub(super) fn describe(sheet: &mut Sheet, node: &Value, related: &Related, now: Timestamp) {
-    sheet.field(0, "Name", fields::name(node));
-    sheet.field(0, "Roles", &roles(node));
-    map(sheet, 0, "Labels", node, "/metadata/labels", "=");
-    annotations(sheet, node);
+/// The requests or the limits of a pod.
+type Amounts = fn(&PodSpec) -> BTreeMap<String, Quantity>;
+
+pub(super) fn describe(sheet: &mut Sheet, node: Node, related: &Related, now: Timestamp) {
+    let (spec, status) = (
+        node.spec.unwrap_or_default(),
+        node.status.unwrap_or_default(),
+    );
+    sheet.field(0, "Name", text(&node.metadata.name));
+    sheet.field(0, "Roles", &roles(&node.metadata));
+    labels_and_annotations(sheet, &node.metadata);
     sheet.field(
         0,
         "CreationTimestamp",
-        &moment(node, "/metadata/creationTimestamp"),
+        &moment(&node.metadata.creation_timestamp),
     );
-    let taints: Vec<String> = fields::list(node, "/spec/taints")
-        .iter()
-        .map(taint)
-        .collect();
+    let taints: Vec<String> = items(&spec.taints).iter().map(taint).collect();
     lines(sheet, 0, "Taints", &taints);
-    sheet.field(
-        0,
-        "Unschedulable",
-        &fields::is_true(node, "/spec/unschedulable").to_string(),
-    );
-    conditions(sheet, node);
+    let unschedulable = spec.unschedulable.unwrap_or(false);
+    sheet.field(0, "Unschedulable", &unschedulable.to_string());
+    conditions(sheet, &status);
     sheet.line(0, "Addresses:");
-    for address in fields::list(node, "/status/addresses") {
-        sheet.field(
-            1,
-            fields::text(address, "/type"),
-            fields::text(address, "/address"),
-        );
+    for address in items(&status.addresses) {
+        sheet.field(1, &address.type_, &address.address);
     }
-    for (label, pointer) in [
-        ("Capacity", "/status/capacity"),
-        ("Allocatable", "/status/allocatable"),
+    for (label, amounts) in [
+        ("Capacity", &status.capacity),
+        ("Allocatable", &status.allocatable),
     ] {
         sheet.line(0, &format!("{label}:"));
-        for (resource, amount) in fields::entries(node, pointer) {
-            sheet.field(1, resource, &fields::plain(amount));
+        for (resource, amount) in amounts.iter().flatten() {
+            sheet.field(1, resource, &amount.0);
         }
     }
-    system(sheet, node);
-    for (label, pointer) in [("PodCIDR", "/spec/podCIDR"), ("PodCIDRs", "/spec/podCIDRs")] {
-        let ranges: Vec<String> = match node.pointer(pointer) {
-            Some(Value::Array(list)) => list.iter().map(fields::plain).collect(),
-            other => other.map(fields::plain).into_iter().collect(),
-        };
-        if !ranges.is_empty() {
-            sheet.field(0, label, &ranges.join(","));
-        }
+    system(sheet, &status.node_info.clone().unwrap_or_default());
+    if let Some(range) = &spec.pod_cidr {
+        sheet.field(0, "PodCIDR", range);
     }
-    pods(sheet, node, &related.pods, now);
-    allocated(sheet, node, &related.pods);
+    if let ranges @ [_, ..] = items(&spec.pod_cidrs) {
+        sheet.field(0, "PodCIDRs", &ranges.join(","));
+    }
+    let mut live: Vec<Pod> = decoded(&related.pods);
+    live.retain(|pod| !matches!(super::pod::phase(pod), "Succeeded" | "Failed"));
+    pods(sheet, &status, &live, now);
+    allocated(sheet, &status, &live);
 }
 
-fn conditions(sheet: &mut Sheet, node: &Value) {
+fn conditions(sheet: &mut Sheet, node: &NodeStatus) {
     sheet.line(0, "Conditions:");
     sheet.headings("Type\tStatus\tLastHeartbeatTime\tLastTransitionTime\tReason\tMessage");
-    for condition in fields::list(node, "/status/conditions") {
-        sheet.line(
-            1,
-            &format!(
-                "{} \t{} \t{} \t{} \t{} \t{}",
-                fields::text(condition, "/type"),
-                fields::text(condition, "/status"),
-                moment(condition, "/lastHeartbeatTime"),
-                moment(condition, "/lastTransitionTime"),
-                fields::text(condition, "/reason"),
-                fields::text(condition, "/message")
-            ),
-        );
+    for condition in items(&node.conditions) {
+        let cells = [
+            &condition.type_,
+            &condition.status,
+            &moment(&condition.last_heartbeat_time),
+            &moment(&condition.last_transition_time),
+            text(&condition.reason),
+            text(&condition.message),
+        ];
+        sheet.line(1, &cells.join(" \t"));
     }
 }
 
-fn roles(node: &Value) -> String {
-    let roles: Vec<&str> = fields::entries(node, "/metadata/labels")
-        .into_iter()
+fn roles(metadata: &ObjectMeta) -> String {
+    let labels = metadata.labels.iter().flatten();
+    let roles: Vec<&str> = labels
         .filter_map(|(key, _)| key.strip_prefix("node-role.kubernetes.io/"))
         .filter(|role| !role.is_empty())
         .collect();
-    super::or_none(&roles.join(",")).to_owned()
+    or_none(&roles.join(",")).to_owned()
 }
 
-fn taint(taint: &Value) -> String {
-    let (key, effect) = (fields::text(taint, "/key"), fields::text(taint, "/effect"));
-    match fields::text(taint, "/value") {
+fn taint(taint: &Taint) -> String {
+    let Taint { key, effect, .. } = taint;
+    match text(&taint.value) {
         "" => format!("{key}:{effect}"),
         value => format!("{key}={value}:{effect}"),
     }
 }
 
-fn system(sheet: &mut Sheet, node: &Value) {
+fn system(sheet: &mut Sheet, info: &NodeSystemInfo) {
     sheet.line(0, "System Info:");
-    for (label, field) in [
-        ("Machine ID", "machineID"),
-        ("System UUID", "systemUUID"),
-        ("Boot ID", "bootID"),
-        ("Kernel Version", "kernelVersion"),
-        ("OS Image", "osImage"),
-        ("Operating System", "operatingSystem"),
-        ("Architecture", "architecture"),
-        ("Container Runtime Version", "containerRuntimeVersion"),
-        ("Kubelet Version", "kubeletVersion"),
+    for (label, value) in [
+        ("Machine ID", &info.machine_id),
+        ("System UUID", &info.system_uuid),
+        ("Boot ID", &info.boot_id),
+        ("Kernel Version", &info.kernel_version),
+        ("OS Image", &info.os_image),
+        ("Operating System", &info.operating_system),
+        ("Architecture", &info.architecture),
+        ("Container Runtime Version", &info.container_runtime_version),
+        ("Kubelet Version", &info.kubelet_version),
     ] {
-        sheet.field(
-            1,
-            label,
-            fields::text(node, &format!("/status/nodeInfo/{field}")),
-        );
+        sheet.field(1, label, value);
     }
 }
 
-/// Pods that still use something.
-fn live(pods: &[Value]) -> impl Iterator<Item = &Value> {
-    pods.iter()
-        .filter(|pod| !matches!(fields::text(pod, "/status/phase"), "Succeeded" | "Failed"))
-}
-
-fn pods(sheet: &mut Sheet, node: &Value, pods: &[Value], now: Timestamp) {
+fn pods(sheet: &mut Sheet, node: &NodeStatus, pods: &[Pod], now: Timestamp) {
     sheet.line(
         0,
-        &format!("Non-terminated Pods:\t({} in total)", live(pods).count()),
+        &format!("Non-terminated Pods:\t({} in total)", pods.len()),
     );
     sheet.headings(
         "Namespace\tName\t\tCPU Requests\tCPU Limits\tMemory Requests\tMemory Limits\tAge",
     );
-    for pod in live(pods) {
-        let share =
-            |part, resource| share(node, total(std::iter::once(pod), part, resource), resource);
+    for pod in pods {
+        let share = |part: Amounts, resource| {
+            share(
+                node,
+                total(std::slice::from_ref(pod), part, resource),
+                resource,
+            )
+        };
+        let created = pod.metadata.creation_timestamp.as_ref();
         sheet.line(
             1,
             &format!(
                 "{}\t{}\t\t{}\t{}\t{}\t{}\t{}",
-                fields::namespace(pod),
-                fields::name(pod),
-                share("requests", "cpu"),
-                share("limits", "cpu"),
-                share("requests", "memory"),
-                share("limits", "memory"),
-                since(fields::time(pod, "/metadata/creationTimestamp"), now)
+                text(&pod.metadata.namespace),
+                text(&pod.metadata.name),
+                share(pod::requests, "cpu"),
+                share(pod::limits, "cpu"),
+                share(pod::requests, "memory"),
+                share(pod::limits, "memory"),
+                since(created.map(|time| time.0), now)
             ),
         );
     }
 }
 
 /// What pods ask for together, as the scheduler counts it.
-fn total<'p>(
-    pods: impl Iterator<Item = &'p Value>,
-    part: &str,
-    resource: &str,
-) -> Option<Quantity> {
-    let of_pod = match part {
-        "requests" => pod::requests,
-        _ => pod::limits,
-    };
-    pods.filter_map(|pod| decode::typed::<Pod>(pod).ok()?.spec)
-        .filter_map(|spec| of_pod(&spec).remove(resource))
+fn total(pods: &[Pod], part: Amounts, resource: &str) -> Option<Quantity> {
+    pods.iter()
+        .filter_map(|pod| part(pod.spec.as_ref()?).remove(resource))
         .reduce(|sum, next| sum.plus(&next))
 }
 
 /// An amount, and how much of what the node has that is.
-fn share(node: &Value, amount: Option<Quantity>, resource: &str) -> String {
+fn share(node: &NodeStatus, amount: Option<Quantity>, resource: &str) -> String {
     let Some(amount) = amount else {
         return "0 (0%)".to_owned();
     };
-    let capacity =
-        fields::text(node, &format!("/status/allocatable/{resource}")).parse::<Quantity>();
+    let capacity = node
+        .allocatable
+        .as_ref()
+        .and_then(|all| all.get(resource)?.0.parse::<Quantity>().ok());
     let capacity = capacity.map_or(0, |capacity| capacity.millis());
     let percent = i128::from(amount.millis()) * 100 / i128::from(capacity.max(1));
     format!("{amount} ({percent}%)")
 }
 
-fn allocated(sheet: &mut Sheet, node: &Value, pods: &[Value]) {
+fn allocated(sheet: &mut Sheet, node: &NodeStatus, pods: &[Pod]) {
     sheet.line(0, "Allocated resources:");
     sheet.line(
         1,
@@ -184,11 +166,9 @@ fn allocated(sheet: &mut Sheet, node: &Value, pods: &[Value]) {
     );
     sheet.headings("Resource\tRequests\tLimits");
     for resource in ["cpu", "memory", "ephemeral-storage"] {
-        let column = |part: &str| share(node, total(live(pods), part, resource), resource);
-        sheet.line(
-            1,
-            &format!("{resource}\t{}\t{}", column("requests"), column("limits")),
-        );
+        let column = |part: Amounts| share(node, total(pods, part, resource), resource);
+        let (requests, limits) = (column(pod::requests), column(pod::limits));
+        sheet.line(1, &format!("{resource}\t{requests}\t{limits}"));
     }
 }
 
@@ -204,8 +184,9 @@ mod tests {
             "initContainers": [{"restartPolicy": "Always", "resources": asking("700m")}],
             "containers": [{"resources": asking("100m")}],
         }});
-        let node = json!({"status": {"allocatable": {"cpu": "2"}}});
-        let total = total([&pod].into_iter(), "requests", "cpu");
+        let node =
+            serde_json::from_value(json!({"allocatable": {"cpu": "2"}})).expect("a node's status");
+        let total = total(&decoded(&[pod]), pod::requests, "cpu");
         assert_eq!(share(&node, total, "cpu"), "800m (40%)");
     }
 }

@@ -1,210 +1,162 @@
 //! Pods.
 
 use super::{
-    Sheet, annotations, container, controlled_by, identity, lines, map, moment, or_none, texts,
+    Sheet, container, controlled_by, identity, items, labels_and_annotations, lines, moment,
+    or_none, pairs, text, unless_empty,
 };
-use crate::fields;
-use serde_json::Value;
+use k8s_openapi::api::core::v1::{
+    Container, Pod, PodCondition, PodSpec, PodStatus, Toleration, Volume,
+};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use pontoon_api::decode::typed;
+use serde_json::json;
 
-pub(super) fn describe(sheet: &mut Sheet, pod: &Value) {
-    identity(sheet, pod);
-    let text = |pointer: &str| fields::text(pod, pointer);
-    if let Some(priority) = fields::integer(pod, "/spec/priority") {
+pub(super) fn describe(sheet: &mut Sheet, pod: Pod) {
+    let spec = pod.spec.unwrap_or_default();
+    let status = pod.status.unwrap_or_default();
+    identity(sheet, &pod.metadata);
+    if let Some(priority) = spec.priority {
         sheet.field(0, "Priority", &priority.to_string());
     }
-    let optional = [
-        ("Priority Class Name", "/spec/priorityClassName"),
-        ("Runtime Class Name", "/spec/runtimeClassName"),
-        ("Service Account", "/spec/serviceAccountName"),
-    ];
-    texts(sheet, 0, pod, &optional);
-    let node = match text("/spec/nodeName") {
+    unless_empty(sheet, 0, "Priority Class Name", &spec.priority_class_name);
+    unless_empty(sheet, 0, "Runtime Class Name", &spec.runtime_class_name);
+    unless_empty(sheet, 0, "Service Account", &spec.service_account_name);
+    let node = match text(&spec.node_name) {
         "" => "<none>".to_owned(),
-        node => format!("{node}/{}", text("/status/hostIP")),
+        node => format!("{node}/{}", text(&status.host_ip)),
     };
     sheet.field(0, "Node", &node);
-    if !text("/status/startTime").is_empty() {
-        sheet.field(0, "Start Time", &moment(pod, "/status/startTime"));
+    if status.start_time.is_some() {
+        sheet.field(0, "Start Time", &moment(&status.start_time));
     }
-    map(sheet, 0, "Labels", pod, "/metadata/labels", "=");
-    annotations(sheet, pod);
-    state(sheet, pod);
-    controlled_by(sheet, pod);
-    for (heading, spec, status) in [
+    labels_and_annotations(sheet, &pod.metadata);
+    state(sheet, &pod.metadata, &status);
+    controlled_by(sheet, &pod.metadata);
+    // An ephemeral container has all the fields of a container.
+    let ephemeral: Vec<Container> = typed(&json!(spec.ephemeral_containers)).unwrap_or_default();
+    for (heading, containers, statuses) in [
         (
             "Init Containers",
-            "/spec/initContainers",
-            "/status/initContainerStatuses",
+            items(&spec.init_containers),
+            &status.init_container_statuses,
         ),
-        (
-            "Containers",
-            "/spec/containers",
-            "/status/containerStatuses",
-        ),
+        ("Containers", &spec.containers, &status.container_statuses),
         (
             "Ephemeral Containers",
-            "/spec/ephemeralContainers",
-            "/status/ephemeralContainerStatuses",
+            &ephemeral,
+            &status.ephemeral_container_statuses,
         ),
     ] {
-        container::list(
-            sheet,
-            0,
-            heading,
-            fields::list(pod, spec),
-            fields::list(pod, status),
-        );
+        container::list(sheet, 0, heading, containers, items(statuses));
     }
-    conditions(sheet, pod);
-    volumes(sheet, 0, fields::list(pod, "/spec/volumes"));
-    sheet.field(0, "QoS Class", text("/status/qosClass"));
-    map(sheet, 0, "Node-Selectors", pod, "/spec/nodeSelector", "=");
-    tolerations(sheet, 0, pod);
+    conditions(sheet, items(&status.conditions));
+    volumes(sheet, 0, items(&spec.volumes));
+    sheet.field(0, "QoS Class", text(&status.qos_class));
+    placement(sheet, 0, &spec);
 }
 
-/// What taints a pod (or one of a template) bears.
-pub(super) fn tolerations(sheet: &mut Sheet, level: usize, pod: &Value) {
-    let shown: Vec<String> = fields::list(pod, "/spec/tolerations")
-        .iter()
-        .map(toleration)
-        .collect();
+pub(super) fn phase(pod: &Pod) -> &str {
+    pod.status.as_ref().map_or("", |status| text(&status.phase))
+}
+
+/// The node selector and the tolerations of a pod or a template.
+pub(super) fn placement(sheet: &mut Sheet, level: usize, spec: &PodSpec) {
+    let selector = pairs(&spec.node_selector, "=");
+    lines(sheet, level, "Node-Selectors", &selector);
+    let shown: Vec<String> = items(&spec.tolerations).iter().map(toleration).collect();
     lines(sheet, level, "Tolerations", &shown);
 }
 
 /// What it does, why, and its addresses.
-fn state(sheet: &mut Sheet, pod: &Value) {
-    let text = |pointer: &str| fields::text(pod, pointer);
-    if text("/metadata/deletionTimestamp").is_empty() {
-        sheet.field(0, "Status", text("/status/phase"));
+fn state(sheet: &mut Sheet, metadata: &ObjectMeta, status: &PodStatus) {
+    if metadata.deletion_timestamp.is_none() {
+        sheet.field(0, "Status", text(&status.phase));
     } else {
-        sheet.field(
-            0,
-            "Status",
-            &format!(
-                "Terminating (until {})",
-                moment(pod, "/metadata/deletionTimestamp")
-            ),
-        );
-        let grace = fields::integer(pod, "/metadata/deletionGracePeriodSeconds").unwrap_or(0);
+        let end = moment(&metadata.deletion_timestamp);
+        sheet.field(0, "Status", &format!("Terminating (until {end})"));
+        let grace = metadata.deletion_grace_period_seconds.unwrap_or(0);
         sheet.field(0, "Termination Grace Period", &format!("{grace}s"));
     }
-    let optional = [("Reason", "/status/reason"), ("Message", "/status/message")];
-    texts(sheet, 0, pod, &optional);
-    sheet.field(0, "IP", text("/status/podIP"));
-    let addresses = fields::list(pod, "/status/podIPs");
+    unless_empty(sheet, 0, "Reason", &status.reason);
+    unless_empty(sheet, 0, "Message", &status.message);
+    sheet.field(0, "IP", text(&status.pod_ip));
+    let addresses = items(&status.pod_ips);
     if addresses.is_empty() {
         sheet.field(0, "IPs", "<none>");
     } else {
         sheet.line(0, "IPs:");
         for address in addresses {
-            sheet.field(1, "IP", fields::text(address, "/ip"));
+            sheet.field(1, "IP", &address.ip);
         }
     }
 }
 
-fn conditions(sheet: &mut Sheet, pod: &Value) {
-    let conditions = fields::list(pod, "/status/conditions");
+fn conditions(sheet: &mut Sheet, conditions: &[PodCondition]) {
     if conditions.is_empty() {
         return;
     }
     sheet.line(0, "Conditions:");
     sheet.line(1, "Type\tStatus");
     for condition in conditions {
-        sheet.line(
-            1,
-            &format!(
-                "{} \t{} ",
-                fields::text(condition, "/type"),
-                fields::text(condition, "/status")
-            ),
-        );
+        sheet.line(1, &format!("{} \t{} ", condition.type_, condition.status));
     }
 }
 
-pub(super) fn volumes(sheet: &mut Sheet, level: usize, volumes: &[Value]) {
+pub(super) fn volumes(sheet: &mut Sheet, level: usize, volumes: &[Volume]) {
     if volumes.is_empty() {
         sheet.field(level, "Volumes", "<none>");
         return;
     }
     sheet.line(level, "Volumes:");
     for volume in volumes {
-        sheet.line(level + 1, &format!("{}:", fields::text(volume, "/name")));
-        let Some((kind, source)) = volume
-            .as_object()
-            .into_iter()
-            .flatten()
-            .find(|(key, _)| *key != "name")
-        else {
-            continue;
-        };
-        let inner = level + 2;
-        match kind.as_str() {
-            "configMap" => {
-                sheet.field(
-                    inner,
-                    "Type",
-                    "ConfigMap (a volume populated by a ConfigMap)",
-                );
-                sheet.field(inner, "Name", fields::text(source, "/name"));
-                sheet.field(
-                    inner,
-                    "Optional",
-                    &fields::is_true(source, "/optional").to_string(),
-                );
-            }
-            "secret" => {
-                sheet.field(inner, "Type", "Secret (a volume populated by a Secret)");
-                sheet.field(inner, "SecretName", fields::text(source, "/secretName"));
-                sheet.field(
-                    inner,
-                    "Optional",
-                    &fields::is_true(source, "/optional").to_string(),
-                );
-            }
-            "emptyDir" => {
-                sheet.field(
-                    inner,
-                    "Type",
-                    "EmptyDir (a temporary directory that shares a pod's lifetime)",
-                );
-                sheet.field(inner, "Medium", fields::text(source, "/medium"));
-                let limit = source
-                    .get("sizeLimit")
-                    .map(fields::plain)
-                    .unwrap_or_default();
-                sheet.field(
-                    inner,
-                    "SizeLimit",
-                    if limit.is_empty() { "<unset>" } else { &limit },
-                );
-            }
-            "hostPath" => {
-                sheet.field(inner, "Type", "HostPath (bare host directory volume)");
-                sheet.field(inner, "Path", fields::text(source, "/path"));
-                sheet.field(inner, "HostPathType", fields::text(source, "/type"));
-            }
-            other => sheet.field(inner, "Type", other),
-        }
+        sheet.line(level + 1, &format!("{}:", volume.name));
+        source(sheet, level + 2, volume);
     }
 }
 
-fn toleration(toleration: &Value) -> String {
-    let (key, value) = (
-        fields::text(toleration, "/key"),
-        fields::text(toleration, "/value"),
-    );
-    let mut text = key.to_owned();
+fn source(sheet: &mut Sheet, level: usize, volume: &Volume) {
+    let mut field = |label: &str, value: &str| sheet.field(level, label, value);
+    if let Some(map) = &volume.config_map {
+        field("Type", "ConfigMap (a volume populated by a ConfigMap)");
+        field("Name", &map.name);
+        field("Optional", &map.optional.unwrap_or(false).to_string());
+    } else if let Some(secret) = &volume.secret {
+        field("Type", "Secret (a volume populated by a Secret)");
+        field("SecretName", text(&secret.secret_name));
+        field("Optional", &secret.optional.unwrap_or(false).to_string());
+    } else if let Some(directory) = &volume.empty_dir {
+        field(
+            "Type",
+            "EmptyDir (a temporary directory that shares a pod's lifetime)",
+        );
+        field("Medium", text(&directory.medium));
+        let limit = directory.size_limit.as_ref();
+        field("SizeLimit", limit.map_or("<unset>", |limit| &limit.0));
+    } else if let Some(host) = &volume.host_path {
+        field("Type", "HostPath (bare host directory volume)");
+        field("Path", &host.path);
+        field("HostPathType", text(&host.type_));
+    } else if let Some(members) = json!(volume).as_object()
+        && let Some(kind) = members.keys().find(|key| *key != "name")
+    {
+        field("Type", kind);
+    }
+}
+
+fn toleration(toleration: &Toleration) -> String {
+    let (value, effect) = (text(&toleration.value), text(&toleration.effect));
+    let mut shown = text(&toleration.key).to_owned();
     if !value.is_empty() {
-        text.push_str(&format!("={value}"));
+        shown.push_str(&format!("={value}"));
     }
-    if !fields::text(toleration, "/effect").is_empty() {
-        text.push_str(&format!(":{}", fields::text(toleration, "/effect")));
+    if !effect.is_empty() {
+        shown.push_str(&format!(":{effect}"));
     }
-    if fields::text(toleration, "/operator") == "Exists" && value.is_empty() {
-        text.push_str(" op=Exists");
+    if text(&toleration.operator) == "Exists" && value.is_empty() {
+        shown.push_str(" op=Exists");
     }
-    if let Some(seconds) = fields::integer(toleration, "/tolerationSeconds") {
-        text.push_str(&format!(" for {seconds}s"));
+    if let Some(seconds) = toleration.toleration_seconds {
+        shown.push_str(&format!(" for {seconds}s"));
     }
-    or_none(text.trim_start()).to_owned()
+    or_none(shown.trim_start()).to_owned()
 }

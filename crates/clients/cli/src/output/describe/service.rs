@@ -1,73 +1,57 @@
 //! Services.
 
-use super::{Related, Sheet, header, or_none, texts};
-use crate::fields;
-use serde_json::Value;
+use super::{
+    Related, Sheet, decoded, header, int_or_string, items, or_none, pairs, text, text_or,
+    unless_empty,
+};
+use k8s_openapi::api::core::v1::{Service, ServicePort};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
 
-pub(super) fn describe(sheet: &mut Sheet, service: &Value, related: &Related) {
-    header(sheet, service);
-    let text = |pointer: &str| fields::text(service, pointer);
-    let selector: Vec<String> = fields::entries(service, "/spec/selector")
-        .into_iter()
-        .map(|(key, value)| format!("{key}={}", fields::plain(value)))
-        .collect();
-    sheet.field(0, "Selector", or_none(&selector.join(",")));
-    sheet.field(0, "Type", text("/spec/type"));
-    let optional = [
-        ("IP Family Policy", "/spec/ipFamilyPolicy"),
-        ("External Name", "/spec/externalName"),
-    ];
-    texts(sheet, 0, service, &optional);
-    let joined = |pointer: &str| super::joined(service, pointer, ",");
-    sheet.field(0, "IP Families", or_none(&joined("/spec/ipFamilies")));
-    sheet.field(0, "IP", or_none(text("/spec/clusterIP")));
-    sheet.field(0, "IPs", or_none(&joined("/spec/clusterIPs")));
-    for port in fields::list(service, "/spec/ports") {
-        let name = match fields::text(port, "/name") {
-            "" => "<unset>",
-            name => name,
-        };
-        let protocol = fields::text(port, "/protocol");
-        let number = fields::integer(port, "/port").unwrap_or(0);
+pub(super) fn describe(sheet: &mut Sheet, service: Service, related: &Related) {
+    header(sheet, &service.metadata);
+    let spec = service.spec.unwrap_or_default();
+    let selector = pairs(&spec.selector, "=").join(",");
+    sheet.field(0, "Selector", or_none(&selector));
+    sheet.field(0, "Type", text(&spec.type_));
+    unless_empty(sheet, 0, "IP Family Policy", &spec.ip_family_policy);
+    unless_empty(sheet, 0, "External Name", &spec.external_name);
+    let families = items(&spec.ip_families).join(",");
+    sheet.field(0, "IP Families", or_none(&families));
+    sheet.field(0, "IP", or_none(text(&spec.cluster_ip)));
+    sheet.field(0, "IPs", or_none(&items(&spec.cluster_ips).join(",")));
+    let slices = decoded(&related.slices);
+    for port in items(&spec.ports) {
+        let name = text_or(&port.name, "<unset>");
+        let (number, protocol) = (port.port, text(&port.protocol));
         sheet.line(0, &format!("Port:\t{name}\t{number}/{protocol}"));
-        let target = port
-            .get("targetPort")
-            .map(fields::plain)
-            .unwrap_or_else(|| number.to_string());
+        let target = port.target_port.as_ref();
+        let target = target.map_or_else(|| number.to_string(), int_or_string);
         sheet.field(0, "TargetPort", &format!("{target}/{protocol}"));
-        if let Some(node_port) = fields::integer(port, "/nodePort") {
+        if let Some(node_port) = port.node_port {
             sheet.line(0, &format!("NodePort:\t{name}\t{node_port}/{protocol}"));
         }
-        sheet.field(0, "Endpoints", &endpoints(&related.slices, port));
+        sheet.field(0, "Endpoints", &endpoints(&slices, port));
     }
-    sheet.field(0, "Session Affinity", text("/spec/sessionAffinity"));
-    let optional = [("Internal Traffic Policy", "/spec/internalTrafficPolicy")];
-    texts(sheet, 0, service, &optional);
+    sheet.field(0, "Session Affinity", text(&spec.session_affinity));
+    let policy = &spec.internal_traffic_policy;
+    unless_empty(sheet, 0, "Internal Traffic Policy", policy);
 }
 
 /// The addresses that are ready behind a port: three of them, and how many more.
-fn endpoints(slices: &[Value], port: &Value) -> String {
+fn endpoints(slices: &[EndpointSlice], port: &ServicePort) -> String {
     let mut addresses = Vec::new();
     for slice in slices {
-        let ports = fields::list(slice, "/ports").iter();
-        let numbers: Vec<i64> = ports
-            .filter(|found| fields::text(found, "/name") == fields::text(port, "/name"))
-            .filter_map(|found| fields::integer(found, "/port"))
+        let numbers: Vec<i32> = items(&slice.ports)
+            .iter()
+            .filter(|found| text(&found.name) == text(&port.name))
+            .filter_map(|found| found.port)
             .collect();
-        for endpoint in fields::list(slice, "/endpoints") {
-            if endpoint
-                .pointer("/conditions/ready")
-                .and_then(Value::as_bool)
-                == Some(false)
+        for endpoint in items(&slice.endpoints) {
+            let ready = endpoint.conditions.as_ref().and_then(|it| it.ready);
+            if ready != Some(false)
+                && let Some(address) = endpoint.addresses.first()
             {
-                continue;
-            }
-            for address in fields::list(endpoint, "/addresses").iter().take(1) {
-                addresses.extend(
-                    numbers
-                        .iter()
-                        .map(|number| format!("{}:{number}", fields::plain(address))),
-                );
+                addresses.extend(numbers.iter().map(|number| format!("{address}:{number}")));
             }
         }
     }

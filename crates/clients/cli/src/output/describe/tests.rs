@@ -174,3 +174,13 @@ fn objects_of_any_shape_are_described() {
         assert!(!described(&odd, &Related::default()).is_empty(), "{kind}");
     }
 }
+
+#[test]
+fn an_object_that_does_not_fit_its_kind_shows_every_field_unless_it_is_a_secret() {
+    let pod = json!({"kind": "Pod", "metadata": {"name": "web"}, "spec": {"priority": "high"}});
+    let text = described(&pod, &Related::default());
+    assert!(text.contains("web") && text.contains("high"), "{text}");
+    let secret = json!({"kind": "Secret", "metadata": [], "data": {"password": "not base64!"}});
+    let text = described(&secret, &Related::default());
+    assert!(text.ends_with("password:  0 bytes\n"), "{text}");
+}

@@ -1,174 +1,140 @@
 //! Deployments and ReplicaSets, and the pods they make.
 
 use super::{
-    Related, Sheet, annotations, condition_table, container, controlled_by, identity, map, moment,
-    or_none, pod, selector, texts,
+    Common, Related, Sheet, condition_table, container, controlled_by, controller, decoded,
+    identity, int_or_string, items, labels_and_annotations, lines, moment, or_none, pairs, pod,
+    text, unless_empty,
 };
-use crate::fields;
+use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
+use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
+use pontoon_api::decode::typed;
+use serde::Deserialize;
 use serde_json::Value;
 
-pub(super) fn deployment(sheet: &mut Sheet, deployment: &Value, related: &Related) {
-    identity(sheet, deployment);
-    sheet.field(
-        0,
-        "CreationTimestamp",
-        &moment(deployment, "/metadata/creationTimestamp"),
+/// What a ReplicaSet and a ReplicationController both have.
+#[derive(Deserialize)]
+pub(super) struct Replicated {
+    spec: Option<Replicas>,
+    status: Option<Replicas>,
+}
+
+#[derive(Default, Deserialize)]
+struct Replicas {
+    replicas: Option<i32>,
+    /// It stays JSON for the shared decoder (ADR 24).
+    #[serde(default)]
+    template: Value,
+}
+
+pub(super) fn deployment(
+    sheet: &mut Sheet,
+    deployment: Deployment,
+    common: &Common,
+    related: &Related,
+) {
+    let metadata = &deployment.metadata;
+    let spec = deployment.spec.unwrap_or_default();
+    let status = deployment.status.unwrap_or_default();
+    identity(sheet, metadata);
+    let created = moment(&metadata.creation_timestamp);
+    sheet.field(0, "CreationTimestamp", &created);
+    labels_and_annotations(sheet, metadata);
+    sheet.field(0, "Selector", or_none(&common.selector));
+    let replicas = format!(
+        "{} desired | {} updated | {} total | {} available | {} unavailable",
+        spec.replicas.unwrap_or(1),
+        status.updated_replicas.unwrap_or(0),
+        status.replicas.unwrap_or(0),
+        status.available_replicas.unwrap_or(0),
+        status.unavailable_replicas.unwrap_or(0)
     );
-    map(sheet, 0, "Labels", deployment, "/metadata/labels", "=");
-    annotations(sheet, deployment);
-    sheet.field(0, "Selector", or_none(&selector(deployment)));
-    let number = |pointer: &str| fields::integer(deployment, pointer).unwrap_or(0);
-    sheet.field(
-        0,
-        "Replicas",
-        &format!(
-            "{} desired | {} updated | {} total | {} available | {} unavailable",
-            fields::integer(deployment, "/spec/replicas").unwrap_or(1),
-            number("/status/updatedReplicas"),
-            number("/status/replicas"),
-            number("/status/availableReplicas"),
-            number("/status/unavailableReplicas")
-        ),
-    );
-    sheet.field(
-        0,
-        "StrategyType",
-        fields::text(deployment, "/spec/strategy/type"),
-    );
-    sheet.field(
-        0,
-        "MinReadySeconds",
-        &number("/spec/minReadySeconds").to_string(),
-    );
-    if let Some(rolling) = deployment.pointer("/spec/strategy/rollingUpdate") {
-        let part = |field: &str| rolling.get(field).map(fields::plain).unwrap_or_default();
-        sheet.field(
-            0,
-            "RollingUpdateStrategy",
-            &format!(
-                "{} max unavailable, {} max surge",
-                part("maxUnavailable"),
-                part("maxSurge")
-            ),
-        );
+    sheet.field(0, "Replicas", &replicas);
+    let strategy = spec.strategy.unwrap_or_default();
+    sheet.field(0, "StrategyType", text(&strategy.type_));
+    let seconds = spec.min_ready_seconds.unwrap_or(0);
+    sheet.field(0, "MinReadySeconds", &seconds.to_string());
+    if let Some(rolling) = strategy.rolling_update {
+        let [unavailable, surge] = [rolling.max_unavailable, rolling.max_surge]
+            .map(|bound| bound.as_ref().map(int_or_string).unwrap_or_default());
+        let bounds = format!("{unavailable} max unavailable, {surge} max surge");
+        sheet.field(0, "RollingUpdateStrategy", &bounds);
     }
-    pod_template(sheet, &deployment["spec"]);
-    conditions(sheet, deployment);
-    replica_sets(sheet, deployment, &related.replica_sets);
+    pod_template(sheet, spec.template);
+    condition_table(sheet, &common.conditions, false);
+    replica_sets(sheet, text(&metadata.uid), decoded(&related.replica_sets));
 }
 
 /// Which ReplicaSets are old, and which is the present one: that of the highest revision.
-fn replica_sets(sheet: &mut Sheet, deployment: &Value, sets: &[Value]) {
-    const REVISION: &str = "/metadata/annotations/deployment.kubernetes.io~1revision";
-    let uid = fields::text(deployment, "/metadata/uid");
-    let own = |set: &&Value| {
-        fields::controller(set).is_some_and(|owner| fields::text(owner, "/uid") == uid)
+fn replica_sets(sheet: &mut Sheet, deployment_uid: &str, mut sets: Vec<ReplicaSet>) {
+    const REVISION: &str = "deployment.kubernetes.io/revision";
+    sets.retain(|set| controller(&set.metadata).is_some_and(|owner| owner.uid == deployment_uid));
+    sets.sort_by_key(|set| {
+        let annotations = set.metadata.annotations.as_ref();
+        let revision = annotations.and_then(|all| all.get(REVISION)?.parse::<i64>().ok());
+        revision.unwrap_or(0)
+    });
+    let shown = |set: ReplicaSet| {
+        let name = text(&set.metadata.name);
+        let current = set.status.map_or(0, |status| status.replicas);
+        let desired = set.spec.and_then(|spec| spec.replicas).unwrap_or(0);
+        format!("{name} ({current}/{desired} replicas created)")
     };
-    let revision = |set: &Value| fields::text(set, REVISION).parse::<i64>().unwrap_or(0);
-    let mut sets: Vec<&Value> = sets.iter().filter(own).collect();
-    sets.sort_by_key(|set| revision(set));
-    let present = sets.pop();
-    let shown = |set: &Value| {
-        let number = |pointer: &str| fields::integer(set, pointer).unwrap_or(0);
-        format!(
-            "{} ({}/{} replicas created)",
-            fields::name(set),
-            number("/status/replicas"),
-            number("/spec/replicas")
-        )
-    };
+    let present = sets.pop().map(shown).unwrap_or_default();
     let old: Vec<String> = sets.into_iter().map(shown).collect();
     sheet.field(0, "OldReplicaSets", or_none(&old.join(", ")));
-    sheet.field(
-        0,
-        "NewReplicaSet",
-        or_none(&present.map(shown).unwrap_or_default()),
-    );
+    sheet.field(0, "NewReplicaSet", or_none(&present));
 }
 
-pub(super) fn replica_set(sheet: &mut Sheet, set: &Value, related: &Related) {
-    identity(sheet, set);
-    sheet.field(0, "Selector", or_none(&selector(set)));
-    map(sheet, 0, "Labels", set, "/metadata/labels", "=");
-    annotations(sheet, set);
-    controlled_by(sheet, set);
-    let number = |pointer: &str| fields::integer(set, pointer).unwrap_or(0);
-    sheet.field(
-        0,
-        "Replicas",
-        &format!(
-            "{} current / {} desired",
-            number("/status/replicas"),
-            number("/spec/replicas")
-        ),
-    );
+pub(super) fn replica_set(sheet: &mut Sheet, set: Replicated, common: &Common, related: &Related) {
+    identity(sheet, &common.metadata);
+    sheet.field(0, "Selector", or_none(&common.selector));
+    labels_and_annotations(sheet, &common.metadata);
+    controlled_by(sheet, &common.metadata);
+    let [spec, status] = [set.spec, set.status].map(Option::unwrap_or_default);
+    let [desired, current] = [spec.replicas, status.replicas].map(|it| it.unwrap_or(0));
+    let replicas = format!("{current} current / {desired} desired");
+    sheet.field(0, "Replicas", &replicas);
     pods_status(sheet, related);
-    pod_template(sheet, &set["spec"]);
-    conditions(sheet, set);
+    pod_template(sheet, typed(&spec.template).unwrap_or_default());
+    condition_table(sheet, &common.conditions, false);
 }
 
 pub(super) fn pods_status(sheet: &mut Sheet, related: &Related) {
-    let count = |phase: &str| {
-        related
-            .pods
-            .iter()
-            .filter(|pod| fields::text(pod, "/status/phase") == phase)
-            .count()
-    };
-    sheet.field(
-        0,
-        "Pods Status",
-        &format!(
-            "{} Running / {} Waiting / {} Succeeded / {} Failed",
-            count("Running"),
-            count("Pending"),
-            count("Succeeded"),
-            count("Failed")
-        ),
+    let pods: Vec<Pod> = decoded(&related.pods);
+    let count = |phase: &str| pods.iter().filter(|it| pod::phase(it) == phase).count();
+    let counts = format!(
+        "{} Running / {} Waiting / {} Succeeded / {} Failed",
+        count("Running"),
+        count("Pending"),
+        count("Succeeded"),
+        count("Failed")
     );
+    sheet.field(0, "Pods Status", &counts);
 }
 
-pub(super) fn pod_template(sheet: &mut Sheet, spec: &Value) {
+pub(super) fn pod_template(sheet: &mut Sheet, template: PodTemplateSpec) {
     sheet.line(0, "Pod Template:");
-    template(sheet, 1, &spec["template"]);
+    template_fields(sheet, 1, template);
 }
 
-/// A pod template.
+/// The pod template of a revision.
 pub(crate) fn template(sheet: &mut Sheet, level: usize, template: &Value) {
-    map(sheet, level, "Labels", template, "/metadata/labels", "=");
-    if template.pointer("/metadata/annotations").is_some() {
-        map(
-            sheet,
-            level,
-            "Annotations",
-            template,
-            "/metadata/annotations",
-            ": ",
-        );
-    }
-    let optional = [
-        ("Service Account", "/spec/serviceAccountName"),
-        ("Runtime Class Name", "/spec/runtimeClassName"),
-    ];
-    texts(sheet, level, template, &optional);
-    for (heading, pointer) in [
-        ("Init Containers", "/spec/initContainers"),
-        ("Containers", "/spec/containers"),
-    ] {
-        container::list(sheet, level, heading, fields::list(template, pointer), &[]);
-    }
-    pod::volumes(sheet, level, fields::list(template, "/spec/volumes"));
-    map(
-        sheet,
-        level,
-        "Node-Selectors",
-        template,
-        "/spec/nodeSelector",
-        "=",
-    );
-    pod::tolerations(sheet, level, template);
+    template_fields(sheet, level, typed(template).unwrap_or_default());
 }
 
-pub(super) fn conditions(sheet: &mut Sheet, object: &Value) {
-    condition_table(sheet, object, &["Type", "Status", "Reason"]);
+fn template_fields(sheet: &mut Sheet, level: usize, template: PodTemplateSpec) {
+    let metadata = template.metadata.unwrap_or_default();
+    let spec = template.spec.unwrap_or_default();
+    lines(sheet, level, "Labels", &pairs(&metadata.labels, "="));
+    if metadata.annotations.is_some() {
+        let annotations = pairs(&metadata.annotations, ": ");
+        lines(sheet, level, "Annotations", &annotations);
+    }
+    unless_empty(sheet, level, "Service Account", &spec.service_account_name);
+    unless_empty(sheet, level, "Runtime Class Name", &spec.runtime_class_name);
+    let init_containers = items(&spec.init_containers);
+    container::list(sheet, level, "Init Containers", init_containers, &[]);
+    container::list(sheet, level, "Containers", &spec.containers, &[]);
+    pod::volumes(sheet, level, items(&spec.volumes));
+    pod::placement(sheet, level, &spec);
 }
