@@ -23,7 +23,6 @@ pub(crate) use mail::MACHINE_NETWORK;
 pub(crate) use task::AlertTask;
 
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
-use pontoon_cli::embed::Cluster;
 use pontoon_client::{Client, Transport, transport};
 use pontoon_diagnosis::alerts::{NAME, NAMESPACE};
 use pontoon_identity::{Kubeconfig, tls};
@@ -66,7 +65,7 @@ impl Alerts {
 }
 
 /// A client for a task of the leader. The file is read each time, because its certificate is renewed.
-pub(crate) fn connect(api: SocketAddr, kubeconfig: &Path, task: &str) -> anyhow::Result<Cluster> {
+pub(crate) fn connect(api: SocketAddr, kubeconfig: &Path, task: &str) -> anyhow::Result<Client> {
     let kubeconfig = Kubeconfig::read(kubeconfig, None)?;
     let transport = Transport::new(&transport::Config {
         servers: vec![format!("https://{api}"), kubeconfig.server.clone()],
@@ -74,5 +73,5 @@ pub(crate) fn connect(api: SocketAddr, kubeconfig: &Path, task: &str) -> anyhow:
         tls: kubeconfig.client_config(tls::GRPC_PROTOCOLS)?,
         user_agent: format!("pontoon-{task}/{}", env!("CARGO_PKG_VERSION")),
     })?;
-    Ok(Cluster::new(Client::new(&transport)))
+    Ok(Client::new(&transport))
 }

@@ -4,10 +4,13 @@ mod access;
 pub(crate) mod findings;
 pub(crate) mod verbs;
 
-use crate::command::{Invocation, Subcommand, process, variable};
 use crate::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
 use crate::{Console, Globals, Surroundings, UserCommand, Verb};
-use crate::{embed, exit, globals::impersonation, session::Session};
+use crate::{
+    command::{Invocation, Subcommand, process, variable},
+    session,
+};
+use crate::{embed, exit, globals::impersonation};
 use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
 use pontoon_identity::kubeconfig::Impersonation;
 use std::{process::ExitCode, sync::OnceLock};
@@ -87,7 +90,7 @@ pub async fn run_verb(
     console: &mut Console,
 ) -> ExitCode {
     let invocation = invocation(globals, surroundings);
-    let open = || Session::open(&invocation);
+    let open = || session::open(&invocation);
     let running = Subcommand::from(verb).run(&open, &invocation, console);
     ExitCode::from(running.await)
 }

@@ -10,8 +10,7 @@ mod move_in;
 mod servers;
 pub(crate) mod services;
 
-use crate::session::{Found, Session, found};
-use crate::{console::Console, error::CliError, fields, files, limits, resources::Resource};
+use crate::{console::Console, error::CliError, fields, limits};
 use futures::{StreamExt as _, stream};
 pub(crate) use images::ImageLookup;
 use k8s_openapi::api::core::v1::Node;
@@ -22,6 +21,7 @@ use pontoon_compose::internal::Rerun;
 use pontoon_compose::internal::{FileAccess, ServiceGraph, StoredProject};
 use pontoon_compose::{Choices, Entry, Machine, Manifests, Model, PROJECT_LABEL, Remark, Target};
 use pontoon_compose::{Place, internal::SecretVersions};
+use pontoon_operations::internal::{Found, OperationError, Resource, Session, files, found};
 use pontoon_types::internal::PASTED_BYTES;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -301,7 +301,7 @@ impl Project {
                 Ok(Some(found)) => versions.add(&found.value),
                 Ok(None) => {}
                 Err(error) if error.is_forbidden() => unread = Some(&secrets[position].1),
-                Err(error) => return Err(error),
+                Err(error) => return Err(error.into()),
             }
         }
         if let Some(at) = unread {
@@ -474,7 +474,7 @@ async fn stored(
     resource: &Resource,
     namespace: &str,
     name: &str,
-) -> Result<Option<Found>, CliError> {
+) -> Result<Option<Found>, OperationError> {
     let refusal = match session.find_in(resource, namespace, name).await {
         Err(error) if error.is_forbidden() => error,
         answer => return answer,
@@ -498,7 +498,7 @@ async fn visible(
     kind: &str,
     namespace: &str,
     labels: String,
-) -> Result<Vec<Value>, CliError> {
+) -> Result<Vec<Value>, OperationError> {
     match Box::pin(session.select(kind, namespace, &labels, "")).await {
         Ok(found) => Ok(found.into_iter().map(|it| it.value).collect()),
         Err(error) if error.is_forbidden() => Ok(Vec::new()),
@@ -507,7 +507,7 @@ async fn visible(
 }
 
 /// Only a node knows images. If none comes, each lookup says so.
-async fn await_node(session: &Session) -> Result<(), CliError> {
+async fn await_node(session: &Session) -> Result<(), OperationError> {
     let is_ready = |node: &Found| node.typed::<Node>().is_ok_and(|it| is_ready_node(&it));
     let began = tokio::time::Instant::now();
     while began.elapsed() < limits::FIRST_NODE_WAIT {
@@ -531,7 +531,7 @@ fn is_ready_node(node: &Node) -> bool {
         && taints.all(|it| it.key != "node.kubernetes.io/not-ready")
 }
 
-async fn target(session: &Session) -> Result<Target, CliError> {
+async fn target(session: &Session) -> Result<Target, OperationError> {
     let nodes = visible(session, "nodes", "", String::new()).await?;
     let mut port_nodes = pontoon_compose::internal::PortNodes::default();
     port_nodes.note_nodes(&nodes);

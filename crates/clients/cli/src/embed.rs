@@ -6,14 +6,14 @@
 pub(crate) mod confined;
 pub(crate) mod findings;
 pub(crate) mod preview;
-mod surveys;
 
 pub use crate::compat::{Outcome, findings::rest_after};
-pub use crate::resources::Resource;
+pub use pontoon_operations::internal::Resource;
 
-use crate::{Globals, command::Invocation, error::CliError, session::Session};
+use crate::{Globals, command::Invocation, error::CliError, session};
 use confined::CONFINED;
 use pontoon_client::{Client, ClientError};
+use pontoon_operations::internal::{Catalog, OperationError, Session};
 use serde_json::Value;
 use std::fmt;
 
@@ -43,7 +43,7 @@ impl Invocation {
     pub fn cluster(&self) -> Result<Cluster, Error> {
         // It names no session, so each verb is a change of its own in the history.
         let agent = format!("pontoon-console/{}", self.surroundings.version);
-        let session = Session::open_as(&agent, self)?;
+        let session = session::open_as(&agent, self)?;
         session.learn_servers();
         let Session {
             client, namespace, ..
@@ -86,8 +86,7 @@ impl Cluster {
     /// # Errors
     /// When no server answers.
     pub async fn resources(&self) -> Result<Vec<Resource>, Error> {
-        let kinds = self.client.kinds().await?;
-        Ok(kinds.into_iter().map(Resource::from).collect())
+        Ok(Catalog::served(&self.client).await?.0)
     }
 
     fn session(&self) -> Session {
@@ -95,7 +94,7 @@ impl Cluster {
     }
 
     pub(crate) fn session_with(&self, globals: &Globals) -> Session {
-        Session::over(self.client.clone(), &self.namespace, globals, &CONFINED).confined()
+        session::over(self.client.clone(), &self.namespace, globals, &CONFINED).confined()
     }
 }
 
@@ -124,6 +123,12 @@ impl std::error::Error for Error {}
 impl From<CliError> for Error {
     fn from(error: CliError) -> Self {
         Self(Box::new(error))
+    }
+}
+
+impl From<OperationError> for Error {
+    fn from(error: OperationError) -> Self {
+        CliError::from(error).into()
     }
 }
 

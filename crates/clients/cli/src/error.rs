@@ -6,6 +6,7 @@ use pontoon_archive::ReadError;
 use pontoon_client::{ClientError, transport::ConfigError};
 use pontoon_diagnosis::internal::Command;
 use pontoon_identity::kubeconfig::KubeconfigError;
+use pontoon_operations::internal::{Found, OperationError, Session, diagnosis};
 use pontoon_proxy::ProxyError;
 use std::{
     io,
@@ -115,6 +116,14 @@ impl CliError {
         }
     }
 
+    /// A wait that timed out, with the finding for what was waited for.
+    pub(crate) async fn timed_out(session: &Session, found: &Found, message: String) -> Self {
+        Self::usage(match diagnosis::present_finding(session, found).await {
+            Some(finding) => format!("{message}\n{}", finding.to_string().trim_end()),
+            None => message,
+        })
+    }
+
     /// Names the file of an I/O error, for `map_err`.
     pub(crate) fn file(path: &(impl AsRef<Path> + ?Sized)) -> impl Fn(io::Error) -> Self + Copy {
         move |error| Self::File {
@@ -181,6 +190,25 @@ impl CliError {
             }
             other => with_sources(other),
         }
+    }
+}
+
+impl From<OperationError> for CliError {
+    fn from(error: OperationError) -> Self {
+        let message = error.to_string();
+        let hint = match error {
+            OperationError::Server(error) => return Self::Server(error),
+            OperationError::File { path, error } => return Self::File { path, error },
+            OperationError::UnknownType { nearest, .. } => match nearest {
+                Some(name) => format!("did you mean {name:?}?"),
+                None => "objects are named by TYPE/NAME, such as deploy/web; `pontoon api-resources` lists every type".to_owned(),
+            },
+            OperationError::ComposeService { service, namespace, object, .. } => format!(
+                "{service} is a compose service: write `-n {namespace} {object}`, or use `pontoon compose logs {service}` and `pontoon compose exec {service}`"
+            ),
+            _ => String::new(),
+        };
+        Self::Usage { message, hint }
     }
 }
 

@@ -66,10 +66,7 @@ pub struct Surroundings {
 /// # Errors
 /// Says what is accepted.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    pontoon_types::internal::duration::parse_or_seconds(text)
-        // `--since 14:30:00` means a time of day.
-        .filter(|_| !text.contains(':'))
-        .ok_or_else(|| format!("{text:?} is not a duration: use such as 30s, 5m, 1h30m or 2d"))
+    pontoon_operations::internal::parse_duration(text).map_err(|error| error.to_string())
 }
 
 #[cfg(test)]

@@ -1,8 +1,11 @@
 //! Types command lines at a cluster and captures what they print.
 #![allow(clippy::unwrap_used)]
 
-use crate::command::{Invocation, Subcommand};
-use crate::{Console, Surroundings, console::Terminal, session::Session};
+use crate::{Console, Surroundings, console::Terminal};
+use crate::{
+    command::{Invocation, Subcommand},
+    session,
+};
 use clap::FromArgMatches as _;
 use parking_lot::Mutex;
 use pontoon_client::Client;
@@ -159,7 +162,7 @@ impl Harness {
         );
         let (client, globals) = (&self.client, &invocation.globals);
         let open = || {
-            Ok(Session::over(
+            Ok(session::over(
                 client.clone(),
                 "default",
                 globals,

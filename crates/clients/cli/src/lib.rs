@@ -26,24 +26,17 @@ pub mod internal;
 pub mod output;
 pub mod verbs;
 
+mod arguments;
 mod compat;
 mod compose;
-mod diagnosis;
 mod error;
-mod files;
 mod kubeconfig;
 mod limits;
 mod manifests;
-mod pod_sample;
-mod pods;
 mod progress;
-mod resources;
 mod session;
-mod signals;
 mod subjects;
-mod survey_lists;
 mod volume_sizes;
-mod watching;
 
 #[cfg(test)]
 mod harness;

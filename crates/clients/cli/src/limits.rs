@@ -1,18 +1,11 @@
 //! How large, how many, how deep. Each says why that number.
 
+pub(crate) use pontoon_operations::internal::limits::{CHECK_TIMEOUT, MANIFEST_BYTES, READS};
 use std::time::Duration;
-
-/// Of everything that one command reads of manifests, in bytes: ten thousand large objects, and
-/// little for any machine.
-pub const MANIFEST_BYTES: usize = 64 << 20;
 
 /// Of the objects that one request applies, in bytes: half of what a transaction carries, for
 /// defaults are added to them.
 pub const APPLY_BYTES: usize = 4 << 20;
-
-/// Objects that one command reads at a time: enough that the way to the server does not count, few
-/// enough for a busy one.
-pub const READS: usize = 32;
 
 /// For a container to say whether a directory has a file. The first one ends the search.
 pub(crate) const CONTAINER_SEARCH: Duration = Duration::from_secs(15);
@@ -29,15 +22,6 @@ pub(crate) const FIRST_NODE_WAIT: Duration = Duration::from_secs(if cfg!(test) {
 
 /// How often it looks for that node.
 pub(crate) const FIRST_NODE_POLL: Duration = Duration::from_millis(250);
-
-/// Changes that `why` compares with its faults: days of a busy team's work.
-pub(crate) const WHY_CHANGES: u32 = 500;
-
-/// Objects that it reads of each: those of a large chart.
-pub(crate) const WHY_CHANGED_OBJECTS: u32 = 200;
-
-/// How long it waits for them. The findings are of use without.
-pub(crate) const WHY_HISTORY_WAIT: Duration = Duration::from_secs(3);
 
 /// Objects that a row of `history` names: what fits beside the other columns.
 pub const HISTORY_OBJECTS_SHOWN: usize = 2;
@@ -61,23 +45,11 @@ pub const SELECTED_TAIL_LINES: i64 = 10;
 /// Connections that one `port-forward` carries at once: more than a browser opens.
 pub const FORWARD_CONNECTIONS: usize = 256;
 
-/// Furthest edit distance at which a name is offered as what was meant.
-pub const TYPO_DISTANCE: usize = 2;
-
 /// Pause between two looks at how servers are getting on with a new key.
 pub const KEYS_PAUSE: Duration = Duration::from_millis(500);
 
-/// How long `cluster check` waits for a server.
-pub const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// From this difference on a clock counts as wrong. NTP keeps clocks far closer.
 pub const CLOCK_SKEW_SECONDS: i64 = 5;
-
-/// Certificates allow for clocks that differ by less, so that does not cut a server off.
-pub(crate) const FAR_CLOCK_SECONDS: u64 = 300;
-
-/// How long `why` waits for the time of a silent server. Most often its machine is off.
-pub(crate) const CLOCK_PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Room for the log, a snapshot and some images.
 pub const DISK_FREE_BYTES: u64 = 2 << 30;
@@ -114,24 +86,6 @@ pub(crate) const PREFETCH_POLL: Duration = Duration::from_millis(250);
 
 /// How long a drain waits when only failed pulls are left. The servers try again within this time.
 pub(crate) const PREFETCH_PATIENCE: Duration = Duration::from_secs(40);
-
-/// Lines at the end of a failed container's log that `why` searches for the error: a long stack trace.
-pub const WHY_LOG_LINES: i64 = 200;
-
-/// Unhealthy custom resources of one kind and namespace in a survey. Nobody reads more one by one.
-pub const WHY_CUSTOM_RESOURCES: usize = 50;
-
-/// Of those lines together, in bytes: room for long lines of JSON.
-pub const WHY_LOG_BYTES: i64 = 512 << 10;
-
-/// How long `why` waits for a node's answer. One that is connected needs milliseconds.
-pub const NODE_WAIT: Duration = Duration::from_secs(3);
-
-/// How long it waits for the answers of all nodes, so that many silent ones do not add up.
-pub const NODES_WAIT: Duration = Duration::from_secs(10);
-
-/// Faults of pods that one wait prints. More would only repeat the first ones.
-pub const FAULTS_TOLD: usize = 10;
 
 /// How long a call may take that reads or tries the backup target, which may be slow and far away.
 pub const TARGET_DEADLINE: Duration = Duration::from_secs(600);
@@ -182,32 +136,11 @@ pub(crate) const NOTE_PERIOD: Duration = Duration::from_secs(1);
 /// How often `ack` tries its write. The status of a failing object changes often.
 pub(crate) const ACK_ATTEMPTS: usize = 5;
 
-/// Pods with signals that a survey gets one by one. With more, a whole list costs less.
-pub(crate) const SURVEY_SINGLE_PODS: usize = 2_000;
-
-/// A survey is repeated this often though nothing has changed: time, logs and sockets tell no watch.
-pub const SURVEY_PERIOD: Duration = Duration::from_secs(5);
-
-/// A repeated survey rests so many times as long as it took, so it uses a tenth of a core at most.
-pub const SURVEY_REST: u32 = 9;
-
-/// But no longer than this for each object, because it may only have waited for a dead node.
-pub const SURVEY_REST_EACH: Duration = Duration::from_millis(10);
-
-/// The pause after a survey or a watch has failed: an election takes about as long.
-pub const SURVEY_RETRY: Duration = Duration::from_secs(1);
-
-/// Changed namespaces that wait for a look of their own. More wait for the look at everything.
-pub const SURVEY_NAMESPACES: usize = 32;
-
 /// Of a name in a CRD of the files, which each version repeats. The server refuses longer ones.
 pub const CRD_NAME_BYTES: usize = 253;
 
 /// The search for the shortest diff of one object is quadratic. After this time a longer one is shown.
 pub const DIFF_SEARCH: Duration = Duration::from_secs(1);
-
-/// A server that the leader has not heard for so long is down, and not just slow or restarting.
-pub const MEMBER_SILENCE: Duration = Duration::from_secs(10);
 
 /// How long a command asks whether the cluster is a trial restore. That needs a quorum, and
 /// `cluster status` must answer without one.

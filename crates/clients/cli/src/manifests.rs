@@ -10,14 +10,13 @@ use crate::{
     compose::{self, ComposeArgs, Project},
     console::Console,
     error::CliError,
-    fields, files, limits,
+    fields, limits,
     output::yaml,
-    resources::Resource,
-    session::Session,
 };
 use pontoon_api::decode::SyntaxError;
 use pontoon_api::manifest::{self, Place};
 use pontoon_client::ClientError;
+use pontoon_operations::internal::{Resource, Session, files};
 use pontoon_types::internal::check_pasted;
 use serde_json::Value;
 use std::path::PathBuf;

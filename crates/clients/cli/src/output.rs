@@ -11,9 +11,10 @@ pub mod yaml;
 
 pub use pontoon_api::{jsonpath, pretty as json};
 
-use crate::{error::CliError, session::Found};
+use crate::error::CliError;
 use custom_columns::CustomColumns;
 use jsonpath::Template;
+use pontoon_operations::internal::Found;
 use serde_json::{Value, json};
 
 /// What `-o` chooses.

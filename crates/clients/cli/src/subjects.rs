@@ -1,14 +1,13 @@
 //! Which objects a verb is about: arguments, files, selectors.
 
 use crate::{
+    arguments::{self, Wanted},
     console::Console,
     error::CliError,
-    fields,
     manifests::{FileArgs, Manifest},
-    resources::Resource,
-    session::{Found, Session, Wanted},
 };
-use pontoon_client::{Selection, messages::Target};
+use pontoon_client::Selection;
+use pontoon_operations::internal::{Resource, Session, Subject};
 
 /// Which objects of a collection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
@@ -66,72 +65,11 @@ pub struct SubjectArgs {
     pub all: bool,
 }
 
-/// One object that a verb is about.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Subject {
-    /// Its kind.
-    pub resource: Resource,
-    /// Empty for kinds that have none.
-    pub namespace: String,
-    /// Its name.
-    pub name: String,
-    /// Where it was read from: a file's name, or nothing.
-    pub source: String,
-    /// The object, where it had to be read to find it.
-    pub found: Option<Found>,
-}
-
 impl From<Manifest> for Subject {
     fn from(manifest: Manifest) -> Self {
         Self {
             source: manifest.place.file().to_owned(),
             ..Self::new(&manifest.resource, manifest.namespace(), manifest.name())
-        }
-    }
-}
-
-impl From<&Found> for Subject {
-    fn from(
-        Found {
-            resource, value, ..
-        }: &Found,
-    ) -> Self {
-        Self::new(resource, fields::namespace(value), fields::name(value))
-    }
-}
-
-impl Subject {
-    pub(crate) fn new(resource: &Resource, namespace: &str, name: &str) -> Self {
-        Self {
-            resource: resource.clone(),
-            namespace: if resource.namespaced { namespace } else { "" }.to_owned(),
-            name: name.to_owned(),
-            source: String::new(),
-            found: None,
-        }
-    }
-
-    pub(crate) fn target(&self) -> Target {
-        self.resource.target(&self.namespace, &self.name)
-    }
-
-    /// Reads the object again.
-    pub(crate) async fn read(&self, session: &Session) -> Result<Found, CliError> {
-        session
-            .get_in(&self.resource, &self.namespace, &self.name)
-            .await
-    }
-
-    /// `deployment.apps/web`.
-    pub fn shown(&self) -> String {
-        format!("{}/{}", self.resource.qualified_kind(), self.name)
-    }
-
-    /// The object as it is.
-    pub async fn get(&self, session: &Session) -> Result<Found, CliError> {
-        match &self.found {
-            Some(found) => Ok(found.clone()),
-            None => self.read(session).await,
         }
     }
 }
@@ -152,7 +90,7 @@ impl SubjectArgs {
             let manifests = self.files.read(session, console).await?;
             return Ok(manifests.into_iter().map(Subject::from).collect());
         }
-        match session.asked(&self.resources).await? {
+        match arguments::asked(session, &self.resources).await? {
             Wanted::Objects(named) => {
                 if self.all || !self.select.is_empty() {
                     return Err(CliError::usage(

@@ -1,8 +1,8 @@
 //! A pod starts also if its node could not give a volume its size. Its Event tells at once, and the
 //! PVC's condition follows later.
 
-use crate::session::{Found, Session};
 use crate::{error::CliError, fields};
+use pontoon_operations::internal::{Found, Session};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -51,7 +51,7 @@ async fn visible(
 ) -> Result<Vec<Found>, CliError> {
     match Box::pin(session.select(kind, namespace, "", only)).await {
         Err(error) if error.is_forbidden() => Ok(Vec::new()),
-        answer => answer,
+        answer => Ok(answer?),
     }
 }
 

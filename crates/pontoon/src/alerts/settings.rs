@@ -7,6 +7,7 @@ use super::{mail::Mailer, webhook::Webhook};
 use crate::limits::{ALERT_AFTER, ALERT_RECEIVERS};
 use clap::ValueEnum as _;
 use k8s_openapi::api::core::v1::Secret;
+use pontoon_operations::internal::parse_duration;
 use reqwest::Url;
 use std::{collections::BTreeMap, time::Duration};
 
@@ -102,9 +103,7 @@ impl Settings {
             .filter(|_| key != "ca.crt")
             .unwrap_or(("", key))
         {
-            ("", "after") => {
-                self.after = pontoon_cli::globals::duration(text).map_err(|why| unreadable(&why))?
-            }
+            ("", "after") => self.after = parse_duration(text).map_err(|why| unreadable(&why))?,
             ("", "console-url") => {
                 let url = Url::parse(text).ok().filter(is_http);
                 self.console = Some(url.ok_or(SettingError::Invalid("console-url", HTTP))?);

@@ -8,8 +8,7 @@ use super::traffic::{Flow, Route, ingress_services, is_outage, rests_on_requests
 use super::{Alerts, connect};
 use crate::limits::ALERT_TIMEOUT;
 use k8s_openapi::api::networking::v1::Ingress;
-use pontoon_cli::embed::Cluster;
-use pontoon_cli::internal::{diagnose_again, rest_after, survey};
+use pontoon_client::Client;
 use pontoon_diagnosis::internal::{
     AlertTracker, AlertUpdate, Finding, OpenAlert, Survey, cluster_name, summarize_alerts,
 };
@@ -19,6 +18,10 @@ use pontoon_diagnosis::{
 };
 use pontoon_identity::Kubeconfig;
 use pontoon_objects::{Catalogue, Target};
+use pontoon_operations::internal::{
+    Catalog,
+    findings::{diagnose_again, rest_after, survey},
+};
 use pontoon_state::Replica as _;
 use reqwest::Url;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -77,9 +80,9 @@ impl Surveyor {
     }
 
     async fn survey(&mut self, source: &mut Source) -> anyhow::Result<Duration> {
-        let cluster = connect(self.server.api, &self.server.kubeconfig, "alerts")?;
+        let client = connect(self.server.api, &self.server.kubeconfig, "alerts")?;
         let began = Instant::now();
-        let mut survey = Box::pin(survey(&cluster, "")).await?;
+        let mut survey = Box::pin(survey(&client, "")).await?;
         let rest = rest_after(survey.objects, began.elapsed());
         let open = self.shared.outbox.lock().open();
         // Only another receiver can report that one fails.
@@ -87,7 +90,7 @@ impl Surveyor {
             survey.causes.retain(|it| !is_settings(&it.0.subject));
         }
         summarize_alerts(&mut survey, &open.keys().cloned().collect());
-        if let Ok(kinds) = cluster.resources().await {
+        if let Ok(Catalog(kinds)) = Catalog::served(&client).await {
             // Of two kinds with one name, the first counts.
             source.resources.extend(
                 kinds
@@ -138,7 +141,7 @@ impl Surveyor {
         self.remnant_seen
             .retain(|key, _| self.calm_since.contains_key(key));
         if !silent.is_empty() {
-            Box::pin(self.review(&cluster, source, &survey, &silent)).await;
+            Box::pin(self.review(&client, source, &survey, &silent)).await;
         }
         self.shared.edit(Outbox::sweep);
         Ok(rest)
@@ -147,12 +150,12 @@ impl Surveyor {
     /// Looks at the open alerts that do not fire.
     async fn review(
         &mut self,
-        cluster: &Cluster,
+        client: &Client,
         source: &Source,
         survey: &Survey,
         silent: &BTreeMap<Key, OpenAlert>,
     ) {
-        let fetch = Box::pin(pontoon_client::internal::signals(cluster.client(), ""));
+        let fetch = Box::pin(pontoon_client::internal::signals(client, ""));
         let signals = tokio::time::timeout(ALERT_TIMEOUT, fetch).await;
         let signals = signals.ok().and_then(Result::ok).flatten();
         let mut silent = Vec::from_iter(silent);
@@ -178,7 +181,7 @@ impl Surveyor {
                 && began.elapsed() < ALERT_TIMEOUT
             {
                 let waited = self.remnant_seen.get(key).unwrap_or(&since).elapsed();
-                Box::pin(self.confirm_end(cluster, source, key, &aftermath, waited)).await;
+                Box::pin(self.confirm_end(client, source, key, &aftermath, waited)).await;
                 self.checked = Some(key.clone());
             }
         }
@@ -214,7 +217,7 @@ impl Surveyor {
     /// A fault may seem to have ended only because something could not be looked at.
     async fn confirm_end(
         &self,
-        cluster: &Cluster,
+        client: &Client,
         source: &Source,
         key: &Key,
         aftermath: &Aftermath<'_>,
@@ -229,7 +232,7 @@ impl Surveyor {
             );
             return;
         }
-        match diagnose_again(cluster, &key.subject()).await {
+        match diagnose_again(client, &key.subject()).await {
             Ok(Some(now)) => {
                 let is_known = now.health == Health::Ill && now.acknowledged.is_some();
                 if is_known && (aftermath.flows.is_empty() || rests_on_requests(&now.state)) {

@@ -3,9 +3,7 @@
 use super::{ControlPlane, VERSION};
 use crate::limits::WAIT_PAUSE;
 use pontoon_apiserver::{ApiServer, VerbError};
-use pontoon_cli::embed::Cluster;
-use pontoon_cli::internal::survey;
-use pontoon_client::internal::Backups;
+use pontoon_client::{Client, internal::Backups};
 use pontoon_diagnosis::Health;
 use pontoon_diagnosis::internal::{Finding, State, Survey};
 use pontoon_identity::Identity;
@@ -14,6 +12,7 @@ use pontoon_maintenance::internal::{
     Authorizer, Backup, ClusterApi, EXTENDED_CHECK, Faults, MaintenanceTask, Updaters, api_routes,
     holds_formats,
 };
+use pontoon_operations::internal::findings::survey;
 use pontoon_state::level::LEVEL;
 use pontoon_state::{Replica as _, View};
 use pontoon_types::internal::reports::MAINTENANCE_KIND;
@@ -101,7 +100,7 @@ impl Authorizer for Administrators {
 #[async_trait]
 impl ClusterApi for OwnApi {
     async fn faults(&self, ignored: BTreeSet<String>) -> Result<Faults, StepError> {
-        self.ask(move |cluster| faults(cluster, ignored)).await
+        self.ask(move |client| faults(client, ignored)).await
     }
 
     fn visitors(&self, view: &View, node: &str) -> Option<String> {
@@ -109,7 +108,7 @@ impl ClusterApi for OwnApi {
     }
 
     async fn backup(&self, ticket: Option<u64>) -> Result<Backup, StepError> {
-        self.ask(move |cluster| backup(cluster, ticket)).await
+        self.ask(move |client| backup(client, ticket)).await
     }
 }
 
@@ -117,17 +116,17 @@ impl OwnApi {
     /// It takes a thread, because a survey of a large cluster computes for seconds.
     async fn ask<T, F>(
         &self,
-        work: impl FnOnce(Cluster) -> F + Send + 'static,
+        work: impl FnOnce(Client) -> F + Send + 'static,
     ) -> Result<T, StepError>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, StepError>>,
     {
-        let cluster = crate::alerts::connect(self.address, &self.kubeconfig, "maintenance")?;
+        let client = crate::alerts::connect(self.address, &self.kubeconfig, "maintenance")?;
         let (cancelled, runtime) = (CancellationToken::new(), tokio::runtime::Handle::current());
         let _ends_the_work = cancelled.clone().drop_guard();
         let thread = tokio::task::spawn_blocking(move || {
-            runtime.block_on(cancelled.run_until_cancelled(Box::pin(work(cluster))))
+            runtime.block_on(cancelled.run_until_cancelled(Box::pin(work(client))))
         });
         thread
             .await?
@@ -135,8 +134,8 @@ impl OwnApi {
     }
 }
 
-async fn faults(cluster: Cluster, ignored: BTreeSet<String>) -> Result<Faults, StepError> {
-    let survey = Box::pin(survey(&cluster, "")).await?;
+async fn faults(client: Client, ignored: BTreeSet<String>) -> Result<Faults, StepError> {
+    let survey = Box::pin(survey(&client, "")).await?;
     Ok(obstacles(&survey, &ignored))
 }
 
@@ -223,8 +222,8 @@ fn key(finding: &Finding) -> String {
     )
 }
 
-async fn backup(cluster: Cluster, ticket: Option<u64>) -> Result<Backup, StepError> {
-    let backups = Backups(cluster.client());
+async fn backup(client: Client, ticket: Option<u64>) -> Result<Backup, StepError> {
+    let backups = Backups(&client);
     let Some(ticket) = ticket else {
         if backups
             .backup_status(Default::default())

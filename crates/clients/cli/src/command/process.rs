@@ -1,7 +1,7 @@
 //! From the arguments of a process to its exit code.
 
 use super::{Subcommand, advice, switches, variable};
-use crate::{Console, Globals, Surroundings, globals::impersonation, session::Session};
+use crate::{Console, Globals, Surroundings, globals::impersonation, session};
 use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
 use pontoon_identity::kubeconfig::Impersonation;
 use std::ffi::OsString;
@@ -92,7 +92,7 @@ pub(crate) fn block_on(verb: Subcommand, invocation: &Invocation) -> ExitCode {
     };
     let warned = std::sync::Once::new();
     let open = || {
-        Session::open(invocation).inspect(|session| {
+        session::open(invocation).inspect(|session| {
             if let Some(warning) = &session.expiry_warning {
                 warned.call_once(|| eprintln!("Warning: {warning}"));
             }

@@ -10,8 +10,9 @@ use crate::verbs::{
     get, history, image, label, logs, patch, plan, port_forward, proxy, rebalance, replace,
     restore, rollout, run, scale, set, taint, top, undo, version, volume, wait, why,
 };
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit};
 use futures::future::LocalBoxFuture;
+use pontoon_operations::internal::Session;
 use std::cell::OnceCell;
 
 /// What a person types behind `pontoon`.

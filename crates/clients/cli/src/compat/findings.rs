@@ -9,7 +9,7 @@ use std::time::Duration;
 /// How long to wait before repeating a survey that `took` so long.
 #[must_use]
 pub fn rest_after(survey: &Survey, took: Duration) -> Duration {
-    findings::rest_after(survey.objects, took)
+    pontoon_operations::internal::findings::rest_after(survey.objects, took)
 }
 
 impl Cluster {

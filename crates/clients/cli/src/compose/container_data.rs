@@ -2,13 +2,14 @@
 //! container only after it has seen that no file is there.
 
 use super::{Project, refused};
-use crate::{error::CliError, fields, limits, session::Session};
+use crate::{error::CliError, fields, limits};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_client::internal::inspect_image;
 use pontoon_client::internal::messages::{ImageQuery, RegistryUse};
 use pontoon_client::{messages::ExecStart, streams::Said};
 use pontoon_compose::internal::{ContainerData, ImageConfig, unchecked_services};
 use pontoon_compose::{PROJECT_LABEL, Remark};
+use pontoon_operations::internal::Session;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,12 +2,12 @@
 //! It never stops the command, because scripts rely on these commands.
 
 use super::container_data::{SERVICE_LABEL, may_run};
-use crate::session::{Found, Session};
-use crate::{console::Console, subjects::Subject};
+use crate::console::Console;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet};
 use k8s_openapi::api::{batch::v1::Job, core::v1::Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_compose::internal::IMAGE_CHECKS;
+use pontoon_operations::internal::{Found, Session, Subject};
 use pontoon_types::volume::annotation;
 use std::collections::BTreeSet;
 

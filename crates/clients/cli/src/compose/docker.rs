@@ -2,8 +2,9 @@
 
 use super::refused;
 use crate::verbs::image::{Images, LoadArgs, PlaceArgs};
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_compose::Build;
+use pontoon_operations::internal::Session;
 use std::{collections::BTreeMap, io, path::Path, process::Stdio};
 use tokio::process::Command;
 

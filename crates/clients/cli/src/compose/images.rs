@@ -2,7 +2,7 @@
 //! answer replaces that, so an outage changes no pod.
 
 use super::{Here, Project, docker, refused};
-use crate::{console::Console, error::CliError, limits, session::Session};
+use crate::{console::Console, error::CliError, limits};
 use futures::{StreamExt as _, stream};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_client::ClientError;
@@ -12,6 +12,7 @@ use pontoon_compose::internal::{
     ImageConfig, ImageUse, image_uses, recall_images, recorded_images, unchecked_services,
 };
 use pontoon_compose::{PROJECT_LABEL, Remark};
+use pontoon_operations::internal::Session;
 use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,10 +1,11 @@
 //! Reads a project's objects, also for an account that may not list them.
 
 use super::stored;
-use crate::{error::CliError, limits, session::Session};
+use crate::limits;
 use futures::{StreamExt as _, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_compose::PROJECT_LABEL;
+use pontoon_operations::internal::{OperationError, Session};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -40,7 +41,7 @@ impl Members {
         namespace: &str,
         project: &str,
         names: &[String],
-    ) -> Result<Self, CliError> {
+    ) -> Result<Self, OperationError> {
         let (labels, mut members) = (format!("{PROJECT_LABEL}={project}"), Self::default());
         match Box::pin(session.select(kind, namespace, &labels, "")).await {
             Ok(all) => {

@@ -18,11 +18,12 @@ mod transfers;
 mod tree;
 
 use super::{Project, refused, visible};
-use crate::{console::Console, error::CliError, fields, session::Session};
+use crate::{console::Console, error::CliError, fields};
 use clap::{Arg, ArgMatches};
 use conflicts::Conflict;
 use engine::Engine;
 use pontoon_compose::internal::Footprint;
+use pontoon_operations::internal::Session;
 use processes::Processes;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,7 +128,7 @@ impl Project {
                     .map(|it| (fields::name(&it.value).to_owned(), it.value)),
             )),
             Err(error) if error.is_forbidden() && !flags.take_over => None,
-            Err(error) => return Err(error),
+            Err(error) => return Err(error.into()),
         };
         let footprint =
             Footprint::of(&self.model, &self.manifests, &self.running).map_err(refused)?;

@@ -1,11 +1,14 @@
 //! Which nodes are Swarm's managers: those on the machine of a server.
 
-use crate::{error::CliError, session::Session};
 use k8s_openapi::api::core::v1::{Endpoints, Node};
+use pontoon_operations::internal::{OperationError, Session};
 use std::collections::BTreeSet;
 
 /// Their labels `kubernetes.io/hostname`. Empty if the caller may not see them.
-pub(super) async fn nodes(session: &Session, nodes: &[Node]) -> Result<BTreeSet<String>, CliError> {
+pub(super) async fn nodes(
+    session: &Session,
+    nodes: &[Node],
+) -> Result<BTreeSet<String>, OperationError> {
     let mut servers = BTreeSet::<String>::new();
     if nodes.len() > 1 {
         let all = super::visible(session, "endpoints", "default", String::new()).await?;

@@ -1,12 +1,13 @@
 //! A project as `pontoon compose` reads it: it finds the files, and works on some of the services.
 
 use super::{ComposeArgs, Here, ImageLookup, Project, docker, load, read, refused};
-use crate::{console::Console, error::CliError, files, limits, session::Session};
+use crate::{console::Console, error::CliError, limits};
 use pontoon_compose::internal::{
     CommandChoices, OneOff, OneOffObjects, OwnVolumes, Rerun, ServiceGraph, find_files, is_unused,
     service_of, used_by,
 };
 use pontoon_compose::{Choices, Model, Place};
+use pontoon_operations::internal::{Session, files};
 use serde_json::Value;
 use std::{collections::BTreeSet, path::PathBuf};
 
@@ -189,7 +190,7 @@ impl Project {
             let answer = Box::pin(session.find_in(&resource, &self.namespace, &name)).await;
             match answer {
                 Ok(None) => missing.push(name),
-                Err(error) if !error.is_forbidden() => return Err(error),
+                Err(error) if !error.is_forbidden() => return Err(error.into()),
                 _ => {}
             }
         }

@@ -1,7 +1,8 @@
 //! Where manifests are read from: files, directories, standard input, URLs and kustomizations.
 
 use super::FileArgs;
-use crate::{compose, console::Console, error::CliError, files, limits, session::Session};
+use crate::{compose, console::Console, error::CliError, limits};
+use pontoon_operations::internal::{Session, files};
 use std::{
     ffi::OsStr,
     io,

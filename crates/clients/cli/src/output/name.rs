@@ -1,6 +1,7 @@
 //! `-o name`: what other commands take as an argument.
 
-use crate::{fields, resources::Resource};
+use crate::fields;
+use pontoon_operations::internal::Resource;
 use serde_json::Value;
 
 /// `deployment.apps/web`, as a line.

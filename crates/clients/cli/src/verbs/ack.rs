@@ -1,15 +1,13 @@
 //! `ack`: marks the present findings of an object as known.
 
-use super::{cluster::conditions::visible_faults, written};
-use crate::{
-    console::Console, diagnosis, error::CliError, exit, globals::duration, limits, pods,
-    resources::Resource, session::Session,
-};
+use super::written;
+use crate::{arguments, console::Console, error::CliError, exit, globals::duration, limits};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_diagnosis::{
     Subject,
     internal::{Acknowledgement, Acknowledgements, Finding, Survey},
 };
+use pontoon_operations::internal::{Resource, Session, diagnosis, servers::visible_faults};
 use pontoon_types::internal::ACKNOWLEDGED;
 use serde_json::json;
 use std::time::Duration;
@@ -147,7 +145,7 @@ impl Holder {
             };
             return Ok((holder, None));
         }
-        let (resource, name) = pods::parse(session, target).await?;
+        let (resource, name) = arguments::object(session, target).await?;
         let found = session.get(&resource, &name).await?;
         let own = Box::pin(diagnosis::diagnose(session, &found.value)).await?;
         let (resource, object) = match &own.workload {

@@ -1,7 +1,8 @@
 //! `annotate`.
 
 use super::labelling::{Labelling, What};
-use crate::{console::Console, error::CliError, session::Session};
+use crate::{console::Console, error::CliError};
+use pontoon_operations::internal::Session;
 
 /// Arguments of `annotate`.
 #[derive(Debug, clap::Args)]

@@ -1,6 +1,7 @@
 //! `api-resources`: every type of object that the server knows.
 
-use crate::{console::Console, error::CliError, exit, output::table, session::Session};
+use crate::{console::Console, error::CliError, exit, output::table};
+use pontoon_operations::internal::Session;
 
 /// Arguments of `api-resources`.
 #[derive(Debug, clap::Args)]

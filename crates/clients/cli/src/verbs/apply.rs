@@ -12,9 +12,9 @@ use crate::{
     globals::duration,
     manifests::{FileArgs, Files, Manifest, PullPolicy, VerbFlags, printed},
     output::{Format, OutputArgs},
-    session::{Found, Session},
 };
 use pontoon_client::messages::WriteOptions;
+use pontoon_operations::internal::{Found, Session};
 use std::time::Duration;
 
 mod readiness;

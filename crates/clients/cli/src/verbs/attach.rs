@@ -1,7 +1,8 @@
 //! `attach`: the streams of a container's own program. The program goes on when the caller leaves.
 
 use super::exec::ExecArgs;
-use crate::{console::Console, error::CliError, session::Session};
+use crate::{console::Console, error::CliError};
+use pontoon_operations::internal::Session;
 
 /// Arguments of `attach`.
 #[derive(Debug, clap::Args)]

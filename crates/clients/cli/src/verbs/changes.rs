@@ -8,9 +8,9 @@ use crate::{
         lines::{self, Line},
         yaml,
     },
-    session::{Found, Session},
 };
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use pontoon_operations::internal::{Found, Session};
 use serde_json::{Map, Value};
 
 /// Bookkeeping of the server, which every write changes.
@@ -37,6 +37,7 @@ pub async fn present<'m>(
     stream::iter(manifests)
         .map(find)
         .buffered(limits::READS)
+        .err_into()
         .try_collect()
         .await
 }

@@ -7,7 +7,6 @@ mod certificates;
 mod check;
 #[cfg(not(feature = "machine"))]
 mod client_alone;
-pub(crate) mod conditions;
 mod gateway_api;
 mod keys;
 mod maintenance;
@@ -20,8 +19,9 @@ pub(crate) mod trial;
 pub use authorities::ReplaceAuthoritiesArgs;
 pub use recover::RecoverArgs;
 
-use crate::{command::Invocation, console::Console, error::CliError, exit, session::Session};
+use crate::{command::Invocation, console::Console, error::CliError, exit};
 use members::Shown;
+use pontoon_operations::internal::{Session, servers};
 
 /// The verbs of `cluster`. Add one here, because programs may match [`Cluster`] whole.
 #[derive(Debug, clap::Subcommand)]
@@ -150,7 +150,7 @@ impl Cluster {
             Self::Status(args) => {
                 let status = client.status().await?;
                 let mut shown = Shown::of(&status);
-                shown.faults = conditions::faults(session).await.unwrap_or_default();
+                shown.faults = servers::faults(session).await.unwrap_or_default();
                 if status.leader_id != 0 {
                     shown.trial = Box::pin(trial::notice(session)).await;
                 }

@@ -10,12 +10,12 @@ use crate::{
     globals::{Globals, Surroundings},
     kubeconfig,
     limits::COMPLETION_ANSWER,
-    resources::Catalog,
-    session::Session,
+    session,
 };
 use clap_complete::Shell;
 use line::{Line, Wanted};
 use pontoon_client::Selection;
+use pontoon_operations::internal::Catalog;
 use std::{collections::BTreeSet, path::PathBuf};
 
 /// Arguments of `completion`.
@@ -121,7 +121,7 @@ async fn gather(
         }
         Wanted::Kinds => {
             offers.extend(Catalog::builtin().0.into_iter().map(|kind| kind.plural));
-            let session = Session::open(invocation)?;
+            let session = session::open(invocation)?;
             offers.extend(
                 session
                     .served()
@@ -132,7 +132,7 @@ async fn gather(
             );
         }
         Wanted::Names(kind) => {
-            let session = Session::open(invocation)?;
+            let session = session::open(invocation)?;
             let target = session
                 .resource(&kind)
                 .await?

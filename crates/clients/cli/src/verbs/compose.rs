@@ -22,11 +22,10 @@ mod startup;
 mod tests;
 mod up;
 
-use crate::{
-    compose::services::ProjectFlags, console::Console, error::CliError, exit, session::Session,
-};
+use crate::{compose::services::ProjectFlags, console::Console, error::CliError, exit};
 use futures::future::LocalBoxFuture;
 use pontoon_compose::internal::CommandChoices;
+use pontoon_operations::internal::Session;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ComposeOptions {

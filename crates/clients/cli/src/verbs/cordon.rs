@@ -1,13 +1,9 @@
 //! `cordon` and `uncordon`: whether a node takes new pods.
 
 use super::written::{self, DryRun, DryRunArgs};
-use crate::{
-    console::Console,
-    error::CliError,
-    exit,
-    session::{Found, Session},
-};
+use crate::{console::Console, error::CliError, exit};
 use k8s_openapi::api::core::v1::Node;
+use pontoon_operations::internal::{Found, Session};
 use pontoon_types::internal::CORDONED_BY;
 use serde_json::json;
 
@@ -47,7 +43,7 @@ impl CordonArgs {
     pub(super) async fn find(&self, session: &Session) -> Result<Vec<Found>, CliError> {
         let kind = session.builtin("nodes");
         if let Some(labels) = &self.labels {
-            return session.select("nodes", "", labels, "").await;
+            return Ok(session.select("nodes", "", labels, "").await?);
         }
         if self.nodes.is_empty() {
             return Err(CliError::hinted(

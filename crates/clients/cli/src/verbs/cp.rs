@@ -4,11 +4,12 @@ mod archive;
 mod pipe;
 
 use super::exec::ExecArgs;
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_client::{
     messages::ExecStart,
     streams::{Exec, ExecStdout, Said},
 };
+use pontoon_operations::internal::Session;
 use std::{
     io,
     path::{Path, PathBuf},

@@ -14,9 +14,9 @@ use crate::{
     exit,
     manifests::{FileArgs, Manifest},
     output::OutputArgs,
-    session::{Found, Session, found},
 };
 use pontoon_client::messages::WriteOptions;
+use pontoon_operations::internal::{Found, Session, found};
 use serde_json::{Value, json};
 
 /// Arguments of `create`.

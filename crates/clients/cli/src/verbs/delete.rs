@@ -8,11 +8,10 @@ use crate::{
     exit, fields,
     globals::duration,
     progress::Progress,
-    session::Session,
-    subjects::{self, Subject, SubjectArgs},
-    watching,
+    subjects::{self, SubjectArgs},
 };
 use pontoon_client::DeleteOptions;
+use pontoon_operations::internal::{Session, Subject, watching};
 use std::time::Duration;
 
 /// What becomes of the objects that the deleted one owns.

@@ -1,17 +1,16 @@
 //! `describe`: objects in detail, with what happened to them.
 
 use crate::{
+    arguments::{self, Wanted},
     console::Console,
     error::CliError,
     exit, fields,
     manifests::FileArgs,
     output::describe::{self, Related},
-    pods,
-    resources::Resource,
-    session::{Found, Session, Wanted},
-    subjects::{self, SelectArgs, Subject},
+    subjects::{self, SelectArgs},
 };
 use pontoon_client::Selection;
+use pontoon_operations::internal::{Found, Resource, Session, Subject, pods};
 use serde_json::Value;
 
 /// Arguments of `describe`.
@@ -63,7 +62,7 @@ impl DescribeArgs {
             }
             return Ok(objects);
         }
-        match session.asked(&self.resources).await? {
+        match arguments::asked(session, &self.resources).await? {
             Wanted::Collections(kinds) => {
                 for kind in &kinds {
                     let namespace = self.select.namespace(session);
@@ -86,11 +85,11 @@ impl DescribeArgs {
                         Err(error) if error.is_not_found() => {
                             let begun = beginning_with(session, kind, name).await?;
                             if begun.is_empty() {
-                                return Err(error);
+                                return Err(error.into());
                             }
                             objects.extend(begun);
                         }
-                        Err(error) => return Err(error),
+                        Err(error) => return Err(error.into()),
                     }
                 }
             }

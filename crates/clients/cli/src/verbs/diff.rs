@@ -7,8 +7,8 @@ use crate::{
     exit, fields,
     manifests::{FileArgs, PullPolicy, VerbFlags},
     output::lines,
-    session::{Found, Session},
 };
+use pontoon_operations::internal::{Found, Session};
 use serde_json::Value;
 
 /// Arguments of `diff`.

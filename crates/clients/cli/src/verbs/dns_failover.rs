@@ -1,9 +1,10 @@
 //! Warnings for whoever stops a machine to which DNS failover may still lead visitors.
 
 use super::written;
-use crate::{console::Console, session::Session};
+use crate::console::Console;
 use k8s_openapi::api::core::v1::ConfigMap;
 use pontoon_diagnosis::internal::DnsPresence;
+use pontoon_operations::internal::Session;
 use pontoon_types::internal::public_address::DNS_RECORDS;
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -20,11 +20,9 @@ use crate::{
     globals::duration,
     limits::EVICTION_PAUSE,
     progress::Progress,
-    session::{Found, Session},
-    subjects::Subject,
-    watching,
 };
 use pontoon_client::{ClientError, target::subresource};
+use pontoon_operations::internal::{Found, Session, Subject, watching};
 use pontoon_types::internal::container_options::KEEP_WRITABLE_LAYER;
 use serde_json::{Value, json};
 use std::time::Duration;

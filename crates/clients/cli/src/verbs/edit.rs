@@ -6,14 +6,14 @@ use super::written::{self, DryRun};
 use crate::{
     console::Console,
     error::CliError,
-    exit, files, manifests,
+    exit, manifests,
     output::{hide_managed_fields, yaml},
-    session::{Found, Session, found},
-    subjects::{Subject, SubjectArgs},
+    subjects::SubjectArgs,
 };
 use difference::difference;
 use pontoon_api::text::lines;
 use pontoon_client::{ClientError, api::Patch};
+use pontoon_operations::internal::{Found, Session, Subject, files, found};
 use serde_json::Value;
 use std::path::Path;
 

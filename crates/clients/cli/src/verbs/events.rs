@@ -1,6 +1,7 @@
 //! `events`: what happened, the latest last.
 
 use crate::{
+    arguments,
     console::Console,
     error::CliError,
     exit, fields,
@@ -8,12 +9,11 @@ use crate::{
         self, Format,
         table::{Layout, Table},
     },
-    pods,
-    session::{Found, Session, found},
     subjects,
 };
 use futures::StreamExt as _;
 use pontoon_client::messages::watch_event::Type;
+use pontoon_operations::internal::{Found, Session, found};
 use serde_json::Value;
 
 pub use pontoon_diagnosis::events::{first_seen, last_seen};
@@ -104,7 +104,7 @@ impl EventsArgs {
         if !about.contains('/') {
             return Err(CliError::usage("--for must be in resource/name form"));
         }
-        let (resource, name) = pods::parse(session, about).await?;
+        let (resource, name) = arguments::object(session, about).await?;
         Ok(format!(
             "involvedObject.kind={},involvedObject.name={name}",
             resource.kind

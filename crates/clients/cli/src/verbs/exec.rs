@@ -1,10 +1,10 @@
 //! `exec`: a command in a container, with or without a terminal. Its exit code becomes ours.
 
 use crate::{
+    arguments,
     console::{Console, Input},
     error::CliError,
-    exit, fields, pods,
-    session::Session,
+    exit, fields,
 };
 use bytes::Bytes;
 use pontoon_client::{
@@ -12,6 +12,7 @@ use pontoon_client::{
     messages::ExecStart,
     streams::{Exec, ExecStdin, Said},
 };
+use pontoon_operations::internal::{Session, pods};
 use rustix::termios::{self, OptionalActions, Termios};
 use tokio::{
     io::AsyncReadExt as _,
@@ -160,7 +161,7 @@ impl ExecArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<(ExecStart, serde_json::Value), CliError> {
-        let (resource, name) = pods::parse(session, &self.target).await?;
+        let (resource, name) = arguments::object(session, &self.target).await?;
         let pod = pods::one(session, &resource, &name).await?.value;
         Ok((self.start_in(&pod, console)?, pod))
     }
@@ -178,7 +179,7 @@ impl ExecArgs {
             )));
         }
         let notes = (!self.quiet).then_some(&mut *console);
-        let container = pods::container(pod, self.container.as_deref(), notes)?;
+        let container = arguments::container(pod, self.container.as_deref(), notes)?;
         let mut tty = self.tty;
         if tty && !console.terminal().input {
             console.note("Unable to use a TTY - input is not a terminal or the right kind of file");

@@ -1,11 +1,11 @@
 //! `explain`: the fields of a type, in kubectl's layout. It asks no server: this program has the
 //! types of every kind.
 
-use crate::session::Session;
-use crate::{console::Console, error::CliError, exit, resources::Catalog};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_api::schema::{Definitions, REFERENCE};
 use pontoon_api::{KindRef, Revision};
 use pontoon_custom::Definition;
+use pontoon_operations::internal::{Catalog, Session};
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
@@ -58,7 +58,7 @@ impl ExplainArgs {
         let definition = Definition::read(&stored.json, Revision(stored.revision)).ok();
         definition
             .and_then(|definition| Arc::new(definition).kind(&resource.version))
-            .ok_or_else(|| catalog.unknown(word))
+            .ok_or_else(|| catalog.unknown(word).into())
     }
 
     pub(crate) async fn run(

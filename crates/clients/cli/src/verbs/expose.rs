@@ -2,13 +2,9 @@
 
 use super::create::{self, WritingArgs, bare};
 use crate::{
-    console::Console,
-    error::CliError,
-    exit, fields,
-    manifests::FileArgs,
-    session::{Found, Session},
-    subjects::SubjectArgs,
+    console::Console, error::CliError, exit, fields, manifests::FileArgs, subjects::SubjectArgs,
 };
+use pontoon_operations::internal::{Found, Session};
 use serde_json::{Value, json};
 
 /// Arguments of `expose`.

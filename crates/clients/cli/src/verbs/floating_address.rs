@@ -1,8 +1,9 @@
 //! The warning for whoever cordons the node to which a provider routes a floating address.
 
 use super::written;
-use crate::{console::Console, session::Session};
+use crate::console::Console;
 use k8s_openapi::api::core::v1::Node;
+use pontoon_operations::internal::Session;
 use pontoon_types::internal::public_address::{ACTIVE_GATEWAY, HOOK_FAILED, HookReason};
 
 /// An empty `only` means all nodes. Whoever may not list nodes is not told.

@@ -5,6 +5,7 @@ mod sort;
 mod watch;
 
 use crate::{
+    arguments::{self, Wanted},
     console::Console,
     error::CliError,
     exit,
@@ -14,11 +15,10 @@ use crate::{
         jsonpath::Template,
         table::{Layout, Table},
     },
-    resources::Resource,
-    session::{Found, Session, Wanted, found},
-    subjects::{self, SelectArgs, Subject},
+    subjects::{self, SelectArgs},
 };
 use past::Source;
+use pontoon_operations::internal::{Found, Resource, Session, Subject, found};
 
 /// Arguments of `get`.
 #[derive(Debug, clap::Args)]
@@ -127,7 +127,7 @@ impl GetArgs {
             let named = manifests.into_iter().map(Subject::from);
             return Ok(Shown::Objects(named.collect()));
         }
-        Ok(match session.asked(&self.resources).await? {
+        Ok(match arguments::asked(session, &self.resources).await? {
             Wanted::Collections(kinds) => Shown::Collections(kinds),
             Wanted::Objects(objects) => {
                 let named = objects

@@ -4,14 +4,14 @@ pub(crate) mod wording;
 
 use crate::{
     console::Console, error::CliError, exit, limits::HISTORY_OBJECTS_SHOWN, output::sheet::align,
-    session::Session,
 };
 use jiff::Timestamp;
 use pontoon_api::kinds::duration::since;
 use pontoon_client::internal::History;
 use pontoon_client::internal::messages::{HistoryChange, HistoryObject, HistoryRequest};
+use pontoon_operations::internal::{Session, changed_fields};
 use serde_json::{Value, json};
-use wording::{changed_fields, field_lines, first_field, history_action};
+use wording::{field_lines, first_field, history_action};
 
 /// Arguments of `history`.
 #[derive(Debug, clap::Args)]

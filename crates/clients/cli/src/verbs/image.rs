@@ -6,7 +6,6 @@ use crate::{
     exit, fields,
     output::{json, table},
     progress::Progress,
-    session::Session,
 };
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _, stream::BoxStream};
@@ -14,6 +13,7 @@ use pontoon_client::{
     ClientError,
     messages::{Image, ImagesOrder, PullProgress, images_order::Order},
 };
+use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::task::Poll;

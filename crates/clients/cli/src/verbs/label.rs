@@ -1,7 +1,8 @@
 //! `label`.
 
 use super::labelling::{Labelling, What};
-use crate::{console::Console, error::CliError, session::Session};
+use crate::{console::Console, error::CliError};
+use pontoon_operations::internal::Session;
 
 /// Arguments of `label`.
 #[derive(Debug, clap::Args)]

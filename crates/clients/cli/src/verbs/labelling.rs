@@ -2,13 +2,9 @@
 
 use super::written::{self, DryRunArgs};
 use crate::{
-    console::Console,
-    error::CliError,
-    exit, fields,
-    output::OutputArgs,
-    session::Session,
-    subjects::{Subject, SubjectArgs},
+    console::Console, error::CliError, exit, fields, output::OutputArgs, subjects::SubjectArgs,
 };
+use pontoon_operations::internal::{Session, Subject};
 use serde_json::{Map, Value, json};
 
 /// Which of the two maps of metadata.

@@ -3,12 +3,7 @@
 mod search;
 
 use crate::{
-    console::Console,
-    error::CliError,
-    exit, fields,
-    globals::duration,
-    limits, pods,
-    session::{Found, Session},
+    arguments, console::Console, error::CliError, exit, fields, globals::duration, limits,
     subjects::SelectArgs,
 };
 use bytes::Bytes;
@@ -17,6 +12,7 @@ use futures::{
     stream::{BoxStream, SelectAll},
 };
 use pontoon_client::{ClientError, messages::LogsRequest};
+use pontoon_operations::internal::{Found, Session, pods};
 use std::time::Duration;
 
 pub use crate::compat::verbs::Logs;
@@ -227,7 +223,7 @@ impl LogsArgs {
                 "expected 'logs [-f] [-p] (POD | TYPE/NAME) [-c CONTAINER]'.\nPOD or TYPE/NAME is a required argument for the logs command",
             ));
         };
-        let (resource, name) = pods::parse(session, target).await?;
+        let (resource, name) = arguments::object(session, target).await?;
         let mut found = pods::behind(session, &resource, &name).await?;
         if found.is_empty() {
             return Err(CliError::hinted(
@@ -261,7 +257,9 @@ impl LogsArgs {
             .as_deref()
             .or(self.target.get(1).map(String::as_str));
         let notes = self.labels.is_none().then_some(console);
-        Ok(vec![pods::container(&pod.value, asked, notes)?.to_owned()])
+        Ok(vec![
+            arguments::container(&pod.value, asked, notes)?.to_owned(),
+        ])
     }
 }
 

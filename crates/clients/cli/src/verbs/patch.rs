@@ -2,15 +2,12 @@
 
 use super::written::{self, DryRun, DryRunArgs};
 use crate::{
-    console::Console,
-    error::CliError,
-    exit, files, limits, manifests,
-    output::OutputArgs,
-    session::{Found, Session, found},
+    console::Console, error::CliError, exit, limits, manifests, output::OutputArgs,
     subjects::SubjectArgs,
 };
 use pontoon_api::patch::{PatchType, apply};
 use pontoon_client::{api::Patch, target::subresource};
+use pontoon_operations::internal::{Found, Session, files, found};
 use std::path::PathBuf;
 
 /// The language of a patch.

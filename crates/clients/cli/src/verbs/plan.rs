@@ -12,8 +12,8 @@ use crate::{
     exit, fields,
     manifests::{FileArgs, PullPolicy, VerbFlags, printed},
     output::{json, lines},
-    session::Session,
 };
+use pontoon_operations::internal::Session;
 use serde_json::Value;
 use value::{Action, Plan, Purpose, Step};
 

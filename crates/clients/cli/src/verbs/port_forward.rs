@@ -1,15 +1,13 @@
 //! `port-forward`: local ports that lead to a pod's.
 
-use crate::{
-    console::Console, error::CliError, exit, fields, limits, pods, resources::Resource,
-    session::Session,
-};
+use crate::{arguments, console::Console, error::CliError, exit, fields, limits};
 use futures::{
     FutureExt as _, StreamExt as _,
     future::BoxFuture,
     stream::{FuturesUnordered, SelectAll},
 };
 use pontoon_client::streams::ForwardError;
+use pontoon_operations::internal::{Resource, Session, pods};
 use serde_json::Value;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use tokio::net::{TcpListener, TcpStream};
@@ -47,7 +45,7 @@ impl PortForwardArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let (resource, name) = pods::parse(session, &self.target).await?;
+        let (resource, name) = arguments::object(session, &self.target).await?;
         let pod = pods::one(session, &resource, &name).await?.value;
         let phase = fields::text(&pod, "/status/phase");
         if phase != "Running" {
@@ -270,7 +268,7 @@ fn target_port(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::resources::Catalog;
+    use pontoon_operations::internal::Catalog;
     use serde_json::json;
 
     proptest::proptest! {

@@ -8,8 +8,8 @@ pub(super) mod successor;
 
 use crate::{
     console::Console, error::CliError, exit, fields, globals::duration, output::sheet::align,
-    session::Session,
 };
+use pontoon_operations::internal::Session;
 use pontoon_scheduler::rebalance::{self, Move};
 use snapshot::{Movable, Snapshot};
 use std::collections::{BTreeMap, BTreeSet};

@@ -9,11 +9,9 @@ use crate::{
     error::CliError,
     exit,
     manifests::{FileArgs, Manifest},
-    session::{Found, Session, found},
-    subjects::Subject,
-    watching,
 };
 use pontoon_client::DeleteOptions;
+use pontoon_operations::internal::{Found, Session, Subject, found, watching};
 use std::time::Duration;
 
 /// How long `--force` waits for an object to go, as kubectl does.

@@ -1,15 +1,19 @@
 //! `restore`: a PVC, a host path, a namespace or the volumes of a lost node from the backup target.
 
 use super::backup::follow::{self, Follower};
-use crate::limits::{TARGET_DEADLINE, VERIFY_DEADLINE};
+use crate::arguments::Wanted;
 use crate::output::table;
-use crate::session::{Session, Wanted};
+use crate::{
+    arguments,
+    limits::{TARGET_DEADLINE, VERIFY_DEADLINE},
+};
 use crate::{console::Console, error::CliError, exit};
 use indicatif::HumanBytes;
 use pontoon_client::internal::Backups;
 use pontoon_client::internal::messages::{
     CancelRestoreRequest, ClaimBackup, RestoreItem, RestorePlan, RestoreProgress, RestoreRequest,
 };
+use pontoon_operations::internal::{Session, backup_status};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How the name of a host path begins. It is no kind of the API.
@@ -69,7 +73,7 @@ impl RestoreArgs {
                 ""
             };
             let code = wait(session, console, namespace, None).await?;
-            let status = Box::pin(super::backup::status(session, namespace)).await?;
+            let status = Box::pin(backup_status(session, namespace)).await?;
             let (lines, missing) = left_without_data(&status.unwrap_or_default().claims);
             for line in lines {
                 console.note(&line);
@@ -145,7 +149,7 @@ impl RestoreArgs {
             && name.starts_with(HOST_PATH)
         {
             (request.namespace, request.claim) = (session.namespace.clone(), name.clone());
-        } else if let Wanted::Objects(objects) = session.asked(&self.object).await?
+        } else if let Wanted::Objects(objects) = arguments::asked(session, &self.object).await?
             && let [(resource, name)] = &objects[..]
         {
             if *resource == session.builtin("namespaces") {

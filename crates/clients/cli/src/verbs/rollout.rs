@@ -10,11 +10,11 @@ use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    session::Session,
-    subjects::{Subject, SubjectArgs},
+    subjects::SubjectArgs,
     verbs::written::{self, DryRun},
 };
 use pontoon_api::rollout::{PROMOTE, TRIAL};
+use pontoon_operations::internal::{Session, Subject};
 use serde_json::{Value, json};
 
 /// What to do with a rollout.

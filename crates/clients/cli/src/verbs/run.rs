@@ -4,14 +4,9 @@ pub(super) mod attached;
 
 use super::create::{self, WritingArgs, bare};
 use super::written::DryRun;
-use crate::{
-    console::Console,
-    error::CliError,
-    exit,
-    manifests::Manifest,
-    session::{Found, Session},
-};
+use crate::{console::Console, error::CliError, exit, manifests::Manifest};
 use attached::{Interrupts, Program};
+use pontoon_operations::internal::{Found, Session};
 use serde_json::{Map, Value, json};
 
 /// When the container is started again.

@@ -2,17 +2,11 @@
 
 use super::written::{self, DryRun, DryRunArgs};
 use crate::{
-    compose::data_loss,
-    console::Console,
-    error::CliError,
-    exit, fields,
-    globals::duration,
-    output::OutputArgs,
-    session::Session,
-    subjects::{Subject, SubjectArgs},
-    watching,
+    compose::data_loss, console::Console, error::CliError, exit, fields, globals::duration,
+    output::OutputArgs, subjects::SubjectArgs,
 };
 use pontoon_client::{api::Patch, target::subresource};
+use pontoon_operations::internal::{Session, Subject, watching};
 use serde_json::json;
 use std::time::Duration;
 
@@ -119,7 +113,7 @@ impl ScaleArgs {
         timeout: Duration,
     ) -> Result<(), CliError> {
         let wanted = i64::from(self.replicas);
-        let done = watching::until(session, subject, Some(timeout), |object| {
+        let done = watching::until::<_, CliError>(session, subject, Some(timeout), |object| {
             let replicas = object
                 .and_then(|object| fields::integer(object, "/status/replicas"))
                 .unwrap_or(0);

@@ -4,15 +4,10 @@ pub mod env;
 pub mod image;
 
 use super::written::{self, DryRun, DryRunArgs};
-use crate::{
-    console::Console,
-    error::CliError,
-    output::OutputArgs,
-    session::{Found, Session},
-    subjects::SubjectArgs,
-};
+use crate::{console::Console, error::CliError, output::OutputArgs, subjects::SubjectArgs};
 use pontoon_api::patch::{PatchType, apply};
 use pontoon_client::api::Patch;
+use pontoon_operations::internal::{Found, Session};
 use serde_json::{Value, json};
 
 /// Which field.

@@ -1,13 +1,8 @@
 //! `taint`: marks on nodes that keep pods away.
 
 use super::written::{self, DryRunArgs};
-use crate::{
-    console::Console,
-    error::CliError,
-    exit, fields,
-    session::{Found, Session},
-    subjects::SubjectArgs,
-};
+use crate::{console::Console, error::CliError, exit, fields, subjects::SubjectArgs};
+use pontoon_operations::internal::{Found, Session};
 use serde_json::{Value, json};
 
 /// What a taint does to pods that do not tolerate it.

@@ -5,12 +5,12 @@ use super::history::{heading, name, printable, revision};
 use super::plan::value::{Action, NOTHING_TO_UNDO, Plan, Purpose, Step};
 use crate::{
     console::Console, error::CliError, exit, globals::duration, output::lines, progress::Progress,
-    session::Session,
 };
 use pontoon_client::internal::History;
 use pontoon_client::internal::messages::{
     UndoRequest, UndoResponse, UndoStep, undo_request::Conflicts, undo_step::Deed,
 };
+use pontoon_operations::internal::Session;
 use serde_json::Value;
 use std::{fmt, time::Duration};
 use tokio::time::Instant;

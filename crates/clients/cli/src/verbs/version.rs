@@ -5,8 +5,8 @@ use crate::{
     error::CliError,
     exit,
     output::{Format, json, yaml},
-    session::Session,
 };
+use pontoon_operations::internal::Session;
 use serde_json::json;
 
 /// Arguments of `version`.

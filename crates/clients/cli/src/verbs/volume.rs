@@ -7,9 +7,8 @@ mod primary;
 mod replicate;
 mod restart;
 
-use crate::{
-    console::Console, error::CliError, exit, globals::duration, session::Session, watching,
-};
+use crate::{console::Console, error::CliError, exit, globals::duration};
+use pontoon_operations::internal::{Session, watching};
 use std::time::Duration;
 use tokio::time::Instant;
 

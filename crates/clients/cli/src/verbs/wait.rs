@@ -8,10 +8,9 @@ use crate::{
     exit,
     globals::duration,
     progress::Progress,
-    session::Session,
-    subjects::{self, Subject, SubjectArgs},
-    watching,
+    subjects::{self, SubjectArgs},
 };
+use pontoon_operations::internal::{Session, Subject, watching};
 use std::time::Duration;
 use tokio::time::Instant;
 use wish::Wish;
@@ -86,7 +85,7 @@ impl WaitArgs {
             subject.get(session).await?;
         }
         let once = self.timeout.is_zero();
-        let met = watching::until(session, subject, Some(left), |object| {
+        let met = watching::until::<_, CliError>(session, subject, Some(left), |object| {
             let is_met = self.wish.met(object).map_err(CliError::usage)?;
             Ok((is_met || once).then_some(is_met))
         })

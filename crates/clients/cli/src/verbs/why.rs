@@ -4,15 +4,14 @@ mod connection;
 mod report;
 
 use crate::{
+    arguments::{self, Wanted},
     console::Console,
-    diagnosis,
     error::CliError,
     exit,
     output::json,
-    pods,
-    session::{Session, Wanted},
 };
 use pontoon_diagnosis::internal::Survey;
+use pontoon_operations::internal::{Session, diagnosis, servers};
 use report::Report;
 
 /// Arguments of `why`.
@@ -77,12 +76,12 @@ impl WhyArgs {
             }
             [] => {
                 let survey = survey(session).await?;
-                let servers = Box::pin(super::cluster::conditions::visible_faults(session)).await;
+                let servers = Box::pin(servers::visible_faults(session)).await;
                 let trial = Box::pin(super::cluster::trial::notice(session)).await;
                 return Ok((Report::of_survey(servers, survey, trial), None));
             }
-            [one] => vec![pods::parse(session, one).await?],
-            several => match session.asked(several).await? {
+            [one] => vec![arguments::object(session, one).await?],
+            several => match arguments::asked(session, several).await? {
                 Wanted::Objects(objects) => objects,
                 Wanted::Collections(_) => Vec::new(),
             },
@@ -120,9 +119,9 @@ async fn survey(session: &Session) -> Result<Survey, CliError> {
             && let Err(error) = session.get(&namespaces, &session.namespace).await
             && !error.is_forbidden()
         {
-            return Err(error);
+            return Err(error.into());
         }
-        return of(&session.namespace).await;
+        return Ok(of(&session.namespace).await?);
     }
     let whole = of("").await?;
     if !whole.is_blind() {

@@ -4,10 +4,9 @@ use crate::{
     console::Console,
     error::CliError,
     output::{self, Format},
-    session::{Found, Session, found},
-    subjects::Subject,
 };
 use pontoon_client::api::Patch;
+use pontoon_operations::internal::{Found, Session, Subject, found};
 use serde_json::Value;
 
 /// Whether to do it, or only to say what would be done.
@@ -64,7 +63,10 @@ pub async fn patch(
     let options = session.write_options(dry_run == DryRun::Server);
     let response = session.client.patch(target, patch, options).await?;
     warn(console, &response.warnings);
-    found(&object.resource, &response.object.unwrap_or_default())
+    Ok(found(
+        &object.resource,
+        &response.object.unwrap_or_default(),
+    )?)
 }
 
 /// A JSON merge patch.

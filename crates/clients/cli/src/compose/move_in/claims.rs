@@ -5,11 +5,12 @@
 
 use super::limits::{POLL_PERIOD, VOLUME_WAIT};
 use crate::compose::Project;
-use crate::{error::CliError, fields, session::Session, subjects::Subject, watching};
+use crate::{error::CliError, fields};
 use jiff::Timestamp;
 use pontoon_api::volume::local;
 use pontoon_client::{DeleteOptions, api::Patch};
 use pontoon_compose::PROJECT_LABEL;
+use pontoon_operations::internal::{Session, Subject, watching};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -71,13 +72,13 @@ impl Claims<'_> {
             )
         };
         let claim = Subject::new(&session.builtin(KIND), namespace, name);
-        let bound = watching::until(session, &claim, Some(VOLUME_WAIT), |claim| {
+        let bound = watching::until::<_, CliError>(session, &claim, Some(VOLUME_WAIT), |claim| {
             let claim = claim.filter(|it| it["status"]["phase"] == "Bound");
             Ok(claim.map(|it| fields::text(it, "/spec/volumeName").to_owned()))
         });
         let volume = Box::pin(bound).await?.ok_or_else(late)?;
         let volume = Subject::new(&session.builtin("persistentvolumes"), "", &volume);
-        let mounted = watching::until_polled(
+        let mounted = watching::until_polled::<_, CliError>(
             session,
             &volume,
             Some(VOLUME_WAIT),

@@ -4,7 +4,8 @@ use super::take_over::{REPEAT, docker_failed};
 use super::{engine, transfers::Plan};
 use crate::compose::Project;
 use crate::verbs::image::{Images, LoadArgs, NameArgs, PlaceArgs};
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit};
+use pontoon_operations::internal::Session;
 use std::io;
 
 pub(super) async fn bring(

@@ -1,18 +1,16 @@
 //! `apply --wait`: until what was applied does its work.
 
 use crate::{
-    console::Console,
-    diagnosis::{self, Faults},
-    error::CliError,
-    exit, fields, limits,
-    progress::Progress,
-    session::{Found, Session, metadata},
-    subjects::Subject,
-    volume_sizes, watching,
+    console::Console, error::CliError, exit, fields, limits, progress::Progress, volume_sizes,
 };
 use pontoon_diagnosis::{
     internal::{Object, Progress as Change},
     wait,
+};
+use pontoon_operations::internal::{
+    Found, Session, Subject,
+    diagnosis::{self, Faults},
+    metadata, watching,
 };
 use pontoon_types::internal::{
     restart::{RESTART, Restart},
@@ -133,7 +131,7 @@ async fn one(
     };
     if !ready {
         let message = format!("timed out waiting for {shown}: {}", awaited.borrow());
-        return Err(diagnosis::timed_out(session, applied, message).await);
+        return Err(CliError::timed_out(session, applied, message).await);
     }
     progress.pause(|| console.line(&format!("{shown} ready")))?;
     Ok(())
@@ -179,7 +177,7 @@ async fn proven(
                 .await?;
             Box::pin(judge(present.as_ref().map(|it| &it.value))).await
         } else {
-            watching::until_polled(session, watched, Some(left), period, judge).await
+            watching::until_polled::<_, CliError>(session, watched, Some(left), period, judge).await
         };
         let trial = match done? {
             None => return Ok(false),

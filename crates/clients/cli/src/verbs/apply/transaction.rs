@@ -5,8 +5,6 @@ use crate::{
     error::CliError,
     limits,
     manifests::{Manifest, Set},
-    session::{Found, Session, found},
-    subjects::Subject,
     verbs::written,
 };
 use bytes::Bytes;
@@ -14,6 +12,7 @@ use pontoon_client::messages::{
     ApplySetRequest, ApplySetResponse, PlanResponse, WriteOptions, applied::Action,
 };
 use pontoon_client::sets::ApplyError;
+use pontoon_operations::internal::{Found, Session, Subject, found};
 
 /// The reason with which a server refuses a transaction of too many objects or bytes (413).
 const TOO_LARGE: &str = "RequestEntityTooLarge";

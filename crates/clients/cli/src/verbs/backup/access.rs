@@ -1,7 +1,7 @@
 //! What opens a target: its passphrase, and for S3 the keys.
 
-use crate::files;
 use pontoon_client::internal::messages::S3Credentials;
+use pontoon_operations::internal::files;
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 

@@ -1,10 +1,11 @@
 //! Follows the progress of backups and restores, also through a change of leader.
 
 use crate::limits::{BAR_CHARACTERS, FOLLOW_PATIENCE, FOLLOW_PAUSE};
-use crate::{console::Console, error::CliError, progress::Progress, session::Session};
+use crate::{console::Console, error::CliError, progress::Progress};
 use indicatif::HumanBytes;
 use pontoon_client::internal::Backups;
 use pontoon_client::internal::messages::{BackupProgress, FollowBackupsRequest};
+use pontoon_operations::internal::Session;
 use tokio::time::Instant;
 
 pub(crate) struct Follower<'a> {

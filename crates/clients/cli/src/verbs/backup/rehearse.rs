@@ -2,9 +2,7 @@
 
 use crate::limits::{FOLLOW_PATIENCE, FOLLOW_PAUSE};
 use crate::output::{json, table};
-use crate::{
-    console::Console, error::CliError, exit, globals, progress::Progress, session::Session,
-};
+use crate::{console::Console, error::CliError, exit, globals, progress::Progress};
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 use pontoon_api::kinds::duration::human;
@@ -14,6 +12,7 @@ use pontoon_client::internal::messages::{
     self as wire, NamespaceRehearsals, RehearsalRun, RehearsalSummary,
 };
 use pontoon_diagnosis::internal::Check;
+use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::Instant;

@@ -2,9 +2,10 @@
 
 use super::AccessArgs;
 use crate::limits::TARGET_DEADLINE;
-use crate::{console::Console, error::CliError, exit, globals, session::Session};
+use crate::{console::Console, error::CliError, exit, globals};
 use pontoon_api::kinds::duration::human;
 use pontoon_client::internal::{Backups, messages as wire};
+use pontoon_operations::internal::{Session, backup_status};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -121,7 +122,7 @@ impl TargetArgs {
 }
 
 async fn show(session: &Session, console: &mut Console) -> Result<u8, CliError> {
-    let status = super::status(session, "").await?.unwrap_or_default();
+    let status = backup_status(session, "").await?.unwrap_or_default();
     let Some(target) = &status.target else {
         let pontoon = session.program();
         console.line(&format!("The cluster has no backup target. Name one: {pontoon} backup target DIRECTORY | s3://BUCKET/PREFIX"))?;

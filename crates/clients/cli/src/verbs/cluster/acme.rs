@@ -1,7 +1,8 @@
 //! `cluster acme`: names an authority from which Ingresses and Gateways get certificates.
 
-use crate::{console::Console, error::CliError, exit, fields, files, session::Session};
+use crate::{console::Console, error::CliError, exit, fields};
 use pontoon_acme::{AUTHORITY, NAMESPACE, Settings};
+use pontoon_operations::internal::{Session, files};
 use std::path::PathBuf;
 
 /// The name of the authority that has no other name.

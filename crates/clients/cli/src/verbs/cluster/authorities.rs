@@ -1,11 +1,12 @@
 //! `cluster replace-authorities`: begins the replacement, shows its steps, and takes the caller's
 //! kubeconfig along.
 
-use crate::limits::{
-    AUTHORITIES_PAUSE, AUTHORITIES_REPEAT, AUTHORITIES_SILENCE, AUTHORITIES_STALLED,
-};
 use crate::{command::Invocation, globals::duration};
-use crate::{console::Console, error::CliError, exit, kubeconfig, session::Session};
+use crate::{console::Console, error::CliError, exit, kubeconfig};
+use crate::{
+    limits::{AUTHORITIES_PAUSE, AUTHORITIES_REPEAT, AUTHORITIES_SILENCE, AUTHORITIES_STALLED},
+    session,
+};
 use pontoon_client::messages::{AuthoritiesStatus, ReplaceAuthoritiesRequest};
 use pontoon_diagnosis::internal::Command;
 use pontoon_identity::authority::generations::is_issued_by;
@@ -48,7 +49,7 @@ impl ReplaceAuthoritiesArgs {
         invocation: &Invocation,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let client = Session::open(invocation)?.client;
+        let client = session::open(invocation)?.client;
         let before = client.authorities_status().await?;
         let begins = before.step == 0 || !before.finished.is_empty();
         if begins {
@@ -134,7 +135,7 @@ impl Caller<'_> {
         let latest = Instant::now() + AUTHORITIES_SILENCE;
         loop {
             sleep(AUTHORITIES_PAUSE).await;
-            let session = Session::open(self.invocation)?;
+            let session = session::open(self.invocation)?;
             match session.client.authorities_status().await {
                 Ok(status) => return Ok(status),
                 Err(_) if is_cut_off => {

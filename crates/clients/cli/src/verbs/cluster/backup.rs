@@ -1,10 +1,11 @@
 //! `cluster backup`: a file that a cluster can be made of again, written whole or not at all.
 
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit, output::table};
 use bytes::Bytes;
 use futures::stream::{BoxStream, StreamExt as _};
 use pontoon_archive::{Reader, Summary, seal};
 use pontoon_client::ClientError;
+use pontoon_operations::internal::{Session, servers};
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
@@ -34,7 +35,7 @@ impl BackupArgs {
         console: &mut Console,
     ) -> Result<u8, CliError> {
         if self.list {
-            super::conditions::list_backups(session, console).await?;
+            list_backups(session, console).await?;
             return Ok(exit::OK);
         }
         let Some(output) = &self.output else {
@@ -181,4 +182,36 @@ fn described(summary: &Summary, path: &Path) -> String {
         header.time,
         if summary.sealed { ", sealed" } else { "" }
     )
+}
+
+/// Prints the backups on the disks of all servers that answer.
+async fn list_backups(session: &Session, console: &mut Console) -> Result<(), CliError> {
+    let servers = session.client.server_conditions().await?;
+    let rows = servers.iter().flat_map(|server| {
+        server.backups.iter().map(|backup| {
+            let time = backup.time.parse::<jiff::Timestamp>();
+            vec![
+                servers::member_of(server).to_string(),
+                time.map_or_else(|_| backup.time.clone(), |time| format!("{time:.0}")),
+                backup.revision.to_string(),
+                format!("{}Ki", backup.bytes.div_ceil(1 << 10)),
+                backup.cluster_id.clone(),
+                backup.path.clone(),
+            ]
+        })
+    });
+    let rows: Vec<Vec<String>> = rows.collect();
+    if rows.is_empty() {
+        console.note("No server has a backup yet. The first is made a minute after the start.");
+    } else {
+        let headings = ["MEMBER", "TIME", "REVISION", "SIZE", "CLUSTER", "FILE"];
+        console.print(&table::plain(&headings, &rows, true))?;
+    }
+    for fault in servers::faults_of(&servers)
+        .iter()
+        .filter(|it| it.subject == "backups")
+    {
+        console.note(&format!("Warning: {fault}"));
+    }
+    Ok(())
 }

@@ -3,13 +3,13 @@
 use crate::{
     console::Console,
     error::CliError,
-    exit, files,
+    exit,
     output::{json, or_none, table},
-    session::Session,
 };
 use pontoon_client::messages::{AuthorityInfo, Revocation, RevokeCertificatesRequest};
 use pontoon_identity::kubeconfig::Profile;
 use pontoon_identity::{CertificateSummary, pem};
+use pontoon_operations::internal::{Session, files};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 

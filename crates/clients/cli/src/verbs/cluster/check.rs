@@ -20,10 +20,9 @@ pub(super) use machine::Machine;
 #[cfg(feature = "machine")]
 pub(super) use networks::Networks;
 
-use crate::{
-    console::Console, error::CliError, exit, globals::Surroundings, output::json, session::Session,
-};
+use crate::{console::Console, error::CliError, exit, globals::Surroundings, output::json};
 use pontoon_diagnosis::internal::Check;
+use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 

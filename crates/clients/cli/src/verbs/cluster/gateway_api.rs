@@ -1,7 +1,8 @@
 //! `cluster enable-gateway-api`: the definitions of Gateway API, a class, and roles.
 
 use crate::verbs::{apply::transaction, written};
-use crate::{console::Console, error::CliError, exit, manifests, session::Session};
+use crate::{console::Console, error::CliError, exit, manifests};
+use pontoon_operations::internal::Session;
 
 const DEFINITIONS: &[u8] = include_bytes!("../../../data/gateway-api.yaml.gz");
 const CLASS: &str = include_str!("../../../data/gateway-class.yaml");

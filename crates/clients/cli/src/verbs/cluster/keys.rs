@@ -6,9 +6,9 @@ use crate::{
     exit,
     limits::KEYS_PAUSE,
     output::{json, table},
-    session::Session,
 };
 use pontoon_client::messages::{KeyState, MemberKeys};
+use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 
 /// Arguments of `cluster rotate-key`.

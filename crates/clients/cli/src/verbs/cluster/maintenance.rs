@@ -3,7 +3,7 @@
 use crate::limits::{FOLLOW_PAUSE, MAINTENANCE_PATIENCE, RELEASE_PIECE_BYTES};
 use crate::{
     console::Console, error::CliError, exit, globals::duration, output::table, progress::Progress,
-    session::Session, verbs::dns_failover::warn_of_reboot,
+    verbs::dns_failover::warn_of_reboot,
 };
 use indicatif::HumanBytes;
 use pontoon_client::internal::Maintenance;
@@ -12,6 +12,7 @@ use pontoon_client::internal::messages::{
     MaintenanceRun, ReleasePiece, StartMaintenanceRequest, control_maintenance_request::Verb,
     maintenance_run::State,
 };
+use pontoon_operations::internal::Session;
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::{Path, PathBuf};

@@ -1,10 +1,10 @@
 //! How members are shown.
 
-use super::conditions::Fault;
 use crate::output::{json, or_none, table};
 use crate::{console::Console, error::CliError};
 use pontoon_client::messages::{Member, StatusResponse};
 use pontoon_diagnosis::internal::Check;
+use pontoon_operations::internal::servers::Fault;
 use serde_json::{Value, json};
 
 /// Longer silence than this looks like a server that is down, in milliseconds: many heartbeats.

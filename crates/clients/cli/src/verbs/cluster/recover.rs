@@ -1,9 +1,9 @@
 //! `cluster recover`: has the last server make a cluster of itself, and waits for it.
 
-use super::conditions;
 use crate::limits::{RECOVER_PAUSE, RECOVER_TIMEOUT};
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_client::messages::{RecoveryPlan, StatusResponse};
+use pontoon_operations::internal::{Session, servers};
 
 /// Make a cluster of the last server, when a quorum of the servers is lost for good.
 ///
@@ -94,7 +94,7 @@ async fn recovered(session: &Session, plan: &RecoveryPlan) -> Result<StatusRespo
             }
             continue;
         }
-        let faults = conditions::faults(session).await.unwrap_or_default();
+        let faults = servers::faults(session).await.unwrap_or_default();
         if let Some(fault) = faults
             .iter()
             .find(|it| it.member == member && it.subject == "recovery")

@@ -6,10 +6,10 @@ use crate::{
     exit,
     globals::duration,
     output::{json, table},
-    session::Session,
 };
 use jiff::Timestamp;
 use pontoon_client::messages::{CreateTokenRequest, Role, TokenInfo};
+use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! Whether a cluster is a trial restore.
 
 use crate::limits::TRIAL_NOTICE_TIMEOUT;
-use crate::session::Session;
 use pontoon_diagnosis::internal::Check;
+use pontoon_operations::internal::Session;
 use pontoon_types::internal::reports::{TRIAL_NOTICE, TRIAL_ORIGINAL};
 
 /// What a trial holds back. `None` for a real cluster, and for a user who may not read `kube-system`.

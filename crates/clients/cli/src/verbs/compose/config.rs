@@ -2,8 +2,8 @@
 
 use crate::{
     compose::services::Sources, console::Console, error::CliError, exit, fields, output::yaml,
-    session::Session,
 };
+use pontoon_operations::internal::Session;
 use std::path::PathBuf;
 
 #[derive(Debug, clap::Args)]

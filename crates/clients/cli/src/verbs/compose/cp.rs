@@ -1,9 +1,8 @@
 //! `compose cp`.
 
 use super::{exec::running_pod, scope::Scope};
-use crate::{
-    compose::services::Sources, console::Console, error::CliError, session::Session, verbs::cp,
-};
+use crate::{compose::services::Sources, console::Console, error::CliError, verbs::cp};
+use pontoon_operations::internal::Session;
 use std::num::NonZeroUsize;
 
 #[derive(Debug, clap::Args)]

@@ -6,12 +6,9 @@
 use super::lifecycle::{StopArgs, spare_unchecked};
 use super::scope::{Scope, Services, WORKLOADS, belongs, has_ended, is_one_off, uid};
 use crate::compose::{ImageLookup, Project, data_loss, services::Sources};
-use crate::session::{Found, Session};
-use crate::{
-    console::Console, error::CliError, exit, fields, limits, subjects::Subject, verbs::written,
-    watching,
-};
+use crate::{console::Console, error::CliError, exit, fields, limits, verbs::written};
 use pontoon_compose::internal::{Rerun, ServiceState, is_unused, service_of, stop_patch, used_by};
+use pontoon_operations::internal::{Found, Session, Subject, watching};
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -2,11 +2,10 @@
 
 use super::scope::{Scope, belongs};
 use crate::verbs::exec::{self, ExecOptions};
-use crate::{
-    compose::services::Sources, console::Console, error::CliError, fields, session::Session,
-};
+use crate::{compose::services::Sources, console::Console, error::CliError, fields};
 use clap::ArgAction;
 use pontoon_compose::internal::ServiceState;
+use pontoon_operations::internal::Session;
 use std::num::NonZeroUsize;
 
 /// The API has no exec without a connection, so a shell leaves the command behind.

@@ -2,8 +2,9 @@
 
 use super::scope::Scope;
 use crate::compose::{ImageLookup, services::Sources};
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_compose::internal::Rerun;
+use pontoon_operations::internal::Session;
 use std::io::sink;
 
 #[derive(Debug, clap::Args)]

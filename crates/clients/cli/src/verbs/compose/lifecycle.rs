@@ -5,10 +5,11 @@ use super::startup::WaitFlags;
 use super::{hold, in_place};
 use crate::compose::{ImageLookup, MoveInFlags, services::Sources};
 use crate::verbs::written::{self, DryRun};
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_compose::internal::{
     Rerun, restart_patch, service_of, start_patch, stop_patch, unchecked_services,
 };
+use pontoon_operations::internal::Session;
 use serde_json::Value;
 
 #[derive(Debug, clap::Args)]

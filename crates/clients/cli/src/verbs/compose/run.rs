@@ -7,11 +7,11 @@ use super::startup::{WaitFlags, conditions};
 use super::up::{self, CreateFlags};
 use crate::compose::{MoveInFlags, services::Sources};
 use crate::manifests::{Manifest, place_composed};
-use crate::session::{Found, Session, found};
 use crate::verbs::run::attached::{self, Interrupts, Program};
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError, exit, fields};
 use pontoon_compose::internal::{OneOff, Rerun, service_of};
+use pontoon_operations::internal::{Found, Session, found};
 use serde_json::json;
 
 #[derive(Debug, clap::Args)]

@@ -1,14 +1,14 @@
 //! A project's objects in the cluster.
 
 use crate::compose::{Project, services::Sources};
-use crate::session::{Found, Session, found, metadata};
-use crate::{console::Console, error::CliError, fields, resources::Resource, subjects::Subject};
+use crate::{console::Console, error::CliError, fields};
 use futures::{StreamExt as _, stream::BoxStream};
 use k8s_openapi::api::core::v1::{ContainerStatus, PodCondition};
 use pontoon_client::watcher::{self, Event};
 use pontoon_client::{ClientError, DeleteOptions, Selection};
 use pontoon_compose::PROJECT_LABEL;
 use pontoon_compose::internal::{ONE_OFF_LABEL, ServiceGraph, service_of};
+use pontoon_operations::internal::{Found, Resource, Session, Subject, found, metadata};
 use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};

@@ -3,12 +3,16 @@
 //! Unlike `apply --wait`, a service that starts and then fails is no error, unless it is waited for.
 
 use super::scope::{Scope, container_status, is_deleted, is_live, uid, unreachable_node};
-use crate::diagnosis::{self, Faults};
 use crate::volume_sizes;
-use crate::{error::CliError, fields, limits, session::Found, subjects::Subject, watching};
+use crate::{error::CliError, fields, limits};
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
 use k8s_openapi::api::batch::v1::Job;
 use pontoon_compose::internal::{Health, ServiceState, service_selector, start_patch, stop_patch};
+use pontoon_operations::internal::{
+    Found, Subject,
+    diagnosis::{self, Faults},
+    watching,
+};
 use serde_json::Value;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -143,7 +147,7 @@ impl WaitFlags {
                     Ok(Err(error)) => return Err(error),
                     Err(_) => format!("timed out waiting for the service {key}"),
                 };
-                return Err(Box::pin(diagnosis::timed_out(scope.session, workload, message)).await);
+                return Err(Box::pin(CliError::timed_out(scope.session, workload, message)).await);
             }
         }
         Ok(())
@@ -186,10 +190,11 @@ async fn reach(scope: &Scope<'_>, workload: &Found, goal: Goal) -> Result<(), Cl
     let mut wanted = None;
     // The workload may be scaled, stopped or deleted while its pods start.
     while wanted != Some(0) {
-        let change = watching::until(scope.session, &subject, None, move |present| {
-            let count = pods_to_check(still_wanted(&workload.value, present)?, goal)?;
-            Ok((count != wanted).then_some(count))
-        });
+        let change =
+            watching::until::<_, CliError>(scope.session, &subject, None, move |present| {
+                let count = pods_to_check(still_wanted(&workload.value, present)?, goal)?;
+                Ok((count != wanted).then_some(count))
+            });
         let pods = pods_reach(scope, workload, goal, wanted.unwrap_or(0));
         wanted = tokio::select! {
             count = Box::pin(change) => count?.ok_or_else(|| CliError::usage("cannot be watched"))?,

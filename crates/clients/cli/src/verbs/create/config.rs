@@ -1,8 +1,9 @@
 //! ConfigMaps and Secrets of texts and files.
 
 use super::{WritingArgs, bare, registry, variables};
-use crate::{error::CliError, files};
+use crate::error::CliError;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use pontoon_operations::internal::files;
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
 

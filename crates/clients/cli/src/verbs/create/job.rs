@@ -1,7 +1,8 @@
 //! Jobs and CronJobs of flags, and a Job from a CronJob.
 
 use super::{WritingArgs, bare, workload::container_name};
-use crate::{error::CliError, pods, session::Session};
+use crate::{arguments, error::CliError};
+use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 
 /// Arguments of `create job`.
@@ -60,7 +61,7 @@ impl JobArgs {
             );
             return Ok((job, self.writing));
         };
-        let (resource, name) = pods::parse(session, &from).await?;
+        let (resource, name) = arguments::object(session, &from).await?;
         if resource.qualified_plural() != "cronjobs.batch" {
             return Err(CliError::usage(format!(
                 "--from takes cronjob/NAME, not {from:?}"

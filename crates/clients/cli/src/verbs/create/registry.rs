@@ -1,8 +1,9 @@
 //! `create secret docker-registry`: what a node needs to pull from a private registry.
 
 use super::WritingArgs;
-use crate::{error::CliError, files};
+use crate::error::CliError;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use pontoon_operations::internal::files;
 use serde_json::{Value, json};
 use std::path::Path;
 

@@ -1,8 +1,9 @@
 //! Files of variables, a line `NAME=VALUE` each, by kubectl's rules: a value is taken as it stands,
 //! quotes included, and a name without `=` takes its value from the environment.
 
-use crate::{error::CliError, files};
+use crate::error::CliError;
 use pontoon_api::text::lines;
+use pontoon_operations::internal::files;
 
 /// The variables of a file. `variable` reads the environment.
 pub(super) fn parse(

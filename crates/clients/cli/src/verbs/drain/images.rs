@@ -5,11 +5,11 @@ use crate::{
     error::CliError,
     fields,
     limits::{PREFETCH_PATIENCE, PREFETCH_POLL},
-    session::{Found, Session},
     verbs::written,
 };
 use pontoon_client::internal::messages::{PrefetchRequest, WaitingPod};
 use pontoon_client::{ClientError, internal::prefetch};
+use pontoon_operations::internal::{Found, Session};
 use std::collections::BTreeSet;
 use tokio::time::{Instant, sleep};
 

@@ -1,11 +1,11 @@
 //! The pods with Docker's life cycle that a drain leaves alone. An eviction would cost a container
 //! its files, though it has exited or no other node can take it.
 
-use crate::session::{Found, Session};
 use crate::{error::CliError, fields};
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_compose::internal::ServiceState;
 use pontoon_diagnosis::internal::replication::is_replicated;
+use pontoon_operations::internal::{Found, Session};
 use pontoon_types::internal::restart::RESTART;
 use serde_json::Value;
 
@@ -61,7 +61,7 @@ pub(super) async fn visible(
 ) -> Result<Vec<Found>, CliError> {
     match Box::pin(session.select(kind, "", labels, "")).await {
         Err(error) if error.is_forbidden() => Ok(Vec::new()),
-        answer => answer,
+        answer => Ok(answer?),
     }
 }
 

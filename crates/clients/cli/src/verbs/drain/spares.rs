@@ -5,14 +5,10 @@
 
 use crate::{
     console::Console,
-    diagnosis::Faults,
     error::CliError,
     fields,
     limits::SPARE_PLACEMENT_WAIT,
-    session::{Found, Session},
-    subjects::Subject,
     verbs::rebalance::successor::{self, Failure, Outcome},
-    watching,
 };
 use futures::future::join_all;
 use k8s_openapi::Resource;
@@ -22,6 +18,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference}
 use pontoon_api::decode;
 use pontoon_api::internal::surge;
 use pontoon_diagnosis::wait::obstacle;
+use pontoon_operations::internal::{Found, Session, Subject, diagnosis::Faults, watching};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -107,7 +104,8 @@ async fn placed(session: &Session, namespace: &str, created: Outcome) -> Outcome
         let spare = spare.and_then(|it| decode::typed::<Pod>(it).ok());
         Ok(spare.as_ref().map_or(Some(false), has_node))
     };
-    let answer = watching::until(session, &watched, Some(SPARE_PLACEMENT_WAIT), decide).await;
+    let answer =
+        watching::until::<_, CliError>(session, &watched, Some(SPARE_PLACEMENT_WAIT), decide).await;
     if matches!(answer, Ok(Some(true))) {
         return Ok(name);
     }

@@ -5,7 +5,6 @@ use crate::{
     console::Console,
     error::CliError,
     fields,
-    session::{Found, Session},
     verbs::{
         volume::bound::{BoundVolume, is_pinned, takes_pods},
         written,
@@ -13,6 +12,7 @@ use crate::{
 };
 use pontoon_api::volume::local;
 use pontoon_diagnosis::internal::replication::current;
+use pontoon_operations::internal::{Found, Session};
 use serde_json::Value;
 use tokio::time::Instant;
 

@@ -9,13 +9,13 @@ use crate::{
     limits::{EVICTION_PAUSE, SLOW_MOVE_BYTES},
     output::sheet::align,
     progress::Progress,
-    session::{Found, Session},
     verbs::written::{self, DryRun},
 };
 use indicatif::HumanBytes;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_client::messages::{StartMovesRequest, VolumeMove, volume_move::Stage};
 use pontoon_diagnosis::internal::replication::is_replicated;
+use pontoon_operations::internal::{Found, Session};
 use tokio::time::Instant;
 
 /// The characters of a progress bar.

@@ -1,14 +1,9 @@
 //! `get --at`: the objects of a revision or of a time.
 
-use crate::{
-    console::Console,
-    error::CliError,
-    resources::Resource,
-    session::{Found, Session, found},
-    verbs::history::moment,
-};
+use crate::{console::Console, error::CliError, verbs::history::moment};
 use pontoon_client::messages::{LocateTimeRequest, Object, Target};
 use pontoon_client::{ClientError, Selection};
+use pontoon_operations::internal::{Found, Resource, Session, found};
 use pontoon_types::internal::duration;
 
 // `GetArgs::at` is a number for programs that build it. Revisions stay below 2^53, so these two
@@ -91,7 +86,7 @@ impl Source {
         match self {
             Self::Revision(revision) => {
                 selection.at_revision = revision;
-                session.list(kind, namespace, &selection).await
+                Ok(session.list(kind, namespace, &selection).await?)
             }
             Self::History(time) => {
                 let items = session

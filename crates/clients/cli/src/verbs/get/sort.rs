@@ -1,6 +1,7 @@
 //! `--sort-by`.
 
-use crate::{error::CliError, output::jsonpath::Template, session::Found};
+use crate::{error::CliError, output::jsonpath::Template};
+use pontoon_operations::internal::Found;
 use serde_json::Value;
 use std::cmp::Ordering;
 

@@ -6,10 +6,10 @@ use crate::{
     error::CliError,
     exit,
     output::{self, Format, table::Table},
-    session::{Found, Session, found},
 };
 use futures::StreamExt as _;
 use pontoon_client::{messages::watch_event, watcher};
+use pontoon_operations::internal::{Found, Session, found};
 use std::pin::pin;
 
 impl GetArgs {

@@ -3,6 +3,7 @@
 use super::printable;
 use pontoon_api::rollout::PROMOTE;
 use pontoon_client::internal::messages::HistoryObject;
+use pontoon_operations::internal::changed_fields;
 use pontoon_types::internal::{ACKNOWLEDGED, changes::FieldChange};
 
 /// Such as `deleted` or `scaled`.
@@ -49,15 +50,6 @@ pub fn field_lines(object: &HistoryObject) -> Vec<String> {
     let more = (object.field_count as usize).saturating_sub(lines.len());
     lines.extend((more > 0).then(|| format!("and {more} more")));
     lines
-}
-
-pub(crate) fn changed_fields(object: &HistoryObject) -> Vec<FieldChange> {
-    let fields = object.fields.iter().map(|it| FieldChange {
-        path: it.path.clone(),
-        before: it.before.clone(),
-        after: it.after.clone(),
-    });
-    fields.collect()
 }
 
 fn field_line(field: &FieldChange) -> String {

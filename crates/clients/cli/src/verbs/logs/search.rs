@@ -1,12 +1,13 @@
 //! `logs --grep`: a search on all nodes, also in the logs of pods that are gone.
 
 use super::LogsArgs;
-use crate::verbs::history::printable;
-use crate::{console::Console, error::CliError, exit, pods, session::Session};
+use crate::{arguments, verbs::history::printable};
+use crate::{console::Console, error::CliError, exit};
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use pontoon_client::internal::{messages::SearchLogRangeRequest, search_log_range};
 use pontoon_client::messages::{FoundLine, SearchLogsRequest};
+use pontoon_operations::internal::{Session, pods};
 
 /// Servers take an age. For `--since-time` it is longer by this, in case the clocks differ.
 const CLOCK_SLACK_SECONDS: i64 = 300;
@@ -35,7 +36,7 @@ impl LogsOptions {
     ) -> Result<u8, CliError> {
         // A CronJob selects no pods, but nodes know which were its.
         let is_cron_job = match self.args.target.first() {
-            Some(target) => pods::parse(session, target).await?.0.kind == "CronJob",
+            Some(target) => arguments::object(session, target).await?.0.kind == "CronJob",
             None => false,
         };
         if self.grep.is_none() && !is_cron_job {
@@ -93,7 +94,7 @@ impl LogsOptions {
     /// A misspelt name must not look like a clean log.
     async fn note_absence(&self, session: &Session, console: &mut Console) -> Result<(), CliError> {
         if let Some(target) = self.args.target.first() {
-            let (resource, name) = pods::parse(session, target).await?;
+            let (resource, name) = arguments::object(session, target).await?;
             if session
                 .get(&resource, &name)
                 .await
@@ -147,7 +148,7 @@ impl LogsOptions {
                 "only a selector (-l) or a POD name is allowed",
             ));
         }
-        let (resource, name) = pods::parse(session, target).await?;
+        let (resource, name) = arguments::object(session, target).await?;
         match (resource.group.as_str(), resource.kind.as_str()) {
             ("", "Pod") => request.pod = name,
             ("", kind) if kind != "ReplicationController" => {

@@ -1,18 +1,11 @@
 //! One move: creates the new pod, and waits until the server has put it in the place of the old.
 
 use super::snapshot::Movable;
-use crate::{
-    console::Console,
-    error::CliError,
-    fields,
-    progress::Progress,
-    session::{Session, found},
-    subjects::Subject,
-    watching,
-};
+use crate::{console::Console, error::CliError, fields, progress::Progress};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_client::{ClientError, DeleteOptions};
+use pontoon_operations::internal::{Session, Subject, found, watching};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -92,7 +85,9 @@ pub(crate) async fn finish(
         }
         Ok(outcome(pod))
     };
-    if let Some(outcome) = watching::until(session, &watched, timeout, decide).await? {
+    if let Some(outcome) =
+        watching::until::<_, CliError>(session, &watched, timeout, decide).await?
+    {
         return Ok(outcome);
     }
     // It is deleted only as it was seen: the server may give it the place at this moment.

@@ -10,9 +10,9 @@ use crate::{
         or_none,
         sheet::{Sheet, align},
     },
-    session::{Found, Session},
     subjects::SubjectArgs,
 };
+use pontoon_operations::internal::{Found, Session};
 use serde_json::Value;
 
 /// Where a ReplicaSet says which revision it is.

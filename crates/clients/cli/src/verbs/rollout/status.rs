@@ -1,17 +1,15 @@
 //! `rollout status`: how far a workload has come, in kubectl's words.
 
 use crate::{
-    console::Console,
-    diagnosis::{self, Faults},
-    error::CliError,
-    exit, fields,
-    globals::duration,
-    session::{Found, Session},
-    subjects::{Subject, SubjectArgs},
-    watching,
+    console::Console, error::CliError, exit, fields, globals::duration, subjects::SubjectArgs,
 };
 use pontoon_api::rollout::ROLLED_BACK;
 use pontoon_diagnosis::internal::{Object, Rollout};
+use pontoon_operations::internal::{
+    Found, Session, Subject,
+    diagnosis::{self, Faults},
+    watching,
+};
 use serde_json::Value;
 use std::{cell::RefCell, time::Duration};
 
@@ -51,7 +49,7 @@ impl StatusArgs {
                 .is_none()
             {
                 let message = "timed out waiting for the condition".to_owned();
-                return Err(diagnosis::timed_out(session, &found, message).await);
+                return Err(CliError::timed_out(session, &found, message).await);
             }
         }
         Ok(exit::OK)
@@ -68,42 +66,44 @@ impl StatusArgs {
         let watched = Subject::from(found);
         let (console, waits) = (RefCell::new(console), tokio::sync::Notify::new());
         let mut told = String::new();
-        let done = watching::until_async(session, &watched, limit, async |workload| {
-            let workload = workload.ok_or_else(|| CliError::usage("object has been deleted"))?;
-            let workload = &Object::from(workload);
-            let pending =
-                diagnosis::resolve(session, |it| it.pending_config(workload, session.now()));
-            let rollout = match pending.await? {
-                Some(source) => Rollout::config_unobserved(source.to_string()),
-                None => Rollout::of(workload),
-            };
-            let text = rollout.status_line(&found.resource.kind, &watched.name);
-            match workload.rolled_back() {
-                Some(why) if rollout.is_done() => {
-                    let command = session
-                        .program()
-                        .args(["annotate", &format!("deployment/{}", watched.name)])
-                        .args(["-n", &watched.namespace, &format!("{ROLLED_BACK}-")]);
-                    Err(CliError::hinted(
-                        why,
-                        format!("the good revision runs; `{command}` clears this error"),
-                    ))
-                }
-                None if rollout.is_done() => {
-                    console.borrow_mut().line(&text)?;
-                    Ok(Some(()))
-                }
-                _ if !rollout.is_waiting() => Err(CliError::usage(text)),
-                _ => {
-                    if text != told {
-                        console.borrow_mut().line(&text)?;
-                        told = text;
+        let done =
+            watching::until_async::<_, CliError>(session, &watched, limit, async |workload| {
+                let workload =
+                    workload.ok_or_else(|| CliError::usage("object has been deleted"))?;
+                let workload = &Object::from(workload);
+                let pending =
+                    diagnosis::resolve(session, |it| it.pending_config(workload, session.now()));
+                let rollout = match pending.await? {
+                    Some(source) => Rollout::config_unobserved(source.to_string()),
+                    None => Rollout::of(workload),
+                };
+                let text = rollout.status_line(&found.resource.kind, &watched.name);
+                match workload.rolled_back() {
+                    Some(why) if rollout.is_done() => {
+                        let command = session
+                            .program()
+                            .args(["annotate", &format!("deployment/{}", watched.name)])
+                            .args(["-n", &watched.namespace, &format!("{ROLLED_BACK}-")]);
+                        Err(CliError::hinted(
+                            why,
+                            format!("the good revision runs; `{command}` clears this error"),
+                        ))
                     }
-                    waits.notify_one();
-                    Ok((!self.watch).then_some(()))
+                    None if rollout.is_done() => {
+                        console.borrow_mut().line(&text)?;
+                        Ok(Some(()))
+                    }
+                    _ if !rollout.is_waiting() => Err(CliError::usage(text)),
+                    _ => {
+                        if text != told {
+                            console.borrow_mut().line(&text)?;
+                            told = text;
+                        }
+                        waits.notify_one();
+                        Ok((!self.watch).then_some(()))
+                    }
                 }
-            }
-        });
+            });
         let mut faults = Faults::default();
         let follow = async {
             waits.notified().await;

@@ -6,12 +6,12 @@ use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    session::{Found, Session},
-    subjects::{Subject, SubjectArgs},
+    subjects::SubjectArgs,
     verbs::written::{self, DryRun, DryRunArgs},
 };
 use pontoon_api::rollout::{PREFIX, PROMOTE};
 use pontoon_client::api::Patch;
+use pontoon_operations::internal::{Found, Session, Subject};
 use serde_json::{Map, Value, json};
 
 /// Annotations of a ReplicaSet that say something of it alone.

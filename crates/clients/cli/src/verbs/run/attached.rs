@@ -6,14 +6,10 @@
 
 use crate::{
     console::{Console, Input},
-    diagnosis::{self, Faults},
     error::CliError,
     exit, fields,
     limits::{RUN_END, RUN_START},
-    session::{Found, Session},
-    subjects::Subject,
     verbs::exec::{self, ExecArgs},
-    watching,
 };
 use futures::StreamExt as _;
 use pontoon_client::{
@@ -22,6 +18,7 @@ use pontoon_client::{
     streams::Said,
 };
 use pontoon_diagnosis::wait::obstacle;
+use pontoon_operations::internal::{Found, Session, Subject, diagnosis::Faults, watching};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -109,7 +106,7 @@ impl Program<'_> {
             return Ok(());
         }
         let message = format!("pod {} has not started", fields::name(&self.pod.value));
-        Err(diagnosis::timed_out(self.session, self.pod, message).await)
+        Err(CliError::timed_out(self.session, self.pod, message).await)
     }
 
     async fn on_terminal(&self, console: &mut Console) -> Result<u8, CliError> {
@@ -211,7 +208,7 @@ impl Program<'_> {
         mut look: impl FnMut(&Value) -> Option<T>,
     ) -> Result<Option<T>, CliError> {
         let watched = Subject::from(self.pod);
-        Box::pin(watching::until(
+        Box::pin(watching::until::<_, CliError>(
             self.session,
             &watched,
             Some(patience),
@@ -277,13 +274,13 @@ pub(in crate::verbs) async fn remove(
 /// Waits a little for the pod's name to be free, for the next command of a script.
 pub(in crate::verbs) async fn gone(session: &Session, pod: &Found) -> Result<bool, CliError> {
     let watched = Subject::from(pod);
-    Box::pin(watching::until_gone(
+    Ok(Box::pin(watching::until_gone(
         session,
         &watched,
         uid(&pod.value),
         Some(RUN_END),
     ))
-    .await
+    .await?)
 }
 
 fn uid(object: &Value) -> &str {

@@ -1,7 +1,8 @@
 //! `set image`.
 
 use super::SettingArgs;
-use crate::{console::Console, error::CliError, exit, fields, session::Session};
+use crate::{console::Console, error::CliError, exit, fields};
+use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 
 /// Arguments of `set image`.

@@ -6,15 +6,13 @@ use crate::{
     fields,
     output::replicas,
     progress::Progress,
-    session::{Found, Session, metadata},
-    subjects::Subject,
     verbs::written::{self, DryRun},
-    watching,
 };
 use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::volume::{self, CLAIMS, VOLUMES, annotation, local};
 use pontoon_diagnosis::internal::replication;
+use pontoon_operations::internal::{Found, Session, Subject, metadata, watching};
 use pontoon_replication::internal::Summary;
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -222,7 +220,10 @@ impl BoundVolume {
         };
         let left = end.map(|end| end.saturating_duration_since(Instant::now()));
         let watched = Subject::from(&self.found);
-        let done = Box::pin(watching::until(session, &watched, left, decide)).await?;
+        let done = Box::pin(watching::until::<_, CliError>(
+            session, &watched, left, decide,
+        ))
+        .await?;
         done.ok_or_else(|| {
             CliError::hinted(
                 format!("timed out: {waiting}"),

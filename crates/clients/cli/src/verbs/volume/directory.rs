@@ -8,13 +8,13 @@ use crate::{
     error::CliError,
     fields,
     limits::EVICTION_PAUSE,
-    session::{Found, Session},
     verbs::written::{self, DryRun},
     volume_sizes,
 };
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{self, CLAIMS, annotation};
+use pontoon_operations::internal::{Found, Session};
 use pontoon_types::internal::volume_annotations::ENFORCED_SIZE;
 use serde_json::json;
 use tokio::time::Instant;

@@ -5,16 +5,10 @@ use super::{
     bound::{BoundVolume, is_pinned, takes_pods},
     restart,
 };
-use crate::{
-    console::Console,
-    error::CliError,
-    fields,
-    output::replicas,
-    session::{Session, metadata},
-    verbs::written,
-};
+use crate::{console::Console, error::CliError, fields, output::replicas, verbs::written};
 use pontoon_api::volume::annotation;
 use pontoon_diagnosis::internal::replication::current;
+use pontoon_operations::internal::{Session, metadata};
 use pontoon_replication::internal::{FORCE_PRIMARY, SWITCH_TO, Summary};
 use tokio::time::Instant;
 

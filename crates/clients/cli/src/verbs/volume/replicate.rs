@@ -6,15 +6,10 @@ use super::{
     directory::{self, Directory},
     restart,
 };
-use crate::{
-    console::Console,
-    error::CliError,
-    fields,
-    session::{Found, Session, metadata},
-    verbs::written,
-};
+use crate::{console::Console, error::CliError, fields, verbs::written};
 use pontoon_api::volume::annotation;
 use pontoon_diagnosis::internal::replication::current;
+use pontoon_operations::internal::{Found, Session, metadata};
 use pontoon_replication::internal::{NO_REPLICAS, NODE_REPLICATES, REPLICATE, Summary};
 use serde_json::Value;
 use tokio::time::Instant;

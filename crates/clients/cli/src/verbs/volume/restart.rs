@@ -5,13 +5,13 @@ use crate::{
     console::Console,
     error::CliError,
     fields,
-    session::{Found, Session},
     verbs::{
         drain::{Eviction, lost_files},
         written,
     },
 };
 use pontoon_api::volume::local;
+use pontoon_operations::internal::{Found, Session};
 use tokio::time::Instant;
 
 /// The pods that have these volumes, on the nodes where the volumes were when they were read.

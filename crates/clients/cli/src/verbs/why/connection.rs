@@ -3,14 +3,11 @@
 mod shared_network;
 
 use super::report::ConnectionReport;
-use crate::{
-    error::CliError,
-    fields, pods,
-    session::{Found, Session},
-};
+use crate::{arguments, error::CliError, fields};
 use k8s_openapi::api::core::v1::{Namespace, Pod, Service, ServicePort};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_diagnosis::internal::Traffic;
+use pontoon_operations::internal::{Found, OperationError, Session, pods};
 use pontoon_policy::{
     Connection, Direction, End, Endpoint, GATEWAY_LABEL, Labels, Policy, Protocol,
     SYSTEM_NAMESPACE, Verdict, dns_advice, judge,
@@ -189,7 +186,7 @@ impl Side {
         }
         let qualified = text.split_once('/').filter(|(_, rest)| rest.contains('/'));
         let (namespace, object) = qualified.unwrap_or((&session.namespace, text));
-        let (resource, name) = pods::parse(session, object).await?;
+        let (resource, name) = arguments::object(session, object).await?;
         Self::of(session, &session.get_in(&resource, namespace, &name).await?).await
     }
 
@@ -410,7 +407,7 @@ async fn labels_of(session: &Session, namespace: &str) -> Result<Labels, CliErro
     }))
 }
 
-fn unless_forbidden<T: Default>(answer: Result<T, CliError>) -> Result<T, CliError> {
+fn unless_forbidden<T: Default>(answer: Result<T, OperationError>) -> Result<T, OperationError> {
     match answer {
         Err(error) if error.is_forbidden() => Ok(T::default()),
         answer => answer,

@@ -1,7 +1,8 @@
 //! What `why` has found, and its forms as text, JSON and exit code.
 
-use crate::{exit, verbs::cluster::conditions::Fault};
+use crate::exit;
 use pontoon_diagnosis::internal::{Check, Finding, State, Survey, Traffic};
+use pontoon_operations::internal::servers::Fault;
 use serde_json::{Value, json};
 use std::fmt;
 

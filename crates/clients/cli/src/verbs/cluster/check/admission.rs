@@ -1,12 +1,10 @@
 //! Who can become root on a node by creating a pod.
 
 use super::{Check, Findings};
-use crate::{
-    error::CliError,
-    session::{Found, Session},
-};
+use crate::error::CliError;
 use k8s_openapi::api::core::v1::Namespace;
 use pontoon_diagnosis::internal::Command;
+use pontoon_operations::internal::{Found, Session};
 
 const SUBJECT: &str = "admission";
 
@@ -26,7 +24,7 @@ pub(super) async fn check(session: &Session, findings: &mut Findings) {
 
 pub(super) async fn namespaces(session: &Session) -> Result<Vec<Namespace>, CliError> {
     let found = session.all("namespaces", "").await?;
-    found.iter().map(Found::typed::<Namespace>).collect()
+    Ok(found.iter().map(Found::typed).collect::<Result<_, _>>()?)
 }
 
 fn judge(namespaces: &[Namespace], findings: &mut Findings) {

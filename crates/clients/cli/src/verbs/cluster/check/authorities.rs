@@ -1,8 +1,8 @@
 //! A replacement of the certificate authorities that is under way, or that left nodes behind.
 
 use super::{Check, Findings};
-use crate::session::Session;
 use crate::verbs::cluster::authorities::way_back;
+use pontoon_operations::internal::Session;
 
 const SUBJECT: &str = "authority";
 

@@ -2,14 +2,14 @@
 
 use super::{Check, Findings};
 use crate::limits::CLAIMS_NAMED;
-use crate::session::Session;
 use crate::verbs::backup;
 use pontoon_client::internal::messages::{BackupStatus, ClaimBackup};
+use pontoon_operations::internal::{Session, backup_status};
 
 const SUBJECT: &str = "target";
 
 pub(super) async fn check(session: &Session, findings: &mut Findings) {
-    match backup::status(session, "").await {
+    match backup_status(session, "").await {
         Ok(Some(status)) => judge(&status, session.now().as_second(), findings),
         Ok(None) => {}
         Err(error) => findings.warning(SUBJECT, Check::not_checked(error.to_string())),

@@ -1,8 +1,8 @@
 //! Whether the packets of pods cross a public network in the clear.
 
 use super::{Check, Findings, admission};
-use crate::session::Session;
 use pontoon_diagnosis::internal::{Command, NodeHealth};
+use pontoon_operations::internal::Session;
 use pontoon_policy::SYSTEM_NAMESPACE;
 use pontoon_policy::encryption::{LABEL, ON, PORT};
 use std::net::IpAddr;

@@ -2,10 +2,10 @@
 
 use super::{Check, Findings, admission};
 use crate::error::CliError;
-use crate::session::Session;
 use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_diagnosis::internal::Command;
+use pontoon_operations::internal::Session;
 use pontoon_policy::internal::pod_addresses::{CLOSED, LABEL, OPEN};
 use pontoon_policy::{SYSTEM_NAMESPACE, encryption};
 use std::collections::BTreeMap;

@@ -1,13 +1,14 @@
 //! The servers and nodes of a cluster.
 
 use super::{Check, Findings, admission, server, server_url};
-use crate::verbs::cluster::{conditions, members::Shown, trial};
-use crate::{error::CliError, session::Session};
+use crate::error::CliError;
+use crate::verbs::cluster::{members::Shown, trial};
 use jiff::Timestamp;
 use pontoon_diagnosis::{
     internal::{Command, NodeHealth, Object},
     node::Harm,
 };
+use pontoon_operations::internal::{Session, servers};
 
 pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<Findings, CliError> {
     let mut findings = Findings::default();
@@ -101,7 +102,7 @@ async fn check_conditions(session: &Session, findings: &mut Findings) {
             return findings.warning("disks", Check::servers_not_checked(error.to_string()));
         }
     };
-    for fault in conditions::faults_of(&servers) {
+    for fault in servers::faults_of(&servers) {
         findings.problem("servers", fault.check());
     }
 }

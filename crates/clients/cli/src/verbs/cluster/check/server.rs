@@ -1,15 +1,16 @@
 //! One server as this machine sees it: whether it is reached and ready, and its clock.
 
 use super::{Check, Findings};
-use crate::limits::{CHECK_TIMEOUT, CLOCK_PROBE_TIMEOUT, CLOCK_SKEW_SECONDS};
+use crate::limits::{CHECK_TIMEOUT, CLOCK_SKEW_SECONDS};
 use jiff::Timestamp;
-use reqwest::{Client, Response, Url, header, redirect};
+use pontoon_operations::internal::probe;
+use reqwest::Url;
 
 /// Gives whether the server answered.
 pub(super) async fn check(url: &Url, now: fn() -> Timestamp, findings: &mut Findings) -> bool {
     let name = url.origin().ascii_serialization();
     let before = now().as_second();
-    let mut answer = match ask(&name).await {
+    let mut answer = match probe::ask(&name).await {
         Ok(answer) => answer,
         Err(error) => {
             let check = if error.is_timeout() {
@@ -26,7 +27,7 @@ pub(super) async fn check(url: &Url, now: fn() -> Timestamp, findings: &mut Find
             return false;
         }
     };
-    if let Some(theirs) = date(&answer) {
+    if let Some(theirs) = probe::date(&answer) {
         // The server read its clock between the two readings here.
         let ahead = theirs.max(before).min(now().as_second()) - theirs;
         if ahead.abs() >= CLOCK_SKEW_SECONDS {
@@ -48,13 +49,6 @@ pub(super) async fn check(url: &Url, now: fn() -> Timestamp, findings: &mut Find
     true
 }
 
-/// The time of a server in Unix seconds, even if its certificate is not valid here.
-pub(crate) async fn clock(api: &str) -> Option<i64> {
-    let name = super::server_url(api).ok()?.origin().ascii_serialization();
-    let answer = tokio::time::timeout(CLOCK_PROBE_TIMEOUT, ask(&name)).await;
-    date(&answer.ok()?.ok()?)
-}
-
 /// Servers need the port after the API's too, unless they were told another.
 pub(super) async fn check_peer_port(url: &Url, findings: &mut Findings) {
     let port = url
@@ -69,27 +63,4 @@ pub(super) async fn check_peer_port(url: &Url, findings: &mut Findings) {
     ) {
         findings.warning("servers", Check::peer_port_unreachable(&address, port));
     }
-}
-
-/// The certificate is not verified, because a wrong clock would fail that. No credential is sent.
-async fn ask(server: &str) -> reqwest::Result<Response> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let client = Client::builder()
-        .tls_danger_accept_invalid_certs(true)
-        .no_proxy();
-    let client = client
-        .redirect(redirect::Policy::none())
-        .timeout(CHECK_TIMEOUT)
-        .build()?;
-    client.get(format!("{server}/readyz?verbose")).send().await
-}
-
-fn date(answer: &Response) -> Option<i64> {
-    let text = answer.headers().get(header::DATE)?.to_str().ok()?;
-    Some(
-        jiff::fmt::rfc2822::parse(text)
-            .ok()?
-            .timestamp()
-            .as_second(),
-    )
 }

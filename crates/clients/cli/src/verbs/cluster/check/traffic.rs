@@ -1,8 +1,8 @@
 //! What takes the traffic of others, and still works because it is older than the rules against that.
 
 use super::{Check, Findings};
-use crate::session::Session;
 use k8s_openapi::api::core::v1::ConfigMap;
+use pontoon_operations::internal::Session;
 
 const SUBJECT: &str = "traffic";
 

@@ -1,15 +1,19 @@
 //! What `cluster init` and `cluster join` do with the package's systemd units.
 
 use super::{InitArgs, JoinArgs, MachineArgs};
-use crate::limits::{SERVER_START_TIMEOUT, SETUP_PAUSE, SETUP_TIMEOUT};
 use crate::verbs::cluster::acme;
 use crate::verbs::cluster::check::{Machine, Networks};
 use crate::{command::Invocation, globals::Globals};
-use crate::{console::Console, error::CliError, exit, fields, session::Session};
+use crate::{console::Console, error::CliError, exit, fields};
+use crate::{
+    limits::{SERVER_START_TIMEOUT, SETUP_PAUSE, SETUP_TIMEOUT},
+    session,
+};
 use pontoon_client::Selection;
 use pontoon_client::messages::{self, CreateTokenRequest};
 use pontoon_identity::{JoinToken, Role};
 use pontoon_network::interfaces::Interfaces;
+use pontoon_operations::internal::Session;
 use std::path::Path;
 use std::time::Instant;
 
@@ -233,7 +237,7 @@ impl MachineArgs {
 
     /// As the administrator, with this machine's server.
     fn session(&self, invocation: &Invocation) -> Result<Session, CliError> {
-        Session::open(&invocation.with(Globals {
+        session::open(&invocation.with(Globals {
             kubeconfig: Some(self.root.join(SERVER.proof)),
             ..Globals::NONE
         }))

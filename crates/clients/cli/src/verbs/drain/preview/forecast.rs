@@ -1,12 +1,13 @@
 //! Which disruption budgets would hold a drain up, and which replacements no node would take.
 
-use crate::{error::CliError, limits::DRAIN_FORECAST_OBJECTS, session::Session};
+use crate::{error::CliError, limits::DRAIN_FORECAST_OBJECTS};
 use k8s_openapi::Resource;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod};
 use k8s_openapi::api::{node::v1::RuntimeClass, policy::v1::PodDisruptionBudget};
 use pontoon_api::selector::LabelSelector;
 use pontoon_client::{Selection, target, typed::decode};
+use pontoon_operations::internal::Session;
 use pontoon_scheduler::{Cluster, Decision, is_pending, schedule};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;

@@ -4,8 +4,9 @@
 //! any of them admits them all.
 
 use super::endpoint;
-use crate::{error::CliError, session::Session};
+use crate::error::CliError;
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_operations::internal::Session;
 use pontoon_policy::Endpoint;
 use pontoon_types::internal::traffic::{NETWORK_OF, SHARE_NETWORK};
 

@@ -1,6 +1,6 @@
 //! The lists of a survey that are read page by page, so that little of them stays in memory.
 
-use crate::{error::CliError, limits, resources::Resource, session::Session};
+use crate::{error::OperationError, limits, resources::Resource, session::Session};
 use futures::StreamExt as _;
 use pontoon_client::{Selection, internal::WITHOUT_VALUES};
 use pontoon_diagnosis::internal::{Answer, Object};
@@ -13,7 +13,7 @@ pub(crate) async fn keys(
     session: &Session,
     kind: &str,
     namespace: &str,
-) -> Result<Answer, CliError> {
+) -> Result<Answer, OperationError> {
     let mut all = Vec::new();
     if let Some(resource) = session.of_kind("v1", kind).await? {
         each(session, &resource, namespace, WITHOUT_VALUES, |it| {
@@ -25,7 +25,7 @@ pub(crate) async fn keys(
 }
 
 /// The custom resources that could give a finding.
-pub(crate) async fn custom(session: &Session, namespace: &str) -> Result<Answer, CliError> {
+pub(crate) async fn custom(session: &Session, namespace: &str) -> Result<Answer, OperationError> {
     let (mut seen, mut reads) = (BTreeSet::new(), Vec::new());
     let end = Instant::now() + limits::NODE_WAIT;
     for it in &session.served().await?.0 {
@@ -78,7 +78,7 @@ async fn each(
     namespace: &str,
     fields: &str,
     mut take: impl FnMut(Object),
-) -> Result<(), CliError> {
+) -> Result<(), OperationError> {
     let (target, version) = (resource.target(namespace, ""), resource.api_version());
     let all = Selection {
         fields: fields.to_owned(),

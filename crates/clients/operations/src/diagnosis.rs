@@ -1,10 +1,12 @@
 //! Fetches what a judgement of `pontoon-diagnosis` asks for. This crate has no judgement of its own.
 
-mod changes;
+pub(crate) mod changes;
+mod pod_sample;
+mod survey_lists;
 
 use crate::{
-    error::CliError,
-    fields, limits, pod_sample, pods,
+    error::OperationError,
+    limits, pods,
     session::{Found, Session, found},
 };
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -16,7 +18,7 @@ use pontoon_client::{
     watcher::{self, Event},
 };
 use pontoon_diagnosis::{
-    Listener, Query, backups,
+    Listener, Query, backups, fields,
     internal::{Answer, Evidence, Finding, Inquiry, Next, Object, Snapshot, Survey, Unavailable},
     wait::{Obstacle, obstacle},
 };
@@ -25,10 +27,10 @@ use std::{collections::BTreeMap, pin::pin};
 use tokio::time::{Instant, timeout_at};
 
 /// Answers the queries of a judgement until it has its result.
-pub(crate) async fn resolve<T>(
+pub async fn resolve<T>(
     session: &Session,
     judge: impl Fn(&Snapshot) -> Result<T, Vec<Query>>,
-) -> Result<T, CliError> {
+) -> Result<T, OperationError> {
     let mut snapshot = Snapshot::with_signals();
     loop {
         let queries = match judge(&snapshot) {
@@ -42,7 +44,7 @@ pub(crate) async fn resolve<T>(
 }
 
 /// A survey that reads a sample of the pods, page by page.
-pub(crate) async fn sampled_survey(session: &Session, namespace: &str) -> Result<Survey, CliError> {
+pub async fn sampled_survey(session: &Session, namespace: &str) -> Result<Survey, OperationError> {
     let (mut snapshot, mut left_out) = (Snapshot::with_signals(), Vec::new());
     // Signals come first, because the sample must keep the pods that they are about.
     let query = Query::Signals {
@@ -83,7 +85,7 @@ pub(crate) async fn sampled_survey(session: &Session, namespace: &str) -> Result
     }
 }
 
-fn unless_forbidden(answer: Result<Answer, CliError>) -> Result<Answer, CliError> {
+fn unless_forbidden(answer: Result<Answer, OperationError>) -> Result<Answer, OperationError> {
     match answer {
         Err(error) if error.is_forbidden() => Ok(Answer::Unavailable(Unavailable::Forbidden)),
         answer => answer,
@@ -91,7 +93,7 @@ fn unless_forbidden(answer: Result<Answer, CliError>) -> Result<Answer, CliError
 }
 
 /// The finding for one object.
-pub(crate) async fn diagnose(session: &Session, object: &Value) -> Result<Finding, CliError> {
+pub async fn diagnose(session: &Session, object: &Value) -> Result<Finding, OperationError> {
     let object = &Object::from(object);
     let judged = resolve(session, |known| {
         let finding = known.diagnose(object, session.now())?;
@@ -104,7 +106,7 @@ pub(crate) async fn diagnose(session: &Session, object: &Value) -> Result<Findin
 }
 
 /// The findings for a namespace, or for all if it is empty.
-pub(crate) async fn survey(session: &Session, namespace: &str) -> Result<Survey, CliError> {
+pub async fn survey(session: &Session, namespace: &str) -> Result<Survey, OperationError> {
     let judged = resolve(session, |known| {
         let survey = known.survey(namespace, session.now())?;
         Ok((Inquiry::of_survey(known, &survey), survey))
@@ -135,11 +137,14 @@ fn add_cluster_flags(session: &Session, finding: &mut Finding) {
     }
 }
 
-async fn answers(session: &Session, queries: Vec<Query>) -> Result<Vec<(Query, Answer)>, CliError> {
+async fn answers(
+    session: &Session,
+    queries: Vec<Query>,
+) -> Result<Vec<(Query, Answer)>, OperationError> {
     let end = Instant::now() + limits::NODES_WAIT;
     let answered = futures::stream::iter(in_turns(queries)).map(async |query| {
         let answer = match answer(session, &query, end).await {
-            Err(CliError::Server(error)) if may_skip(&query, error.reason()) => {
+            Err(OperationError::Server(error)) if may_skip(&query, error.reason()) => {
                 Answer::Unavailable(Unavailable::failed(error.to_string()))
             }
             answer => unless_forbidden(answer)?,
@@ -191,7 +196,7 @@ fn may_skip(query: &Query, reason: Option<&str>) -> bool {
     }
 }
 
-async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer, CliError> {
+async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer, OperationError> {
     match query {
         Query::List {
             api_version,
@@ -199,7 +204,7 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
             namespace,
             ..
         } if (&**api_version, &**kind) == pontoon_diagnosis::internal::CUSTOM_RESOURCES => {
-            Box::pin(crate::survey_lists::custom(session, namespace)).await
+            Box::pin(survey_lists::custom(session, namespace)).await
         }
         Query::List {
             kind,
@@ -207,7 +212,7 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
             fields,
             ..
         } if fields == pontoon_diagnosis::internal::KEYS_ONLY => {
-            Box::pin(crate::survey_lists::keys(session, kind, namespace)).await
+            Box::pin(survey_lists::keys(session, kind, namespace)).await
         }
         Query::List {
             api_version,
@@ -215,7 +220,7 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
             namespace,
             ..
         } if (&**api_version, &**kind) == backups::KIND => {
-            let all = crate::verbs::backup::status_objects(session, namespace).await?;
+            let all = crate::backups::status_objects(session, namespace).await?;
             let decoded = all.iter().map(|it| Object::decode_value(backups::KIND, it));
             Ok(Answer::Objects(decoded.collect()))
         }
@@ -283,10 +288,15 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
 
 /// Statuses can be judged without signals, so a failure does not fail the command.
 async fn signals(session: &Session, namespace: &str) -> Answer {
-    let fetch = Box::pin(crate::signals::fetch(session, namespace));
+    let fetch = Box::pin(pontoon_client::internal::signals(
+        &session.client,
+        namespace,
+    ));
     match tokio::time::timeout(limits::NODES_WAIT, fetch).await {
         Ok(Ok(all)) => Answer::Signals(all.map(Box::new)),
-        Ok(Err(error)) if error.is_forbidden() => Answer::Unavailable(Unavailable::Forbidden),
+        Ok(Err(error)) if error.reason() == Some("Forbidden") => {
+            Answer::Unavailable(Unavailable::Forbidden)
+        }
         Ok(Err(error)) => Answer::Unavailable(Unavailable::failed(error.to_string())),
         Err(late) => Answer::Unavailable(Unavailable::failed(late.to_string())),
     }
@@ -296,7 +306,7 @@ async fn signals(session: &Session, namespace: &str) -> Answer {
 async fn of_node(
     asking: impl Future<Output = Result<Answer, ClientError>>,
     end: Instant,
-) -> Result<Answer, CliError> {
+) -> Result<Answer, OperationError> {
     let late = || Answer::Unavailable(Unavailable::NodeTimeout);
     if Instant::now() >= end {
         return Ok(late());
@@ -331,7 +341,7 @@ async fn listeners(session: &Session, namespace: &str, pod: &str) -> Result<Answ
 
 /// Tells what holds up the pods of a workload, or a pod itself, after each change of them: a fault
 /// if there is one. It goes on until it is dropped, and is silent if the pods may not be watched.
-pub(crate) async fn follow<T>(
+pub async fn follow<T>(
     session: &Session,
     owner: &Found,
     mut tell: impl FnMut(Option<&Obstacle>),
@@ -375,28 +385,25 @@ pub(crate) async fn follow<T>(
 
 /// Picks the faults that were not told yet.
 #[derive(Debug, Default)]
-pub(crate) struct Faults(std::collections::BTreeSet<String>);
+pub struct Faults(std::collections::BTreeSet<String>);
 
 impl Faults {
-    pub(crate) fn news<'a>(&mut self, obstacle: Option<&'a Obstacle>) -> Option<&'a str> {
+    /// The summary of a fault, the first time that it is seen.
+    pub fn news<'a>(&mut self, obstacle: Option<&'a Obstacle>) -> Option<&'a str> {
         let summary = &obstacle.filter(|it| it.is_fault)?.summary;
         (self.0.len() < limits::FAULTS_TOLD && self.0.insert(summary.clone())).then_some(summary)
     }
 }
 
-/// The error of a wait that timed out, with the finding for what was waited for.
-pub(crate) async fn timed_out(session: &Session, found: &Found, message: String) -> CliError {
+/// The finding for an object as it is by now. None if that fails or takes long.
+pub async fn present_finding(session: &Session, found: &Found) -> Option<Finding> {
     let (namespace, name) = (fields::namespace(&found.value), fields::name(&found.value));
     let explain = async {
         let present = session.get_in(&found.resource, namespace, name).await?;
         diagnose(session, &present.value).await
     };
-    match tokio::time::timeout(limits::NODES_WAIT, Box::pin(explain)).await {
-        Ok(Ok(finding)) => {
-            CliError::usage(format!("{message}\n{}", finding.to_string().trim_end()))
-        }
-        _ => CliError::usage(message),
-    }
+    let answer = tokio::time::timeout(limits::NODES_WAIT, Box::pin(explain)).await;
+    answer.ok()?.ok()
 }
 
 #[cfg(test)]

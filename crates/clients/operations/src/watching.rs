@@ -1,48 +1,48 @@
 //! Waiting for an object to be as wished: by watching it, never by asking again and again.
 
 use crate::{
-    error::CliError,
-    fields,
+    error::OperationError,
     session::{Session, found},
-    subjects::Subject,
+    subject::Subject,
 };
 use futures::StreamExt as _;
 use pontoon_client::{
     Selection,
     watcher::{self, Event},
 };
+use pontoon_diagnosis::fields;
 use serde_json::Value;
 use std::{pin::pin, time::Duration};
 
 /// Watches until `decide`, which is given each state of the object (none while there is no such), gives a result; none when
 /// that took longer than `timeout`. A lost connection is made again, but one that never was is an error.
-pub async fn until<T>(
+pub async fn until<T, E: From<OperationError>>(
     session: &Session,
     watched: &Subject,
     timeout: Option<Duration>,
-    mut decide: impl FnMut(Option<&Value>) -> Result<Option<T>, CliError>,
-) -> Result<Option<T>, CliError> {
+    mut decide: impl FnMut(Option<&Value>) -> Result<Option<T>, E>,
+) -> Result<Option<T>, E> {
     until_async(session, watched, timeout, async |object| decide(object)).await
 }
 
 /// As [`until`], with a decision that may ask the cluster.
-pub async fn until_async<T>(
+pub async fn until_async<T, E: From<OperationError>>(
     session: &Session,
     watched: &Subject,
     timeout: Option<Duration>,
-    decide: impl AsyncFnMut(Option<&Value>) -> Result<Option<T>, CliError>,
-) -> Result<Option<T>, CliError> {
+    decide: impl AsyncFnMut(Option<&Value>) -> Result<Option<T>, E>,
+) -> Result<Option<T>, E> {
     until_polled(session, watched, timeout, None, decide).await
 }
 
 /// As [`until_async`]. With a `period`, it also decides when the object has not changed for so long.
-pub async fn until_polled<T>(
+pub async fn until_polled<T, E: From<OperationError>>(
     session: &Session,
     watched: &Subject,
     timeout: Option<Duration>,
     period: Option<Duration>,
-    mut decide: impl AsyncFnMut(Option<&Value>) -> Result<Option<T>, CliError>,
-) -> Result<Option<T>, CliError> {
+    mut decide: impl AsyncFnMut(Option<&Value>) -> Result<Option<T>, E>,
+) -> Result<Option<T>, E> {
     let selection = Selection {
         fields: format!("metadata.name={}", watched.name),
         ..Selection::default()
@@ -77,7 +77,7 @@ pub async fn until_polled<T>(
                     Ok(Event::Delete(_)) => present = None,
                     Ok(Event::InitDone { .. }) => known = true,
                     Err(error) if known && error.is_transient() => continue,
-                    Err(error) => return Err(error.into()),
+                    Err(error) => return Err(OperationError::from(error).into()),
                 },
             }
             if known && let Some(done) = decide(present.as_ref()).await? {
@@ -101,11 +101,11 @@ pub async fn until_gone(
     watched: &Subject,
     uid: &str,
     timeout: Option<Duration>,
-) -> Result<bool, CliError> {
+) -> Result<bool, OperationError> {
     let gone = until(session, watched, timeout, |object| {
         let is_there = object
             .is_some_and(|object| uid.is_empty() || fields::text(object, "/metadata/uid") == uid);
-        Ok((!is_there).then_some(()))
+        Ok::<_, OperationError>((!is_there).then_some(()))
     })
     .await?;
     Ok(gone.is_some())

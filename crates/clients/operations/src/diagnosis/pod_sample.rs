@@ -1,6 +1,6 @@
 //! Reads the pods of a survey. In a large cluster, the server leaves out healthy replicas.
 
-use crate::{error::CliError, limits, session::Session};
+use crate::{error::OperationError, limits, session::Session};
 use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_client::{Selection, internal::POD_SAMPLE};
 use pontoon_diagnosis::{
@@ -19,7 +19,7 @@ pub(crate) async fn read(
     fields: &str,
     snapshot: &Snapshot,
     left_out: &mut Vec<Unchecked>,
-) -> Result<Answer, CliError> {
+) -> Result<Answer, OperationError> {
     let (target, signalled) = (
         session.builtin("pods").target(scope, ""),
         snapshot.signalled_pods(scope),
@@ -74,7 +74,7 @@ async fn with_signals(
     scope: &str,
     snapshot: &Snapshot,
     (namespace, name): (String, Option<String>),
-) -> Result<Pods, CliError> {
+) -> Result<Pods, OperationError> {
     let target = session.builtin("pods").target(&namespace, "");
     let selection = selection(
         &name

@@ -1,6 +1,8 @@
-//! What servers say of themselves to an administrator: their faults, and the backups on their disks.
+//! What servers say of themselves to an administrator: their faults.
 
-use crate::{console::Console, error::CliError, output::table, session::Session};
+pub(crate) mod probe;
+
+use crate::session::Session;
 use pontoon_client::ClientError;
 use pontoon_client::messages::ServerCondition;
 use pontoon_diagnosis::internal::{Check, Finding};
@@ -9,18 +11,22 @@ use std::fmt;
 /// One thing that is wrong with a server.
 #[derive(Debug, serde::Serialize)]
 pub struct Fault {
+    /// The id of the server.
     pub member: u64,
     /// Such as `disk`.
     pub subject: String,
+    /// What is wrong, as the server says it.
     pub message: String,
 }
 
 impl Fault {
-    pub(crate) fn finding(&self) -> Finding {
+    /// As `why` lists it.
+    pub fn finding(&self) -> Finding {
         Finding::of_server(self.member, &self.subject, &self.message)
     }
 
-    pub(crate) fn check(&self) -> Check {
+    /// As `cluster check` lists it.
+    pub fn check(&self) -> Check {
         Check::server_fault(self.member, &self.subject, &self.message)
     }
 }
@@ -31,10 +37,12 @@ impl fmt::Display for Fault {
     }
 }
 
+/// The id of a server, or 0.
 pub fn member_of(server: &ServerCondition) -> u64 {
     server.address.as_ref().map_or(0, |address| address.member)
 }
 
+/// The faults that these servers report.
 pub fn faults_of(servers: &[ServerCondition]) -> Vec<Fault> {
     let faults = servers.iter().flat_map(|server| {
         server.faults.iter().map(|fault| Fault {
@@ -74,7 +82,7 @@ pub async fn visible_faults(session: &Session) -> Vec<Fault> {
 /// A server whose clock is far off refuses the certificates of the others.
 async fn silence(member: u64, address: String, api: String, now: i64) -> Fault {
     let mut message = format!("it does not answer the leader at {address}");
-    if let Some(theirs) = super::check::server::clock(&api).await
+    if let Some(theirs) = probe::clock(&api).await
         && let seconds = theirs.abs_diff(now)
         && seconds >= crate::limits::FAR_CLOCK_SECONDS
     {
@@ -87,36 +95,4 @@ async fn silence(member: u64, address: String, api: String, now: i64) -> Fault {
         subject: "majority".to_owned(),
         message,
     }
-}
-
-/// Prints the backups on the disks of all servers that answer.
-pub async fn list_backups(session: &Session, console: &mut Console) -> Result<(), CliError> {
-    let servers = session.client.server_conditions().await?;
-    let rows = servers.iter().flat_map(|server| {
-        server.backups.iter().map(|backup| {
-            let time = backup.time.parse::<jiff::Timestamp>();
-            vec![
-                member_of(server).to_string(),
-                time.map_or_else(|_| backup.time.clone(), |time| format!("{time:.0}")),
-                backup.revision.to_string(),
-                format!("{}Ki", backup.bytes.div_ceil(1 << 10)),
-                backup.cluster_id.clone(),
-                backup.path.clone(),
-            ]
-        })
-    });
-    let rows: Vec<Vec<String>> = rows.collect();
-    if rows.is_empty() {
-        console.note("No server has a backup yet. The first is made a minute after the start.");
-    } else {
-        let headings = ["MEMBER", "TIME", "REVISION", "SIZE", "CLUSTER", "FILE"];
-        console.print(&table::plain(&headings, &rows, true))?;
-    }
-    for fault in faults_of(&servers)
-        .iter()
-        .filter(|it| it.subject == "backups")
-    {
-        console.note(&format!("Warning: {fault}"));
-    }
-    Ok(())
 }

@@ -1,28 +1,14 @@
 //! Which pods a person means: `pod/x`, `x`, or those behind a workload or Service.
 
 use crate::{
-    console::Console,
-    error::CliError,
-    fields,
+    error::OperationError,
     resources::Resource,
     session::{Found, Session},
 };
 use pontoon_api::selector::LabelSelector;
 use pontoon_compose::internal::{service_of, service_selector};
+use pontoon_diagnosis::fields;
 use serde_json::Value;
-
-/// Splits `TYPE/NAME`; a bare name is a pod's.
-pub async fn parse(session: &Session, text: &str) -> Result<(Resource, String), CliError> {
-    match text.split_once('/') {
-        None => Ok((session.builtin("pods"), text.to_owned())),
-        Some((word, name)) if !name.is_empty() => {
-            Ok((session.resource(word).await?, name.to_owned()))
-        }
-        Some(_) => Err(CliError::usage(
-            "arguments in resource/name form must have a single resource and name",
-        )),
-    }
-}
 
 /// The pods behind an object, running ones that are ready first, then the oldest. Of pods that
 /// have ended, such as a Job's, the last one comes first.
@@ -30,7 +16,7 @@ pub async fn behind(
     session: &Session,
     resource: &Resource,
     name: &str,
-) -> Result<Vec<Found>, CliError> {
+) -> Result<Vec<Found>, OperationError> {
     let object = match session.get(resource, name).await {
         Err(error) if error.is_not_found() => {
             return Err(Box::pin(with_service_hint(session, name, error)).await);
@@ -64,7 +50,7 @@ pub async fn behind(
 }
 
 /// Names the compose service that may have been meant.
-async fn with_service_hint(session: &Session, name: &str, error: CliError) -> CliError {
+async fn with_service_hint(session: &Session, name: &str, error: OperationError) -> OperationError {
     let labels = service_selector(name);
     for namespace in [session.namespace.as_str(), ""] {
         // Without an answer, the first error stands.
@@ -80,37 +66,38 @@ async fn with_service_hint(session: &Session, name: &str, error: CliError) -> Cl
                 }
                 _ => pod.to_owned(),
             };
-            return CliError::hinted(
-                error.to_string(),
-                format!(
-                    "{name} is a compose service: write `-n {namespace} {object}`, or use `pontoon compose logs {name}` and `pontoon compose exec {name}`"
-                ),
-            );
+            return OperationError::ComposeService {
+                error: Box::new(error),
+                service: name.to_owned(),
+                namespace: namespace.to_owned(),
+                object,
+            };
         }
     }
     error
 }
 
 /// The one pod to talk to.
-pub async fn one(session: &Session, resource: &Resource, name: &str) -> Result<Found, CliError> {
+pub async fn one(
+    session: &Session,
+    resource: &Resource,
+    name: &str,
+) -> Result<Found, OperationError> {
     let mut pods = behind(session, resource, name).await?;
     if pods.is_empty() {
-        return Err(CliError::usage(format!(
-            "no pods found for {}/{name}",
-            resource.qualified_kind()
-        )));
+        return Err(OperationError::NoPods {
+            kind: resource.qualified_kind(),
+            name: name.to_owned(),
+        });
     }
     Ok(pods.remove(0))
 }
 
 /// The label selector of an object that has pods.
-pub fn selector(resource: &Resource, object: &Value) -> Result<LabelSelector, CliError> {
-    let nothing = || {
-        CliError::usage(format!(
-            "cannot attach to {}/{}: it selects no pods",
-            resource.qualified_kind(),
-            fields::name(object)
-        ))
+pub fn selector(resource: &Resource, object: &Value) -> Result<LabelSelector, OperationError> {
+    let nothing = || OperationError::NoSelector {
+        kind: resource.qualified_kind(),
+        name: fields::name(object).to_owned(),
     };
     LabelSelector::of_spec(object)
         .filter(|selector| !selector.is_empty())
@@ -138,28 +125,4 @@ pub fn container_names(pod: &Value) -> Vec<&str> {
     .flat_map(|pointer| fields::list(pod, pointer))
     .map(|container| fields::text(container, "/name"))
     .collect()
-}
-
-/// The container that was asked for, or the default. A choice among several is noted on `console`.
-pub fn container<'a>(
-    pod: &'a Value,
-    asked: Option<&'a str>,
-    console: Option<&mut Console>,
-) -> Result<&'a str, CliError> {
-    let names = container_names(pod);
-    let (name, all) = (fields::name(pod), names.join(", "));
-    match asked {
-        Some(asked) if names.contains(&asked) => Ok(asked),
-        Some(asked) => Err(CliError::hinted(
-            format!("container {asked} is not valid for pod {name}"),
-            format!("its containers are {all}"),
-        )),
-        None => {
-            let chosen = default_container(pod);
-            if let Some(console) = console.filter(|_| names.len() > 1) {
-                console.note(&format!("Defaulted container {chosen:?} out of: {all}"));
-            }
-            Ok(chosen)
-        }
-    }
 }

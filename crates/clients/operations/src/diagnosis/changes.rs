@@ -1,13 +1,13 @@
 //! Reads the history for findings, so that they name the change after which they began.
 
-use crate::{limits, session::Session, verbs::history::wording::changed_fields};
+use crate::{limits, session::Session};
 use jiff::Timestamp;
 use pontoon_client::internal::{
     History,
     messages::{HistoryChange, HistoryObject, HistoryRequest},
 };
 use pontoon_diagnosis::internal::{Action, Change, ChangedObject, Finding, Inquiry, Survey};
-use pontoon_types::internal::changes::Relations;
+use pontoon_types::internal::changes::{FieldChange, Relations};
 
 pub(super) async fn explain_survey(session: &Session, inquiry: &Inquiry, survey: &mut Survey) {
     let causes = survey.causes.iter_mut().map(|it| &mut it.0).collect();
@@ -70,4 +70,14 @@ fn object(object: HistoryObject) -> ChangedObject {
         accounts: object.accounts,
     };
     changed
+}
+
+/// The fields that a change wrote.
+pub fn changed_fields(object: &HistoryObject) -> Vec<FieldChange> {
+    let fields = object.fields.iter().map(|it| FieldChange {
+        path: it.path.clone(),
+        before: it.before.clone(),
+        after: it.after.clone(),
+    });
+    fields.collect()
 }

@@ -1,10 +1,9 @@
 //! Keeps a survey up to date. One thread looks at everything, as seldom as its cost demands.
 //! Another looks at once at each namespace that changes.
 
-use super::{Cluster, Error, findings};
-use crate::{diagnosis, limits, session::Session};
+use crate::{diagnosis, error::OperationError, findings, limits, session::Session};
 use futures::{StreamExt as _, stream::LocalBoxStream};
-use pontoon_client::{ClientError, Selection, messages::Target};
+use pontoon_client::{Client, ClientError, Selection, messages::Target};
 use pontoon_diagnosis::internal::Survey;
 use pontoon_identity::internal::ProcessorShare;
 use std::{
@@ -35,13 +34,13 @@ const WATCHED: [&str; 10] = [
 
 /// A survey, with the time at which it began.
 enum Look {
-    Whole(Instant, Result<Survey, Error>),
+    Whole(Instant, Result<Survey, OperationError>),
     Namespace(Instant, String, Survey),
 }
 
 #[derive(Clone)]
 struct Surveyor {
-    cluster: Cluster,
+    client: Client,
     scope: String,
     share: ProcessorShare,
     changed: Arc<Notify>,
@@ -56,13 +55,13 @@ struct Latest {
 }
 
 pub(super) fn start(
-    cluster: &Cluster,
+    client: &Client,
     scope: &str,
     share: ProcessorShare,
-) -> LocalBoxStream<'static, Result<Survey, Error>> {
+) -> LocalBoxStream<'static, Result<Survey, OperationError>> {
     let (looks, received) = mpsc::channel(1);
     let surveyor = Surveyor {
-        cluster: cluster.clone(),
+        client: client.clone(),
         scope: scope.to_owned(),
         share,
         changed: Arc::default(),
@@ -92,7 +91,7 @@ impl Surveyor {
     async fn look_at_everything(&self) {
         loop {
             let began = Instant::now();
-            let survey = findings::survey(&self.cluster, &self.scope).await;
+            let survey = findings::survey(&self.client, &self.scope).await;
             let pause = match &survey {
                 Ok(survey) => findings::rest_after(survey.objects, began.elapsed()),
                 Err(_) => limits::SURVEY_RETRY,
@@ -104,7 +103,7 @@ impl Surveyor {
     }
 
     async fn look_at_changes(&self) {
-        let session = self.cluster.session();
+        let session = findings::session(&self.client);
         let (waiting, arrived) = (RefCell::new(VecDeque::new()), Notify::new());
         let note = |namespace: String| {
             self.changed.notify_one();
@@ -169,7 +168,7 @@ async fn changes(
 
 impl Latest {
     /// The survey as it stands after a look. There is none before a look at everything has succeeded.
-    fn add(&mut self, look: Look) -> Option<Result<Survey, Error>> {
+    fn add(&mut self, look: Look) -> Option<Result<Survey, OperationError>> {
         match look {
             Look::Whole(_, Err(error)) => {
                 *self = Self::default();

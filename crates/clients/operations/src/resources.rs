@@ -1,8 +1,11 @@
 //! What a person calls a resource, and what the API calls it: `deploy/web`, `po a b`, `pods,services`, `all`.
 
-use crate::{error::CliError, limits::TYPO_DISTANCE};
+use crate::{error::OperationError, limits::TYPO_DISTANCE};
 use pontoon_api::{Kind, Scope};
-use pontoon_client::messages::{KindInfo, Target};
+use pontoon_client::{
+    Client,
+    messages::{KindInfo, Target},
+};
 use pontoon_custom::{columns::PrinterColumn, definitions::built_in};
 
 /// A kind of object, as the server or this program knows it.
@@ -171,6 +174,12 @@ impl Catalog {
         Self(built_in().map(Resource::from).collect())
     }
 
+    /// Every kind that the server knows.
+    pub async fn served(client: &Client) -> Result<Self, OperationError> {
+        let kinds = client.kinds().await?;
+        Ok(Self(kinds.into_iter().map(Resource::from).collect()))
+    }
+
     /// The kind called `word`.
     pub fn find(&self, word: &str) -> Option<&Resource> {
         self.0.iter().find(|resource| resource.is_called(word))
@@ -217,87 +226,19 @@ impl Catalog {
     }
 
     /// That there is no such type, and what may have been meant.
-    pub fn unknown(&self, word: &str) -> CliError {
-        let message = format!("the server doesn't have a resource type {word:?}");
-        let word = word.to_lowercase();
+    pub fn unknown(&self, word: &str) -> OperationError {
+        let lower = word.to_lowercase();
         let near = self
             .0
             .iter()
             .flat_map(Resource::names)
-            .map(|name| (distance(&word, name), name))
-            .filter(|(distance, _)| *distance <= TYPO_DISTANCE.min(word.len() / 3))
+            .map(|name| (distance(&lower, name), name))
+            .filter(|(distance, _)| *distance <= TYPO_DISTANCE.min(lower.len() / 3))
             .min();
-        let hint = near.map_or_else(
-            || {
-                "objects are named by TYPE/NAME, such as deploy/web; `pontoon api-resources` lists every type"
-                    .to_owned()
-            },
-            |(_, name)| format!("did you mean {name:?}?"),
-        );
-        CliError::hinted(message, hint)
-    }
-}
-
-/// What the arguments ask for.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Asked {
-    /// Objects by name.
-    Objects(Vec<(String, String)>),
-    /// Whole collections, by the words for them.
-    Collections(Vec<String>),
-}
-
-/// Splits arguments into types and names: `TYPE[,TYPE...]`, `TYPE NAME...` or `TYPE/NAME...`.
-pub fn split(arguments: &[String]) -> Result<Asked, CliError> {
-    let Some(first) = arguments.first() else {
-        return Err(CliError::hinted(
-            "you must specify the type of resource",
-            "such as `pods`, `deploy/web` or `pods web-1 web-2`; `pontoon api-resources` lists every type",
-        ));
-    };
-    if arguments.iter().any(|argument| argument.contains('/')) {
-        return arguments
-            .iter()
-            .map(|argument| pair(argument))
-            .collect::<Result<_, _>>()
-            .map(Asked::Objects);
-    }
-    let types: Vec<String> = first
-        .split(',')
-        .filter(|word| !word.is_empty())
-        .map(str::to_owned)
-        .collect();
-    if types.is_empty() {
-        return Err(CliError::usage(
-            "arguments must consist of a resource and a name",
-        ));
-    }
-    let names = &arguments[1..];
-    if names.is_empty() {
-        return Ok(Asked::Collections(types));
-    }
-    if names.iter().any(String::is_empty) {
-        return Err(CliError::usage("resource name may not be empty"));
-    }
-    let pairs = types
-        .iter()
-        .flat_map(|word| names.iter().map(|name| (word.clone(), name.clone())));
-    Ok(Asked::Objects(pairs.collect()))
-}
-
-fn pair(argument: &str) -> Result<(String, String), CliError> {
-    match argument.split_once('/') {
-        Some((word, name)) if !word.is_empty() && !name.is_empty() && !name.contains('/') => {
-            Ok((word.to_owned(), name.to_owned()))
+        OperationError::UnknownType {
+            word: word.to_owned(),
+            nearest: near.map(|(_, name)| name.to_owned()),
         }
-        Some(_) => Err(CliError::usage(
-            "arguments in resource/name form must have a single resource and name",
-        )),
-        None => Err(CliError::usage(
-            "there is no need to specify a resource type as a separate argument when passing arguments in \
-             resource/name form (e.g. 'pontoon get resource/<resource_name>' instead of 'pontoon get resource \
-             resource/<resource_name>')",
-        )),
     }
 }
 
@@ -322,12 +263,7 @@ fn distance(from: &str, to: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
     use super::*;
-
-    fn arguments(text: &str) -> Vec<String> {
-        text.split_whitespace().map(str::to_owned).collect()
-    }
 
     fn plural(word: &str) -> Option<String> {
         Catalog::builtin()
@@ -358,43 +294,6 @@ mod tests {
     }
 
     #[test]
-    fn types_and_names_are_told_apart() {
-        let told = |text: &str| split(&arguments(text)).unwrap();
-        let pairs = |pairs: &[(&str, &str)]| {
-            Asked::Objects(
-                pairs
-                    .iter()
-                    .map(|(a, b)| ((*a).to_owned(), (*b).to_owned()))
-                    .collect(),
-            )
-        };
-        assert_eq!(told("pods"), Asked::Collections(vec!["pods".into()]));
-        assert_eq!(
-            told("po,svc"),
-            Asked::Collections(vec!["po".into(), "svc".into()])
-        );
-        assert_eq!(told("po a b"), pairs(&[("po", "a"), ("po", "b")]));
-        assert_eq!(told("po,svc a"), pairs(&[("po", "a"), ("svc", "a")]));
-        assert_eq!(
-            told("po/a deploy/b"),
-            pairs(&[("po", "a"), ("deploy", "b")])
-        );
-        for wrong in ["", "po/a b", "po po/a", "po/a/b", "/a", "po/", ","] {
-            assert!(split(&arguments(wrong)).is_err(), "{wrong:?}");
-        }
-    }
-
-    #[test]
-    fn an_unknown_type_is_answered_with_what_may_have_been_meant() {
-        let told = |word| Catalog::builtin().unknown(word).report().unwrap();
-        assert_eq!(
-            told("depoyment"),
-            "error: the server doesn't have a resource type \"depoyment\"\nhint: did you mean \"deployment\"?"
-        );
-        assert!(told("unrelated").contains("api-resources"));
-    }
-
-    #[test]
     fn all_are_the_workloads_in_kubectls_order() {
         let catalog = Catalog::builtin();
         let plurals: Vec<_> = catalog
@@ -417,17 +316,5 @@ mod tests {
                 "jobs"
             ]
         );
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn any_words_are_taken_or_refused(words in proptest::collection::vec(".{0,12}", 0..4)) {
-            let catalog = Catalog::builtin();
-            let _ = split(&words);
-            for word in &words {
-                let _ = catalog.find(word);
-                let _ = catalog.unknown(word);
-            }
-        }
     }
 }
