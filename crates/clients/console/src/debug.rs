@@ -99,7 +99,7 @@ impl Request {
         let spec = typed::<Pod>(pod)?.spec.unwrap_or_default();
         let find = |name: &str| references::containers(&spec).find(|it| it.name == name);
         let target =
-            find(&self.target).or_else(|| logs::containers(pod).into_iter().find_map(find));
+            find(&self.target).or_else(|| logs::containers(pod).iter().find_map(|it| find(it)));
         let target = target.ok_or("The pod has no container.")?;
         // The API forbids a subPath here.
         let mounts = target

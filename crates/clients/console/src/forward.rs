@@ -1,8 +1,13 @@
 //! A port on the user's own machine that leads to a pod.
 
 use crate::cache::{Task, task};
-use crate::{index::by_labels, limits, problem::Problem, route::Address, row::links, user::User};
+use crate::{
+    index::by_labels, limits, problem::Problem, references, route::Address, row::links, user::User,
+};
 use futures::{StreamExt as _, stream};
+use k8s_openapi::api::core::v1::{ContainerPort, Service, ServicePort};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_api::decode::typed;
 use pontoon_client::{Client, messages::Target};
 use pontoon_diagnosis::fields;
 use serde_json::Value;
@@ -16,10 +21,24 @@ pub struct Forward {
     _task: Task,
 }
 
+/// The port to offer for a pod, a workload or a service.
+pub fn first_port(object: &Value) -> Option<i32> {
+    let named = container_ports(object).next().map(|it| it.container_port);
+    named.or_else(|| service_ports(object).next().map(|it| it.port))
+}
+
 /// The ports that the containers of a pod or a workload name.
-pub fn container_ports(object: &Value) -> impl Iterator<Item = &Value> {
-    let containers = fields::list(links::template(object), "/spec/containers");
-    containers.iter().flat_map(|it| fields::list(it, "/ports"))
+fn container_ports(object: &Value) -> impl Iterator<Item = ContainerPort> {
+    let containers = references::template(object)
+        .spec
+        .unwrap_or_default()
+        .containers;
+    containers.into_iter().filter_map(|it| it.ports).flatten()
+}
+
+fn service_ports(object: &Value) -> impl Iterator<Item = ServicePort> {
+    let service = typed::<Service>(object).ok();
+    service.and_then(|it| it.spec?.ports).into_iter().flatten()
 }
 
 /// Listens on loopback for a port of a pod, a workload or a service.
@@ -102,9 +121,16 @@ fn target_port(object: &Value, pod: &Value, port: u16) -> Option<u16> {
     if fields::built_in_kind(object) != "Service" {
         return Some(port);
     }
-    let target = &fields::list(object, "/spec/ports")
-        .iter()
-        .find(|it| it["port"] == port)?["targetPort"];
-    let named = || container_ports(pod).find(|it| it["name"] == *target)?["containerPort"].as_u64();
-    target.as_u64().or_else(named)?.try_into().ok()
+    let number = match service_ports(object)
+        .find(|it| it.port == i32::from(port))?
+        .target_port?
+    {
+        IntOrString::Int(number) => number,
+        IntOrString::String(name) => {
+            container_ports(pod)
+                .find(|it| it.name.as_ref() == Some(&name))?
+                .container_port
+        }
+    };
+    number.try_into().ok()
 }

@@ -95,6 +95,7 @@ mod row;
 mod server;
 mod shell;
 mod sign_in;
+mod status;
 mod tab;
 mod team;
 mod user;

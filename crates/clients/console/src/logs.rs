@@ -7,13 +7,12 @@ pub mod query;
 use crate::cache::{Task, task};
 use crate::index::{Needle, by_labels};
 use crate::tab::{Tab, Visit};
-use crate::{limits, problem::Problem, route::Address, row::links};
+use crate::{limits, problem::Problem, references, route::Address};
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use pontoon_cli::embed::Resource;
 use pontoon_client::internal::{messages::SearchLogRangeRequest, search_log_range};
 use pontoon_client::messages::{FoundLine, LogsRequest};
-use pontoon_diagnosis::fields;
 use query::Position;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, rc::Rc, time::Duration};
@@ -54,17 +53,20 @@ struct Splitter {
 }
 
 /// The containers of a pod or a workload, the default one first.
-pub fn containers(object: &Value) -> Vec<&str> {
-    let pod = links::template(object);
-    let all = fields::list(pod, "/spec/containers")
-        .iter()
-        .chain(fields::list(pod, "/spec/initContainers"));
-    let mut names: Vec<&str> = all.map(|it| fields::text(it, "/name")).collect();
-    let default = fields::text(
-        pod,
-        "/metadata/annotations/kubectl.kubernetes.io~1default-container",
-    );
-    names.sort_by_key(|name| *name != default);
+pub fn containers(object: &Value) -> Vec<String> {
+    let pod = references::template(object);
+    let spec = pod.spec.unwrap_or_default();
+    let all = spec
+        .containers
+        .into_iter()
+        .chain(spec.init_containers.unwrap_or_default());
+    let mut names: Vec<String> = all.map(|it| it.name).collect();
+    let annotations = pod
+        .metadata
+        .and_then(|it| it.annotations)
+        .unwrap_or_default();
+    let default = annotations.get("kubectl.kubernetes.io/default-container");
+    names.sort_by_key(|name| Some(name) != default);
     names
 }
 
@@ -120,8 +122,13 @@ impl Reader {
                     .await;
             }
         }
-        self.follow_all(containers(&object), &search.label_selector, &progress)
-            .await
+        let names = containers(&object);
+        self.follow_all(
+            names.iter().map(String::as_str).collect(),
+            &search.label_selector,
+            &progress,
+        )
+        .await
     }
 
     async fn follow_all(

@@ -7,9 +7,9 @@ use crate::{
     sign_in::{digest, secret},
 };
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use pontoon_diagnosis::fields;
 use pontoon_trust::{Trust, offering_http};
 use reqwest::{Client, RequestBuilder, Url, redirect::Policy};
+use serde::{Deserialize, Deserializer, de::DeserializeOwned};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
@@ -19,7 +19,35 @@ pub struct Provider {
     issuer: String,
     client_id: String,
     authorities: Option<Vec<u8>>,
-    discovered: OnceCell<(Client, Value)>,
+    discovered: OnceCell<(Client, Discovery)>,
+}
+
+/// The provider's metadata (OpenID Connect Discovery 1.0, section 3).
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct Discovery {
+    #[serde(deserialize_with = "or_default")]
+    issuer: String,
+    #[serde(deserialize_with = "or_default")]
+    authorization_endpoint: String,
+    #[serde(deserialize_with = "or_default")]
+    token_endpoint: String,
+    #[serde(deserialize_with = "or_default")]
+    scopes_supported: Vec<String>,
+}
+
+/// The answer of the token endpoint, or its error (RFC 6749, sections 5.1 and 5.2).
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Tokens {
+    #[serde(deserialize_with = "or_default")]
+    id_token: String,
+    /// The browser keeps it as it is.
+    refresh_token: Value,
+    #[serde(deserialize_with = "or_default")]
+    error: String,
+    #[serde(deserialize_with = "or_default")]
+    error_description: String,
 }
 
 impl Provider {
@@ -36,14 +64,14 @@ impl Provider {
 
     pub(crate) async fn authorize(&self, back: &str) -> Result<Value, Problem> {
         let (_, document) = self.discovered.get_or_try_init(|| self.discover()).await?;
-        let offered = fields::list(document, "/scopes_supported");
+        let offered = &document.scopes_supported;
         let mut scopes = vec!["email", "profile", "groups", "offline_access"];
         scopes.retain(|scope| {
-            offered.contains(&json!(scope)) || (offered.is_empty() && *scope == "email")
+            offered.iter().any(|it| it == scope) || (offered.is_empty() && *scope == "email")
         });
         scopes.insert(0, "openid");
         let (state, verifier) = (secret(), secret());
-        let mut url = endpoint(fields::text(document, "/authorization_endpoint"))?;
+        let mut url = endpoint(&document.authorization_endpoint)?;
         url.query_pairs_mut()
             .append_pair("response_type", "code")
             .append_pair("client_id", &self.client_id)
@@ -81,19 +109,18 @@ impl Provider {
             .append_pair("client_id", &self.client_id)
             .extend_pairs(proof)
             .finish();
-        let request = client.post(endpoint(fields::text(document, "/token_endpoint"))?);
+        let request = client.post(endpoint(&document.token_endpoint)?);
         let request = request.header("content-type", "application/x-www-form-urlencoded");
-        let answer = fetch(request.body(form)).await?;
-        let token = fields::text(&answer, "/id_token");
-        let Some(end) = expiry(token) else {
-            let why = ["/error", "/error_description"].map(|it| fields::text(&answer, it));
-            return Err(format!("The provider gave no ID token. {}", why.join(" ")).into());
+        let answer: Tokens = fetch(request.body(form)).await?;
+        let Some(end) = expiry(&answer.id_token) else {
+            let why = [answer.error, answer.error_description].join(" ");
+            return Err(format!("The provider gave no ID token. {why}").into());
         };
         let seconds = end.saturating_sub(jiff::Timestamp::now().as_second());
-        Ok(json!({"token": token, "refresh": answer["refresh_token"], "seconds": seconds}))
+        Ok(json!({"token": answer.id_token, "refresh": answer.refresh_token, "seconds": seconds}))
     }
 
-    async fn discover(&self) -> Result<(Client, Value), Problem> {
+    async fn discover(&self) -> Result<(Client, Discovery), Problem> {
         let issuer = self.issuer.trim_end_matches('/');
         let url = endpoint(&format!("{issuer}/.well-known/openid-configuration"))?;
         let trust = match &self.authorities {
@@ -108,8 +135,8 @@ impl Provider {
             builder = builder.no_proxy();
         }
         let client = builder.build().map_err(unanswered)?;
-        let document = fetch(client.get(url)).await?;
-        if fields::text(&document, "/issuer") != self.issuer {
+        let document: Discovery = fetch(client.get(url)).await?;
+        if document.issuer != self.issuer {
             return Err("The provider names another issuer than oidc-issuer-url.".into());
         }
         Ok((client, document))
@@ -136,7 +163,14 @@ fn unanswered(error: reqwest::Error) -> Problem {
     format!("The provider does not answer: {error}").into()
 }
 
-async fn fetch(request: RequestBuilder) -> Result<Value, Problem> {
+/// Providers differ, so a member of an unexpected type counts as absent.
+fn or_default<'de, D: Deserializer<'de>, T: DeserializeOwned + Default>(
+    member: D,
+) -> Result<T, D::Error> {
+    Ok(T::deserialize(Value::deserialize(member)?).unwrap_or_default())
+}
+
+async fn fetch<T: DeserializeOwned + Default>(request: RequestBuilder) -> Result<T, Problem> {
     let mut response = request.send().await.map_err(unanswered)?;
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(unanswered)? {
@@ -145,6 +179,7 @@ async fn fetch(request: RequestBuilder) -> Result<Value, Problem> {
             return Err("The provider's answer is too large.".into());
         }
     }
-    serde_json::from_slice(&body)
-        .map_err(|_| format!("The provider answered {} without JSON.", response.status()).into())
+    let answer: Value = serde_json::from_slice(&body)
+        .map_err(|_| format!("The provider answered {} without JSON.", response.status()))?;
+    Ok(T::deserialize(answer).unwrap_or_default())
 }

@@ -4,6 +4,7 @@ pub mod links;
 
 use crate::{
     index::Needle,
+    status::Status,
     widgets::{Tone, short},
 };
 use jiff::Timestamp;
@@ -149,6 +150,7 @@ fn state<'a>(kind: &str, object: &Value, status: &'a str, ready: &str) -> Option
     let is_short = ready
         .split_once('/')
         .is_some_and(|(ready, wanted)| ready != wanted);
+    let parsed = Status::parse(status);
     Some(match kind {
         "Deployment" | "StatefulSet" | "DaemonSet" => {
             let workload = Object::decode_value(("apps/v1", kind), object);
@@ -170,11 +172,11 @@ fn state<'a>(kind: &str, object: &Value, status: &'a str, ready: &str) -> Option
             (Tone::Ill, "Not answering")
         }
         // The containers of a dead node's pod keep their last state.
-        "Pod" if status == "Running" && (is_short || fields::pod_ready(object).is_none()) => {
+        "Pod" if parsed == Status::Running && (is_short || fields::pod_ready(object).is_none()) => {
             (Tone::Busy, "Running, not ready")
         }
         _ if status.is_empty() => return None,
-        _ => (Tone::of(status), status),
+        _ => (parsed.tone(), status),
     })
 }
 

@@ -55,8 +55,9 @@ async fn relay(
     mut typed: Receiver<QueuedInput>,
 ) -> Result<i32, Problem> {
     let (_, object) = tab.user().read(&pod).await?;
+    let containers = logs::containers(&object);
     let container = match visit.route.query.get("container") {
-        "" => logs::containers(&object).first().copied().unwrap_or(""),
+        "" => containers.first().map_or("", String::as_str),
         chosen => chosen,
     };
     if debug::waits_for(&object, container)?.is_some() {

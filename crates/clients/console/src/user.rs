@@ -3,11 +3,13 @@
 use crate::index::{self, Index};
 use crate::team::{Inbox, Team};
 use crate::{cache::Cache, forward::Forward, limits, problem::Problem, route::Address};
+use k8s_openapi::api::authentication::v1::SelfSubjectReviewStatus;
+use k8s_openapi::api::authorization::v1::SubjectRulesReviewStatus;
 use pontoon_cli::embed::{Cluster, Resource};
 use pontoon_client::messages::{Target, WriteOptions};
 use pontoon_client::{Client, ClientError, Selection};
-use pontoon_diagnosis::fields;
 use pontoon_identity::Identity;
+use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::{cell::RefCell, collections::HashSet, rc::Rc};
 use tokio::time::timeout;
@@ -25,7 +27,7 @@ pub struct User {
 }
 
 /// A SelfSubjectRulesReview. It decides what is offered. The API decides what is done.
-pub struct Rights(Value);
+pub struct Rights(SubjectRulesReviewStatus);
 
 impl User {
     pub fn new(cluster: Cluster, identity: Identity, is_local: bool, team: Rc<Team>) -> Self {
@@ -115,20 +117,16 @@ impl Rights {
         let (resource, part) = what.split_at(what.find('/').unwrap_or(what.len()));
         let (plural, group) = resource.split_once('.').unwrap_or((resource, ""));
         let spellings = [format!("{plural}{part}"), format!("*{part}")];
-        fields::list(&self.0, "/status/resourceRules")
-            .iter()
-            .any(|rule| {
-                let has = |list: &str, wanted: &str| {
-                    fields::list(rule, list)
-                        .iter()
-                        .any(|it| it == "*" || it == wanted)
-                };
-                let names = fields::list(rule, "/resourceNames");
-                has("/verbs", verb)
-                    && has("/apiGroups", group)
-                    && spellings.iter().any(|it| has("/resources", it))
-                    && (names.is_empty() || names.iter().any(|it| it == name))
-            })
+        let has = |list: &[String], wanted: &str| list.iter().any(|it| it == "*" || it == wanted);
+        self.0.resource_rules.iter().any(|rule| {
+            let [groups, resources, names] =
+                [&rule.api_groups, &rule.resources, &rule.resource_names]
+                    .map(|list| list.as_deref().unwrap_or_default());
+            has(&rule.verbs, verb)
+                && has(groups, group)
+                && spellings.iter().any(|it| has(resources, it))
+                && (names.is_empty() || names.iter().any(|it| it == name))
+        })
     }
 }
 
@@ -148,7 +146,7 @@ pub async fn kinds(cluster: Cluster) -> Result<Vec<Resource>, Problem> {
 
 /// Who the cluster takes the client for. Only a refusal is a lasting problem.
 pub async fn identity(client: &Client) -> Result<Identity, Problem> {
-    let asked = review(
+    let asked = review::<SelfSubjectReviewStatus>(
         client,
         "authentication.k8s.io",
         "SelfSubjectReview",
@@ -156,15 +154,12 @@ pub async fn identity(client: &Client) -> Result<Identity, Problem> {
     );
     let answer = timeout(limits::PULSE_PERIOD, asked).await;
     match answer.unwrap_or(Err(ClientError::Deadline(limits::PULSE_PERIOD))) {
-        Ok(answer) => {
-            let groups = fields::list(&answer, "/status/userInfo/groups").iter();
+        Ok(status) => {
+            let user = status.user_info.unwrap_or_default();
             Ok(Identity {
-                user: fields::text(&answer, "/status/userInfo/username").to_owned(),
-                groups: groups
-                    .filter_map(Value::as_str)
-                    .map(str::to_owned)
-                    .collect(),
-                uid: fields::text(&answer, "/status/userInfo/uid").to_owned(),
+                user: user.username.unwrap_or_default(),
+                groups: user.groups.into_iter().flatten().collect(),
+                uid: user.uid.unwrap_or_default(),
                 extra: Default::default(),
             })
         }
@@ -179,12 +174,17 @@ pub async fn identity(client: &Client) -> Result<Identity, Problem> {
     }
 }
 
-async fn review(
+/// Gives the status of the answer.
+async fn review<Status: DeserializeOwned + Default>(
     client: &Client,
     group: &str,
     kind: &str,
     spec: Value,
-) -> Result<Value, ClientError> {
+) -> Result<Status, ClientError> {
+    #[derive(Deserialize)]
+    struct Review<Status> {
+        status: Option<Status>,
+    }
     let target = Target {
         group: group.to_owned(),
         version: "v1".to_owned(),
@@ -194,7 +194,8 @@ async fn review(
     let body = json!({"apiVersion": format!("{group}/v1"), "kind": kind, "spec": spec});
     let answer =
         Box::pin(client.create(target, body.to_string().into(), WriteOptions::default())).await?;
-    pontoon_client::typed::decode(&answer.object.unwrap_or_default())
+    let review: Review<Status> = pontoon_client::typed::decode(&answer.object.unwrap_or_default())?;
+    Ok(review.status.unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -203,10 +204,11 @@ mod tests {
 
     #[test]
     fn rules_tell_groups_parts_and_names_apart() {
-        let rights = Rights(json!({"status": {"resourceRules": [
+        let status = json!({"resourceRules": [
             {"verbs": ["get"], "apiGroups": [""], "resources": ["pods"]},
             {"verbs": ["*"], "apiGroups": ["apps"], "resources": ["*/scale"], "resourceNames": ["web"]},
-        ]}}));
+        ]});
+        let rights = Rights(serde_json::from_value(status).expect("a review's status"));
         assert!(rights.allow("get", "pods", "a"));
         assert!(!rights.allow("delete", "pods", "a"));
         assert!(!rights.allow("get", "pods/log", "a"));

@@ -13,25 +13,6 @@ pub enum Tone {
     Idle,
 }
 
-impl Tone {
-    /// Of a word in a Status column.
-    pub fn of(status: &str) -> Self {
-        let has = |parts: &[&str]| parts.iter().any(|part| status.contains(part));
-        match status {
-            "Running" | "Ready" | "Active" | "Bound" | "Available" => Self::Well,
-            _ if has(&[
-                "Err", "BackOff", "Fail", "NotReady", "OOM", "Evicted", "Lost", "Unknown",
-                "Invalid", "Exceeded",
-            ]) =>
-            {
-                Self::Ill
-            }
-            _ if has(&["ing", "Init"]) => Self::Busy,
-            _ => Self::Idle,
-        }
-    }
-}
-
 /// Replaces control characters with their pictures, such as ␛.
 pub fn visible(text: &str) -> String {
     let picture = |it: char| match it {

@@ -42,12 +42,14 @@ impl Review<'_> {
             fields::built_in_kind(self.object),
             fields::name(self.object),
         ];
-        for scaler in self.page::<Value>(all, &Selection::default()).await {
-            let scaled = ["/spec/scaleTargetRef/kind", "/spec/scaleTargetRef/name"]
-                .map(|it| fields::text(&scaler, it));
+        for scaler in self
+            .page::<HorizontalPodAutoscaler>(all, &Selection::default())
+            .await
+        {
+            let scaled = scaler.spec.scale_target_ref;
             // An autoscaler leaves a workload at zero alone.
-            if scaled == own && count > 0 {
-                let name = fields::name(&scaler);
+            if [scaled.kind, scaled.name] == own && count > 0 {
+                let name = scaler.metadata.name.unwrap_or_default();
                 self.plan.warn(format!(
                     "The autoscaler {name} will change this number again."
                 ));
@@ -98,9 +100,9 @@ impl Review<'_> {
                 let revision = fields::text(self.object, REVISION);
                 self.plan
                     .tell(format!("Revision {revision} goes to all pods: {images}"));
-                if fields::condition(self.object, TRIAL)
-                    .is_some_and(|it| fields::text(it, "/reason") == "CanaryStarting")
-                {
+                let conditions = deployment.status.iter().flat_map(|it| &it.conditions);
+                let trial = conditions.flatten().find(|it| it.type_ == TRIAL);
+                if trial.and_then(|it| it.reason.as_deref()) == Some("CanaryStarting") {
                     self.plan.warn("Not all pods of the canary are ready.");
                 }
             }

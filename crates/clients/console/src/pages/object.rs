@@ -209,13 +209,10 @@ impl Shown<'_> {
         let has_pods = self.kind == "Pod"
             || ((self.owns_pods() || self.kind == "Service")
                 && links::selector(&self.object).is_some());
-        let named = forward::container_ports(&self.object)
-            .find_map(|it| fields::integer(it, "/containerPort"));
-        let port = named.or(fields::integer(&self.object, "/spec/ports/0/port"));
         html! {
             @if has_pods && self.may_nearby("create", "pods/portforward") {
                 form.joined id="do-forward" data-ask="forward" {
-                    input type="number" name="port" aria-label="Port" placeholder="Port" min="1" max="65535" required value=[port];
+                    input type="number" name="port" aria-label="Port" placeholder="Port" min="1" max="65535" required value=[forward::first_port(&self.object)];
                     button { "Forward port" }
                 }
             }

@@ -3,12 +3,15 @@
 use super::{configuration, findings, frame::GROUPS, list, object::Shown, tree, usage};
 use crate::index::{by_fields, by_labels};
 use crate::widgets::{self, Tone, link, section, short, state};
-use crate::{limits, route, row::links};
+use crate::{limits, route, row::links, status::Status};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use k8s_openapi::api::core::v1::{Container, ContainerState, ContainerStatus, Service};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use maud::{Markup, html};
-use pontoon_api::kinds::duration::since;
+use pontoon_api::{decode::typed, kinds::duration::since};
 use pontoon_cli::embed;
 use pontoon_diagnosis::fields;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 /// A kind, a heading, and the field to show under it.
@@ -96,12 +99,13 @@ fn facts<'a>(shown: &'a Shown<'_>) -> Vec<(&'a str, String)> {
         facts.push((heading, fields::text(object, pointer).to_owned()));
     }
     if shown.kind == "Service" {
-        let ports = fields::list(object, "/spec/ports").iter();
+        let service: Service = typed(object).unwrap_or_default();
+        let ports = service.spec.and_then(|it| it.ports).into_iter().flatten();
         let targets: Vec<_> = ports
-            .map(|it| {
-                [&it["port"], &it["targetPort"]]
-                    .map(fields::plain)
-                    .join(" → ")
+            .map(|it| match it.target_port {
+                Some(IntOrString::Int(number)) => format!("{} → {number}", it.port),
+                Some(IntOrString::String(name)) => format!("{} → {name}", it.port),
+                None => format!("{} → ", it.port),
             })
             .collect();
         facts.push(("Target ports", targets.join(", ")));
@@ -188,43 +192,54 @@ fn containers(shown: &Shown<'_>) -> Markup {
         ("/spec/initContainers", "/status/initContainerStatuses"),
         ("/spec/containers", "/status/containerStatuses"),
     ];
+    // A custom kind may have containers in a spec that is not a pod's, so each is decoded by itself.
     let rows = html! {
         @for (specs, statuses) in lists {
-            @for spec in fields::list(pod, specs) {
-                (container(spec, fields::find(fields::list(pod, statuses), "name", fields::text(spec, "/name"))))
+            @let statuses: Vec<ContainerStatus> = decoded_list(pod, statuses);
+            @for spec in decoded_list::<Container>(pod, specs) {
+                (container(&spec, statuses.iter().find(|it| it.name == spec.name)))
             }
         }
     };
     listing("Containers", &["Name", "Image", "CPU", "Memory"], rows)
 }
 
-fn container(spec: &Value, status: Option<&Value>) -> Markup {
+fn decoded_list<T: DeserializeOwned>(object: &Value, pointer: &str) -> Vec<T> {
+    let items = fields::list(object, pointer).iter();
+    items.filter_map(|it| typed(it).ok()).collect()
+}
+
+fn container(spec: &Container, status: Option<&ContainerStatus>) -> Markup {
+    let resources = spec.resources.clone().unwrap_or_default();
     let amounts = |resource: &str| {
-        let amount = |list: &str| {
-            spec.pointer(&format!("/resources/{list}/{resource}"))
-                .and_then(Value::as_str)
-                .map(|it| format!("{} {it}", list.trim_end_matches('s')))
-        };
-        let set: Vec<_> = ["requests", "limits"]
-            .into_iter()
-            .filter_map(amount)
-            .collect();
+        let set: Vec<_> = [
+            ("request", &resources.requests),
+            ("limit", &resources.limits),
+        ]
+        .into_iter()
+        .filter_map(|(word, all)| Some(format!("{word} {}", all.as_ref()?.get(resource)?.0)))
+        .collect();
         html! { @if set.is_empty() { span.muted { "no limit" } } @else { (set.join(", ")) } }
     };
-    let word = status
-        .and_then(|it| fields::entries(it, "/state").pop())
-        .map(|(phase, detail)| match phase {
-            "running" => "Running",
-            _ => detail["reason"].as_str().unwrap_or(phase),
-        });
+    let badge = status.and_then(|it| container_state(it.state.as_ref()?));
     html! {
         tr {
-            th scope="row" { span.spread { (fields::text(spec, "/name")) @if let Some(word) = word { (state(Tone::of(word), word)) } } }
-            td.prose { code { (short(fields::text(spec, "/image"))) } }
+            th scope="row" { span.spread { (spec.name) @if let Some((tone, word)) = badge { (state(tone, word)) } } }
+            td.prose { code { (short(spec.image.as_deref().unwrap_or_default())) } }
             td { (amounts("cpu")) }
             td { (amounts("memory")) }
         }
     }
+}
+
+fn container_state(state: &ContainerState) -> Option<(Tone, &str)> {
+    let (reason, without_reason) = match (&state.waiting, &state.terminated) {
+        (Some(waiting), _) => (&waiting.reason, (Tone::Busy, "waiting")),
+        (None, Some(ended)) => (&ended.reason, (Tone::Idle, "terminated")),
+        (None, None) => return state.running.as_ref().map(|_| (Tone::Well, "Running")),
+    };
+    let reason = reason.as_deref();
+    Some(reason.map_or(without_reason, |it| (Status::parse(it).tone(), it)))
 }
 
 fn conditions(shown: &Shown<'_>) -> Markup {

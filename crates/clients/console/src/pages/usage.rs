@@ -6,13 +6,14 @@ mod marks;
 mod signals;
 
 use super::object::Shown;
-use crate::row::links::{self, amount};
-use crate::{limits, widgets};
+use crate::row::links::amount;
+use crate::{limits, references, widgets};
+use k8s_openapi::api::core::v1::{Node, ResourceRequirements};
 use maud::{Markup, html};
+use pontoon_api::{decode::typed, pod::is_sidecar};
 use pontoon_client::internal::messages::{UsageHistoryRequest, UsagePoint};
 use pontoon_client::internal::usage_history;
 use pontoon_diagnosis::fields;
-use serde_json::Value;
 
 /// From this share of its limit on, a resource is drawn as full.
 const FULL_SHARE: f64 = 0.95;
@@ -160,8 +161,13 @@ pub fn charts(shown: &Shown<'_>) -> Markup {
 fn limit(shown: &Shown<'_>, resource: &str) -> Option<f64> {
     let object = &*shown.object;
     let limit = match shown.kind {
-        "Node" if resource == "storage" => amount(object, "/status/capacity/ephemeral-storage"),
-        "Node" => amount(object, &format!("/status/allocatable/{resource}")),
+        "Node" => {
+            let status = typed::<Node>(object).ok()?.status?;
+            match resource {
+                "storage" => amount(&status.capacity, "ephemeral-storage"),
+                _ => amount(&status.allocatable, resource),
+            }
+        }
         "PersistentVolumeClaim" => {
             let signals = signals::read(shown.view, &shown.address.namespace);
             signals
@@ -169,23 +175,23 @@ fn limit(shown: &Shown<'_>, resource: &str) -> Option<f64> {
                 .map_or(shown.row.links().capacity, |it| it.usable)
         }
         _ => {
-            let spec = links::template(object).get("spec")?;
-            let pointer = format!("/resources/limits/{resource}");
-            let own = |it: &Value| Some(amount(it, &pointer)).filter(|it| *it > 0.0);
-            let sidecars = fields::list(spec, "/initContainers")
+            let spec = references::template(object).spec?;
+            let own = |resources: &Option<ResourceRequirements>| {
+                Some(amount(&resources.as_ref()?.limits, resource)).filter(|it| *it > 0.0)
+            };
+            let sidecars = spec
+                .init_containers
                 .iter()
-                .filter(|it| it["restartPolicy"] == "Always");
-            let sum: Option<f64> = fields::list(spec, "/containers")
-                .iter()
-                .chain(sidecars)
-                .map(own)
-                .sum();
+                .flatten()
+                .filter(|it| is_sidecar(it));
+            let containers = spec.containers.iter().chain(sidecars);
+            let sum: Option<f64> = containers.map(|it| own(&it.resources)).sum();
             let counts = [
                 "/spec/replicas",
                 "/status/desiredNumberScheduled",
                 "/spec/parallelism",
             ];
-            own(spec).or(sum)?
+            own(&spec.resources).or(sum)?
                 * counts
                     .iter()
                     .find_map(|it| fields::integer(object, it))

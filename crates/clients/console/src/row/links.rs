@@ -1,14 +1,21 @@
 //! How an object is connected with others, and where it answers.
 
 use super::Row;
+use crate::references;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use pontoon_api::{quantity::Quantity, selector::LabelSelector};
+use k8s_openapi::api::core::v1::{
+    Node, ObjectReference, PersistentVolumeClaim, Pod, PodSpec, Service,
+};
+use k8s_openapi::api::{apps::v1::StatefulSet, networking::v1::Ingress};
+use k8s_openapi::apimachinery::pkg::{api::resource, apis::meta::v1::ObjectMeta};
+use pontoon_api::{decode::typed, quantity::Quantity, selector::LabelSelector};
 use pontoon_cli::embed::Resource;
 use pontoon_diagnosis::{
     fields,
     internal::{Object, Rollout},
 };
 use pontoon_identity::{CertificateSummary, pem};
+use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -45,6 +52,31 @@ pub struct Links {
     pub bytes: usize,
 }
 
+/// The parts of an HTTPRoute that lead to services.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct RouteSpec {
+    hostnames: Option<Vec<String>>,
+    rules: Option<Vec<RouteRule>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RouteRule {
+    backend_refs: Option<Vec<ObjectReference>>,
+    matches: Option<Vec<RouteMatch>>,
+}
+
+#[derive(Deserialize)]
+struct RouteMatch {
+    path: Option<PathMatch>,
+}
+
+#[derive(Deserialize)]
+struct PathMatch {
+    value: Option<String>,
+}
+
 /// A pod itself, or a workload's template.
 pub fn template(object: &Value) -> &Value {
     let places = ["/spec/template", "/spec/jobTemplate/spec/template"];
@@ -59,11 +91,12 @@ pub fn selector(object: &Value) -> Option<LabelSelector> {
     LabelSelector::of_spec(object).filter(|it| !it.is_empty())
 }
 
-/// A quantity in its unit, or zero.
-pub fn amount(object: &Value, pointer: &str) -> f64 {
-    fields::text(object, pointer)
-        .parse::<Quantity>()
-        .map_or(0.0, |it| it.nanos() as f64 / 1e9)
+/// The quantity of a resource in its unit, or zero.
+pub fn amount(amounts: &Option<BTreeMap<String, resource::Quantity>>, resource: &str) -> f64 {
+    let amount = amounts
+        .as_ref()
+        .and_then(|all| all.get(resource)?.0.parse::<Quantity>().ok());
+    amount.map_or(0.0, |it| it.nanos() as f64 / 1e9)
 }
 
 fn certificate(secret: &Value) -> Option<CertificateSummary> {
@@ -77,18 +110,26 @@ impl Links {
     pub fn of(resource: &Resource, object: &Value) -> Option<Self> {
         let mut links = Self::default();
         match resource.qualified_plural().as_str() {
-            INGRESSES => links.read_ingress(object),
+            INGRESSES => links.read_ingress(typed(object).unwrap_or_default()),
             HTTP_ROUTES => links.read_route(object),
-            "services" => links.read_service(object),
-            "secrets" => links.certificate = Some(Box::new(certificate(object)?)),
-            "persistentvolumeclaims" => links.capacity = amount(object, "/status/capacity/storage"),
-            "nodes" => {
-                links.allocatable = ["/status/allocatable/cpu", "/status/allocatable/memory"]
-                    .map(|it| amount(object, it))
+            "services" => {
+                links.selector = selector(object);
+                links.read_service(typed(object).unwrap_or_default());
             }
-            "pods" | "jobs.batch" => links.read_pods(object),
+            "secrets" => links.certificate = Some(Box::new(certificate(object)?)),
+            "persistentvolumeclaims" => {
+                let claim: PersistentVolumeClaim = typed(object).unwrap_or_default();
+                links.capacity = amount(&claim.status.and_then(|it| it.capacity), "storage");
+            }
+            "nodes" => {
+                let node: Node = typed(object).unwrap_or_default();
+                let allocatable = node.status.and_then(|it| it.allocatable);
+                links.allocatable = ["cpu", "memory"].map(|it| amount(&allocatable, it));
+            }
+            "pods" => links.read_pod(typed(object).unwrap_or_default()),
+            "jobs.batch" => links.read_workload(object),
             plural if APPLICATIONS.contains(&plural) => {
-                links.read_pods(object);
+                links.read_workload(object);
                 let workload = Object::decode_value(("apps/v1", &resource.kind), object);
                 links.rollout = match Rollout::of(&workload) {
                     it if it.is_done() => workload.rolled_back().unwrap_or("").to_owned(),
@@ -114,98 +155,97 @@ impl Links {
             .any(|it| it == claim || (it == stem && stem.ends_with('-')))
     }
 
-    fn read_pods(&mut self, object: &Value) {
-        let pod = template(object);
-        self.selector = selector(object);
-        self.owner = fields::controller(object)
+    fn read_pod(&mut self, pod: Pod) {
+        let mut owners = pod.metadata.owner_references.iter().flatten();
+        let owner = owners.find(|it| it.controller == Some(true));
+        self.owner = owner.map(|it| it.name.clone()).unwrap_or_default();
+        self.read_labels_and_claims(pod.metadata, pod.spec);
+        let status = pod.status.unwrap_or_default();
+        let lists = [status.init_container_statuses, status.container_statuses];
+        let containers = lists.into_iter().flatten().flatten();
+        let ends = containers.filter_map(|it| it.last_state?.terminated?.finished_at);
+        self.restarts.extend(ends.map(|it| it.0.as_second()));
+    }
+
+    fn read_workload(&mut self, workload: &Value) {
+        self.selector = selector(workload);
+        self.owner = fields::controller(workload)
             .map_or("", |it| fields::text(it, "/name"))
             .to_owned();
-        for (key, value) in fields::entries(pod, "/metadata/labels") {
-            self.labels.insert(key.to_owned(), fields::plain(value));
-        }
-        for list in ["/status/initContainerStatuses", "/status/containerStatuses"] {
-            let ends = fields::list(object, list)
-                .iter()
-                .filter_map(|it| fields::time(it, "/lastState/terminated/finishedAt"));
-            self.restarts.extend(ends.map(|it| it.as_second()));
-        }
-        for volume in fields::list(pod, "/spec/volumes") {
-            self.claims.extend(
-                volume
-                    .pointer("/persistentVolumeClaim/claimName")
-                    .map(fields::plain),
-            );
-        }
-        for claim in fields::list(object, "/spec/volumeClaimTemplates") {
+        let template = references::template(workload);
+        self.read_labels_and_claims(template.metadata.unwrap_or_default(), template.spec);
+        let set = typed::<StatefulSet>(workload).ok();
+        for claim in set
+            .and_then(|it| it.spec?.volume_claim_templates)
+            .unwrap_or_default()
+        {
+            let claim = claim.metadata.name.unwrap_or_default();
             self.claims
-                .push(format!("{}-{}-", fields::name(claim), fields::name(object)));
+                .push(format!("{claim}-{}-", fields::name(workload)));
         }
     }
 
-    fn read_service(&mut self, service: &Value) {
-        self.selector = selector(service);
-        let outside = fields::text(service, "/status/loadBalancer/ingress/0/ip");
-        for port in fields::list(service, "/spec/ports") {
-            let number = fields::integer(port, "/port").unwrap_or(0);
+    fn read_labels_and_claims(&mut self, metadata: ObjectMeta, spec: Option<PodSpec>) {
+        self.labels = metadata.labels.unwrap_or_default();
+        let volumes = spec.and_then(|it| it.volumes).into_iter().flatten();
+        let claims = volumes.filter_map(|it| it.persistent_volume_claim);
+        self.claims.extend(claims.map(|it| it.claim_name));
+    }
+
+    fn read_service(&mut self, service: Service) {
+        let name = service.metadata.name.unwrap_or_default();
+        let namespace = service.metadata.namespace.unwrap_or_default();
+        let outside = service
+            .status
+            .and_then(|it| it.load_balancer?.ingress?.into_iter().next()?.ip);
+        let outside = outside.unwrap_or_default();
+        for port in service.spec.and_then(|it| it.ports).unwrap_or_default() {
+            let number = port.port;
             self.addresses
-                .push(match (outside, fields::integer(port, "/nodePort")) {
+                .push(match (outside.as_str(), port.node_port) {
                     ("", Some(port)) => format!("node port {port}"),
-                    ("", None) => format!(
-                        "{}.{}:{number}",
-                        fields::name(service),
-                        fields::namespace(service)
-                    ),
+                    ("", None) => format!("{name}.{namespace}:{number}"),
                     _ => format!("{outside}:{number}"),
                 });
         }
     }
 
-    fn read_ingress(&mut self, ingress: &Value) {
-        let outside = fields::text(ingress, "/status/loadBalancer/ingress/0/ip");
-        for rule in fields::list(ingress, "/spec/rules") {
-            let host = rule["host"].as_str().unwrap_or(outside);
-            self.hosts.push(host.to_owned());
-            let mut secured = fields::list(ingress, "/spec/tls")
-                .iter()
-                .flat_map(|it| fields::list(it, "/hosts"));
-            let scheme = if secured.any(|it| it == host) {
-                "https"
-            } else {
-                "http"
-            };
-            for path in fields::list(rule, "/http/paths") {
-                self.lead(
-                    fields::text(path, "/backend/service/name"),
-                    scheme,
-                    host,
-                    fields::text(path, "/path"),
-                );
+    fn read_ingress(&mut self, ingress: Ingress) {
+        let spec = ingress.spec.unwrap_or_default();
+        let outside = ingress
+            .status
+            .and_then(|it| it.load_balancer?.ingress?.into_iter().next()?.ip);
+        let outside = outside.unwrap_or_default();
+        let secured = spec.tls.into_iter().flatten().filter_map(|it| it.hosts);
+        let secured: Vec<String> = secured.flatten().collect();
+        for rule in spec.rules.unwrap_or_default() {
+            let host = rule.host.unwrap_or_else(|| outside.clone());
+            let is_secured = secured.contains(&host);
+            let scheme = if is_secured { "https" } else { "http" };
+            for path in rule.http.unwrap_or_default().paths {
+                let service = path.backend.service.unwrap_or_default();
+                self.lead(&service.name, scheme, &host, &path.path.unwrap_or_default());
             }
+            self.hosts.push(host);
         }
-        self.lead(
-            fields::text(ingress, "/spec/defaultBackend/service/name"),
-            "http",
-            outside,
-            "",
-        );
+        if let Some(service) = spec.default_backend.and_then(|it| it.service) {
+            self.lead(&service.name, "http", &outside, "");
+        }
     }
 
     fn read_route(&mut self, route: &Value) {
-        self.hosts.extend(
-            fields::list(route, "/spec/hostnames")
-                .iter()
-                .map(fields::plain),
-        );
-        let host = fields::text(route, "/spec/hostnames/0");
-        for rule in fields::list(route, "/spec/rules") {
-            for backend in fields::list(rule, "/backendRefs") {
-                if ["", fields::namespace(route)].contains(&fields::text(backend, "/namespace")) {
-                    self.lead(
-                        fields::text(backend, "/name"),
-                        "http",
-                        host,
-                        fields::text(rule, "/matches/0/path/value"),
-                    );
+        let spec = RouteSpec::deserialize(&route["spec"]).unwrap_or_default();
+        self.hosts = spec.hostnames.unwrap_or_default();
+        let host = self.hosts.first().cloned().unwrap_or_default();
+        for rule in spec.rules.unwrap_or_default() {
+            let path = rule
+                .matches
+                .and_then(|it| it.into_iter().next()?.path?.value);
+            let path = path.unwrap_or_default();
+            for backend in rule.backend_refs.unwrap_or_default() {
+                let namespace = backend.namespace.unwrap_or_default();
+                if namespace.is_empty() || namespace == fields::namespace(route) {
+                    self.lead(&backend.name.unwrap_or_default(), "http", &host, &path);
                 }
             }
         }
