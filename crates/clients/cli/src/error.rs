@@ -4,6 +4,7 @@ use crate::exit;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Status;
 use pontoon_archive::ReadError;
 use pontoon_client::{ClientError, transport::ConfigError};
+use pontoon_compose_client::internal::ComposeError;
 use pontoon_diagnosis::internal::Command;
 use pontoon_identity::kubeconfig::KubeconfigError;
 use pontoon_operations::internal::{Found, OperationError, Session, diagnosis};
@@ -209,6 +210,19 @@ impl From<OperationError> for CliError {
             _ => String::new(),
         };
         Self::Usage { message, hint }
+    }
+}
+
+impl From<ComposeError> for CliError {
+    fn from(error: ComposeError) -> Self {
+        match error {
+            ComposeError::Operation(error) => error.into(),
+            ComposeError::Frontend(error) => match error.downcast::<Self>() {
+                Ok(own) => *own,
+                Err(other) => Self::usage(other.to_string()),
+            },
+            other => Self::hinted(other.to_string(), other.hint()),
+        }
     }
 }
 

@@ -7,21 +7,9 @@ use std::time::Duration;
 /// defaults are added to them.
 pub const APPLY_BYTES: usize = 4 << 20;
 
-/// For a container to say whether a directory has a file. The first one ends the search.
-pub(crate) const CONTAINER_SEARCH: Duration = Duration::from_secs(15);
-
-/// Images that are looked up at once. Each takes one of the caller's streams to a node.
-pub(crate) const IMAGE_LOOKUPS: usize = 16;
-
-/// A registry whose lookup fails only after this time is not asked for the project's other images.
-pub(crate) const REGISTRY_SILENCE: Duration = Duration::from_secs(5);
-
 /// How long a compose project waits in a cluster without a ready node, as one that has just started.
 /// The clusters of unit tests never get one.
 pub(crate) const FIRST_NODE_WAIT: Duration = Duration::from_secs(if cfg!(test) { 0 } else { 10 });
-
-/// How often it looks for that node.
-pub(crate) const FIRST_NODE_POLL: Duration = Duration::from_millis(250);
 
 /// Objects that a row of `history` names: what fits beside the other columns.
 pub const HISTORY_OBJECTS_SHOWN: usize = 2;

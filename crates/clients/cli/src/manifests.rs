@@ -7,15 +7,12 @@ mod sources;
 pub(crate) use flags::{PullPolicy, VerbFlags};
 
 use crate::{
-    compose::{self, ComposeArgs, Project},
-    console::Console,
-    error::CliError,
-    fields, limits,
-    output::yaml,
+    compose::ComposeArgs, console::Console, error::CliError, fields, limits, output::yaml,
 };
 use pontoon_api::decode::SyntaxError;
 use pontoon_api::manifest::{self, Place};
 use pontoon_client::ClientError;
+use pontoon_compose_client::internal::{Project, is_compose, read_project};
 use pontoon_operations::internal::{Resource, Session, files};
 use pontoon_types::internal::check_pasted;
 use serde_json::Value;
@@ -141,7 +138,7 @@ impl FileArgs {
         }
         let (mut values, mut composed) = (Vec::new(), Vec::new());
         for (source, text) in self.sources(session, console).await? {
-            if compose::is_compose(&source, &text) {
+            if is_compose(&source, &text) {
                 composed.push((source, text));
             } else {
                 if session.is_confined() {
@@ -155,10 +152,11 @@ impl FileArgs {
         let project = if composed.is_empty() {
             None
         } else {
-            let mut args = self.compose.clone();
             // Only the verbs that apply or plan have the flag. The others name what exists.
-            args.images = self.flags.pull.map(Into::into).unwrap_or_default();
-            Some(Box::pin(compose::read(session, console, &composed, &args)).await?)
+            let args = self
+                .compose
+                .options(self.flags.pull.map(Into::into).unwrap_or_default());
+            Some(Box::pin(read_project(session, console, &composed, &args)).await?)
         };
         // A project without services is only its namespace, and would prune everything.
         let mut of_project = project.iter().flat_map(Project::objects);

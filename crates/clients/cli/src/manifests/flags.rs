@@ -3,8 +3,9 @@
 //! Programs may build the arguments of `apply`, `plan` and `diff` whole, so those get no new
 //! fields. Each verb declares its flags, and [`VerbFlags`] within its files reads them.
 
-use crate::compose::{ImageLookup, MoveInFlags};
+use crate::compose::MoveInFlags;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use pontoon_compose_client::internal::ImageLookup;
 
 const SET: &str = "applyset";
 const PRUNE: &str = "prune";

@@ -1,7 +1,8 @@
 //! Where manifests are read from: files, directories, standard input, URLs and kustomizations.
 
 use super::FileArgs;
-use crate::{compose, console::Console, error::CliError, limits};
+use crate::{console::Console, error::CliError, limits};
+use pontoon_compose_client::internal::is_compose;
 use pontoon_operations::internal::{Session, files};
 use std::{
     ffi::OsStr,
@@ -52,7 +53,7 @@ impl FileArgs {
                     let bytes = files::up_to(&path, left)?;
                     let name = path.display().to_string();
                     // Compose files of one directory are often alternatives, and their order counts.
-                    if path != *given && compose::is_compose(&name, &bytes) {
+                    if path != *given && is_compose(&name, &bytes) {
                         let note =
                             format!("{name} is a compose file, and is left out: name it with -f");
                         if self.flags.prune {

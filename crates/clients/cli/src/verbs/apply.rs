@@ -91,11 +91,11 @@ impl ApplyArgs {
         }
         if let Some(project) = &mut files.project {
             Box::pin(project.check(session, console, self.files.flags.prune)).await?;
-            Box::pin(project.check_machine(session, console, move_in)).await?;
+            Box::pin(project.check_machine(session, console, move_in.into())).await?;
             if dry_run != DryRun::None {
                 project.skip_builds(console);
             } else if move_in.take_over {
-                Box::pin(project.take_over(session, console, move_in)).await?;
+                Box::pin(project.take_over(session, console, move_in.into())).await?;
             } else {
                 Box::pin(project.build(session, console)).await?;
             }

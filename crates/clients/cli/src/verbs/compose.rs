@@ -9,6 +9,7 @@ mod cutoff;
 mod down;
 mod exec;
 mod exit_code;
+mod frontend;
 pub(super) mod hold;
 mod images;
 mod in_place;
@@ -22,9 +23,10 @@ mod startup;
 mod tests;
 mod up;
 
-use crate::{compose::services::ProjectFlags, console::Console, error::CliError, exit};
+use crate::{compose::ProjectFlags, console::Console, error::CliError, exit};
 use futures::future::LocalBoxFuture;
 use pontoon_compose::internal::CommandChoices;
+use pontoon_compose_client::internal::FileSearch;
 use pontoon_operations::internal::Session;
 
 #[derive(Debug, clap::Args)]
@@ -108,8 +110,7 @@ impl ComposeOptions {
             "`pontoon plan -f FILE` shows what would change",
         )?;
         let session = session?;
-        let sources = self
-            .project
+        let sources = FileSearch::from(self.project)
             .sources(session, console, command.choices())
             .await?;
         let running: LocalBoxFuture<'_, Result<u8, CliError>> = match &command {

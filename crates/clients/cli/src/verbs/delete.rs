@@ -2,7 +2,6 @@
 
 use super::written::{self, DryRun, DryRunArgs};
 use crate::{
-    compose::data_loss,
     console::Console,
     error::CliError,
     exit, fields,
@@ -11,6 +10,7 @@ use crate::{
     subjects::{self, SubjectArgs},
 };
 use pontoon_client::DeleteOptions;
+use pontoon_compose_client::internal::data_loss;
 use pontoon_operations::internal::{Session, Subject, watching};
 use std::time::Duration;
 

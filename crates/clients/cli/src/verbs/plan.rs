@@ -67,7 +67,8 @@ impl PlanArgs {
         let manifests = files.manifests(session).await?;
         if let Some(project) = &files.project {
             Box::pin(project.check(session, console, self.files.flags.prune)).await?;
-            Box::pin(project.check_machine(session, console, self.files.flags.move_in)).await?;
+            Box::pin(project.check_machine(session, console, self.files.flags.move_in.into()))
+                .await?;
             project.skip_builds(console);
         }
         let before = changes::present(session, &manifests).await?;

@@ -6,7 +6,6 @@ pub mod status;
 pub mod undo;
 
 use crate::{
-    compose::data_loss,
     console::Console,
     error::CliError,
     exit, fields,
@@ -14,6 +13,7 @@ use crate::{
     verbs::written::{self, DryRun},
 };
 use pontoon_api::rollout::{PROMOTE, TRIAL};
+use pontoon_compose_client::internal::data_loss;
 use pontoon_operations::internal::{Session, Subject};
 use serde_json::{Value, json};
 

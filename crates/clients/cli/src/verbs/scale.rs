@@ -2,10 +2,11 @@
 
 use super::written::{self, DryRun, DryRunArgs};
 use crate::{
-    compose::data_loss, console::Console, error::CliError, exit, fields, globals::duration,
-    output::OutputArgs, subjects::SubjectArgs,
+    console::Console, error::CliError, exit, fields, globals::duration, output::OutputArgs,
+    subjects::SubjectArgs,
 };
 use pontoon_client::{api::Patch, target::subresource};
+use pontoon_compose_client::internal::data_loss;
 use pontoon_operations::internal::{Session, Subject, watching};
 use serde_json::json;
 use std::time::Duration;

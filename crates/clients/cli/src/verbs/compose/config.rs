@@ -1,8 +1,7 @@
 //! `compose config`.
 
-use crate::{
-    compose::services::Sources, console::Console, error::CliError, exit, fields, output::yaml,
-};
+use crate::{console::Console, error::CliError, exit, fields, output::yaml};
+use pontoon_compose_client::internal::Sources;
 use pontoon_operations::internal::Session;
 use std::path::PathBuf;
 

@@ -1,7 +1,8 @@
 //! `compose cp`.
 
 use super::{exec::running_pod, scope::Scope};
-use crate::{compose::services::Sources, console::Console, error::CliError, verbs::cp};
+use crate::{console::Console, error::CliError, verbs::cp};
+use pontoon_compose_client::internal::Sources;
 use pontoon_operations::internal::Session;
 use std::num::NonZeroUsize;
 

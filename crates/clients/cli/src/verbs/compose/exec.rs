@@ -2,9 +2,10 @@
 
 use super::scope::{Scope, belongs};
 use crate::verbs::exec::{self, ExecOptions};
-use crate::{compose::services::Sources, console::Console, error::CliError, fields};
+use crate::{console::Console, error::CliError, fields};
 use clap::ArgAction;
 use pontoon_compose::internal::ServiceState;
+use pontoon_compose_client::internal::Sources;
 use pontoon_operations::internal::Session;
 use std::num::NonZeroUsize;
 

@@ -3,9 +3,10 @@
 use super::in_place;
 use super::scope::{Scope, Services, belongs, is_live, template, uid};
 use super::startup::{Replicas, WaitFlags};
-use crate::{compose::Project, console::Console, error::CliError};
+use crate::{console::Console, error::CliError};
 use k8s_openapi::api::apps::v1::Deployment;
 use pontoon_compose::internal::{ServiceState, service_of, stop_patch};
+use pontoon_compose_client::internal::Project;
 use pontoon_operations::internal::{Found, Session, metadata};
 use pontoon_types::internal::restart::{HOLD, RESTART};
 use pontoon_types::internal::traffic::SHARE_NETWORK;

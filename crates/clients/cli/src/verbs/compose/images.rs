@@ -1,9 +1,9 @@
 //! `compose pull` and `compose build`. They change no workload.
 
 use super::scope::Scope;
-use crate::compose::{ImageLookup, services::Sources};
 use crate::{console::Console, error::CliError, exit};
 use pontoon_compose::internal::Rerun;
+use pontoon_compose_client::internal::{ImageLookup, Sources};
 use pontoon_operations::internal::Session;
 use std::io::sink;
 

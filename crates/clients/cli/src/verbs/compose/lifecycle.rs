@@ -3,12 +3,12 @@
 use super::scope::{Scope, Services, belongs, has_ended, is_deleted, template, unreachable_node};
 use super::startup::WaitFlags;
 use super::{hold, in_place};
-use crate::compose::{ImageLookup, MoveInFlags, services::Sources};
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError, exit};
 use pontoon_compose::internal::{
     Rerun, restart_patch, service_of, start_patch, stop_patch, unchecked_services,
 };
+use pontoon_compose_client::internal::{ImageLookup, MoveInOptions, Sources};
 use pontoon_operations::internal::Session;
 use serde_json::Value;
 
@@ -243,7 +243,7 @@ async fn check(
                 Rerun::Nothing,
             )
             .await?;
-        Box::pin(project.check_machine(scope.session, console, MoveInFlags::default())).await?;
+        Box::pin(project.check_machine(scope.session, console, MoveInOptions::default())).await?;
     }
     Ok(())
 }

@@ -5,12 +5,12 @@ use super::hold::IdleWorkloads;
 use super::scope::{Scope, belongs, uid};
 use super::startup::{WaitFlags, conditions};
 use super::up::{self, CreateFlags};
-use crate::compose::{MoveInFlags, services::Sources};
 use crate::manifests::{Manifest, place_composed};
 use crate::verbs::run::attached::{self, Interrupts, Program};
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError, exit, fields};
 use pontoon_compose::internal::{OneOff, Rerun, service_of};
+use pontoon_compose_client::internal::{MoveInOptions, Sources};
 use pontoon_operations::internal::{Found, Session, found};
 use serde_json::json;
 
@@ -75,7 +75,7 @@ impl RunArgs {
             console,
             &mut project,
             &services,
-            MoveInFlags::default(),
+            MoveInOptions::default(),
         ))
         .await?;
         let mut objects = project.one_off(session, console, &self.one_off(session)?)?;

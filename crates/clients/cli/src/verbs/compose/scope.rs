@@ -1,6 +1,5 @@
 //! A project's objects in the cluster.
 
-use crate::compose::{Project, services::Sources};
 use crate::{console::Console, error::CliError, fields};
 use futures::{StreamExt as _, stream::BoxStream};
 use k8s_openapi::api::core::v1::{ContainerStatus, PodCondition};
@@ -8,6 +7,7 @@ use pontoon_client::watcher::{self, Event};
 use pontoon_client::{ClientError, DeleteOptions, Selection};
 use pontoon_compose::PROJECT_LABEL;
 use pontoon_compose::internal::{ONE_OFF_LABEL, ServiceGraph, service_of};
+use pontoon_compose_client::internal::{Project, Sources};
 use pontoon_operations::internal::{Found, Resource, Session, Subject, found, metadata};
 use serde::Deserialize as _;
 use serde_json::Value;

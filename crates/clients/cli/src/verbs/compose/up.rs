@@ -6,12 +6,13 @@ use super::logs::{Follower, LineFlags};
 use super::scope::{Scope, Services, belongs, template, uid};
 use super::startup::{START_AFTER, WaitFlags, conditions, reference};
 use super::{down, lifecycle};
-use crate::compose::{MoveInFlags, Project, services::Sources};
+use crate::compose::MoveInFlags;
 use crate::manifests::{Manifest, PullPolicy, Set, place_composed};
 use crate::verbs::{apply::transaction, run::attached::Interrupts};
 use crate::{console::Console, error::CliError, exit};
 use pontoon_client::messages::LogsRequest;
 use pontoon_compose::internal::{Rerun, restart_patch, service_of, start_patch, stop_patch};
+use pontoon_compose_client::internal::{MoveInOptions, Project, Sources};
 use pontoon_operations::internal::{Found, Session, Subject};
 use serde_json::Value;
 use std::cell::RefCell;
@@ -129,10 +130,13 @@ impl UpArgs {
                 "--exit-code-from names a service that this command does not start",
             ));
         }
-        Box::pin(
-            self.creating
-                .prepare(&scope, console, &mut project, &services, self.move_in),
-        )
+        Box::pin(self.creating.prepare(
+            &scope,
+            console,
+            &mut project,
+            &services,
+            self.move_in.into(),
+        ))
         .await?;
         let earlier_pods = scope.list(&["pods"]).await?;
         let workloads =
@@ -327,7 +331,7 @@ impl CreateFlags {
         console: &mut Console,
         project: &mut Project,
         services: &Services,
-        move_in: MoveInFlags,
+        move_in: MoveInOptions,
     ) -> Result<(), CliError> {
         let session = scope.session;
         Box::pin(project.check(session, console, self.remove_orphans)).await?;

@@ -1,11 +1,10 @@
 //! Reads a project's objects, also for an account that may not list them.
 
 use super::stored;
-use crate::limits;
 use futures::{StreamExt as _, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_compose::PROJECT_LABEL;
-use pontoon_operations::internal::{OperationError, Session};
+use pontoon_operations::internal::{OperationError, Session, limits::READS};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -58,7 +57,7 @@ impl Members {
                 .iter()
                 .map(|name| Box::pin(stored(session, &resource, namespace, name))),
         );
-        let mut answers = stream::iter(reads).buffered(limits::READS).enumerate();
+        let mut answers = stream::iter(reads).buffered(READS).enumerate();
         while let Some((position, answer)) = answers.next().await {
             match answer {
                 Ok(Some(it)) if it.typed::<Member>()?.is_of(project) => {

@@ -1,8 +1,10 @@
 //! Builds the images of a project with Docker's command, and loads them on the nodes.
 
 use super::refused;
-use crate::verbs::image::{Images, LoadArgs, PlaceArgs};
-use crate::{console::Console, error::CliError, exit};
+use crate::{
+    error::ComposeError,
+    frontend::{Frontend, ImageSource},
+};
 use pontoon_compose::Build;
 use pontoon_operations::internal::Session;
 use std::{collections::BTreeMap, io, path::Path, process::Stdio};
@@ -11,10 +13,10 @@ use tokio::process::Command;
 /// The names of the images, by service. `running` has those of earlier builds.
 pub(super) async fn build_all(
     session: &Session,
-    console: &mut Console,
+    frontend: &mut dyn Frontend,
     builds: &[Build],
     running: &BTreeMap<String, String>,
-) -> Result<BTreeMap<String, String>, CliError> {
+) -> Result<BTreeMap<String, String>, ComposeError> {
     let has_docker = !session.is_confined() && run(&mut docker(&["version"])).await.is_ok();
     let mut images = running.clone();
     for build in builds {
@@ -28,11 +30,11 @@ pub(super) async fn build_all(
             let warning = build.at.says(format!(
                 "build is ignored, because Docker does not answer here; nodes pull {image}"
             ));
-            console.note(&format!("Warning: {warning}"));
+            frontend.note(&format!("Warning: {warning}"));
             continue;
         }
         if !build.arguments.is_empty() {
-            console.note(&format!("Building {}.", build.service));
+            frontend.note(&format!("Building {}.", build.service));
         }
         let failed = |error: io::Error| {
             refused(
@@ -44,19 +46,10 @@ pub(super) async fn build_all(
         let scratch = tempfile::tempdir().map_err(failed)?;
         let file = scratch.path().join("image.tar");
         let name = archive(build, &file).await.map_err(failed)?;
-        let place = PlaceArgs {
-            nodes: Vec::new(),
-            runtime: None,
-        };
-        // Standard output may carry the manifests.
-        let mut aside = Console::new(
-            Box::new(io::stderr()),
-            Box::new(io::stderr()),
-            Box::new(tokio::io::empty()),
-            console.terminal(),
-        );
-        let load = Images::Load(LoadArgs { file, place });
-        if Box::pin(load.run(session, &mut aside)).await? != exit::OK {
+        if !frontend
+            .distribute_image(session, ImageSource::Archive(file))
+            .await?
+        {
             return Err(refused(build.at.says(format!(
                 "{name} did not reach every node, so nothing was applied"
             ))));

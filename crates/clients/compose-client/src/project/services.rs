@@ -1,74 +1,65 @@
 //! A project as `pontoon compose` reads it: it finds the files, and works on some of the services.
 
-use super::{ComposeArgs, Here, ImageLookup, Project, docker, load, read, refused};
-use crate::{console::Console, error::CliError, limits};
+use super::{Here, ImageLookup, Project, ProjectOptions, docker, load, read, refused};
+use crate::{error::ComposeError, frontend::Frontend};
 use pontoon_compose::internal::{
     CommandChoices, OneOff, OneOffObjects, OwnVolumes, Rerun, ServiceGraph, find_files, is_unused,
     service_of, used_by,
 };
 use pontoon_compose::{Choices, Model, Place};
-use pontoon_operations::internal::{Session, files};
+use pontoon_operations::internal::{Session, files, limits::MANIFEST_BYTES};
 use serde_json::Value;
 use std::{collections::BTreeSet, path::PathBuf};
 
-// The flags between `compose` and its command.
-#[derive(Debug, clap::Args)]
-pub(crate) struct ProjectFlags {
-    /// A compose file, or - for standard input; may be repeated. Without it: COMPOSE_FILE, or the nearest compose.yaml and its override.
-    #[arg(short, long, value_name = "FILE")]
-    file: Vec<PathBuf>,
-    /// The project's name, in place of that in the file or of its directory.
-    #[arg(short, long, value_name = "NAME")]
-    project_name: Option<String>,
-    /// Also use the services of this profile; may be repeated.
-    #[arg(long, value_name = "NAME")]
-    profile: Vec<String>,
-    /// Take variables from this file in place of .env; may be repeated.
-    #[arg(long, value_name = "FILE")]
-    env_file: Vec<PathBuf>,
+/// Where `pontoon compose` finds the files of a project.
+#[derive(Debug)]
+pub struct FileSearch {
+    /// `-` is standard input. Without any, the files are searched for.
+    pub file: Vec<PathBuf>,
     /// What relative paths count from, in place of the first file's directory.
-    #[arg(long, value_name = "DIRECTORY")]
-    project_directory: Option<PathBuf>,
+    pub project_directory: Option<PathBuf>,
+    /// What applies to the files.
+    pub options: ProjectOptions,
 }
 
 /// The compose files of one command. There may be none.
-pub(crate) struct Sources {
+pub struct Sources {
     files: Vec<(String, Vec<u8>)>,
-    args: ComposeArgs,
+    args: ProjectOptions,
 }
 
-impl ProjectFlags {
+impl FileSearch {
     /// `command` has what the flags behind the command say.
-    pub(crate) async fn sources(
+    pub async fn sources(
         self,
         session: &Session,
-        console: &mut Console,
+        frontend: &mut dyn Frontend,
         mut command: CommandChoices,
-    ) -> Result<Sources, CliError> {
-        let here = std::env::current_dir().map_err(CliError::file("."))?;
+    ) -> Result<Sources, ComposeError> {
+        let here = std::env::current_dir().map_err(ComposeError::file("."))?;
         command.project_directory = self.project_directory.map(|it| here.join(it));
         let mut paths = self.file;
         if paths.is_empty() {
             let start = command.project_directory.as_ref().unwrap_or(&here).clone();
             let (mut choices, mut warnings) = (Choices::default(), BTreeSet::new());
-            choices.env_files.clone_from(&self.env_file);
+            choices.env_files.clone_from(&self.options.env_file);
             choices.command = Some(command.clone());
             paths = find_files(&Here(session), &here, &start, &choices, &mut warnings)
                 .map_err(refused)?;
             for warning in warnings {
-                console.note(&format!("Warning: {warning}"));
+                frontend.note(&format!("Warning: {warning}"));
             }
             command.search_directory = Some(start);
         }
-        let (mut texts, mut left) = (Vec::new(), limits::MANIFEST_BYTES);
+        let (mut texts, mut left) = (Vec::new(), MANIFEST_BYTES);
         for path in paths {
             let (name, bytes) = if path.as_os_str() == "-" {
                 (
                     "STDIN".to_owned(),
-                    console
+                    frontend
                         .read_input(left)
                         .await
-                        .map_err(CliError::file("STDIN"))?,
+                        .map_err(ComposeError::file("STDIN"))?,
                 )
             } else {
                 (
@@ -82,44 +73,40 @@ impl ProjectFlags {
             left = left.saturating_sub(bytes.len());
             texts.push((name, bytes));
         }
-        let args = ComposeArgs {
-            profile: self.profile,
-            env_file: self.env_file,
-            project_name: self.project_name,
+        let args = ProjectOptions {
             command: Some(command),
-            ..ComposeArgs::default()
+            ..self.options
         };
         Ok(Sources { files: texts, args })
     }
 }
 
 impl Sources {
-    pub(crate) fn is_empty(&self) -> bool {
+    /// Whether no file was named or found.
+    pub fn is_empty(&self) -> bool {
         self.files.is_empty()
     }
 
     /// With `-p` and no `-f`, the files that were found may be those of another project.
-    pub(crate) fn may_be_unrelated(&self) -> bool {
+    pub fn may_be_unrelated(&self) -> bool {
         let command = self.args.command.as_ref();
         self.args.project_name.is_some() && command.is_some_and(|it| it.search_directory.is_some())
     }
 
-    pub(crate) fn need_files(&self) -> Result<(), CliError> {
+    /// Refuses if there is no file.
+    pub fn need_files(&self) -> Result<(), ComposeError> {
         if self.is_empty() {
-            return Err(CliError::hinted(
-                "there is no compose file in this directory or above it",
-                "go to the project's directory, or write `pontoon compose -f FILE`",
-            ));
+            return Err(ComposeError::NoFiles);
         }
         Ok(())
     }
 
     /// Merges the files, and asks the cluster nothing. Without files, the model has only a name.
-    pub(crate) fn model(
+    pub fn model(
         &self,
         session: &Session,
-        console: &mut Console,
-    ) -> Result<Model, CliError> {
+        frontend: &mut dyn Frontend,
+    ) -> Result<Model, ComposeError> {
         if self.args.project_name.is_none() && (session.variable)("COMPOSE_PROJECT_NAME").is_none()
         {
             self.need_files()?;
@@ -127,44 +114,47 @@ impl Sources {
         let mut warnings = BTreeSet::new();
         let model = load(session, &self.files, &self.args, &mut warnings);
         for warning in warnings {
-            console.note(&format!("Warning: {warning}"));
+            frontend.note(&format!("Warning: {warning}"));
         }
         model
     }
 
-    pub(crate) async fn project(
+    /// Reads the project, and what the cluster has of it.
+    pub async fn project(
         &self,
         session: &Session,
-        console: &mut Console,
+        frontend: &mut dyn Frontend,
         images: ImageLookup,
         rerun: Rerun,
-    ) -> Result<Project, CliError> {
+    ) -> Result<Project, ComposeError> {
         self.need_files()?;
-        let args = ComposeArgs {
+        let args = ProjectOptions {
             images,
             rerun,
             ..self.args.clone()
         };
-        Box::pin(read(session, console, &self.files, &args)).await
+        Box::pin(read(session, frontend, &self.files, &args)).await
     }
 }
 
 impl Project {
-    pub(crate) fn graph(&self) -> ServiceGraph {
+    /// The services and their dependencies.
+    pub fn graph(&self) -> ServiceGraph {
         ServiceGraph::of(&self.model)
     }
 
     /// Whether the cluster had a workload of the project when this command began.
-    pub(crate) fn was_deployed(&self) -> bool {
+    pub fn was_deployed(&self) -> bool {
         !self.running.is_empty()
     }
 
-    pub(crate) fn own_volumes(&self, services: &BTreeSet<String>) -> OwnVolumes {
+    /// The volumes of these services.
+    pub fn own_volumes(&self, services: &BTreeSet<String>) -> OwnVolumes {
         OwnVolumes::of(&self.model, &self.manifests, services)
     }
 
     /// The objects of these services, their Secrets and PVCs, and what the whole project needs.
-    pub(crate) fn objects_of(&self, services: &BTreeSet<String>) -> Vec<&(Value, Place)> {
+    pub fn objects_of(&self, services: &BTreeSet<String>) -> Vec<&(Value, Place)> {
         let mut objects = Vec::from_iter(self.objects());
         objects.retain(|it| service_of(&it.0).is_none_or(|name| services.contains(name)));
         let used = BTreeSet::from_iter(objects.iter().flat_map(|it| used_by(&it.0)));
@@ -173,15 +163,18 @@ impl Project {
     }
 
     /// The PVCs that these services mount, and that neither the files nor the cluster have.
-    pub(crate) async fn missing_claims(
+    pub async fn missing_claims(
         &self,
         session: &Session,
         services: &BTreeSet<String>,
-    ) -> Result<Vec<String>, CliError> {
+    ) -> Result<Vec<String>, ComposeError> {
         const KIND: &str = "PersistentVolumeClaim";
         let objects = self.objects_of(services);
         let used = BTreeSet::from_iter(objects.iter().flat_map(|it| used_by(&it.0)));
-        let own = BTreeSet::from_iter(self.of_kind(KIND).map(|it| crate::fields::name(&it.0)));
+        let own = BTreeSet::from_iter(
+            self.of_kind(KIND)
+                .map(|it| pontoon_diagnosis::fields::name(&it.0)),
+        );
         let (resource, mut missing) = (session.builtin(super::CLAIMS), Vec::new());
         for (kind, name) in used {
             if kind != KIND || own.contains(name.as_str()) {
@@ -198,7 +191,7 @@ impl Project {
     }
 
     /// Lets the next build make only the images of these services, with more flags for Docker.
-    pub(crate) fn choose_builds(&mut self, services: &BTreeSet<String>, flags: &[String]) {
+    pub fn choose_builds(&mut self, services: &BTreeSet<String>, flags: &[String]) {
         let model = self.model.json();
         let graph = self.graph();
         let images = BTreeSet::from_iter(
@@ -217,11 +210,11 @@ impl Project {
     }
 
     /// Lets the next build make only what is missing, or nothing.
-    pub(crate) async fn reuse_builds(
+    pub async fn reuse_builds(
         &mut self,
         session: &Session,
         may_build: bool,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), ComposeError> {
         let (model, graph) = (self.model.json(), self.graph());
         let builds = std::mem::take(&mut self.manifests.builds);
         let running = builds
@@ -256,18 +249,18 @@ impl Project {
     }
 
     /// The objects of a run. It changes the model, so the project must not be rendered again.
-    pub(crate) fn one_off(
+    pub fn one_off(
         &mut self,
         session: &Session,
-        console: &mut Console,
+        frontend: &mut dyn Frontend,
         run: &OneOff,
-    ) -> Result<OneOffObjects, CliError> {
+    ) -> Result<OneOffObjects, ComposeError> {
         let (here, mut warnings) = (Here(session), BTreeSet::new());
         run.change(&here, &mut self.model).map_err(refused)?;
         let manifests = pontoon_compose::render(&here, &self.model, &self.target, &mut warnings)
             .map_err(refused)?;
         for warning in warnings.iter().filter(|it| &*it.at.file == OneOff::SOURCE) {
-            console.note(&format!("Warning: {}", warning.message));
+            frontend.note(&format!("Warning: {}", warning.message));
         }
         run.objects(&manifests).map_err(refused)
     }

@@ -2,14 +2,15 @@
 //! container only after it has seen that no file is there.
 
 use super::{Project, refused};
-use crate::{error::CliError, fields, limits};
+use crate::{error::ComposeError, limits};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_client::internal::inspect_image;
 use pontoon_client::internal::messages::{ImageQuery, RegistryUse};
 use pontoon_client::{messages::ExecStart, streams::Said};
 use pontoon_compose::internal::{ContainerData, ImageConfig, unchecked_services};
 use pontoon_compose::{PROJECT_LABEL, Remark};
-use pontoon_operations::internal::Session;
+use pontoon_diagnosis::fields;
+use pontoon_operations::internal::{OperationError, Session};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ impl Project {
         &self,
         session: &Session,
         prunes: bool,
-    ) -> Result<Vec<Remark>, CliError> {
+    ) -> Result<Vec<Remark>, ComposeError> {
         let former = Box::pin(self.former_volumes(session, prunes)).await?;
         let (stored, mut warnings) = (&self.target.stored, Vec::new());
         for mut data in stored.container_data(&self.model, &self.manifests, &former) {
@@ -47,7 +48,7 @@ impl Project {
     }
 
     /// A workload that cannot be read may be of an earlier release.
-    pub(super) fn spare_unread_workloads(&self) -> Result<(), CliError> {
+    pub(super) fn spare_unread_workloads(&self) -> Result<(), ComposeError> {
         for (object, at) in self.objects() {
             let (kind, name) = (fields::text(object, "/kind"), fields::name(object));
             let image = self.target.image_configs.get(name);
@@ -67,7 +68,7 @@ impl Project {
         &self,
         session: &Session,
         prunes: bool,
-    ) -> Result<BTreeMap<String, BTreeSet<String>>, CliError> {
+    ) -> Result<BTreeMap<String, BTreeSet<String>>, ComposeError> {
         let (graph, stored) = (self.graph(), &self.target.stored);
         let (active, mut volumes) = (graph.choose(&[]).unwrap_or_default(), BTreeMap::new());
         for service in unchecked_services(&self.running, &self.pods) {
@@ -89,15 +90,10 @@ impl Project {
                 registry: RegistryUse::Never.into(),
                 ..ImageQuery::default()
             };
-            let unknown = |why: String| {
-                CliError::hinted(
-                    format!(
-                        "the image that {service} runs is unknown, and its container may have the only copy of a VOLUME's data: {why}"
-                    ),
-                    format!(
-                        "apply again when this is fixed, or give that data up with: pontoon delete {workload}"
-                    ),
-                )
+            let unknown = |why: String| ComposeError::UnknownFormerImage {
+                service: service.to_owned(),
+                workload: workload.to_string(),
+                why,
             };
             let answer = Box::pin(inspect_image(&session.client, query)).await;
             let image = answer.map_err(|it| unknown(it.to_string()))?;
@@ -108,12 +104,14 @@ impl Project {
         Ok(volumes)
     }
 
-    fn pods_of_service(&self, service: &str) -> Result<Vec<Pod>, CliError> {
+    fn pods_of_service(&self, service: &str) -> Result<Vec<Pod>, ComposeError> {
         let mut pods = Vec::new();
         for value in &self.pods {
-            let pod: Pod = pontoon_api::decode::typed(value).map_err(|error| {
-                CliError::usage(format!("the server's Pod cannot be read: {error}"))
-            })?;
+            let pod: Pod =
+                pontoon_api::decode::typed(value).map_err(|error| OperationError::Unreadable {
+                    kind: "Pod".to_owned(),
+                    error,
+                })?;
             let labels = pod.metadata.labels.as_ref();
             if labels
                 .and_then(|it| it.get(SERVICE_LABEL))

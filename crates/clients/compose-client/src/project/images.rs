@@ -2,7 +2,7 @@
 //! answer replaces that, so an outage changes no pod.
 
 use super::{Here, Project, docker, refused};
-use crate::{console::Console, error::CliError, limits};
+use crate::{error::ComposeError, frontend::Frontend, limits};
 use futures::{StreamExt as _, stream};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_client::ClientError;
@@ -23,7 +23,7 @@ const SERVICE_LABEL: &str = "compose.pontoon/service";
 
 /// Where a command learns of images.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum ImageLookup {
+pub enum ImageLookup {
     /// From the running workloads alone.
     #[default]
     Recorded,
@@ -73,7 +73,7 @@ impl Project {
         &mut self,
         session: &Session,
         warnings: &mut BTreeSet<Remark>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), ComposeError> {
         let recorded = recorded_images(&self.running);
         if self.image_lookup == ImageLookup::Recorded {
             self.target.image_configs = recorded;
@@ -94,11 +94,11 @@ impl Project {
 
     /// Comes last before an apply. Looks up the images that were built or loaded since the files were
     /// read, has the nodes keep new loaded images, and renders again.
-    pub(crate) async fn settle_images(
+    pub async fn settle_images(
         &mut self,
         session: &Session,
-        console: &mut Console,
-    ) -> Result<(), CliError> {
+        frontend: &mut dyn Frontend,
+    ) -> Result<(), ComposeError> {
         let recorded = recorded_images(&self.running);
         let mut uses = self.uses(session)?;
         uses.retain(|(service, image, _)| {
@@ -126,19 +126,19 @@ impl Project {
         let mut warnings = BTreeSet::new();
         self.look_up(session, lookups, &mut warnings).await?;
         for warning in warnings {
-            console.note(&format!("Warning: {warning}"));
+            frontend.note(&format!("Warning: {warning}"));
         }
         self.render(session, &mut BTreeSet::new())
     }
 
     /// Downloads the newest images of these services, or of all. The next `up` moves to them.
-    pub(crate) async fn pull(
+    pub async fn pull(
         &self,
         session: &Session,
-        console: &mut Console,
+        frontend: &mut dyn Frontend,
         services: &[String],
         ignores_buildable: bool,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), ComposeError> {
         let mut uses = image_uses(&self.manifests);
         uses.retain(|it| services.is_empty() || services.contains(&it.0));
         let built = self.built_only(ignores_buildable).await;
@@ -146,7 +146,7 @@ impl Project {
             .into_iter()
             .partition(|(service, image, _)| image.policy == "Never" || built.contains(service));
         for (service, ..) in skipped {
-            console.note(&format!(
+            frontend.note(&format!(
                 "{service} is skipped: its image is built, or is never pulled."
             ));
         }
@@ -154,39 +154,35 @@ impl Project {
         for Lookup { query, services } in lookups {
             let image = &services[0].1;
             let name = &image.name;
-            console.note(&format!("Pulling {name}."));
+            frontend.note(&format!("Pulling {name}."));
             match Box::pin(inspect_image(&session.client, query)).await {
                 Ok(found) if found.is_loaded => {
-                    console.note(&format!("Warning: {}", stays_loaded(image)))
+                    frontend.note(&format!("Warning: {}", stays_loaded(image)))
                 }
-                Ok(found) if found.is_current => console.note(&format!("{name} is up to date.")),
-                Ok(found) if image.awaits_build => console.note(&format!(
+                Ok(found) if found.is_current => frontend.note(&format!("{name} is up to date.")),
+                Ok(found) if image.awaits_build => frontend.note(&format!(
                     "{name} is {}. The next `compose up` runs it.",
                     found.digest
                 )),
-                Ok(found) => console.note(&format!(
+                Ok(found) => frontend.note(&format!(
                     "{name} is {}. The next apply runs it.",
                     found.digest
                 )),
-                Err(error) if image.awaits_build => console.note(&format!(
+                Err(error) if image.awaits_build => frontend.note(&format!(
                     "Warning: {name} was not pulled, so it must be built: {}",
                     reason(&error)
                 )),
                 Err(error) => failures.push(
                     image
                         .at
-                        .says(format!("{name} was not pulled: {}", reason(&error)))
-                        .to_string(),
+                        .says(format!("{name} was not pulled: {}", reason(&error))),
                 ),
             }
         }
         if failures.is_empty() {
             return Ok(());
         }
-        Err(CliError::hinted(
-            failures.join("\n"),
-            "running services keep their images",
-        ))
+        Err(ComposeError::NotPulled { failures })
     }
 
     /// The services with `build` whose `image` is not to be pulled. `up` prefers Docker's last build.
@@ -207,7 +203,7 @@ impl Project {
         &self,
         session: &Session,
         name: &str,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), ComposeError> {
         let mut uses = image_uses(&self.manifests);
         uses.retain(|(service, image, _)| {
             image.name == name
@@ -227,7 +223,7 @@ impl Project {
         &mut self,
         session: &Session,
         service: &str,
-    ) -> Result<bool, CliError> {
+    ) -> Result<bool, ComposeError> {
         let mut uses = image_uses(&self.manifests);
         uses.retain(|it| it.0 == service);
         let Some(image) = uses.first().map(|it| it.1.clone()) else {
@@ -244,7 +240,7 @@ impl Project {
         Ok(self.known(service, &image).is_some())
     }
 
-    fn uses(&self, session: &Session) -> Result<Vec<Use>, CliError> {
+    fn uses(&self, session: &Session) -> Result<Vec<Use>, ComposeError> {
         let rendered = pontoon_compose::render(
             &Here(session),
             &self.model,
@@ -312,7 +308,7 @@ impl Project {
         session: &Session,
         lookups: Vec<Lookup>,
         warnings: &mut BTreeSet<Remark>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), ComposeError> {
         let (mut registries, mut calls) = (BTreeMap::<String, Arc<Silence>>::new(), Vec::new());
         for Lookup { query, services } in &lookups {
             let host = registry_of(&services[0].1.name).to_owned();
@@ -414,7 +410,7 @@ fn registry_of(name: &str) -> &str {
         .unwrap_or_default()
 }
 
-fn config_of(image: &ImageUse, found: &InspectedImage) -> Result<ImageConfig, CliError> {
+fn config_of(image: &ImageUse, found: &InspectedImage) -> Result<ImageConfig, ComposeError> {
     let config: Value = serde_json::from_slice(&found.config).map_err(|error| {
         refused(image.at.says(format!(
             "the configuration of {} is malformed: {error}",

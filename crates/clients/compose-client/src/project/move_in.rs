@@ -18,25 +18,23 @@ mod transfers;
 mod tree;
 
 use super::{Project, refused, visible};
-use crate::{console::Console, error::CliError, fields};
-use clap::{Arg, ArgMatches};
+use crate::{error::ComposeError, frontend::Frontend};
 use conflicts::Conflict;
 use engine::Engine;
 use pontoon_compose::internal::Footprint;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use processes::Processes;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
-// How apply treats what Docker and other programs have.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::Args)]
-pub(crate) struct MoveInFlags {
-    /// Stop the project in this node's Docker, and copy its volumes and images.
-    #[arg(long, help_heading = "Compose files")]
+/// How an apply treats what Docker and other programs have.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct MoveInOptions {
+    /// Stops the project in this node's Docker, and copies its volumes and images.
     pub take_over: bool,
-    /// Only warn when Docker or another program has the project's ports, folders or volumes.
-    #[arg(long, help_heading = "Compose files")]
+    /// Conflicts are only warnings.
     pub ignore_conflicts: bool,
 }
 
@@ -52,32 +50,15 @@ struct Survey {
     takes_over: bool,
 }
 
-impl MoveInFlags {
-    /// For verbs whose arguments cannot get a field.
-    pub(crate) fn arguments() -> Vec<Arg> {
-        let command = <Self as clap::Args>::augment_args(clap::Command::new("flags"));
-        command.get_arguments().cloned().collect()
-    }
-
-    /// A flag that the verb lacks is unset.
-    pub(crate) fn of(matches: &ArgMatches) -> Self {
-        let is_set = |id: &str| matches!(matches.try_get_one::<bool>(id), Ok(Some(true)));
-        Self {
-            take_over: is_set("take_over"),
-            ignore_conflicts: is_set("ignore_conflicts"),
-        }
-    }
-}
-
 impl Project {
     /// Refuses to start on what others have, and says what a take-over does. It changes nothing.
-    pub(crate) async fn check_machine(
+    pub async fn check_machine(
         &self,
         session: &Session,
-        console: &mut Console,
-        flags: MoveInFlags,
-    ) -> Result<(), CliError> {
-        let survey = Box::pin(self.survey(session, console, flags)).await?;
+        frontend: &mut dyn Frontend,
+        flags: MoveInOptions,
+    ) -> Result<(), ComposeError> {
+        let survey = Box::pin(self.survey(session, frontend, flags)).await?;
         let (mut conflicts, mut preview) = (Vec::new(), Vec::new());
         if flags.take_over {
             preview = survey.plan()?.lines();
@@ -102,9 +83,9 @@ impl Project {
             conflicts.extend(survey.held_paths(&processes));
             conflicts.extend(survey.held_ports(&processes, &published));
         }
-        report(console, conflicts, flags)?;
+        report(frontend, conflicts, flags)?;
         for line in preview {
-            console.note(&line);
+            frontend.note(&line);
         }
         Ok(())
     }
@@ -112,15 +93,12 @@ impl Project {
     async fn survey(
         &self,
         session: &Session,
-        console: &mut Console,
-        flags: MoveInFlags,
-    ) -> Result<Survey, CliError> {
+        frontend: &mut dyn Frontend,
+        flags: MoveInOptions,
+    ) -> Result<Survey, ComposeError> {
         let node = self.target.local_node.clone();
         if flags.take_over && node.is_none() {
-            return Err(CliError::hinted(
-                "--take-over works only on a node of the cluster, for a user who may list nodes",
-                "make Docker's machine a node, and run the command there",
-            ));
+            return Err(ComposeError::NotOnNode);
         }
         let claims = match Box::pin(session.all(claims::KIND, &self.namespace)).await {
             Ok(all) => Some(BTreeMap::from_iter(
@@ -139,13 +117,11 @@ impl Project {
             match Box::pin(Engine::read()).await {
                 Ok(answer) => engine = answer,
                 Err(error) if flags.take_over => {
-                    return Err(CliError::usage(format!(
-                        "--take-over needs this machine's Docker: {error}"
-                    )));
+                    return Err(ComposeError::NoDocker { error });
                 }
                 Err(error) => {
                     if node.is_some() && self.running.is_empty() && Engine::has_data() {
-                        console.note(&format!("Warning: Docker may have this project's data, and could not be asked: {error}"));
+                        frontend.note(&format!("Warning: Docker may have this project's data, and could not be asked: {error}"));
                     }
                 }
             }
@@ -161,7 +137,7 @@ impl Project {
     }
 
     /// The numbers of the node's ports that the project or any Service has already.
-    async fn published_ports(&self, session: &Session) -> Result<BTreeSet<i64>, CliError> {
+    async fn published_ports(&self, session: &Session) -> Result<BTreeSet<i64>, ComposeError> {
         let mut objects = visible(session, "services", "", String::new()).await?;
         for kind in ["services", "pods"] {
             objects.extend(visible(session, kind, &self.namespace, String::new()).await?);
@@ -184,25 +160,24 @@ impl Project {
 }
 
 fn report(
-    console: &mut Console,
+    frontend: &mut dyn Frontend,
     conflicts: Vec<Conflict>,
-    flags: MoveInFlags,
-) -> Result<(), CliError> {
+    flags: MoveInOptions,
+) -> Result<(), ComposeError> {
     let (mut refusals, mut hints) = (Vec::new(), BTreeSet::new());
     for conflict in conflicts {
         if conflict.is_fatal && !flags.ignore_conflicts {
-            refusals.push(conflict.remark.to_string());
+            refusals.push(conflict.remark);
             hints.insert(conflict.hint);
         } else {
-            console.note(&format!("Warning: {}", conflict.remark));
+            frontend.note(&format!("Warning: {}", conflict.remark));
         }
     }
     if refusals.is_empty() {
         return Ok(());
     }
-    let hints = Vec::from_iter(hints).join("; ");
-    Err(CliError::hinted(
-        refusals.join("\nerror: "),
-        format!("{hints}. --ignore-conflicts starts anyway"),
-    ))
+    Err(ComposeError::Conflicts {
+        remarks: refusals,
+        hints,
+    })
 }

@@ -4,12 +4,13 @@
 //! during the copy. Its image does not exist, and it never runs.
 
 use super::limits::{POLL_PERIOD, VOLUME_WAIT};
-use crate::compose::Project;
-use crate::{error::CliError, fields};
+use crate::error::ComposeError;
+use crate::project::Project;
 use jiff::Timestamp;
 use pontoon_api::volume::local;
 use pontoon_client::{DeleteOptions, api::Patch};
 use pontoon_compose::PROJECT_LABEL;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Session, Subject, watching};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +47,7 @@ pub(super) fn holder_name(project: &str) -> String {
 
 impl Claims<'_> {
     /// Creates the missing PVCs with their mark, and the pod that holds them.
-    pub(super) async fn hold(&self) -> Result<(), CliError> {
+    pub(super) async fn hold(&self) -> Result<(), ComposeError> {
         let namespace = self
             .project
             .of_kind("Namespace")
@@ -63,22 +64,22 @@ impl Claims<'_> {
     }
 
     /// Waits until the node has mounted the volume of a PVC.
-    pub(super) async fn directory(&self, name: &str) -> Result<PathBuf, CliError> {
+    pub(super) async fn directory(&self, name: &str) -> Result<PathBuf, ComposeError> {
         let (session, namespace) = (self.session, &self.project.namespace);
-        let late = || {
-            CliError::hinted(
-                format!("the PVC {name} got no volume on this machine"),
-                format!("`pontoon why -n {namespace} pod/{}` tells why", self.holder),
-            )
+        let late = || ComposeError::NoVolume {
+            claim: name.to_owned(),
+            namespace: namespace.clone(),
+            holder: self.holder.clone(),
         };
         let claim = Subject::new(&session.builtin(KIND), namespace, name);
-        let bound = watching::until::<_, CliError>(session, &claim, Some(VOLUME_WAIT), |claim| {
-            let claim = claim.filter(|it| it["status"]["phase"] == "Bound");
-            Ok(claim.map(|it| fields::text(it, "/spec/volumeName").to_owned()))
-        });
+        let bound =
+            watching::until::<_, ComposeError>(session, &claim, Some(VOLUME_WAIT), |claim| {
+                let claim = claim.filter(|it| it["status"]["phase"] == "Bound");
+                Ok(claim.map(|it| fields::text(it, "/spec/volumeName").to_owned()))
+            });
         let volume = Box::pin(bound).await?.ok_or_else(late)?;
         let volume = Subject::new(&session.builtin("persistentvolumes"), "", &volume);
-        let mounted = watching::until_polled::<_, CliError>(
+        let mounted = watching::until_polled::<_, ComposeError>(
             session,
             &volume,
             Some(VOLUME_WAIT),
@@ -89,7 +90,7 @@ impl Claims<'_> {
     }
 
     /// Refuses unless each PVC still has its mark, and no other pod.
-    pub(super) async fn check_unused(&self) -> Result<(), CliError> {
+    pub(super) async fn check_unused(&self) -> Result<(), ComposeError> {
         let namespace = &self.project.namespace;
         for name in &self.names {
             let claim = self
@@ -97,9 +98,9 @@ impl Claims<'_> {
                 .get_in(&self.session.builtin(KIND), namespace, name)
                 .await?;
             if !is_partial(&claim.value) {
-                return Err(CliError::usage(format!(
-                    "the PVC {name} got data meanwhile, and is not overwritten"
-                )));
+                return Err(ComposeError::ClaimFilled {
+                    claim: name.to_string(),
+                });
             }
         }
         for pod in self.session.all("pods", namespace).await? {
@@ -117,7 +118,7 @@ impl Claims<'_> {
     }
 
     /// A workload that waits for a PVC would start as soon as that exists.
-    pub(super) fn check_unawaited(&self) -> Result<(), CliError> {
+    pub(super) fn check_unawaited(&self) -> Result<(), ComposeError> {
         for workload in &self.project.running {
             for volume in fields::list(workload, "/spec/template/spec/volumes") {
                 let name = fields::text(volume, "/persistentVolumeClaim/claimName");
@@ -129,7 +130,7 @@ impl Claims<'_> {
         Ok(())
     }
 
-    pub(super) async fn mark_verified(&self) -> Result<(), CliError> {
+    pub(super) async fn mark_verified(&self) -> Result<(), ComposeError> {
         let session = self.session;
         let body = json!({"metadata": {"annotations": {MARK: session.now().to_string()}}});
         // Apply looks at the first replica's PVC, so that comes last.
@@ -147,17 +148,16 @@ impl Claims<'_> {
     }
 
     /// Deletes the pod. It does not wait, because the project is down meanwhile.
-    pub(super) async fn release(&self) -> Result<(), CliError> {
+    pub(super) async fn release(&self) -> Result<(), ComposeError> {
         let (session, namespace) = (self.session, &self.project.namespace);
         let pods = session.builtin("pods");
         let Some(pod) = Box::pin(session.find_in(&pods, namespace, &self.holder)).await? else {
             return Ok(());
         };
         if fields::text(&pod.value, "/spec/containers/0/image") != NO_IMAGE {
-            return Err(CliError::usage(format!(
-                "the pod {} does not belong to a take-over",
-                self.holder
-            )));
+            return Err(ComposeError::ForeignHolder {
+                pod: self.holder.clone(),
+            });
         }
         let target = pods.target(namespace, &self.holder);
         match Box::pin(session.client.delete(target, DeleteOptions::default())).await {
@@ -166,7 +166,7 @@ impl Claims<'_> {
         }
     }
 
-    async fn remove_earlier_holder(&self) -> Result<(), CliError> {
+    async fn remove_earlier_holder(&self) -> Result<(), ComposeError> {
         self.release().await?;
         let session = self.session;
         let pod = Subject::new(
@@ -177,14 +177,13 @@ impl Claims<'_> {
         if Box::pin(watching::until_gone(session, &pod, "", Some(VOLUME_WAIT))).await? {
             return Ok(());
         }
-        Err(CliError::usage(format!(
-            "the node does not remove the pod {}",
-            self.holder
-        )))
+        Err(ComposeError::HolderStays {
+            pod: self.holder.clone(),
+        })
     }
 
     /// An object that exists stays as it is.
-    async fn create(&self, kind: &str, object: &Value) -> Result<(), CliError> {
+    async fn create(&self, kind: &str, object: &Value) -> Result<(), ComposeError> {
         let session = self.session;
         let target = session.builtin(kind).target(fields::namespace(object), "");
         let sent = session.client.create(
@@ -252,19 +251,18 @@ impl Claims<'_> {
     }
 }
 
-fn in_use(user: &str, claim: &str) -> CliError {
-    CliError::hinted(
-        format!("{user} uses the PVC {claim}, and would see an incomplete copy"),
-        "remove it first, as with `pontoon compose down`",
-    )
+fn in_use(user: &str, claim: &str) -> ComposeError {
+    ComposeError::ClaimInUse {
+        user: user.to_owned(),
+        claim: claim.to_owned(),
+    }
 }
 
-fn mounted_at(claim: &str, volume: &Value) -> Result<Option<PathBuf>, CliError> {
+fn mounted_at(claim: &str, volume: &Value) -> Result<Option<PathBuf>, ComposeError> {
     if fields::text(volume, "/spec/csi/driver") != local::DRIVER {
-        return Err(CliError::hinted(
-            format!("a take-over fills only local volumes, and the PVC {claim} has another kind"),
-            "delete the PVC, and give the volume x-pontoon: {class: pontoon-local}",
-        ));
+        return Err(ComposeError::VolumeNotLocal {
+            claim: claim.to_owned(),
+        });
     }
     let Some(path) = volume["metadata"]["annotations"][local::DIRECTORY].as_str() else {
         return Ok(None);
@@ -278,10 +276,10 @@ fn mounted_at(claim: &str, volume: &Value) -> Result<Option<PathBuf>, CliError> 
         .iter()
         .any(|it| path.ends_with(home.join(it)))
     {
-        return Err(CliError::usage(format!(
-            "{} is not the directory of the PVC {claim}",
-            path.display()
-        )));
+        return Err(ComposeError::WrongDirectory {
+            path,
+            claim: claim.to_owned(),
+        });
     }
     Ok(path.is_dir().then_some(path))
 }

@@ -5,9 +5,12 @@ use super::conflicts::Conflict;
 use super::engine::{self, Engine};
 use super::limits::{PROGRESS_LINE_PERIOD, PROGRESS_PERIOD};
 use super::transfers::{Plan, Transfer};
-use super::{MoveInFlags, images, tree};
-use crate::compose::{Project, refused};
-use crate::{console::Console, error::CliError, progress::Progress};
+use super::{MoveInOptions, images, tree};
+use crate::{error::ComposeError, frontend::Frontend};
+use crate::{
+    error::REPEAT,
+    project::{Project, refused},
+};
 use indicatif::HumanBytes;
 use pontoon_client::messages::ApplySetRequest;
 use pontoon_compose::PROJECT_LABEL;
@@ -19,9 +22,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, io, time::Instant};
 
-pub(super) const REPEAT: &str =
-    "Docker's data is unchanged. Remove the cause, and repeat the command";
-
 /// A volume that is ready to be copied.
 struct Job<'a> {
     transfer: &'a Transfer<'a>,
@@ -31,26 +31,26 @@ struct Job<'a> {
 
 impl Project {
     /// Does all of a take-over but the apply, in place of [`Project::build`].
-    pub(crate) async fn take_over(
+    pub async fn take_over(
         &mut self,
         session: &Session,
-        console: &mut Console,
-        flags: MoveInFlags,
-    ) -> Result<(), CliError> {
-        let survey = Box::pin(self.survey(session, console, flags)).await?;
+        frontend: &mut dyn Frontend,
+        flags: MoveInOptions,
+    ) -> Result<(), ComposeError> {
+        let survey = Box::pin(self.survey(session, frontend, flags)).await?;
         let plan = survey.plan()?;
         if let Some(first) = plan.copies.first() {
             check_rights(first).await?;
         }
         let _lock = lock(&plan)?;
         for image in plan.images() {
-            Box::pin(images::bring(self, session, console, &plan, image)).await?;
+            Box::pin(images::bring(self, session, frontend, &plan, image)).await?;
         }
         // Docker's tags stay as they are, for the way back.
         for build in &mut self.manifests.builds {
             build.image = None;
         }
-        Box::pin(self.build(session, console)).await?;
+        Box::pin(self.build(session, frontend)).await?;
         for image in plan.images() {
             if images::was_pulled(image).await {
                 Box::pin(self.mark_stand_in(session, image)).await?;
@@ -58,13 +58,13 @@ impl Project {
         }
         Box::pin(self.rehearse(session)).await?;
         // The images may have added volumes.
-        let survey = Box::pin(self.survey(session, console, flags)).await?;
+        let survey = Box::pin(self.survey(session, frontend, flags)).await?;
         let plan = survey.plan()?;
-        super::report(console, left_behind(&plan), flags)?;
-        Box::pin(self.switch(session, console, &plan)).await
+        super::report(frontend, left_behind(&plan), flags)?;
+        Box::pin(self.switch(session, frontend, &plan)).await
     }
 
-    async fn rehearse(&self, session: &Session) -> Result<(), CliError> {
+    async fn rehearse(&self, session: &Session) -> Result<(), ComposeError> {
         let request = ApplySetRequest {
             objects: self
                 .objects()
@@ -87,9 +87,9 @@ impl Project {
     async fn switch(
         &self,
         session: &Session,
-        console: &mut Console,
+        frontend: &mut dyn Frontend,
         plan: &Plan<'_>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), ComposeError> {
         let sources = sources(plan)?;
         let mut patterns: BTreeMap<&str, &str> = BTreeMap::new();
         for &source in &sources {
@@ -107,12 +107,12 @@ impl Project {
             patterns,
             holder: claims::holder_name(&plan.survey.footprint.project),
         };
-        let done = Box::pin(self.stop_and_copy(console, plan, &claims, &sources)).await;
+        let done = Box::pin(self.stop_and_copy(frontend, plan, &claims, &sources)).await;
         // The project can start beside this pod.
         if !sources.is_empty()
             && let Err(error) = Box::pin(claims.release()).await
         {
-            console.note(&format!(
+            frontend.note(&format!(
                 "Warning: the pod {} was not deleted: {error}",
                 claims.holder
             ));
@@ -123,26 +123,26 @@ impl Project {
     /// After a failure, Docker runs what it ran before.
     async fn stop_and_copy(
         &self,
-        console: &mut Console,
+        frontend: &mut dyn Frontend,
         plan: &Plan<'_>,
         claims: &Claims<'_>,
         sources: &[&Transfer<'_>],
-    ) -> Result<(), CliError> {
+    ) -> Result<(), ComposeError> {
         let mut jobs = Vec::new();
         if !sources.is_empty() {
-            console.note("Preparing the volumes. Docker has not been stopped yet.");
+            frontend.note("Preparing the volumes. Docker has not been stopped yet.");
             jobs = Box::pin(prepare(claims, sources)).await?;
         }
         // Before the stop, so that an interrupted command has printed it too.
-        self.tell_way_back(claims.session, console, plan);
-        let mut done = Box::pin(copy_at_rest(console, plan, &jobs)).await;
+        self.tell_way_back(claims.session, frontend, plan);
+        let mut done = Box::pin(copy_at_rest(frontend, plan, &jobs)).await;
         if done.is_ok() {
             done = Box::pin(claims.mark_verified()).await;
         } else {
             // The copies may have filled the disk that Docker needs.
             for job in &jobs {
                 if let Err(error) = tree::clear(&job.to) {
-                    console.note(&format!(
+                    frontend.note(&format!(
                         "Warning: an incomplete copy stays in {}: {error}",
                         job.to.display()
                     ));
@@ -150,14 +150,14 @@ impl Project {
             }
         }
         if done.is_err() {
-            Box::pin(start_again(console, plan)).await;
+            Box::pin(start_again(frontend, plan)).await;
         }
         done
     }
 
-    fn tell_way_back(&self, session: &Session, console: &mut Console, plan: &Plan<'_>) {
+    fn tell_way_back(&self, session: &Session, frontend: &mut dyn Frontend, plan: &Plan<'_>) {
         let selector = format!("{PROJECT_LABEL}={}", self.name);
-        console.note("The way back to Docker:");
+        frontend.note("The way back to Docker:");
         // Deleting the pods waits until they have stopped.
         for kinds in ["deployments,daemonsets,jobs,services,ingresses", "pods"] {
             let words = [
@@ -168,14 +168,14 @@ impl Project {
                 "-l",
                 selector.as_str(),
             ];
-            console.note(&format!("  {}", session.program().args(words)));
+            frontend.note(&format!("  {}", session.program().args(words)));
         }
         for command in plan.docker_commands() {
-            console.note(&format!("  {command}"));
+            frontend.note(&format!("  {command}"));
         }
-        console.note("Docker's volumes then have the data from before the take-over.");
+        frontend.note("Docker's volumes then have the data from before the take-over.");
         for path in plan.paths() {
-            console.note(&format!(
+            frontend.note(&format!(
                 "{} has the newest data, so never run both at once.",
                 path.display()
             ));
@@ -186,13 +186,13 @@ impl Project {
 impl Job<'_> {
     async fn run(
         &self,
-        console: &mut Console,
+        frontend: &mut dyn Frontend,
         doing: &str,
         work: fn(&Path, &Path, &AtomicU64) -> io::Result<()>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), ComposeError> {
         let (title, total) = (format!("{doing} {}", self.transfer), HumanBytes(self.bytes));
-        console.note(&format!("{title}, {total}."));
-        let progress = Progress::new(console.terminal(), title.clone());
+        frontend.note(&format!("{title}, {total}."));
+        let progress = frontend.progress(title.clone());
         let (from, to) = (self.transfer.volume.mountpoint.clone(), self.to.clone());
         let (done, mut last_line) = (Arc::new(AtomicU64::new(0)), Instant::now());
         let counter = Arc::clone(&done);
@@ -206,20 +206,20 @@ impl Job<'_> {
                 "{title}: {} of {total}",
                 HumanBytes(done.load(Ordering::Relaxed))
             );
-            if !console.terminal().errors && last_line.elapsed() >= PROGRESS_LINE_PERIOD {
-                console.note(&state);
+            if !frontend.shows_progress() && last_line.elapsed() >= PROGRESS_LINE_PERIOD {
+                frontend.note(&state);
                 last_line = Instant::now();
             }
-            progress.set(state);
+            progress(state);
         }
     }
 }
 
-pub(super) fn docker_failed(error: io::Error) -> CliError {
-    CliError::hinted(format!("docker failed: {error}"), REPEAT)
+pub(super) fn docker_failed(error: io::Error) -> ComposeError {
+    ComposeError::Docker { error }
 }
 
-async fn check_rights(transfer: &Transfer<'_>) -> Result<(), CliError> {
+async fn check_rights(transfer: &Transfer<'_>) -> Result<(), ComposeError> {
     if !rustix::process::geteuid().is_root() {
         return Err(transfer.refusal(
             "only root can read it, and keep its files' owners",
@@ -237,7 +237,7 @@ async fn check_rights(transfer: &Transfer<'_>) -> Result<(), CliError> {
 }
 
 /// Keeps a second take-over of these volumes out, for as long as the files are open.
-fn lock(plan: &Plan<'_>) -> Result<BTreeMap<PathBuf, fs::File>, CliError> {
+fn lock(plan: &Plan<'_>) -> Result<BTreeMap<PathBuf, fs::File>, ComposeError> {
     let mut locks = BTreeMap::new();
     for copy in &plan.copies {
         // A container may lock the volume's own directory.
@@ -272,7 +272,7 @@ fn left_behind(plan: &Plan<'_>) -> Vec<Conflict> {
 }
 
 /// One volume for each place.
-fn sources<'a>(plan: &'a Plan<'a>) -> Result<Vec<&'a Transfer<'a>>, CliError> {
+fn sources<'a>(plan: &'a Plan<'a>) -> Result<Vec<&'a Transfer<'a>>, ComposeError> {
     let mut places: BTreeMap<(&str, &str), &Transfer<'_>> = BTreeMap::new();
     for copy in &plan.copies {
         let Some(claim) = copy.claim.as_deref() else {
@@ -299,7 +299,7 @@ fn sources<'a>(plan: &'a Plan<'a>) -> Result<Vec<&'a Transfer<'a>>, CliError> {
 async fn prepare<'a>(
     claims: &Claims<'_>,
     sources: &[&'a Transfer<'a>],
-) -> Result<Vec<Job<'a>>, CliError> {
+) -> Result<Vec<Job<'a>>, ComposeError> {
     claims.check_unawaited()?;
     Box::pin(claims.hold()).await?;
     let mut roots = Vec::new();
@@ -309,7 +309,7 @@ async fn prepare<'a>(
     }
     Box::pin(claims.check_unused()).await?;
     for root in &roots {
-        tree::clear(root).map_err(CliError::file(root))?;
+        tree::clear(root).map_err(ComposeError::file(root))?;
     }
     let (mut jobs, mut needs) = (Vec::new(), BTreeMap::<u64, u64>::new());
     for (&transfer, root) in sources.iter().zip(roots) {
@@ -347,33 +347,30 @@ async fn prepare<'a>(
 }
 
 async fn copy_at_rest(
-    console: &mut Console,
+    frontend: &mut dyn Frontend,
     plan: &Plan<'_>,
     jobs: &[Job<'_>],
-) -> Result<(), CliError> {
-    Box::pin(stop(console, plan)).await?;
+) -> Result<(), ComposeError> {
+    Box::pin(stop(frontend, plan)).await?;
     let starts = Box::pin(last_starts(plan)).await?;
     for job in jobs {
-        job.run(console, "Copying", tree::copy).await?;
-        job.run(console, "Verifying", tree::verify).await?;
+        job.run(frontend, "Copying", tree::copy).await?;
+        job.run(frontend, "Verifying", tree::verify).await?;
     }
     if Box::pin(last_starts(plan)).await? != starts {
-        return Err(CliError::hinted(
-            "Docker started a container of the project during the copy",
-            REPEAT,
-        ));
+        return Err(ComposeError::StartedDuringCopy);
     }
     Ok(())
 }
 
 /// Undoes [`stop`]. A container that fails does not hold the others back.
-async fn start_again(console: &mut Console, plan: &Plan<'_>) {
+async fn start_again(frontend: &mut dyn Frontend, plan: &Plan<'_>) {
     for container in &plan.survey.engine.containers {
         if plan.survey.owns(container)
             && let Some(policy) = container.restart()
             && let Err(error) = engine::ask(&["update", "--restart", &policy, &container.id]).await
         {
-            console.note(&format!(
+            frontend.note(&format!(
                 "Warning: {} did not get its restart policy back: {error}",
                 container.name()
             ));
@@ -382,15 +379,15 @@ async fn start_again(console: &mut Console, plan: &Plan<'_>) {
     for (_, container) in &plan.containers {
         if container.state.running {
             let name = container.name();
-            console.note(&format!("Starting the Docker container {name} again."));
+            frontend.note(&format!("Starting the Docker container {name} again."));
             if let Err(error) = engine::run(&["start", &container.id]).await {
-                console.note(&format!("Warning: {name} did not start: {error}"));
+                frontend.note(&format!("Warning: {name} did not start: {error}"));
             }
         }
     }
 }
 
-async fn stop(console: &mut Console, plan: &Plan<'_>) -> Result<(), CliError> {
+async fn stop(frontend: &mut dyn Frontend, plan: &Plan<'_>) -> Result<(), ComposeError> {
     // At a boot, Docker starts also a stopped container that has `restart: always`.
     for container in &plan.survey.engine.containers {
         if plan.survey.owns(container) && container.restart().is_some() {
@@ -401,7 +398,7 @@ async fn stop(console: &mut Console, plan: &Plan<'_>) -> Result<(), CliError> {
     }
     for (_, container) in plan.containers.iter().rev() {
         if container.state.running {
-            console.note(&format!(
+            frontend.note(&format!(
                 "Stopping the Docker container {}.",
                 container.name()
             ));
@@ -414,7 +411,7 @@ async fn stop(console: &mut Console, plan: &Plan<'_>) -> Result<(), CliError> {
 }
 
 /// When each container started that could change the data. It refuses if one runs.
-async fn last_starts(plan: &Plan<'_>) -> Result<BTreeMap<String, String>, CliError> {
+async fn last_starts(plan: &Plan<'_>) -> Result<BTreeMap<String, String>, ComposeError> {
     let engine = Engine::read().await.map_err(docker_failed)?;
     let is_copied = |name: &str| plan.copies.iter().any(|it| it.volume.name == name);
     let mut starts = BTreeMap::new();
@@ -426,13 +423,9 @@ async fn last_starts(plan: &Plan<'_>) -> Result<BTreeMap<String, String>, CliErr
                 .any(|it| it.is_writable && is_copied(&it.name))
         {
             if container.state.running {
-                return Err(CliError::hinted(
-                    format!(
-                        "something has started the Docker container {} again",
-                        container.name()
-                    ),
-                    "disable the systemd unit or updater that starts it, and repeat the command",
-                ));
+                return Err(ComposeError::StartedAgain {
+                    container: container.name().to_owned(),
+                });
             }
             starts.insert(container.id, container.state.started_at);
         }

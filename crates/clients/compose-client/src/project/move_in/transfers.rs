@@ -2,7 +2,7 @@
 
 use super::engine::{Container, Volume};
 use super::{Survey, claims};
-use crate::error::CliError;
+use crate::error::ComposeError;
 use pontoon_compose::{Place, internal::ServiceFootprint};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,11 +69,18 @@ impl<'a> Transfer<'a> {
         }
     }
 
-    pub(super) fn refusal(&self, reason: impl fmt::Display, hint: impl Into<String>) -> CliError {
+    pub(super) fn refusal(
+        &self,
+        reason: impl fmt::Display,
+        hint: impl Into<String>,
+    ) -> ComposeError {
         let remark = self
             .at
             .says(format!("{self} cannot be taken over: {reason}"));
-        CliError::hinted(remark.to_string(), hint)
+        ComposeError::VolumeRefused {
+            remark,
+            advice: hint.into(),
+        }
     }
 }
 
@@ -127,11 +134,11 @@ impl Survey {
         all
     }
 
-    pub(super) fn refuse_partial_copies(&self) -> Result<(), CliError> {
+    pub(super) fn refuse_partial_copies(&self) -> Result<(), ComposeError> {
         self.refuse_partial_copies_except(&[])
     }
 
-    fn refuse_partial_copies_except(&self, copies: &[Transfer<'_>]) -> Result<(), CliError> {
+    fn refuse_partial_copies_except(&self, copies: &[Transfer<'_>]) -> Result<(), ComposeError> {
         for mount in self
             .footprint
             .services
@@ -145,20 +152,18 @@ impl Survey {
                 let remark = mount.at.says(format!(
                     "the PVC {name} has an incomplete copy of a Docker volume"
                 ));
-                return Err(CliError::hinted(
-                    remark.to_string(),
-                    format!(
-                        "repeat --take-over where Docker has the volume, or drop the copy: pontoon delete -n {} --ignore-not-found pod/{} pvc/{name}",
-                        self.namespace,
-                        claims::holder_name(&self.footprint.project)
-                    ),
-                ));
+                return Err(ComposeError::PartialCopy {
+                    remark,
+                    namespace: self.namespace.clone(),
+                    holder: claims::holder_name(&self.footprint.project),
+                    claim: name.to_owned(),
+                });
             }
         }
         Ok(())
     }
 
-    pub(super) fn plan(&self) -> Result<Plan<'_>, CliError> {
+    pub(super) fn plan(&self) -> Result<Plan<'_>, ComposeError> {
         let mut plan = Plan {
             survey: self,
             containers: Vec::new(),
@@ -174,13 +179,9 @@ impl Survey {
             if container.host_config.auto_remove
                 || plan.containers.iter().all(|it| it.1.id != container.id)
             {
-                return Err(CliError::hinted(
-                    format!(
-                        "the project's Docker container {} is no service of these files",
-                        container.name()
-                    ),
-                    "add its file or --profile, or stop it",
-                ));
+                return Err(ComposeError::UnknownContainer {
+                    container: container.name().to_owned(),
+                });
             }
         }
         for transfer in self.transfers() {
@@ -202,13 +203,9 @@ impl Survey {
             && plan.kept.is_empty()
             && !is_deployed
         {
-            return Err(CliError::hinted(
-                format!(
-                    "Docker has no container and no volume of the project {}",
-                    self.footprint.project
-                ),
-                "`docker compose ls --all` lists its projects. Name one with --project-name, or leave --take-over out",
-            ));
+            return Err(ComposeError::NothingToTakeOver {
+                project: self.footprint.project.clone(),
+            });
         }
         Ok(plan)
     }
@@ -223,7 +220,7 @@ impl Survey {
         })
     }
 
-    fn check_copy(&self, transfer: &Transfer<'_>) -> Result<(), CliError> {
+    fn check_copy(&self, transfer: &Transfer<'_>) -> Result<(), ComposeError> {
         if !transfer.volume.is_directory() {
             return Err(transfer.refusal(
                 "a driver or a device has its files",
@@ -249,7 +246,7 @@ impl Survey {
     }
 
     /// When both sides have been written to, only a person can choose.
-    fn check_kept(&self, transfer: &Transfer<'_>, claim: &Value) -> Result<(), CliError> {
+    fn check_kept(&self, transfer: &Transfer<'_>, claim: &Value) -> Result<(), ComposeError> {
         let name = transfer.claim.as_deref().unwrap_or_default();
         if !claim["metadata"]["deletionTimestamp"].is_null() {
             return Err(transfer.refusal(

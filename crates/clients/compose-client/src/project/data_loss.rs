@@ -2,7 +2,7 @@
 //! It never stops the command, because scripts rely on these commands.
 
 use super::container_data::{SERVICE_LABEL, may_run};
-use crate::console::Console;
+use crate::frontend::Frontend;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet};
 use k8s_openapi::api::{batch::v1::Job, core::v1::Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -15,16 +15,16 @@ use std::collections::BTreeSet;
 type PodReader = fn(&Found) -> Option<(ObjectMeta, i32)>;
 
 /// For an object that is about to lose all its pods.
-pub(crate) fn warn(console: &mut Console, object: &Found) {
+pub fn warn(frontend: &mut dyn Frontend, object: &Found) {
     if let Some(text) = warning(object, 0) {
-        console.note(&text);
+        frontend.note(&text);
     }
 }
 
 /// For objects that will keep at most `kept_pods` each.
-pub(crate) async fn read_and_warn(
+pub async fn read_and_warn(
     session: &Session,
-    console: &mut Console,
+    frontend: &mut dyn Frontend,
     subjects: &[Subject],
     kept_pods: u32,
 ) {
@@ -41,7 +41,7 @@ pub(crate) async fn read_and_warn(
         }
     }
     for text in warnings {
-        console.note(&text);
+        frontend.note(&text);
     }
 }
 
