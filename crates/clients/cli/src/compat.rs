@@ -1,35 +1,22 @@
 //! Forms that released programs call.
 
-mod access;
-pub(crate) mod findings;
 pub(crate) mod verbs;
 
+pub use crate::invocation::compat::adopt;
+
 use crate::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
-use crate::{Console, Globals, Surroundings, UserCommand, Verb};
 use crate::{
-    command::{Invocation, Subcommand, process, variable},
-    session,
+    command::{Subcommand, variable},
+    invocation::compat::invocation,
+    process, session,
 };
-use crate::{embed, exit, globals::impersonation};
+use crate::{
+    console::Console,
+    globals::{Globals, Surroundings},
+    verbs::{UserCommand, Verb},
+};
 use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
-use pontoon_identity::kubeconfig::Impersonation;
-use std::{process::ExitCode, sync::OnceLock};
-
-/// The released functions have no parameter for `--as`.
-static ADOPTED: OnceLock<Impersonation> = OnceLock::new();
-
-/// Takes the flags of this process's command line. Only the first call counts.
-pub fn adopt(matches: &ArgMatches) {
-    ADOPTED.get_or_init(|| impersonation::read(matches));
-}
-
-fn invocation(globals: Globals, surroundings: &Surroundings) -> Invocation {
-    Invocation {
-        globals,
-        impersonation: ADOPTED.get().cloned().unwrap_or_default(),
-        surroundings: *surroundings,
-    }
-}
+use std::process::ExitCode;
 
 /// The verbs and the global flags, and nothing else.
 pub fn command() -> Command {
@@ -105,46 +92,9 @@ pub async fn run(
     run_verb(Verb::User(verb), globals, surroundings, console).await
 }
 
-/// What a verb did.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Outcome {
-    /// See [`exit`].
-    pub code: u8,
-    /// Standard output.
-    pub out: String,
-    /// Standard error.
-    pub err: String,
-}
-
-impl embed::Cluster {
-    /// Runs the words behind `pontoon`, with `input` as standard input.
-    pub async fn run(&self, words: &[String], input: Vec<u8>) -> Outcome {
-        let (mut console, printed) = embed::confined::capture(input);
-        let code = match embed::confined::parse(words) {
-            Ok((verb, invocation)) => {
-                let open = || Ok(self.session_with(&invocation.globals));
-                verb.run(&open, &invocation, &mut console).await
-            }
-            Err(complaint) => {
-                console.note(&complaint.to_string());
-                exit::TROUBLE
-            }
-        };
-        let [out, err] = printed();
-        Outcome { code, out, err }
-    }
-
-    /// The cluster of the user's kubeconfig. Call it inside a tokio runtime.
-    ///
-    /// # Errors
-    /// When there is no kubeconfig that can be used.
-    pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, embed::Error> {
-        invocation(globals.clone(), surroundings).cluster()
-    }
-}
-
-/// A server of 0.1.0 does not name the object that it refuses.
-pub(crate) fn is_one_object_too_large(error: &pontoon_client::ClientError) -> bool {
-    error.to_string().contains("too large: the object has")
+/// Adds the flags before the verb, and behind every verb that has no `--as` of its own. A program
+/// that calls this and [`run_verb`](crate::run_verb) must call [`adopt`](crate::globals::impersonation::adopt).
+#[must_use]
+pub fn with_flags(command: Command) -> Command {
+    process::with_impersonation(command)
 }

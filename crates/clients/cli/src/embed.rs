@@ -3,14 +3,15 @@
 //! A verb that runs here is confined: it reads no file or variable of this machine, fetches no URL
 //! and starts no program. So a server can run it for a user.
 
+mod compat;
 pub(crate) mod confined;
 pub(crate) mod findings;
 pub(crate) mod preview;
 
-pub use crate::compat::{Outcome, findings::rest_after};
+pub use compat::{Outcome, rest_after};
 pub use pontoon_operations::internal::Resource;
 
-use crate::{Globals, command::Invocation, error::CliError, session};
+use crate::{error::CliError, globals::Globals, invocation::Invocation, session};
 use confined::CONFINED;
 use pontoon_client::{Client, ClientError};
 use pontoon_operations::internal::{Catalog, OperationError, Session};
@@ -35,28 +36,6 @@ pub fn yaml(object: &Value) -> String {
     crate::output::yaml::block(object)
 }
 
-impl Invocation {
-    /// The cluster of the user's kubeconfig. Call it inside a tokio runtime.
-    ///
-    /// # Errors
-    /// When there is no kubeconfig that can be used.
-    pub fn cluster(&self) -> Result<Cluster, Error> {
-        // It names no session, so each verb is a change of its own in the history.
-        let agent = format!("pontoon-console/{}", self.surroundings.version);
-        let session = session::open_as(&agent, self)?;
-        session.learn_servers();
-        let Session {
-            client, namespace, ..
-        } = session;
-        let server = Some(crate::kubeconfig::read(self)?.base.server);
-        Ok(Cluster {
-            client,
-            namespace,
-            server,
-        })
-    }
-}
-
 impl Cluster {
     /// The cluster of a client.
     #[must_use]
@@ -67,6 +46,23 @@ impl Cluster {
             namespace,
             server: None,
         }
+    }
+
+    /// The cluster of the user's kubeconfig.
+    pub(crate) fn of(invocation: &Invocation) -> Result<Self, Error> {
+        // It names no session, so each verb is a change of its own in the history.
+        let agent = format!("pontoon-console/{}", invocation.surroundings.version);
+        let session = session::open_as(&agent, invocation)?;
+        session.learn_servers();
+        let Session {
+            client, namespace, ..
+        } = session;
+        let server = Some(crate::kubeconfig::read(invocation)?.base.server);
+        Ok(Self {
+            client,
+            namespace,
+            server,
+        })
     }
 
     /// For requests that are no verb.

@@ -301,7 +301,7 @@ fn refusal(status: &Status, context: &str) -> String {
     if reason.is_empty() {
         format!("Error from server: {context}{message}")
     } else {
-        let hint = crate::rights::of_refusal(&message).unwrap_or_default();
+        let hint = pontoon_diagnosis::rights::of_refusal(&message).unwrap_or_default();
         with_hint(
             format!("Error from server ({reason}): {context}{message}"),
             &hint,

@@ -1,10 +1,10 @@
 //! Types command lines at a cluster and captures what they print.
 #![allow(clippy::unwrap_used)]
 
-use crate::{Console, Surroundings, console::Terminal};
+use crate::{command::Subcommand, invocation::Invocation, session};
 use crate::{
-    command::{Invocation, Subcommand},
-    session,
+    console::{Console, Terminal},
+    globals::Surroundings,
 };
 use clap::FromArgMatches as _;
 use parking_lot::Mutex;

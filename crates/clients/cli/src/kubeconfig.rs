@@ -5,9 +5,9 @@
 mod stopped;
 
 use crate::{
-    command::Invocation,
     error::CliError,
     globals::{Globals, Surroundings, impersonation},
+    invocation::Invocation,
 };
 use pontoon_identity::{
     EpochFile, Kubeconfig,

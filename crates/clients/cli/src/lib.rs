@@ -30,9 +30,11 @@ mod arguments;
 mod compat;
 mod compose;
 mod error;
+mod invocation;
 mod kubeconfig;
 mod limits;
 mod manifests;
+mod process;
 mod progress;
 mod session;
 mod subjects;
@@ -49,4 +51,4 @@ pub use globals::{Globals, Surroundings};
 pub use kubeconfig::finds;
 pub use verbs::{UserCommand, Verb};
 
-use pontoon_diagnosis::{fields, rights};
+use pontoon_diagnosis::fields;

@@ -6,13 +6,12 @@ mod sources;
 
 pub(crate) use flags::{PullPolicy, VerbFlags};
 
-use crate::{
-    compose::ComposeArgs, console::Console, error::CliError, fields, limits, output::yaml,
-};
+use crate::{compose::ComposeArgs, console::Console, error::CliError, limits, output::yaml};
 use pontoon_api::decode::SyntaxError;
 use pontoon_api::manifest::{self, Place};
 use pontoon_client::ClientError;
 use pontoon_compose_client::internal::{Project, is_compose, read_project};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Resource, Session, files};
 use pontoon_types::internal::check_pasted;
 use serde_json::Value;

@@ -1,9 +1,9 @@
 //! Opens the session that flags and kubeconfig choose.
 
 use crate::{
-    command::Invocation,
     error::CliError,
     globals::{Globals, Surroundings},
+    invocation::Invocation,
     kubeconfig,
 };
 use pontoon_client::{Client, Transport, history::agent_of_one_run, sign_in::SignIn};

@@ -1,7 +1,8 @@
 //! A pod starts also if its node could not give a volume its size. Its Event tells at once, and the
 //! PVC's condition follows later.
 
-use crate::{error::CliError, fields};
+use crate::error::CliError;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use serde_json::Value;
 use std::collections::BTreeMap;

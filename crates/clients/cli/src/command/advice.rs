@@ -63,7 +63,7 @@ wait --local --output -o
 
 /// A hint for a command line that was refused; none where clap says enough. `words` are as they
 /// were typed.
-pub(super) fn hint(command: &Command, error: &clap::Error, words: &[String]) -> Option<String> {
+pub(crate) fn hint(command: &Command, error: &clap::Error, words: &[String]) -> Option<String> {
     let told = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),
         _ => None,

@@ -3,14 +3,16 @@
 //! Programs may build a released `NameArgs` whole, so it gains no field. To add a flag, flatten it
 //! into a `NameOptions` as `drain` does, and give the flag its default in `compat/verbs.rs`.
 
-use super::Invocation;
-use crate::verbs::{
-    ack, annotate, api_resources, apply, attach, backup, can_i, cluster, completion, compose,
-    config, cordon, cp, create, delete, describe, diff, drain, edit, events, exec, explain, expose,
-    get, history, image, label, logs, patch, plan, port_forward, proxy, rebalance, replace,
-    restore, rollout, run, scale, set, taint, top, undo, version, volume, wait, why,
-};
 use crate::{console::Console, error::CliError, exit};
+use crate::{
+    invocation::Invocation,
+    verbs::{
+        ack, annotate, api_resources, apply, attach, backup, can_i, cluster, completion, compose,
+        config, cordon, cp, create, delete, describe, diff, drain, edit, events, exec, explain,
+        expose, get, history, image, label, logs, patch, plan, port_forward, proxy, rebalance,
+        replace, restore, rollout, run, scale, set, taint, top, undo, version, volume, wait, why,
+    },
+};
 use futures::future::LocalBoxFuture;
 use pontoon_operations::internal::Session;
 use std::cell::OnceCell;

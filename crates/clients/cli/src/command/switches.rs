@@ -5,7 +5,7 @@ use std::ffi::OsString;
 
 /// The command line with each `--switch=true` as `--switch`, and without each `--switch=false`. What is behind `--` is
 /// somebody else's.
-pub(super) fn plain(command: &Command, words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
+pub(crate) fn plain(command: &Command, words: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let mut words = words.into_iter();
     let mut plain: Vec<OsString> = words.next().into_iter().collect();
     let mut level = command;

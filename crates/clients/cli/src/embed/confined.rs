@@ -1,11 +1,15 @@
 //! Runs a verb for a user who has no rights on this machine, and gives its result as a value.
 
 use super::Cluster;
-use crate::command::{Invocation, Subcommand};
 use crate::error::{CliError, Obstacle};
 use crate::output::lines::{Line, Style};
 use crate::verbs::plan::value::Plan;
-use crate::{Console, Globals, Surroundings, console::Terminal, exit};
+use crate::{command::Subcommand, invocation::Invocation};
+use crate::{
+    console::{Console, Terminal},
+    exit,
+    globals::{Globals, Surroundings},
+};
 use clap::{Args as _, Command, FromArgMatches as _, Subcommand as _, error::ErrorKind};
 use std::{io, sync::mpsc};
 

@@ -4,7 +4,8 @@ use super::confined::{Failure, capture, parse};
 use super::{Cluster, Error};
 use crate::verbs::rollout::history;
 use crate::verbs::rollout::standing::{self, Standing, created};
-use crate::{command::Subcommand, error::CliError, exit, fields, output::lines::Style};
+use crate::{command::Subcommand, error::CliError, exit, output::lines::Style};
+use pontoon_diagnosis::fields;
 use serde_json::Value;
 
 /// The result of a dry run.

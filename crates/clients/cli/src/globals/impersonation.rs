@@ -1,25 +1,9 @@
 //! `--as`, `--as-group` and `--as-uid`.
 
-pub use crate::compat::adopt;
+pub use crate::compat::{adopt, with_flags};
 
-use crate::command::Subcommand;
-use clap::{
-    Arg, ArgAction, ArgMatches, Command, Subcommand as _, builder::NonEmptyStringValueParser,
-};
+use clap::{Arg, ArgAction, ArgMatches, builder::NonEmptyStringValueParser};
 use pontoon_identity::kubeconfig::Impersonation;
-
-/// Adds the flags before the verb, and behind every verb that has no `--as` of its own. A program
-/// that calls this and [`run_verb`](crate::run_verb) must call [`adopt`].
-#[must_use]
-pub fn with_flags(command: Command) -> Command {
-    command.args(flags("before")).mut_subcommands(|verb| {
-        let has_own = verb.get_arguments().any(|it| it.get_long() == Some("as"));
-        if has_own || !Subcommand::has_subcommand(verb.get_name()) {
-            return verb;
-        }
-        verb.args(flags("behind").map(|flag| flag.global(true)))
-    })
-}
 
 /// Each flag that was typed replaces its field of a kubeconfig.
 pub(crate) fn apply(typed: Impersonation, wanted: &mut Impersonation) {
@@ -30,7 +14,7 @@ pub(crate) fn apply(typed: Impersonation, wanted: &mut Impersonation) {
     }
 }
 
-fn flags(place: &str) -> [Arg; 3] {
+pub(crate) fn flags(place: &str) -> [Arg; 3] {
     [
         ("as", "USER", "Act as this user"),
         (
@@ -100,7 +84,7 @@ users: [{name: a, user: {token: t, as: carl}}]";
                 .try_get_matches_from(line)
                 .unwrap();
             let invocation =
-                crate::command::Invocation::read(&matches, crate::harness::SURROUNDINGS);
+                crate::invocation::Invocation::read(&matches, crate::harness::SURROUNDINGS);
             let profile = crate::kubeconfig::read(&invocation.unwrap()).unwrap();
             assert_eq!(profile.impersonation.user.as_deref(), Some(user));
         }

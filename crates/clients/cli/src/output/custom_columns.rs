@@ -1,7 +1,7 @@
 //! `-o custom-columns=NAME:.metadata.name,…`.
 
 use super::{jsonpath::Template, table};
-use crate::fields;
+use pontoon_diagnosis::fields;
 use serde_json::Value;
 
 /// Headings, and a path for each.

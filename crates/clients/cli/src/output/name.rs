@@ -1,6 +1,6 @@
 //! `-o name`: what other commands take as an argument.
 
-use crate::fields;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Resource;
 use serde_json::Value;
 

@@ -1,9 +1,8 @@
 //! Tables as `kubectl get` prints them: the kind's own columns, computed here from the objects.
 
 use super::replicas;
-use crate::fields;
 use jiff::Timestamp;
-use pontoon_diagnosis::internal::replication::summary;
+use pontoon_diagnosis::{fields, internal::replication::summary};
 use pontoon_operations::internal::{Found, Resource};
 use serde_json::Value;
 

@@ -1,6 +1,7 @@
 //! `backup`: the target that objects and volumes are copied to, and the backups in it.
 
 mod access;
+mod compat;
 pub(super) mod follow;
 mod images;
 pub(crate) mod rehearse;

@@ -1,10 +1,11 @@
 //! `can-i`: whether something is allowed, and which binding allows it or which rule is missing.
 
-use crate::{console::Console, error::CliError, exit, rights};
+use crate::{console::Console, error::CliError, exit};
 use k8s_openapi::api::authorization::v1::{
     SelfSubjectAccessReview, SubjectAccessReview, SubjectAccessReviewStatus,
 };
 use pontoon_client::{messages::WriteOptions, target};
+use pontoon_diagnosis::rights;
 use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 

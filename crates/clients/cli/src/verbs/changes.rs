@@ -2,7 +2,7 @@
 
 use crate::{
     error::CliError,
-    fields, limits,
+    limits,
     manifests::Manifest,
     output::{
         lines::{self, Line},
@@ -10,6 +10,7 @@ use crate::{
     },
 };
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use serde_json::{Map, Value};
 

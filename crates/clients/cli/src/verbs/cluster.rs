@@ -19,7 +19,7 @@ pub(crate) mod trial;
 pub use authorities::ReplaceAuthoritiesArgs;
 pub use recover::RecoverArgs;
 
-use crate::{command::Invocation, console::Console, error::CliError, exit};
+use crate::{console::Console, error::CliError, exit, invocation::Invocation};
 use members::Shown;
 use pontoon_operations::internal::{Session, servers};
 

@@ -3,11 +3,11 @@
 mod line;
 
 use crate::{
-    command::Invocation,
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     globals::{Globals, Surroundings},
+    invocation::Invocation,
     kubeconfig,
     limits::COMPLETION_ANSWER,
     session,
@@ -15,6 +15,7 @@ use crate::{
 use clap_complete::Shell;
 use line::{Line, Wanted};
 use pontoon_client::Selection;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Catalog;
 use std::{collections::BTreeSet, path::PathBuf};
 

@@ -3,11 +3,12 @@
 use crate::{
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     globals::{Globals, Surroundings},
     kubeconfig,
     output::{self, Format, table},
 };
+use pontoon_diagnosis::fields;
 use pontoon_identity::kubeconfig::contexts::Contexts;
 use serde_json::Value;
 

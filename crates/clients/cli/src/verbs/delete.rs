@@ -4,13 +4,14 @@ use super::written::{self, DryRun, DryRunArgs};
 use crate::{
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     globals::duration,
     progress::Progress,
     subjects::{self, SubjectArgs},
 };
 use pontoon_client::DeleteOptions;
 use pontoon_compose_client::internal::data_loss;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Session, Subject, watching};
 use std::time::Duration;
 

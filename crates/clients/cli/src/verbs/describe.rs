@@ -4,12 +4,13 @@ use crate::{
     arguments::{self, Wanted},
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     manifests::FileArgs,
     output::describe::{self, Related},
     subjects::{self, SelectArgs},
 };
 use pontoon_client::Selection;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Resource, Session, Subject, pods};
 use serde_json::Value;
 

@@ -4,10 +4,11 @@ use super::{apply::transaction, changes};
 use crate::{
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     manifests::{FileArgs, PullPolicy, VerbFlags},
     output::lines,
 };
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use serde_json::Value;
 

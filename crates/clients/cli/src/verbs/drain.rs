@@ -16,12 +16,13 @@ use super::{
 use crate::{
     console::Console,
     error::{CliError, Obstacle},
-    exit, fields,
+    exit,
     globals::duration,
     limits::EVICTION_PAUSE,
     progress::Progress,
 };
 use pontoon_client::{ClientError, target::subresource};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, Subject, watching};
 use pontoon_types::internal::container_options::KEEP_WRITABLE_LAYER;
 use serde_json::{Value, json};

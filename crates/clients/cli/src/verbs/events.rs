@@ -4,7 +4,7 @@ use crate::{
     arguments,
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     output::{
         self, Format,
         table::{Layout, Table},
@@ -13,6 +13,7 @@ use crate::{
 };
 use futures::StreamExt as _;
 use pontoon_client::messages::watch_event::Type;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, found};
 use serde_json::Value;
 

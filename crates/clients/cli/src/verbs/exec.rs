@@ -4,7 +4,7 @@ use crate::{
     arguments,
     console::{Console, Input},
     error::CliError,
-    exit, fields,
+    exit,
 };
 use bytes::Bytes;
 use pontoon_client::{
@@ -12,6 +12,7 @@ use pontoon_client::{
     messages::ExecStart,
     streams::{Exec, ExecStdin, Said},
 };
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Session, pods};
 use rustix::termios::{self, OptionalActions, Termios};
 use tokio::{
@@ -97,7 +98,7 @@ impl ExecOptions {
     fn overrides(&self) -> ExecOverrides {
         let env = self.env.iter().filter_map(|it| match it.split_once('=') {
             Some((name, value)) => Some((name.to_owned(), value.to_owned())),
-            None => Some((it.clone(), crate::command::variable(it)?)),
+            None => Some((it.clone(), crate::invocation::variable(it)?)),
         });
         ExecOverrides {
             user: self.user.clone().unwrap_or_default(),

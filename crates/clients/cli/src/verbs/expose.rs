@@ -1,9 +1,8 @@
 //! `expose`: a Service in front of an object's pods.
 
 use super::create::{self, WritingArgs, bare};
-use crate::{
-    console::Console, error::CliError, exit, fields, manifests::FileArgs, subjects::SubjectArgs,
-};
+use crate::{console::Console, error::CliError, exit, manifests::FileArgs, subjects::SubjectArgs};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use serde_json::{Value, json};
 

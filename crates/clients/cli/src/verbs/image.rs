@@ -3,7 +3,7 @@
 use crate::{
     console::{Console, Input},
     error::CliError,
-    exit, fields,
+    exit,
     output::{json, table},
     progress::Progress,
 };
@@ -13,6 +13,7 @@ use pontoon_client::{
     ClientError,
     messages::{Image, ImagesOrder, PullProgress, images_order::Order},
 };
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};

@@ -1,9 +1,8 @@
 //! What `label` and `annotate` share: keys that are set, replaced and removed.
 
 use super::written::{self, DryRunArgs};
-use crate::{
-    console::Console, error::CliError, exit, fields, output::OutputArgs, subjects::SubjectArgs,
-};
+use crate::{console::Console, error::CliError, exit, output::OutputArgs, subjects::SubjectArgs};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Session, Subject};
 use serde_json::{Map, Value, json};
 

@@ -3,7 +3,7 @@
 mod search;
 
 use crate::{
-    arguments, console::Console, error::CliError, exit, fields, globals::duration, limits,
+    arguments, console::Console, error::CliError, exit, globals::duration, limits,
     subjects::SelectArgs,
 };
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use futures::{
     stream::{BoxStream, SelectAll},
 };
 use pontoon_client::{ClientError, messages::LogsRequest};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, pods};
 use std::time::Duration;
 

@@ -9,10 +9,11 @@ use crate::{
     compose::MoveInFlags,
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     manifests::{FileArgs, PullPolicy, VerbFlags, printed},
     output::{json, lines},
 };
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use serde_json::Value;
 use value::{Action, Plan, Purpose, Step};

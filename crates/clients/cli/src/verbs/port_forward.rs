@@ -1,12 +1,13 @@
 //! `port-forward`: local ports that lead to a pod's.
 
-use crate::{arguments, console::Console, error::CliError, exit, fields, limits};
+use crate::{arguments, console::Console, error::CliError, exit, limits};
 use futures::{
     FutureExt as _, StreamExt as _,
     future::BoxFuture,
     stream::{FuturesUnordered, SelectAll},
 };
 use pontoon_client::streams::ForwardError;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Resource, Session, pods};
 use serde_json::Value;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};

@@ -1,6 +1,6 @@
 //! `proxy`: a local door to the cluster for kubectl, that stays open when a server goes.
 
-use crate::{command::Invocation, console::Console, error::CliError, exit, kubeconfig};
+use crate::{console::Console, error::CliError, exit, invocation::Invocation, kubeconfig};
 use pontoon_proxy::Proxy;
 use std::net::SocketAddr;
 use std::path::PathBuf;

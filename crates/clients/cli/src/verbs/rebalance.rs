@@ -6,9 +6,8 @@
 pub(super) mod snapshot;
 pub(super) mod successor;
 
-use crate::{
-    console::Console, error::CliError, exit, fields, globals::duration, output::sheet::align,
-};
+use crate::{console::Console, error::CliError, exit, globals::duration, output::sheet::align};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use pontoon_scheduler::rebalance::{self, Move};
 use snapshot::{Movable, Snapshot};

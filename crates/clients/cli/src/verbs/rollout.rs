@@ -8,12 +8,13 @@ pub mod undo;
 use crate::{
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     subjects::SubjectArgs,
     verbs::written::{self, DryRun},
 };
 use pontoon_api::rollout::{PROMOTE, TRIAL};
 use pontoon_compose_client::internal::data_loss;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Session, Subject};
 use serde_json::{Value, json};
 

@@ -2,11 +2,12 @@
 
 use super::written::{self, DryRun, DryRunArgs};
 use crate::{
-    console::Console, error::CliError, exit, fields, globals::duration, output::OutputArgs,
+    console::Console, error::CliError, exit, globals::duration, output::OutputArgs,
     subjects::SubjectArgs,
 };
 use pontoon_client::{api::Patch, target::subresource};
 use pontoon_compose_client::internal::data_loss;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Session, Subject, watching};
 use serde_json::json;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! `taint`: marks on nodes that keep pods away.
 
 use super::written::{self, DryRunArgs};
-use crate::{console::Console, error::CliError, exit, fields, subjects::SubjectArgs};
+use crate::{console::Console, error::CliError, exit, subjects::SubjectArgs};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use serde_json::{Value, json};
 

@@ -1,8 +1,9 @@
 //! `top`: what nodes and pods use of processors and memory.
 
-use crate::{console::Console, error::CliError, exit, fields, output::table};
+use crate::{console::Console, error::CliError, exit, output::table};
 use pontoon_api::{Kind, quantity::Quantity, usage};
 use pontoon_client::Selection;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Resource, Session};
 use serde_json::Value;
 use std::{cmp::Reverse, collections::BTreeMap};

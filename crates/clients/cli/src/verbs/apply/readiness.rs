@@ -1,9 +1,8 @@
 //! `apply --wait`: until what was applied does its work.
 
-use crate::{
-    console::Console, error::CliError, exit, fields, limits, progress::Progress, volume_sizes,
-};
+use crate::{console::Console, error::CliError, exit, limits, progress::Progress, volume_sizes};
 use pontoon_diagnosis::{
+    fields,
     internal::{Object, Progress as Change},
     wait,
 };

@@ -1,7 +1,8 @@
 //! `cluster acme`: names an authority from which Ingresses and Gateways get certificates.
 
-use crate::{console::Console, error::CliError, exit, fields};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_acme::{AUTHORITY, NAMESPACE, Settings};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Session, files};
 use std::path::PathBuf;
 

@@ -1,8 +1,8 @@
 //! `cluster replace-authorities`: begins the replacement, shows its steps, and takes the caller's
 //! kubeconfig along.
 
-use crate::{command::Invocation, globals::duration};
 use crate::{console::Console, error::CliError, exit, kubeconfig};
+use crate::{globals::duration, invocation::Invocation};
 use crate::{
     limits::{AUTHORITIES_PAUSE, AUTHORITIES_REPEAT, AUTHORITIES_SILENCE, AUTHORITIES_STALLED},
     session,

@@ -2,7 +2,7 @@
 
 use super::check::{CheckArgs, Findings};
 use super::setup::{InitArgs, JoinArgs};
-use crate::{command::Invocation, console::Console, error::CliError, globals::Surroundings};
+use crate::{console::Console, error::CliError, globals::Surroundings, invocation::Invocation};
 
 impl InitArgs {
     pub(crate) async fn run(self, _: &Invocation, _: &mut Console) -> Result<u8, CliError> {

@@ -1,7 +1,8 @@
 //! `compose config`.
 
-use crate::{console::Console, error::CliError, exit, fields, output::yaml};
+use crate::{console::Console, error::CliError, exit, output::yaml};
 use pontoon_compose_client::internal::Sources;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use std::path::PathBuf;
 

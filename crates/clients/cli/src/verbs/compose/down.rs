@@ -5,9 +5,10 @@
 
 use super::lifecycle::{StopArgs, spare_unchecked};
 use super::scope::{Scope, Services, WORKLOADS, belongs, has_ended, is_one_off, uid};
-use crate::{console::Console, error::CliError, exit, fields, limits, verbs::written};
+use crate::{console::Console, error::CliError, exit, limits, verbs::written};
 use pontoon_compose::internal::{Rerun, ServiceState, is_unused, service_of, stop_patch, used_by};
 use pontoon_compose_client::internal::{ImageLookup, Project, Sources, data_loss};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, Subject, watching};
 use serde_json::Value;
 use std::collections::BTreeSet;

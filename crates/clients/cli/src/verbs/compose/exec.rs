@@ -2,10 +2,11 @@
 
 use super::scope::{Scope, belongs};
 use crate::verbs::exec::{self, ExecOptions};
-use crate::{console::Console, error::CliError, fields};
+use crate::{console::Console, error::CliError};
 use clap::ArgAction;
 use pontoon_compose::internal::ServiceState;
 use pontoon_compose_client::internal::Sources;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use std::num::NonZeroUsize;
 

@@ -3,7 +3,7 @@
 use super::cutoff::Cutoff;
 use super::scope::{Scope, Services, belongs, container_status, is_deleted, uid};
 use crate::{
-    console::Console, error::CliError, exit, fields, globals::duration, limits, verbs::logs::Lines,
+    console::Console, error::CliError, exit, globals::duration, limits, verbs::logs::Lines,
 };
 use bytes::Bytes;
 use futures::stream::{self, LocalBoxStream, SelectAll};
@@ -13,6 +13,7 @@ use pontoon_client::ClientError;
 use pontoon_client::messages::{LogsRequest, SearchLogsRequest};
 use pontoon_compose::internal::{ServiceState, service_of, service_selector, stop_patch};
 use pontoon_compose_client::internal::Sources;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, pods};
 use serde_json::Value;
 use std::cell::RefCell;

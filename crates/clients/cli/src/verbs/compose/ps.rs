@@ -1,9 +1,10 @@
 //! `compose ps`: a row for each pod, and for each service that has none.
 
 use super::scope::{Scope, WORKLOADS, is_one_off, unreachable_node};
-use crate::{console::Console, error::CliError, exit, fields, output::table};
+use crate::{console::Console, error::CliError, exit, output::table};
 use pontoon_compose::internal::{Health, ServiceState, service_of, stop_patch};
 use pontoon_compose_client::internal::Sources;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

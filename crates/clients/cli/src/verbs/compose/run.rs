@@ -8,9 +8,10 @@ use super::up::{self, CreateFlags};
 use crate::manifests::{Manifest, place_composed};
 use crate::verbs::run::attached::{self, Interrupts, Program};
 use crate::verbs::written::{self, DryRun};
-use crate::{console::Console, error::CliError, exit, fields};
+use crate::{console::Console, error::CliError, exit};
 use pontoon_compose::internal::{OneOff, Rerun, service_of};
 use pontoon_compose_client::internal::{MoveInOptions, Sources};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, found};
 use serde_json::json;
 

@@ -1,6 +1,6 @@
 //! A project's objects in the cluster.
 
-use crate::{console::Console, error::CliError, fields};
+use crate::{console::Console, error::CliError};
 use futures::{StreamExt as _, stream::BoxStream};
 use k8s_openapi::api::core::v1::{ContainerStatus, PodCondition};
 use pontoon_client::watcher::{self, Event};
@@ -8,6 +8,7 @@ use pontoon_client::{ClientError, DeleteOptions, Selection};
 use pontoon_compose::PROJECT_LABEL;
 use pontoon_compose::internal::{ONE_OFF_LABEL, ServiceGraph, service_of};
 use pontoon_compose_client::internal::{Project, Sources};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Resource, Session, Subject, found, metadata};
 use serde::Deserialize as _;
 use serde_json::Value;

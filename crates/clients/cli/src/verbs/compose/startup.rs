@@ -4,10 +4,11 @@
 
 use super::scope::{Scope, container_status, is_deleted, is_live, uid, unreachable_node};
 use crate::volume_sizes;
-use crate::{error::CliError, fields, limits};
+use crate::{error::CliError, limits};
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
 use k8s_openapi::api::batch::v1::Job;
 use pontoon_compose::internal::{Health, ServiceState, service_selector, start_patch, stop_patch};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{
     Found, Subject,
     diagnosis::{self, Faults},

@@ -75,7 +75,7 @@ fn of_file(path: &str) -> Result<Vec<u8>, CliError> {
     let text = files::read_text(Path::new(path))?;
     let config: Value = serde_json::from_str(&text)
         .map_err(|error| CliError::usage(format!("error parsing {path}: {error}")))?;
-    let entries = crate::fields::entries(&config, "/auths");
+    let entries = pontoon_diagnosis::fields::entries(&config, "/auths");
     if entries.iter().all(|(_, entry)| **entry == json!({})) {
         return Err(CliError::hinted(
             format!("{path} has no credentials"),

@@ -3,12 +3,12 @@
 use crate::{
     console::Console,
     error::CliError,
-    fields,
     limits::{PREFETCH_PATIENCE, PREFETCH_POLL},
     verbs::written,
 };
 use pontoon_client::internal::messages::{PrefetchRequest, WaitingPod};
 use pontoon_client::{ClientError, internal::prefetch};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use std::collections::BTreeSet;
 use tokio::time::{Instant, sleep};

@@ -1,10 +1,10 @@
 //! The pods with Docker's life cycle that a drain leaves alone. An eviction would cost a container
 //! its files, though it has exited or no other node can take it.
 
-use crate::{error::CliError, fields};
+use crate::error::CliError;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_compose::internal::ServiceState;
-use pontoon_diagnosis::internal::replication::is_replicated;
+use pontoon_diagnosis::{fields, internal::replication::is_replicated};
 use pontoon_operations::internal::{Found, Session};
 use pontoon_types::internal::restart::RESTART;
 use serde_json::Value;

@@ -4,9 +4,10 @@ mod forecast;
 
 use super::{DrainOptions, volumes};
 use crate::verbs::written::{self, DryRun};
-use crate::{console::Console, error::CliError, fields};
+use crate::{console::Console, error::CliError};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 
 impl DrainOptions {

@@ -6,7 +6,6 @@
 use crate::{
     console::Console,
     error::CliError,
-    fields,
     limits::SPARE_PLACEMENT_WAIT,
     verbs::rebalance::successor::{self, Failure, Outcome},
 };
@@ -17,7 +16,7 @@ use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use pontoon_api::decode;
 use pontoon_api::internal::surge;
-use pontoon_diagnosis::wait::obstacle;
+use pontoon_diagnosis::{fields, wait::obstacle};
 use pontoon_operations::internal::{Found, Session, Subject, diagnosis::Faults, watching};
 use serde_json::Value;
 use std::time::Duration;

@@ -4,14 +4,13 @@
 use crate::{
     console::Console,
     error::CliError,
-    fields,
     verbs::{
         volume::bound::{BoundVolume, is_pinned, takes_pods},
         written,
     },
 };
 use pontoon_api::volume::local;
-use pontoon_diagnosis::internal::replication::current;
+use pontoon_diagnosis::{fields, internal::replication::current};
 use pontoon_operations::internal::{Found, Session};
 use serde_json::Value;
 use tokio::time::Instant;

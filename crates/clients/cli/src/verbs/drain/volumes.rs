@@ -5,7 +5,6 @@ use super::DrainArgs;
 use crate::{
     console::Console,
     error::CliError,
-    fields,
     limits::{EVICTION_PAUSE, SLOW_MOVE_BYTES},
     output::sheet::align,
     progress::Progress,
@@ -14,7 +13,7 @@ use crate::{
 use indicatif::HumanBytes;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_client::messages::{StartMovesRequest, VolumeMove, volume_move::Stage};
-use pontoon_diagnosis::internal::replication::is_replicated;
+use pontoon_diagnosis::{fields, internal::replication::is_replicated};
 use pontoon_operations::internal::{Found, Session};
 use tokio::time::Instant;
 

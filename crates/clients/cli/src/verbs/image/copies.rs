@@ -1,8 +1,9 @@
 //! Lets nodes take a loaded archive from each other, so that it is uploaded once.
 
 use super::PlaceArgs;
-use crate::{console::Console, fields, progress::Progress};
+use crate::{console::Console, progress::Progress};
 use pontoon_client::messages::{Image, PullProgress, images_order::Order};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use std::collections::BTreeMap;
 

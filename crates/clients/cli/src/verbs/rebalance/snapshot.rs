@@ -1,6 +1,6 @@
 //! What a rebalance reads of the cluster, and which of its pods may move.
 
-use crate::{error::CliError, fields};
+use crate::error::CliError;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, PodSpec, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
@@ -8,6 +8,7 @@ use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_api::internal::surge;
 use pontoon_api::selector::LabelSelector;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use pontoon_scheduler::Cluster;
 use serde::{Deserialize, de::DeserializeOwned};

@@ -1,10 +1,11 @@
 //! One move: creates the new pod, and waits until the server has put it in the place of the old.
 
 use super::snapshot::Movable;
-use crate::{console::Console, error::CliError, fields, progress::Progress};
+use crate::{console::Console, error::CliError, progress::Progress};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_client::{ClientError, DeleteOptions};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Session, Subject, found, watching};
 use serde_json::{Value, json};
 use std::time::Duration;

@@ -4,7 +4,7 @@ use super::standing::{self, Standing};
 use crate::{
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     output::{
         describe::template,
         or_none,
@@ -12,6 +12,7 @@ use crate::{
     },
     subjects::SubjectArgs,
 };
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use serde_json::Value;
 

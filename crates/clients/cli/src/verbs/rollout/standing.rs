@@ -1,8 +1,8 @@
 //! How the rollout of each revision ended: for `rollout history`, `rollout undo` and the console.
 
-use crate::fields;
 use k8s_openapi::api::apps::v1::Deployment;
 use pontoon_api::rollout::{Policy, ROLLED_BACK, STANDING};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Found;
 use serde_json::Value;
 use std::collections::BTreeMap;

@@ -1,10 +1,11 @@
 //! `rollout status`: how far a workload has come, in kubectl's words.
 
-use crate::{
-    console::Console, error::CliError, exit, fields, globals::duration, subjects::SubjectArgs,
-};
+use crate::{console::Console, error::CliError, exit, globals::duration, subjects::SubjectArgs};
 use pontoon_api::rollout::ROLLED_BACK;
-use pontoon_diagnosis::internal::{Object, Rollout};
+use pontoon_diagnosis::{
+    fields,
+    internal::{Object, Rollout},
+};
 use pontoon_operations::internal::{
     Found, Session, Subject,
     diagnosis::{self, Faults},

@@ -5,12 +5,13 @@ use super::standing::{self, Standing};
 use crate::{
     console::Console,
     error::CliError,
-    exit, fields,
+    exit,
     subjects::SubjectArgs,
     verbs::written::{self, DryRun, DryRunArgs},
 };
 use pontoon_api::rollout::{PREFIX, PROMOTE};
 use pontoon_client::api::Patch;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, Subject};
 use serde_json::{Map, Value, json};
 

@@ -7,7 +7,7 @@
 use crate::{
     console::{Console, Input},
     error::CliError,
-    exit, fields,
+    exit,
     limits::{RUN_END, RUN_START},
     verbs::exec::{self, ExecArgs},
 };
@@ -17,7 +17,7 @@ use pontoon_client::{
     messages::{ExecStart, LogsRequest},
     streams::Said,
 };
-use pontoon_diagnosis::wait::obstacle;
+use pontoon_diagnosis::{fields, wait::obstacle};
 use pontoon_operations::internal::{Found, Session, Subject, diagnosis::Faults, watching};
 use serde_json::Value;
 use std::time::Duration;

@@ -1,7 +1,8 @@
 //! `set image`.
 
 use super::SettingArgs;
-use crate::{console::Console, error::CliError, exit, fields};
+use crate::{console::Console, error::CliError, exit};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 

@@ -3,7 +3,6 @@
 use crate::{
     console::Console,
     error::CliError,
-    fields,
     output::replicas,
     progress::Progress,
     verbs::written::{self, DryRun},
@@ -11,7 +10,7 @@ use crate::{
 use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::volume::{self, CLAIMS, VOLUMES, annotation, local};
-use pontoon_diagnosis::internal::replication;
+use pontoon_diagnosis::{fields, internal::replication};
 use pontoon_operations::internal::{Found, Session, Subject, metadata, watching};
 use pontoon_replication::internal::Summary;
 use serde_json::{Value, json};

@@ -6,7 +6,6 @@ use super::{bound::BoundVolume, restart};
 use crate::{
     console::Console,
     error::CliError,
-    fields,
     limits::EVICTION_PAUSE,
     verbs::written::{self, DryRun},
     volume_sizes,
@@ -14,6 +13,7 @@ use crate::{
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{self, CLAIMS, annotation};
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use pontoon_types::internal::volume_annotations::ENFORCED_SIZE;
 use serde_json::json;

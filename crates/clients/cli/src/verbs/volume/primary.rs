@@ -5,9 +5,9 @@ use super::{
     bound::{BoundVolume, is_pinned, takes_pods},
     restart,
 };
-use crate::{console::Console, error::CliError, fields, output::replicas, verbs::written};
+use crate::{console::Console, error::CliError, output::replicas, verbs::written};
 use pontoon_api::volume::annotation;
-use pontoon_diagnosis::internal::replication::current;
+use pontoon_diagnosis::{fields, internal::replication::current};
 use pontoon_operations::internal::{Session, metadata};
 use pontoon_replication::internal::{FORCE_PRIMARY, SWITCH_TO, Summary};
 use tokio::time::Instant;

@@ -6,9 +6,9 @@ use super::{
     directory::{self, Directory},
     restart,
 };
-use crate::{console::Console, error::CliError, fields, verbs::written};
+use crate::{console::Console, error::CliError, verbs::written};
 use pontoon_api::volume::annotation;
-use pontoon_diagnosis::internal::replication::current;
+use pontoon_diagnosis::{fields, internal::replication::current};
 use pontoon_operations::internal::{Found, Session, metadata};
 use pontoon_replication::internal::{NO_REPLICAS, NODE_REPLICATES, REPLICATE, Summary};
 use serde_json::Value;

@@ -4,13 +4,13 @@ use super::{RequestArgs, bound::BoundVolume};
 use crate::{
     console::Console,
     error::CliError,
-    fields,
     verbs::{
         drain::{Eviction, lost_files},
         written,
     },
 };
 use pontoon_api::volume::local;
+use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use tokio::time::Instant;
 

@@ -1,6 +1,7 @@
 //! What is wished of an object.
 
-use crate::{fields, output::jsonpath::Template};
+use crate::output::jsonpath::Template;
+use pontoon_diagnosis::fields;
 use serde_json::Value;
 
 /// What `--for` asks.

@@ -3,10 +3,10 @@
 mod shared_network;
 
 use super::report::ConnectionReport;
-use crate::{arguments, error::CliError, fields};
+use crate::{arguments, error::CliError};
 use k8s_openapi::api::core::v1::{Namespace, Pod, Service, ServicePort};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use pontoon_diagnosis::internal::Traffic;
+use pontoon_diagnosis::{fields, internal::Traffic};
 use pontoon_operations::internal::{Found, OperationError, Session, pods};
 use pontoon_policy::{
     Connection, Direction, End, Endpoint, GATEWAY_LABEL, Labels, Policy, Protocol,

@@ -3,9 +3,8 @@
 
 use super::machine::{Port, output};
 use super::{Check, Findings};
-use crate::fields;
 use ipnet::Ipv4Net;
-use pontoon_diagnosis::internal::Command;
+use pontoon_diagnosis::{fields, internal::Command};
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -3,14 +3,15 @@
 use super::{InitArgs, JoinArgs, MachineArgs};
 use crate::verbs::cluster::acme;
 use crate::verbs::cluster::check::{Machine, Networks};
-use crate::{command::Invocation, globals::Globals};
-use crate::{console::Console, error::CliError, exit, fields};
+use crate::{console::Console, error::CliError, exit};
+use crate::{globals::Globals, invocation::Invocation};
 use crate::{
     limits::{SERVER_START_TIMEOUT, SETUP_PAUSE, SETUP_TIMEOUT},
     session,
 };
 use pontoon_client::Selection;
 use pontoon_client::messages::{self, CreateTokenRequest};
+use pontoon_diagnosis::fields;
 use pontoon_identity::{JoinToken, Role};
 use pontoon_network::interfaces::Interfaces;
 use pontoon_operations::internal::Session;
@@ -107,7 +108,7 @@ impl InitArgs {
         if !machine.no_node {
             Box::pin(await_node(&machine.session(invocation)?, console)).await?;
         }
-        let flag = match crate::finds(&kubeconfig, invocation.surroundings.variable) {
+        let flag = match crate::kubeconfig::finds(&kubeconfig, invocation.surroundings.variable) {
             true => String::new(),
             false => format!(" --kubeconfig {}", kubeconfig.display()),
         };

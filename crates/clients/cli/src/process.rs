@@ -1,38 +1,28 @@
 //! From the arguments of a process to its exit code.
 
-use super::{Subcommand, advice, switches, variable};
-use crate::{Console, Globals, Surroundings, globals::impersonation, session};
+use crate::{
+    command::{Subcommand, advice, switches},
+    console::Console,
+    embed,
+    globals::{Globals, Surroundings, impersonation},
+    invocation::{Invocation, variable},
+    session,
+};
 use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
-use pontoon_identity::kubeconfig::Impersonation;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-/// What holds for every verb of one run. Reading a kubeconfig takes it, so no connection goes without
-/// `--as`.
+/// The flags and the surroundings of this process, as a program holds them.
 #[derive(Debug, Clone)]
-pub struct Invocation {
-    pub(crate) globals: Globals,
-    pub(crate) impersonation: Impersonation,
-    pub(crate) surroundings: Surroundings,
-}
+pub struct Process(Invocation);
 
-impl Invocation {
-    pub(crate) fn read(
-        matches: &ArgMatches,
-        surroundings: Surroundings,
-    ) -> Result<Self, clap::Error> {
-        Ok(Self {
-            globals: Globals::from_arg_matches(matches)?,
-            impersonation: impersonation::read(matches),
-            surroundings,
-        })
-    }
-
-    pub(crate) fn with(&self, globals: Globals) -> Self {
-        Self {
-            globals,
-            ..self.clone()
-        }
+impl Process {
+    /// The cluster of the user's kubeconfig. Call it inside a tokio runtime.
+    ///
+    /// # Errors
+    /// When there is no kubeconfig that can be used.
+    pub fn cluster(&self) -> Result<embed::Cluster, embed::Error> {
+        embed::Cluster::of(&self.0)
     }
 }
 
@@ -42,10 +32,23 @@ pub fn augment(program: Command) -> Command {
 }
 
 pub(crate) fn with_globals(command: Command) -> Command {
-    Globals::augment_args(impersonation::with_flags(command))
+    Globals::augment_args(with_impersonation(command))
         .version(env!("CARGO_PKG_VERSION"))
         .subcommand_required(true)
         .arg_required_else_help(true)
+}
+
+/// Adds `--as` and its relatives before the verb, and behind every verb that has no `--as` of its own.
+pub(crate) fn with_impersonation(command: Command) -> Command {
+    command
+        .args(impersonation::flags("before"))
+        .mut_subcommands(|verb| {
+            let has_own = verb.get_arguments().any(|it| it.get_long() == Some("as"));
+            if has_own || !Subcommand::has_subcommand(verb.get_name()) {
+                return verb;
+            }
+            verb.args(impersonation::flags("behind").map(|flag| flag.global(true)))
+        })
 }
 
 /// Parses the arguments of this process, which is a build of `version`.
@@ -55,7 +58,7 @@ pub(crate) fn with_globals(command: Command) -> Command {
 pub fn parse(
     command: fn() -> Command,
     version: &'static str,
-) -> Result<(ArgMatches, Invocation), ExitCode> {
+) -> Result<(ArgMatches, Process), ExitCode> {
     let matches = arguments(&command().version(version))?;
     let surroundings = Surroundings {
         now: jiff::Timestamp::now,
@@ -64,7 +67,7 @@ pub fn parse(
         variable,
     };
     let invocation = Invocation::read(&matches, surroundings).unwrap_or_else(|error| error.exit());
-    Ok((matches, invocation))
+    Ok((matches, Process(invocation)))
 }
 
 pub(crate) fn arguments(command: &Command) -> Result<ArgMatches, ExitCode> {
@@ -74,9 +77,9 @@ pub(crate) fn arguments(command: &Command) -> Result<ArgMatches, ExitCode> {
 }
 
 /// Runs the verb that was parsed, on a runtime of its own and with the standard streams.
-pub fn run(matches: &ArgMatches, invocation: &Invocation) -> ExitCode {
+pub fn run(matches: &ArgMatches, process: &Process) -> ExitCode {
     let verb = Subcommand::from_arg_matches(matches).unwrap_or_else(|error| error.exit());
-    block_on(verb, invocation)
+    block_on(verb, &process.0)
 }
 
 pub(crate) fn block_on(verb: Subcommand, invocation: &Invocation) -> ExitCode {

@@ -1,6 +1,11 @@
-//! Findings in words.
+//! Forms that released programs call: a verb's output and findings, both in words.
 
-use crate::embed::{Cluster, Error, findings};
+use crate::{
+    embed::{Cluster, Error, confined, findings},
+    exit,
+    globals::{Globals, Surroundings},
+    invocation::compat::invocation,
+};
 use futures::{StreamExt as _, stream::LocalBoxStream};
 use pontoon_diagnosis::{Finding, Subject, Survey};
 use serde_json::Value;
@@ -12,7 +17,44 @@ pub fn rest_after(survey: &Survey, took: Duration) -> Duration {
     pontoon_operations::internal::findings::rest_after(survey.objects, took)
 }
 
+/// What a verb did.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// See [`exit`].
+    pub code: u8,
+    /// Standard output.
+    pub out: String,
+    /// Standard error.
+    pub err: String,
+}
+
 impl Cluster {
+    /// Runs the words behind `pontoon`, with `input` as standard input.
+    pub async fn run(&self, words: &[String], input: Vec<u8>) -> Outcome {
+        let (mut console, printed) = confined::capture(input);
+        let code = match confined::parse(words) {
+            Ok((verb, invocation)) => {
+                let open = || Ok(self.session_with(&invocation.globals));
+                verb.run(&open, &invocation, &mut console).await
+            }
+            Err(complaint) => {
+                console.note(&complaint.to_string());
+                exit::TROUBLE
+            }
+        };
+        let [out, err] = printed();
+        Outcome { code, out, err }
+    }
+
+    /// The cluster of the user's kubeconfig. Call it inside a tokio runtime.
+    ///
+    /// # Errors
+    /// When there is no kubeconfig that can be used.
+    pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, Error> {
+        Self::of(&invocation(globals.clone(), surroundings))
+    }
+
     /// What `why` says of an object.
     ///
     /// # Errors
