@@ -13,7 +13,7 @@ use crate::{
     manifests::{FileArgs, Files, Manifest, PullPolicy, VerbFlags, printed},
     output::{Format, OutputArgs},
 };
-use pontoon_client::messages::WriteOptions;
+use pontoon_client::messages::{WriteOptions, applied::Action};
 use pontoon_operations::internal::{Found, Session};
 use std::time::Duration;
 
@@ -149,14 +149,14 @@ impl ApplyArgs {
             console.print(&printed(&manifests))?;
         } else {
             let guessed = guess(session, &manifests).await?;
-            written::report(console, format, &guessed, DryRun::Client)?;
+            written::report_applied(console, format, &guessed, DryRun::Client)?;
         }
         Ok(exit::OK)
     }
 
     fn report(&self, console: &mut Console, done: &transaction::Outcome) -> Result<(), CliError> {
         let (format, dry_run) = (self.output.output.as_ref(), self.dry_run.dry_run);
-        written::report(console, format, &done.applied, dry_run)?;
+        written::report_applied(console, format, &done.applied, dry_run)?;
         for pruned in &done.pruned {
             let line = format!("{} pruned{}", pruned.shown(), dry_run.suffix());
             match format {
@@ -172,12 +172,12 @@ impl ApplyArgs {
 async fn guess(
     session: &Session,
     manifests: &[Manifest],
-) -> Result<Vec<(Found, &'static str)>, CliError> {
+) -> Result<Vec<(Found, Action)>, CliError> {
     let present = changes::present(session, manifests).await?;
     let guess = |(manifest, present): (&Manifest, &Option<Found>)| {
         let action = match present {
-            Some(_) => "configured",
-            None => "created",
+            Some(_) => Action::Configured,
+            None => Action::Created,
         };
         let sent = Found {
             resource: manifest.resource.clone(),

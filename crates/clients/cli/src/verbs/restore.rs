@@ -60,6 +60,27 @@ pub struct RestoreArgs {
     cancel: bool,
 }
 
+/// What a restore does with an item. The wire has only a word for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum ItemAction {
+    Create,
+    Replace,
+    Load,
+    /// It is kept or skipped.
+    Nothing,
+}
+
+impl ItemAction {
+    fn of(item: &RestoreItem) -> Self {
+        match item.action.as_str() {
+            "create" => Self::Create,
+            "replace" => Self::Replace,
+            "load" => Self::Load,
+            _ => Self::Nothing,
+        }
+    }
+}
+
 impl RestoreArgs {
     pub(crate) async fn run(
         self,
@@ -96,7 +117,7 @@ impl RestoreArgs {
         let has_work = plan
             .items
             .iter()
-            .any(|it| matches!(&*it.action, "create" | "replace" | "load"));
+            .any(|it| ItemAction::of(it) != ItemAction::Nothing);
         if !has_work {
             console.line("Nothing is to be restored.")?;
         } else if !request.lost_node.is_empty() {
@@ -122,7 +143,7 @@ impl RestoreArgs {
         let filled: BTreeMap<String, u64> = filled.collect();
         let created = items
             .iter()
-            .filter(|it| it.action == "create" && it.kind != "HostPath")
+            .filter(|it| ItemAction::of(it) == ItemAction::Create && it.kind != "HostPath")
             .count();
         console.line(&format!(
             "Objects created: {created}. Volumes to fill: {}.",
@@ -190,11 +211,11 @@ async fn cancel(
 fn preview(plan: &RestorePlan, namespace: &str) -> String {
     let rows = plan.items.iter().map(|item| {
         let size = item.bytes.map(|bytes| HumanBytes(bytes).to_string());
-        let action = match (item.kind.as_str(), item.action.as_str()) {
+        let action = match (item.kind.as_str(), ItemAction::of(item)) {
             _ if !item.obstacle.is_empty() => "BLOCKED",
             // Only the node sees the path, and a preview does not ask it.
-            ("HostPath", "create") => "fill if empty",
-            (_, action) => action,
+            ("HostPath", ItemAction::Create) => "fill if empty",
+            _ => item.action.as_str(),
         };
         let mut notes = item.notes.clone();
         notes.retain(|it| !it.starts_with(WARNING));

@@ -5,7 +5,7 @@ use crate::{
     error::CliError,
     output::{self, Format},
 };
-use pontoon_client::api::Patch;
+use pontoon_client::{api::Patch, messages::applied::Action};
 use pontoon_operations::internal::{Found, Session, Subject, found};
 use serde_json::Value;
 
@@ -98,6 +98,28 @@ pub fn report(
         }
     }
     Ok(())
+}
+
+/// As [`report`], for objects that were applied.
+pub fn report_applied(
+    console: &mut Console,
+    format: Option<&Format>,
+    applied: &[(Found, Action)],
+    dry_run: DryRun,
+) -> Result<(), CliError> {
+    let worded = applied
+        .iter()
+        .map(|(found, action)| (found.clone(), word(*action)));
+    report(console, format, &Vec::from_iter(worded), dry_run)
+}
+
+/// What an apply did to an object, as kubectl says it.
+pub const fn word(action: Action) -> &'static str {
+    match action {
+        Action::Created => "created",
+        Action::Unchanged => "unchanged",
+        Action::Configured | Action::Unspecified => "configured",
+    }
 }
 
 /// Warnings that the server gave.

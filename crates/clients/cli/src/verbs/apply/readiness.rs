@@ -1,6 +1,7 @@
 //! `apply --wait`: until what was applied does its work.
 
 use crate::{console::Console, error::CliError, exit, limits, progress::Progress, volume_sizes};
+use pontoon_client::messages::applied::Action;
 use pontoon_diagnosis::{
     fields,
     internal::{Object, Progress as Change},
@@ -27,7 +28,7 @@ use tokio::{
 pub async fn wait(
     session: &Session,
     console: &mut Console,
-    applied: &[(Found, &'static str)],
+    applied: &[(Found, Action)],
     timeout: Duration,
 ) -> Result<u8, CliError> {
     let end = watching::deadline(timeout);
@@ -53,7 +54,7 @@ pub async fn wait(
 }
 
 /// Where a plain directory is to get a size.
-fn namespaces_with_sizes<'a>(applied: &'a [(Found, &str)]) -> BTreeSet<&'a str> {
+fn namespaces_with_sizes(applied: &[(Found, Action)]) -> BTreeSet<&str> {
     applied
         .iter()
         .filter(|it| annotation(&metadata(&it.0.value), ENFORCED_SIZE).is_some())
@@ -62,13 +63,13 @@ fn namespaces_with_sizes<'a>(applied: &'a [(Found, &str)]) -> BTreeSet<&'a str> 
 }
 
 /// The workloads that were not applied, and roll because a ConfigMap or Secret was.
-async fn rolling(session: &Session, applied: &[(Found, &str)]) -> Result<Vec<Found>, CliError> {
+async fn rolling(session: &Session, applied: &[(Found, Action)]) -> Result<Vec<Found>, CliError> {
     let (mut changed, mut namespaces, mut uids) =
         (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
     for (Found { value, .. }, action) in applied {
         let (kind, namespace) = (fields::built_in_kind(value), fields::namespace(value));
         uids.insert(fields::text(value, "/metadata/uid"));
-        if matches!(kind, "ConfigMap" | "Secret") && *action != "unchanged" {
+        if matches!(kind, "ConfigMap" | "Secret") && *action != Action::Unchanged {
             changed.insert((namespace, kind, fields::name(value)));
             namespaces.insert(namespace);
         }

@@ -21,7 +21,7 @@ const TOO_LARGE: &str = "RequestEntityTooLarge";
 #[derive(Default)]
 pub(in crate::verbs) struct Outcome {
     /// In the order of the manifests.
-    pub(in crate::verbs) applied: Vec<(Found, &'static str)>,
+    pub(in crate::verbs) applied: Vec<(Found, Action)>,
     /// Deleted because they have left the set.
     pub(in crate::verbs) pruned: Vec<Subject>,
     pub(in crate::verbs) forecast: PlanResponse,
@@ -64,7 +64,7 @@ pub(in crate::verbs) async fn send(
     console: &mut Console,
     manifests: &[Manifest],
     options: WriteOptions,
-) -> Result<Vec<(Found, &'static str)>, CliError> {
+) -> Result<Vec<(Found, Action)>, CliError> {
     let mut written = Vec::with_capacity(manifests.len());
     let mut most = manifests.len();
     while written.len() < manifests.len() {
@@ -196,11 +196,7 @@ async fn outcome(
     let (mut applied, mut pruned) = (Vec::new(), Vec::new());
     for (manifest, result) in manifests.iter().zip(std::mem::take(&mut forecast.results)) {
         written::warn(console, &result.warnings);
-        let action = match result.action() {
-            Action::Created => "created",
-            Action::Unchanged => "unchanged",
-            Action::Configured | Action::Unspecified => "configured",
-        };
+        let action = result.action();
         applied.push((
             found(&manifest.resource, &result.object.unwrap_or_default())?,
             action,

@@ -5,12 +5,35 @@ use indicatif::HumanBytes;
 use pontoon_client::internal::messages::ImageBackup;
 use serde_json::{Value, json};
 
+/// What became of an image's copy. The wire has only a word for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum CopyResult {
+    Copied,
+    Pending,
+    Failed,
+    /// A word of a newer server.
+    Unknown,
+}
+
+impl CopyResult {
+    fn of(image: &ImageBackup) -> Self {
+        match image.result.as_str() {
+            "copied" => Self::Copied,
+            "pending" => Self::Pending,
+            "failed" => Self::Failed,
+            _ => Self::Unknown,
+        }
+    }
+}
+
 pub(super) fn line(it: &ImageBackup) -> String {
     let (name, size) = (&it.name, HumanBytes(it.bytes));
-    match it.result.as_str() {
-        "copied" => format!("Image {name}: {size} in {}.", it.repository),
-        "pending" => format!("Image {name}: its copy had not finished."),
-        _ => format!("Image {name} has no copy: {}.", it.detail),
+    match CopyResult::of(it) {
+        CopyResult::Copied => format!("Image {name}: {size} in {}.", it.repository),
+        CopyResult::Pending => format!("Image {name}: its copy had not finished."),
+        CopyResult::Failed | CopyResult::Unknown => {
+            format!("Image {name} has no copy: {}.", it.detail)
+        }
     }
 }
 
@@ -23,7 +46,10 @@ pub(super) fn as_json(it: &ImageBackup) -> Value {
 
 /// A backup whose pods could not start again is not a good one.
 pub(super) fn exit_code(images: &[ImageBackup]) -> Result<u8, CliError> {
-    match images.iter().find(|it| it.result == "failed") {
+    match images
+        .iter()
+        .find(|it| CopyResult::of(it) == CopyResult::Failed)
+    {
         None => Ok(exit::OK),
         Some(it) => Err(CliError::hinted(
             format!("the backup has no copy of image {}: {}", it.name, it.detail),

@@ -30,7 +30,7 @@ pub(super) async fn enable(session: &Session, console: &mut Console) -> Result<u
     if !missing.is_empty() {
         let applied =
             transaction::send(session, console, &missing, session.write_options(false)).await?;
-        written::report(console, None, &applied, written::DryRun::None)?;
+        written::report_applied(console, None, &applied, written::DryRun::None)?;
     }
     Ok(exit::OK)
 }

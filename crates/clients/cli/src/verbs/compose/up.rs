@@ -6,11 +6,11 @@ use super::logs::{Follower, LineFlags};
 use super::scope::{Scope, Services, belongs, template, uid};
 use super::startup::{START_AFTER, WaitFlags, conditions, reference};
 use super::{down, lifecycle};
-use crate::compose::MoveInFlags;
 use crate::manifests::{Manifest, PullPolicy, Set, place_composed};
 use crate::verbs::{apply::transaction, run::attached::Interrupts};
+use crate::{compose::MoveInFlags, verbs::written};
 use crate::{console::Console, error::CliError, exit};
-use pontoon_client::messages::LogsRequest;
+use pontoon_client::messages::{LogsRequest, applied::Action};
 use pontoon_compose::internal::{Rerun, restart_patch, service_of, start_patch, stop_patch};
 use pontoon_compose_client::internal::{MoveInOptions, Project, Sources};
 use pontoon_operations::internal::{Found, Session, Subject};
@@ -385,8 +385,12 @@ pub(super) async fn apply(
         session.write_options(false),
     ))
     .await?;
-    for (object, action) in done.applied.iter().filter(|it| it.1 != "unchanged") {
-        console.note(&format!("{} {action}", Subject::from(object).shown()));
+    for (object, action) in done.applied.iter().filter(|it| it.1 != Action::Unchanged) {
+        console.note(&format!(
+            "{} {}",
+            Subject::from(object).shown(),
+            written::word(*action)
+        ));
     }
     for pruned in &done.pruned {
         console.note(&format!("{} pruned", pruned.shown()));
