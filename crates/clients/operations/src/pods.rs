@@ -5,10 +5,12 @@ use crate::{
     resources::Resource,
     session::{Found, Session},
 };
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::selector::LabelSelector;
 use pontoon_compose::internal::{service_of, service_selector};
 use pontoon_diagnosis::fields;
 use serde_json::Value;
+use std::cmp::Reverse;
 
 /// The pods behind an object, running ones that are ready first, then the oldest. Of pods that
 /// have ended, such as a Job's, the last one comes first.
@@ -29,24 +31,25 @@ pub async fn behind(
     let selector = selector(resource, &object.value)?;
     let (namespace, labels) = (fields::namespace(&object.value), selector.to_string());
     let mut pods = session.select("pods", namespace, &labels, "").await?;
-    pods.sort_by_key(|pod| {
-        let running = fields::text(&pod.value, "/status/phase") == "Running";
-        let ready = fields::pod_ready(&pod.value).is_some();
-        let going = pod.value.pointer("/metadata/deletionTimestamp").is_some();
-        let created = fields::time(&pod.value, "/metadata/creationTimestamp");
-        let ended = matches!(
-            fields::text(&pod.value, "/status/phase"),
-            "Succeeded" | "Failed"
-        );
-        (
-            going,
-            !running,
-            !ready,
-            std::cmp::Reverse(created.filter(|_| ended)),
-            created,
-        )
-    });
+    pods.sort_by_cached_key(|pod| rank(pod.typed().unwrap_or_default()));
     Ok(pods)
+}
+
+fn rank(pod: Pod) -> impl Ord {
+    let status = pod.status.unwrap_or_default();
+    let running = status.phase.as_deref() == Some("Running");
+    let ended = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"));
+    let mut conditions = status.conditions.iter().flatten();
+    let ready = conditions.any(|it| it.type_ == "Ready" && it.status == "True");
+    let going = pod.metadata.deletion_timestamp.is_some();
+    let created = pod.metadata.creation_timestamp.map(|it| it.0);
+    (
+        going,
+        !running,
+        !ready,
+        Reverse(created.filter(|_| ended)),
+        created,
+    )
 }
 
 /// Names the compose service that may have been meant.

@@ -21,11 +21,12 @@ use crate::{
     limits::EVICTION_PAUSE,
     progress::Progress,
 };
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_client::{ClientError, target::subresource};
 use pontoon_diagnosis::fields;
-use pontoon_operations::internal::{Found, Session, Subject, watching};
-use pontoon_types::internal::container_options::KEEP_WRITABLE_LAYER;
-use serde_json::{Value, json};
+use pontoon_operations::internal::{Found, Session, Subject, metadata, watching};
+use pontoon_types::{internal::container_options::KEEP_WRITABLE_LAYER, volume::annotation};
+use serde_json::json;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -156,7 +157,7 @@ impl DrainArgs {
         };
         let (mut leaving, mut blocked) = (Vec::new(), Vec::new());
         for pod in pods {
-            match self.judge(&pod.value) {
+            match self.judge(&pod.typed()?) {
                 Fate::Leaves => leaving.push(pod),
                 Fate::Stays => {}
                 Fate::Holds(obstacle) => {
@@ -177,13 +178,15 @@ impl DrainArgs {
         })
     }
 
-    fn judge(&self, pod: &Value) -> Fate {
-        let phase = fields::text(pod, "/status/phase");
-        let is_over = phase == "Succeeded" || phase == "Failed";
-        let owner = fields::controller(pod).map(|owner| fields::text(owner, "/kind"));
-        let loses_data = fields::list(pod, "/spec/volumes")
-            .iter()
-            .any(|volume| volume.get("emptyDir").is_some());
+    fn judge(&self, pod: &Pod) -> Fate {
+        let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
+        let is_over = matches!(phase, Some("Succeeded" | "Failed"));
+        let mut owners = pod.metadata.owner_references.iter().flatten();
+        let owner = owners
+            .find(|it| it.controller == Some(true))
+            .map(|it| it.kind.as_str());
+        let mut volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
+        let loses_data = volumes.any(|it| it.empty_dir.is_some());
         match owner {
             Some("DaemonSet") if self.ignore_daemonsets => Fate::Stays,
             Some("DaemonSet") => Fate::Holds(Obstacle::DaemonSet),
@@ -200,11 +203,12 @@ impl Eviction {
     async fn try_evict(&self, session: &Session, pod: &Found) -> Result<Option<String>, CliError> {
         let (namespace, name) = (fields::namespace(&pod.value), fields::name(&pod.value));
         let target = subresource(pod.resource.target(namespace, name), "eviction");
+        let uid = metadata(&pod.value).uid;
         let mut eviction = json!({
             "apiVersion": "policy/v1",
             "kind": "Eviction",
             "metadata": {"namespace": namespace, "name": name},
-            "deleteOptions": {"preconditions": {"uid": pod.value["metadata"]["uid"]}},
+            "deleteOptions": {"preconditions": {"uid": uid}},
         });
         if self.grace_period >= 0 {
             eviction["deleteOptions"]["gracePeriodSeconds"] = self.grace_period.into();
@@ -224,8 +228,7 @@ impl Eviction {
             // A successor with the same name may run on another node.
             Err(error) if error.is_conflict() => {
                 let now = session.find_in(&pod.resource, namespace, name).await?;
-                let same =
-                    now.filter(|now| now.value["metadata"]["uid"] == pod.value["metadata"]["uid"]);
+                let same = now.filter(|now| metadata(&now.value).uid == uid);
                 Ok(same.map(|_| error.to_string()))
             }
             Err(error) if !error.is_not_found() => Err(error.into()),
@@ -276,9 +279,9 @@ impl Eviction {
             let (namespace, name) = (fields::namespace(&pod.value), fields::name(&pod.value));
             progress.set(format!("waiting until pod {namespace}/{name} is gone"));
             let watched = Subject::from(pod);
-            let uid = fields::text(&pod.value, "/metadata/uid");
+            let uid = metadata(&pod.value).uid.unwrap_or_default();
             let left = end.map(|end| end.saturating_duration_since(Instant::now()));
-            if !watching::until_gone(session, &watched, uid, left).await? {
+            if !watching::until_gone(session, &watched, &uid, left).await? {
                 return Err(CliError::hinted(
                     format!("timed out waiting until pod {namespace}/{name} is gone"),
                     format!(
@@ -296,7 +299,7 @@ impl Eviction {
 /// A warning about the pods that keep their writable layer, as those of compose services do.
 pub(super) fn lost_files(pods: &[Found]) -> Option<String> {
     let names: Vec<_> = (pods.iter().map(|it| &it.value))
-        .filter(|it| it["metadata"]["annotations"][KEEP_WRITABLE_LAYER] == "true")
+        .filter(|it| annotation(&metadata(it), KEEP_WRITABLE_LAYER) == Some("true"))
         .map(|it| format!("{}/{}", fields::namespace(it), fields::name(it)))
         .collect();
     let names = names.join(", ");

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_client::{ClientError, DeleteOptions};
 use pontoon_diagnosis::fields;
-use pontoon_operations::internal::{Session, Subject, found, watching};
+use pontoon_operations::internal::{Session, Subject, found, metadata, watching};
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -103,7 +103,9 @@ pub(crate) async fn finish(
         let pod = pod.unwrap_or_default();
         observe(&pod);
         let options = DeleteOptions {
-            revision: fields::text(&pod, "/metadata/resourceVersion")
+            revision: metadata(&pod)
+                .resource_version
+                .unwrap_or_default()
                 .parse()
                 .unwrap_or(1),
             ..DeleteOptions::default()
@@ -122,10 +124,13 @@ pub(crate) async fn finish(
 
 /// `None` while the move goes on.
 fn outcome(pod: Option<&Value>) -> Option<Outcome> {
-    let Some(pod) = pod.filter(|pod| pod.pointer("/metadata/deletionTimestamp").is_none()) else {
+    let Some(pod) = pod.filter(|pod| metadata(pod).deletion_timestamp.is_none()) else {
         return Some(Err(Failure::Deleted));
     };
-    let is_done = pod["metadata"]["labels"].get(SUCCESSOR).is_none();
+    let is_done = !metadata(pod)
+        .labels
+        .unwrap_or_default()
+        .contains_key(SUCCESSOR);
     is_done.then(|| Ok(fields::name(pod).to_owned()))
 }
 

@@ -7,11 +7,13 @@ use super::limits::{POLL_PERIOD, VOLUME_WAIT};
 use crate::error::ComposeError;
 use crate::project::Project;
 use jiff::Timestamp;
-use pontoon_api::volume::local;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
+use pontoon_api::{decode::typed, volume::local};
 use pontoon_client::{DeleteOptions, api::Patch};
 use pontoon_compose::PROJECT_LABEL;
 use pontoon_diagnosis::fields;
-use pontoon_operations::internal::{Session, Subject, watching};
+use pontoon_operations::internal::{Session, Subject, metadata, watching};
+use pontoon_types::volume::annotation;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -32,13 +34,14 @@ pub(super) struct Claims<'a> {
 }
 
 pub(super) fn is_partial(claim: &Value) -> bool {
-    claim["metadata"]["annotations"][MARK] == PARTIAL
+    annotation(&metadata(claim), MARK) == Some(PARTIAL)
 }
 
 pub(super) fn filled_at(claim: &Value) -> Option<Timestamp> {
-    let mark = claim["metadata"]["annotations"][MARK].as_str();
+    let claim = metadata(claim);
+    let mark = annotation(&claim, MARK);
     mark.and_then(|it| it.parse().ok())
-        .or_else(|| fields::time(claim, "/metadata/creationTimestamp"))
+        .or_else(|| Some(claim.creation_timestamp.as_ref()?.0))
 }
 
 pub(super) fn holder_name(project: &str) -> String {
@@ -72,11 +75,9 @@ impl Claims<'_> {
             holder: self.holder.clone(),
         };
         let claim = Subject::new(&session.builtin(KIND), namespace, name);
-        let bound =
-            watching::until::<_, ComposeError>(session, &claim, Some(VOLUME_WAIT), |claim| {
-                let claim = claim.filter(|it| it["status"]["phase"] == "Bound");
-                Ok(claim.map(|it| fields::text(it, "/spec/volumeName").to_owned()))
-            });
+        let bound = watching::until(session, &claim, Some(VOLUME_WAIT), |claim| {
+            Ok::<_, ComposeError>(claim.and_then(bound_volume))
+        });
         let volume = Box::pin(bound).await?.ok_or_else(late)?;
         let volume = Subject::new(&session.builtin("persistentvolumes"), "", &volume);
         let mounted = watching::until_polled::<_, ComposeError>(
@@ -104,11 +105,14 @@ impl Claims<'_> {
             }
         }
         for pod in self.session.all("pods", namespace).await? {
-            for volume in fields::list(&pod.value, "/spec/volumes") {
-                let (user, name) = (
-                    fields::name(&pod.value),
-                    fields::text(volume, "/persistentVolumeClaim/claimName"),
-                );
+            let user = fields::name(&pod.value);
+            let volumes = pod.typed::<Pod>()?.spec.and_then(|it| it.volumes);
+            for claim in volumes
+                .into_iter()
+                .flatten()
+                .filter_map(|it| it.persistent_volume_claim)
+            {
+                let name = claim.claim_name.as_str();
                 if user != self.holder && self.names.contains(name) {
                     return Err(in_use(user, name));
                 }
@@ -154,7 +158,8 @@ impl Claims<'_> {
         let Some(pod) = Box::pin(session.find_in(&pods, namespace, &self.holder)).await? else {
             return Ok(());
         };
-        if fields::text(&pod.value, "/spec/containers/0/image") != NO_IMAGE {
+        let containers = pod.typed::<Pod>()?.spec.unwrap_or_default().containers;
+        if containers.first().and_then(|it| it.image.as_deref()) != Some(NO_IMAGE) {
             return Err(ComposeError::ForeignHolder {
                 pod: self.holder.clone(),
             });
@@ -258,20 +263,25 @@ fn in_use(user: &str, claim: &str) -> ComposeError {
     }
 }
 
+fn bound_volume(claim: &Value) -> Option<String> {
+    let claim: PersistentVolumeClaim = typed(claim).ok()?;
+    let name = claim.spec?.volume_name.unwrap_or_default();
+    (claim.status?.phase? == "Bound").then_some(name)
+}
+
 fn mounted_at(claim: &str, volume: &Value) -> Result<Option<PathBuf>, ComposeError> {
-    if fields::text(volume, "/spec/csi/driver") != local::DRIVER {
+    let volume: PersistentVolume = typed(volume).unwrap_or_default();
+    let source = volume.spec.and_then(|it| it.csi);
+    if source.is_none_or(|it| it.driver != local::DRIVER) {
         return Err(ComposeError::VolumeNotLocal {
             claim: claim.to_owned(),
         });
     }
-    let Some(path) = volume["metadata"]["annotations"][local::DIRECTORY].as_str() else {
+    let Some(path) = annotation(&volume.metadata, local::DIRECTORY).map(PathBuf::from) else {
         return Ok(None);
     };
     // The copy empties this directory as root, so the annotation alone is not trusted.
-    let (path, home) = (
-        PathBuf::from(path),
-        PathBuf::from("volumes").join(fields::name(volume)),
-    );
+    let home = PathBuf::from("volumes").join(volume.metadata.name.unwrap_or_default());
     if !["data", "mount/data"]
         .iter()
         .any(|it| path.ends_with(home.join(it)))

@@ -4,6 +4,7 @@ use super::engine::{Container, Volume};
 use super::{Survey, claims};
 use crate::error::ComposeError;
 use pontoon_compose::{Place, internal::ServiceFootprint};
+use pontoon_operations::internal::metadata;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, path::Path};
@@ -248,7 +249,7 @@ impl Survey {
     /// When both sides have been written to, only a person can choose.
     fn check_kept(&self, transfer: &Transfer<'_>, claim: &Value) -> Result<(), ComposeError> {
         let name = transfer.claim.as_deref().unwrap_or_default();
-        if !claim["metadata"]["deletionTimestamp"].is_null() {
+        if metadata(claim).deletion_timestamp.is_some() {
             return Err(transfer.refusal(
                 format!("the PVC {name} is being deleted"),
                 "delete the pods that use it, and repeat the command",
