@@ -50,5 +50,3 @@ pub use console::Console;
 pub use globals::{Globals, Surroundings};
 pub use kubeconfig::finds;
 pub use verbs::{UserCommand, Verb};
-
-use pontoon_diagnosis::fields;

@@ -95,7 +95,6 @@ mod row;
 mod server;
 mod shell;
 mod sign_in;
-mod status;
 mod tab;
 mod team;
 mod user;

@@ -4,7 +4,6 @@ pub mod links;
 
 use crate::{
     index::Needle,
-    status::Status,
     widgets::{Tone, short},
 };
 use jiff::Timestamp;
@@ -15,6 +14,7 @@ use pontoon_diagnosis::{
     events, fields,
     internal::{Object, Rollout},
 };
+use pontoon_operations::internal::Status;
 use serde_json::Value;
 use std::sync::LazyLock;
 
@@ -176,7 +176,7 @@ fn state<'a>(kind: &str, object: &Value, status: &'a str, ready: &str) -> Option
             (Tone::Busy, "Running, not ready")
         }
         _ if status.is_empty() => return None,
-        _ => (parsed.tone(), status),
+        _ => (parsed.into(), status),
     })
 }
 

@@ -3,6 +3,7 @@
 use crate::{cache::Answer, index::Index, limits, row::Row};
 use maud::{Markup, html};
 use pontoon_cli::internal::{Line, Style};
+use pontoon_operations::internal::Status;
 
 /// How a state looks: each has a colour and a shape. The worst comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -11,6 +12,17 @@ pub enum Tone {
     Busy,
     Well,
     Idle,
+}
+
+impl From<Status> for Tone {
+    fn from(status: Status) -> Self {
+        match status {
+            Status::Running | Status::Available => Self::Well,
+            Status::InProgress | Status::Cordoned => Self::Busy,
+            Status::Failed => Self::Ill,
+            Status::Other => Self::Idle,
+        }
+    }
 }
 
 /// Replaces control characters with their pictures, such as ␛.
@@ -178,5 +190,28 @@ mod tests {
                 .0
                 .contains("href=\"https://a.example/&quot;b\"")
         );
+    }
+
+    #[test]
+    fn a_colour_follows_from_a_whole_word_and_not_from_a_part() {
+        for (tone, statuses) in [
+            (Tone::Well, "Running Ready Bound"),
+            (
+                Tone::Busy,
+                "Pending Terminating Init:1/2 Ready,SchedulingDisabled",
+            ),
+            (
+                Tone::Ill,
+                "OOMKilled Init:CrashLoopBackOff NotReady,SchedulingDisabled",
+            ),
+            (
+                Tone::Idle,
+                "Completed Suspended Serving Nothing NoErrors Initialized",
+            ),
+        ] {
+            for status in statuses.split(' ') {
+                assert_eq!(Tone::from(Status::parse(status)), tone, "{status}");
+            }
+        }
     }
 }

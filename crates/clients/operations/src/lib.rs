@@ -16,6 +16,7 @@ mod pods;
 mod resources;
 mod servers;
 mod session;
+mod status;
 mod subject;
 mod watching;
 
@@ -27,6 +28,7 @@ pub mod internal {
     pub use crate::error::OperationError;
     pub use crate::resources::{Catalog, Resource};
     pub use crate::session::{Found, Session, SessionSettings, found, metadata};
+    pub use crate::status::Status;
     pub use crate::subject::Subject;
 
     pub mod diagnosis {

@@ -10,7 +10,6 @@ mod sets_and_jobs;
 mod workload;
 
 use super::{or_none, sheet::Sheet};
-use crate::fields;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
 use k8s_openapi::apimachinery::pkg::{
@@ -19,6 +18,7 @@ use k8s_openapi::apimachinery::pkg::{
 };
 use pontoon_api::{decode::typed, selector::LabelSelector};
 use pontoon_diagnosis::events::{age, last_seen};
+use pontoon_diagnosis::fields;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 use std::collections::BTreeMap;

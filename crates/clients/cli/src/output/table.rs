@@ -3,6 +3,7 @@
 use super::replicas;
 use jiff::Timestamp;
 use pontoon_diagnosis::{fields, internal::replication::summary};
+use pontoon_operations::internal::Status;
 use pontoon_operations::internal::{Found, Resource};
 use serde_json::Value;
 
@@ -181,12 +182,7 @@ fn colour(heading: &str, cell: &str) -> Option<u8> {
             "Running" | "Ready" | "Active" | "Bound" => GREEN,
             "Completed" | "Succeeded" => return None,
             "Pending" | "ContainerCreating" | "PodInitializing" | "Terminating" => YELLOW,
-            text if text.starts_with("Init:")
-                && !text.contains("Err")
-                && !text.contains("Crash") =>
-            {
-                YELLOW
-            }
+            text if text.starts_with("Init:") && Status::parse(text) != Status::Failed => YELLOW,
             _ => RED,
         }),
         "READY" => {

@@ -3,7 +3,7 @@
 use super::{configuration, findings, frame::GROUPS, list, object::Shown, tree, usage};
 use crate::index::{by_fields, by_labels};
 use crate::widgets::{self, Tone, link, section, short, state};
-use crate::{limits, route, row::links, status::Status};
+use crate::{limits, route, row::links};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use k8s_openapi::api::core::v1::{Container, ContainerState, ContainerStatus, Service};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -11,6 +11,7 @@ use maud::{Markup, html};
 use pontoon_api::{decode::typed, kinds::duration::since};
 use pontoon_cli::embed;
 use pontoon_diagnosis::fields;
+use pontoon_operations::internal::Status;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -239,7 +240,7 @@ fn container_state(state: &ContainerState) -> Option<(Tone, &str)> {
         (None, None) => return state.running.as_ref().map(|_| (Tone::Well, "Running")),
     };
     let reason = reason.as_deref();
-    Some(reason.map_or(without_reason, |it| (Status::parse(it).tone(), it)))
+    Some(reason.map_or(without_reason, |it| (Status::parse(it).into(), it)))
 }
 
 fn conditions(shown: &Shown<'_>) -> Markup {

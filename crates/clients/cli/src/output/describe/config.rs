@@ -1,9 +1,9 @@
 //! Namespaces, ConfigMaps and Secrets.
 
 use super::{Common, Sheet, condition_table, header, labels_and_annotations, text};
-use crate::fields;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use k8s_openapi::api::core::v1::Namespace;
+use pontoon_diagnosis::fields;
 use serde_json::Value;
 
 pub(super) fn namespace(sheet: &mut Sheet, namespace: Namespace, common: &Common) {

@@ -1,7 +1,8 @@
 //! Kinds without a layout of their own: every field, in words.
 
 use super::{Common, Sheet, header};
-use crate::{fields, output::replicas::replica_facts};
+use crate::output::replicas::replica_facts;
+use pontoon_diagnosis::fields;
 use serde_json::Value;
 
 /// Metadata that the header says, or nobody reads.

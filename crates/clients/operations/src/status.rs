@@ -1,17 +1,18 @@
 //! Kubernetes' words for a state, as the Status column of a table and a container's reason give
-//! them. Only a whole word counts, so a word that is not listed here has no colour.
-
-use crate::widgets::Tone;
+//! them. Only a whole word counts, so a word that is not listed here is `Other`.
 
 /// What a status says about its object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Status {
     /// A pod in this state may still be unready.
     Running,
+    /// It is ready, active or bound.
     Available,
+    /// It is starting, changing or ending.
     InProgress,
     /// A node that is ready, and takes no new pods.
     Cordoned,
+    /// It needs a fix or a retry.
     Failed,
     /// It has ended or is suspended, or the word is unknown.
     Other,
@@ -90,15 +91,6 @@ impl Status {
         }
     }
 
-    pub const fn tone(self) -> Tone {
-        match self {
-            Self::Running | Self::Available => Tone::Well,
-            Self::InProgress | Self::Cordoned => Tone::Busy,
-            Self::Failed => Tone::Ill,
-            Self::Other => Tone::Idle,
-        }
-    }
-
     fn of_word(word: &str) -> Self {
         match word {
             "Running" => Self::Running,
@@ -106,34 +98,6 @@ impl Status {
             _ if IN_PROGRESS.contains(&word) => Self::InProgress,
             _ if FAILED.contains(&word) => Self::Failed,
             _ => Self::Other,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_colour_follows_from_a_whole_word_and_not_from_a_part() {
-        for (tone, statuses) in [
-            (Tone::Well, "Running Ready Bound"),
-            (
-                Tone::Busy,
-                "Pending Terminating Init:1/2 Ready,SchedulingDisabled",
-            ),
-            (
-                Tone::Ill,
-                "OOMKilled Init:CrashLoopBackOff NotReady,SchedulingDisabled",
-            ),
-            (
-                Tone::Idle,
-                "Completed Suspended Serving Nothing NoErrors Initialized",
-            ),
-        ] {
-            for status in statuses.split(' ') {
-                assert_eq!(Status::parse(status).tone(), tone, "{status}");
-            }
         }
     }
 }
