@@ -2,6 +2,9 @@
 
 use super::create::{self, WritingArgs, bare};
 use crate::{console::Console, error::CliError, exit, manifests::FileArgs, subjects::SubjectArgs};
+use k8s_openapi::api::core::v1::{Container, PodTemplateSpec, ServicePort};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_api::internal::lenient;
 use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session};
 use serde_json::{Value, json};
@@ -92,7 +95,7 @@ impl ExposeArgs {
         Ok(service)
     }
 
-    fn ports(&self, object: &Value) -> Result<Vec<Value>, CliError> {
+    fn ports(&self, object: &Value) -> Result<Vec<ServicePort>, CliError> {
         let declared = match self.port {
             Some(port) => vec![(port.into(), self.protocol.clone())],
             None => declared(object),
@@ -104,18 +107,21 @@ impl ExposeArgs {
             ));
         }
         let several = declared.len() > 1;
-        let port = |(index, (port, protocol)): (usize, (i64, String))| {
+        let port = |(index, (port, protocol)): (usize, (i32, String))| {
             let target = match &self.target_port {
-                None => json!(port),
-                Some(text) => text
-                    .parse::<u16>()
-                    .map_or_else(|_| json!(text), |number| json!(number)),
+                None => IntOrString::Int(port),
+                Some(text) => match text.parse::<u16>() {
+                    Ok(number) => IntOrString::Int(number.into()),
+                    Err(_) => IntOrString::String(text.clone()),
+                },
             };
-            let mut made = json!({"port": port, "protocol": protocol, "targetPort": target});
-            if several {
-                made["name"] = format!("port-{}", index + 1).into();
+            ServicePort {
+                name: several.then(|| format!("port-{}", index + 1)),
+                port,
+                protocol: Some(protocol),
+                target_port: Some(target),
+                ..ServicePort::default()
             }
-            made
         };
         Ok(declared.into_iter().enumerate().map(port).collect())
     }
@@ -151,25 +157,35 @@ fn selected(found: &Found) -> Result<Value, CliError> {
     })
 }
 
+/// The parts of a pod, a workload or a Service that declare ports.
+#[derive(Default, serde::Deserialize)]
+#[serde(default)]
+struct Exposed {
+    spec: ExposedSpec,
+}
+
+#[derive(Default, serde::Deserialize)]
+#[serde(default)]
+struct ExposedSpec {
+    template: PodTemplateSpec,
+    containers: Vec<Container>,
+    ports: Vec<ServicePort>,
+}
+
 /// Ports and protocols that a Service has, or that containers declare; each once.
-fn declared(object: &Value) -> Vec<(i64, String)> {
-    let of_containers = ["/spec/template/spec/containers", "/spec/containers"]
-        .iter()
-        .flat_map(|pointer| fields::list(object, pointer))
-        .flat_map(|container| fields::list(container, "/ports"));
+fn declared(object: &Value) -> Vec<(i32, String)> {
+    let Exposed { spec } = lenient(object);
+    let of_template = spec.template.spec.unwrap_or_default().containers;
+    let containers = of_template.into_iter().chain(spec.containers);
+    let of_containers = containers.flat_map(|it| it.ports.unwrap_or_default());
+    let of_containers = of_containers.map(|it| (it.container_port, it.protocol));
+    let of_service = spec.ports.into_iter().map(|it| (it.port, it.protocol));
     let mut declared = Vec::new();
-    for port in of_containers.chain(fields::list(object, "/spec/ports")) {
-        let number =
-            fields::integer(port, "/containerPort").or_else(|| fields::integer(port, "/port"));
-        let protocol = match fields::text(port, "/protocol") {
-            "" => "TCP",
-            protocol => protocol,
-        };
-        if let Some(number) = number {
-            let found = (number, protocol.to_owned());
-            if !declared.contains(&found) {
-                declared.push(found);
-            }
+    for (number, protocol) in of_containers.chain(of_service).filter(|it| it.0 != 0) {
+        let protocol = protocol.filter(|it| !it.is_empty());
+        let found = (number, protocol.unwrap_or_else(|| "TCP".to_owned()));
+        if !declared.contains(&found) {
+            declared.push(found);
         }
     }
     declared

@@ -1,7 +1,11 @@
 //! Jobs and CronJobs of flags, and a Job from a CronJob.
 
-use super::{WritingArgs, bare, workload::container_name};
+use super::{WritingArgs, workload::container_name};
 use crate::{arguments, error::CliError};
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::batch::v1::{CronJob, Job, JobSpec};
+use k8s_openapi::api::core::v1::{Container, PodSpec};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use pontoon_operations::internal::Session;
 use serde_json::{Value, json};
 
@@ -51,15 +55,12 @@ pub struct CronJobArgs {
 
 impl JobArgs {
     pub(super) async fn make(self, session: &Session) -> Result<(Value, WritingArgs), CliError> {
-        let mut job = bare("batch/v1", "Job", &self.name);
+        let mut job = Job::default();
+        job.metadata.name = Some(self.name.clone());
         let Some(from) = self.from else {
-            job["spec"] = spec(
-                &self.name,
-                &self.image.unwrap_or_default(),
-                &self.command,
-                "Never",
-            );
-            return Ok((job, self.writing));
+            let image = self.image.unwrap_or_default();
+            job.spec = Some(spec(&self.name, image, self.command, "Never"));
+            return Ok((json!(job), self.writing));
         };
         let (resource, name) = arguments::object(session, &from).await?;
         if resource.qualified_plural() != "cronjobs.batch" {
@@ -67,39 +68,47 @@ impl JobArgs {
                 "--from takes cronjob/NAME, not {from:?}"
             )));
         }
-        let cron_job = session.get(&resource, &name).await?.value;
-        let template = &cron_job["spec"]["jobTemplate"];
-        for member in ["labels", "annotations"] {
-            if let Some(map) = template["metadata"].get(member) {
-                job["metadata"][member] = map.clone();
-            }
-        }
-        job["metadata"]["annotations"]["cronjob.kubernetes.io/instantiate"] = "manual".into();
-        job["metadata"]["ownerReferences"] = json!([{
-            "apiVersion": "batch/v1", "kind": "CronJob", "name": name,
-            "uid": cron_job["metadata"]["uid"], "controller": true,
+        let cron_job: CronJob = session.get(&resource, &name).await?.typed()?;
+        let template = cron_job.spec.job_template;
+        let metadata = template.metadata.unwrap_or_default();
+        let mut annotations = metadata.annotations.unwrap_or_default();
+        annotations.insert("cronjob.kubernetes.io/instantiate".into(), "manual".into());
+        job.metadata.labels = metadata.labels;
+        job.metadata.annotations = Some(annotations);
+        job.metadata.owner_references = Some(vec![OwnerReference {
+            api_version: CronJob::API_VERSION.to_owned(),
+            kind: CronJob::KIND.to_owned(),
+            name,
+            uid: cron_job.metadata.uid.unwrap_or_default(),
+            controller: Some(true),
+            block_owner_deletion: None,
         }]);
-        job["spec"] = template["spec"].clone();
-        Ok((job, self.writing))
+        job.spec = template.spec;
+        Ok((json!(job), self.writing))
     }
 }
 
 impl CronJobArgs {
     pub(super) fn make(self) -> (Value, WritingArgs) {
-        let job = spec(&self.name, &self.image, &self.command, &self.restart);
-        let mut cron_job = bare("batch/v1", "CronJob", &self.name);
-        cron_job["spec"] = json!({"schedule": self.schedule, "jobTemplate": {"spec": job}});
-        if let Some(zone) = self.time_zone {
-            cron_job["spec"]["timeZone"] = zone.into();
-        }
-        (cron_job, self.writing)
+        let job = spec(&self.name, self.image, self.command, &self.restart);
+        let mut cron_job = CronJob::default();
+        cron_job.metadata.name = Some(self.name);
+        cron_job.spec.schedule = self.schedule;
+        cron_job.spec.time_zone = self.time_zone;
+        cron_job.spec.job_template.spec = Some(job);
+        (json!(cron_job), self.writing)
     }
 }
 
-fn spec(name: &str, image: &str, command: &[String], restart: &str) -> Value {
-    let mut container = json!({"name": container_name(name), "image": image});
-    if !command.is_empty() {
-        container["command"] = json!(command);
-    }
-    json!({"template": {"spec": {"containers": [container], "restartPolicy": restart}}})
+fn spec(name: &str, image: String, command: Vec<String>, restart: &str) -> JobSpec {
+    let mut job = JobSpec::default();
+    let pod = job.template.spec.insert(PodSpec::default());
+    pod.restart_policy = Some(restart.to_owned());
+    pod.containers.push(Container {
+        name: container_name(name),
+        image: Some(image),
+        command: Some(command).filter(|it| !it.is_empty()),
+        ..Container::default()
+    });
+    job
 }

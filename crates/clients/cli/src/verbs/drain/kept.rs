@@ -2,7 +2,9 @@
 //! its files, though it has exited or no other node can take it.
 
 use crate::error::CliError;
-use pontoon_api::volume::{VOLUMES, local};
+use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, Pod};
+use pontoon_api::internal::lenient;
+use pontoon_api::volume::{VOLUMES, annotation, local};
 use pontoon_compose::internal::ServiceState;
 use pontoon_diagnosis::{fields, internal::replication::is_replicated};
 use pontoon_operations::internal::{Found, Session};
@@ -14,7 +16,7 @@ use serde_json::Value;
 struct Ties {
     is_only_node: bool,
     /// The `claimRef` of each of its local volumes.
-    claims: Vec<Value>,
+    claims: Vec<ObjectReference>,
     moves_volumes: bool,
 }
 
@@ -26,17 +28,17 @@ pub(super) async fn leave_out(
     moves_volumes: bool,
 ) -> Result<Vec<String>, CliError> {
     let mut warnings = Vec::new();
-    if !pods.iter().any(|it| is_concerned(&it.value)) {
+    if !pods.iter().any(|it| is_concerned(&lenient(&it.value))) {
         return Ok(warnings);
     }
     let volumes = visible(session, VOLUMES, &format!("{}={node}", local::NODE)).await?;
-    let bound = volumes.iter().filter(|it| {
-        it.value["status"]["phase"] == "Bound"
-            && !it.typed().is_ok_and(|volume| is_replicated(&volume))
+    let volumes = volumes
+        .iter()
+        .map(|it| lenient::<PersistentVolume>(&it.value));
+    let bound = volumes.filter(|it| {
+        it.status.as_ref().and_then(|it| it.phase.as_deref()) == Some("Bound") && !is_replicated(it)
     });
-    let claims = bound
-        .map(|it| it.value["spec"]["claimRef"].clone())
-        .collect();
+    let claims = bound.filter_map(|it| it.spec?.claim_ref).collect();
     let is_only_node = visible(session, "nodes", "").await?.len() == 1;
     let ties = Ties {
         is_only_node,
@@ -65,29 +67,36 @@ pub(super) async fn visible(
     }
 }
 
-fn is_concerned(pod: &Value) -> bool {
-    pod["metadata"]["annotations"][RESTART].is_string()
-        && pod["metadata"]["deletionTimestamp"].is_null()
-        && pod["status"]["phase"] == "Running"
-        && fields::controller(pod).is_none_or(|it| it["kind"] != "DaemonSet")
+fn is_concerned(pod: &Pod) -> bool {
+    let mut owners = pod.metadata.owner_references.iter().flatten();
+    let controller = owners.find(|it| it.controller == Some(true));
+    annotation(&pod.metadata, RESTART).is_some()
+        && pod.metadata.deletion_timestamp.is_none()
+        && pod.status.as_ref().and_then(|it| it.phase.as_deref()) == Some("Running")
+        && controller.is_none_or(|it| it.kind != "DaemonSet")
 }
 
 impl Ties {
     /// Why a pod stays, if it does.
-    fn keep(&self, pod: &Value) -> Option<&'static str> {
-        let has_volume = fields::list(pod, "/spec/volumes").iter().any(|volume| {
+    fn keep(&self, json: &Value) -> Option<&'static str> {
+        let pod: Pod = lenient(json);
+        let spec = pod.spec.as_ref();
+        let volumes = spec.iter().flat_map(|it| it.volumes.iter().flatten());
+        let mut claims = volumes.filter_map(|it| it.persistent_volume_claim.as_ref());
+        let has_volume = claims.any(|claim| {
             self.claims.iter().any(|it| {
-                it["namespace"] == pod["metadata"]["namespace"]
-                    && it["name"] == volume["persistentVolumeClaim"]["claimName"]
+                it.namespace == pod.metadata.namespace
+                    && it.name.as_ref() == Some(&claim.claim_name)
             })
         });
+        let selector = spec.and_then(|it| it.node_selector.as_ref());
         // A volume moves only with all its pods.
-        if !is_concerned(pod) || (has_volume && self.moves_volumes) {
+        if !is_concerned(&pod) || (has_volume && self.moves_volumes) {
             None
-        } else if matches!(ServiceState::of(pod), ServiceState::Exited(_)) {
+        } else if matches!(ServiceState::of(json), ServiceState::Exited(_)) {
             Some("stays: it has exited, and a replacement would lack its files and log")
         } else if self.is_only_node
-            || pod["spec"]["nodeSelector"]["kubernetes.io/hostname"].is_string()
+            || selector.is_some_and(|it| it.contains_key("kubernetes.io/hostname"))
         {
             Some("keeps running: no other node can take it")
         } else {
@@ -112,7 +121,7 @@ mod tests {
             (&data, "", false, true),
             (&data, "ContainersFailed", true, false),
         ] {
-            let claims = vec![json!({"namespace": "n", "name": "data"})];
+            let claims = vec![lenient(&json!({"namespace": "n", "name": "data"}))];
             let ties = Ties {
                 claims,
                 moves_volumes,
