@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, deprecated)]
 
 mod evaluator;
+mod reference;
 
 use super::*;
 use serde_json::json;

@@ -88,7 +88,8 @@ proptest! {
             edits.into_iter().for_each(|edit| apply(edit, &mut cluster, &mut policies));
             newest = evaluate(&mut evaluator, &mut cluster).unwrap_or(newest);
             for ((node, sent, had), _) in nodes.iter_mut().zip(reads).filter(|it| it.1) {
-                let facts = update(&mut Tracker::new(node), &mut cluster);
+                let facts = reference::facts(&cluster, node);
+                let facts = BTreeMap::from_iter(facts.into_iter().map(|(key, fact)| (key, Some(fact))));
                 let mut expected = BTreeMap::from_iter(had.keys().cloned().map(|key: String| (key, None)));
                 expected.extend(facts.clone());
                 expected.retain(|key, fact| had.get(key) != Some(&*fact));
