@@ -3,6 +3,8 @@
 //! The content goes into a new file beside the target, which is then renamed. That file has its mode
 //! from the first byte on. All errors are those of the file system, and leave the old content.
 
+pub mod tree;
+
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};

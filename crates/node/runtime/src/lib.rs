@@ -43,7 +43,6 @@ pub mod runc;
 pub mod seal;
 pub mod signals;
 pub mod sysctls;
-pub mod tree;
 #[doc(hidden)]
 mod ulimits;
 
@@ -65,6 +64,7 @@ pub use contract::status::{
     RuntimeVersion, SandboxState, SandboxStatus,
 };
 pub use error::RuntimeError;
+pub use pontoon_files::tree;
 
 #[doc(hidden)]
 pub mod internal {

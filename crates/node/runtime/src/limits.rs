@@ -34,9 +34,7 @@ pub const CGROUP_KILL_ROUNDS: usize = 10_000;
 /// kilobytes; an image must not fill the agent's memory.
 pub const ACCOUNTS_BYTES: u64 = 4 * 1024 * 1024;
 
-/// Levels of a directory tree that a walk or a removal keeps open. Few trees are deeper, and those
-/// take more steps instead of more descriptors.
-pub const TREE_OPEN_LEVELS: usize = 16;
+pub use pontoon_files::tree::TREE_OPEN_LEVELS;
 
 /// Attempts to take a state directory before it counts as in use: half a second.
 pub const LOCK_ATTEMPTS: usize = 50;

@@ -2,22 +2,8 @@
 
 use std::time::Duration;
 
-/// Depth of the directories that fill a volume from an image. Each level holds three open files.
-pub(crate) const FILL_DEPTH_LEVELS: usize = 128;
-
-/// What a move hashes and sends as one. Its index takes 160 MB for a terabyte, and the queue of a
-/// tunnel 4 MB. Both nodes must agree on it.
-pub(crate) const MOVE_BLOCK_BYTES: usize = 256 << 10;
-
 /// Frames that wait for an end of a move: as many as a tunnel holds. Further ones make it wait.
 pub(crate) const MOVE_FRAMES_COUNT: usize = 16;
-
-/// Levels of directories in a volume that moves. Each takes a descriptor and a part of the stack.
-pub(crate) const MOVE_DEPTH_COUNT: usize = 256;
-
-/// A file whose ctime is younger than this is read again in the next pass of a move. A write sets
-/// the ctime when it begins, and may still be on its way.
-pub(crate) const MOVE_SETTLE_SECONDS: i64 = 10;
 
 /// How often an end of a move reports. The server takes a longer silence for a lost node.
 pub(crate) const MOVE_REPORT_PERIOD: Duration = Duration::from_secs(1);

@@ -7,18 +7,16 @@
 //! - a copy appears only after its own files gave the digest of the source's;
 //! - neither a pod's files nor a stream lead outside the volume.
 
-mod files;
-mod receive;
-mod scan;
 #[cfg(test)]
 mod tests;
 
 use crate::config::Config;
-use crate::limits::{MOVE_BLOCK_BYTES, MOVE_FRAMES_COUNT, MOVE_REPORT_PERIOD, MOVE_SEAL_PAUSE};
+use crate::limits::{MOVE_FRAMES_COUNT, MOVE_REPORT_PERIOD, MOVE_SEAL_PAUSE};
 use crate::local::LocalVolumes;
 use crate::local::fit::{Filled, is_full};
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt as _};
+use pontoon_copier::{BLOCK_BYTES, Index, Paused, Progress, Receiver, Source};
 use pontoon_wire::internal::node::v1::file_change::Change;
 use pontoon_wire::internal::node::v1::move_order::Order;
 use pontoon_wire::internal::node::v1::tunnel_frame::Frame;
@@ -27,50 +25,20 @@ use pontoon_wire::internal::node::v1::{
 };
 use pontoon_world::World;
 use prost::Message as _;
-use receive::{Paused, Receiver};
-use scan::Index;
-use std::collections::VecDeque;
+use rustix::fs::FileType;
+use std::collections::{HashSet, VecDeque};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::mpsc;
 use tonic::Status;
-
-/// What the thread that handles the files shares with its tunnel.
-#[derive(Debug, Default)]
-struct Progress {
-    read_bytes: AtomicU64,
-    is_cancelled: AtomicBool,
-}
-
-impl Progress {
-    /// Counts bytes that were read. It fails when the tunnel is gone.
-    fn add(&self, bytes: usize) -> io::Result<()> {
-        self.read_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
-        if self.is_cancelled.load(Ordering::Relaxed) {
-            return Err(broke_off());
-        }
-        Ok(())
-    }
-
-    fn report(&self, report: MoveReport) -> TunnelFrame {
-        let report = MoveReport {
-            read_bytes: self.read_bytes.load(Ordering::Relaxed),
-            ..report
-        };
-        TunnelFrame {
-            frame: Some(Frame::Stderr(report.encode_to_vec().into())),
-        }
-    }
-}
 
 struct CancelOnDrop(Arc<Progress>);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
-        self.0.is_cancelled.store(true, Ordering::Relaxed);
+        self.0.cancel();
     }
 }
 
@@ -85,6 +53,16 @@ struct End {
 
 fn broke_off() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "the move broke off")
+}
+
+fn report_frame(progress: &Progress, report: MoveReport) -> TunnelFrame {
+    let report = MoveReport {
+        read_bytes: progress.read_bytes(),
+        ..report
+    };
+    TunnelFrame {
+        frame: Some(Frame::Stderr(report.encode_to_vec().into())),
+    }
 }
 
 /// Serves the tunnel of a move, and gives the frame that ends it.
@@ -114,7 +92,7 @@ pub(crate) async fn serve(
         }
     };
     let reports = async {
-        let report = || progress.0.report(MoveReport::default());
+        let report = || report_frame(&progress.0, MoveReport::default());
         while up.send(report()).await.is_ok() {
             tokio::time::sleep(MOVE_REPORT_PERIOD).await;
         }
@@ -153,17 +131,20 @@ impl End {
     }
 
     fn done(&self, report: MoveReport) -> io::Result<()> {
-        self.say(self.progress.report(MoveReport {
-            done: true,
-            ..report
-        }))
+        self.say(report_frame(
+            &self.progress,
+            MoveReport {
+                done: true,
+                ..report
+            },
+        ))
     }
 
     fn send(&mut self, name: &str) -> io::Result<()> {
         self.volumes.check_movable(name)?;
         let loan = self.volumes.borrow(name)?;
         self.done(MoveReport {
-            used_bytes: files::used_bytes(&loan.data)?,
+            used_bytes: used_bytes(&loan.data)?,
             ..MoveReport::default()
         })?;
         let mut index = Index::default();
@@ -194,7 +175,7 @@ impl End {
             changes.push(FileChange {
                 change: Some(change),
             });
-            if bytes < MOVE_BLOCK_BYTES && !is_end {
+            if bytes < BLOCK_BYTES && !is_end {
                 return Ok(());
             }
             bytes = 0;
@@ -205,7 +186,7 @@ impl End {
         let settled = if is_last {
             None
         } else {
-            scan::settle(root, self.world.now())?
+            pontoon_copier::settle(root, self.world.now())?
         };
         index.update(root, settled, &self.progress, &mut send)?;
         let digest = if is_last {
@@ -286,10 +267,25 @@ fn check_room(root: &Path, agent_directory: &Path, bytes: u64) -> io::Result<()>
     Ok(())
 }
 
+/// What the regular files below a directory take, each counted once.
+fn used_bytes(root: &Path) -> io::Result<u64> {
+    let (mut bytes, mut linked) = (0_u64, HashSet::new());
+    pontoon_runtime::tree::walk(root, |entry| {
+        let found = &entry.status;
+        if FileType::from_raw_mode(found.st_mode).is_file()
+            && (found.st_nlink == 1 || linked.insert(found.st_ino))
+        {
+            let taken = found.st_size.min(found.st_blocks.saturating_mul(512));
+            bytes = bytes.saturating_add(taken.unsigned_abs());
+        }
+        Ok(true)
+    })?;
+    Ok(bytes)
+}
+
 /// Copies a directory that nobody writes to into an empty one of this node, and compares them.
 pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    let (mut index, progress) = (Index::default(), Progress::default());
-    let mut receiver = Receiver::new(to)?;
-    index.update(from, None, &progress, &mut |change| receiver.apply(change))?;
-    receiver.verify(&index.digest(), &progress)
+    let progress = Progress::default();
+    let mut index = pontoon_copier::copy(Source::Volume, from, to, &progress)?;
+    pontoon_copier::verify(&mut index, to, &progress)
 }

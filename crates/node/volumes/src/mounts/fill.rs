@@ -3,15 +3,15 @@
 //! - No file of the volume is replaced, and no link in it is followed: other pods may use it.
 //! - The copy is made aside and then moved, so the next start finishes what a crash has cut off.
 
-use crate::limits::FILL_DEPTH_LEVELS;
 use parking_lot::Mutex;
+use pontoon_copier::{Progress, Source};
 use pontoon_runtime::tree;
-use rustix::fs::{Mode, OFlags, ResolveFlags, openat2, syncfs};
+use rustix::fs::{Mode, OFlags, ResolveFlags, openat2};
 use rustix::io::Errno;
 use std::fs::{self, File};
 use std::io;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, fchown, lchown, symlink};
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 
 const PARTIAL: &str = ".pontoon-filling";
@@ -29,7 +29,7 @@ pub fn is_due(volume: &Path) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Copies the directory `path` of an image with its owners and modes, if the image has it.
+/// Copies the directory `path` of an image, if the image has it.
 pub fn from_image(image: &Path, path: &Path, volume: &Path) -> io::Result<()> {
     // Pods that share a volume often start together.
     static TURN: Mutex<()> = Mutex::new(());
@@ -49,8 +49,10 @@ pub fn from_image(image: &Path, path: &Path, volume: &Path) -> io::Result<()> {
     );
     if whole.symlink_metadata().is_err() {
         tree::remove(&partial)?;
-        copy(&source, &partial, 0)?;
-        syncfs(&root)?;
+        fs::create_dir(&partial)?;
+        let target = enter(&partial)?;
+        let (from, to) = (held(&source), held(&target));
+        pontoon_copier::copy(Source::Image, &from, &to, &Progress::default())?;
         fs::rename(&partial, &whole)?;
     }
     let copied = enter(&whole)?;
@@ -71,37 +73,7 @@ fn enter(path: &Path) -> io::Result<File> {
 
 /// A path that leads to an open directory, whatever happens to its name.
 fn held(directory: &File) -> PathBuf {
-    format!("/proc/self/fd/{}", directory.as_raw_fd()).into()
-}
-
-/// Leaves out devices, sockets and pipes.
-fn copy(source: &File, to: &Path, depth: usize) -> io::Result<()> {
-    if depth > FILL_DEPTH_LEVELS {
-        return Err(io::Error::other(
-            "the image's directories are nested too deeply",
-        ));
-    }
-    fs::create_dir(to)?;
-    let target = enter(to)?;
-    for entry in fs::read_dir(held(source))? {
-        let entry = entry?;
-        let (from, to, found) = (
-            entry.path(),
-            held(&target).join(entry.file_name()),
-            entry.metadata()?,
-        );
-        if found.is_dir() {
-            copy(&enter(&from)?, &to, depth + 1)?;
-        } else if found.is_symlink() {
-            symlink(fs::read_link(from)?, &to)?;
-            lchown(&to, Some(found.uid()), Some(found.gid()))?;
-        } else if found.is_file() {
-            let (mut from, mut to) = (File::open(from)?, File::create_new(to)?);
-            io::copy(&mut from, &mut to)?;
-            adopt(&from, &to)?;
-        }
-    }
-    adopt(source, &target)
+    format!("/proc/self/fd/{}/.", directory.as_raw_fd()).into()
 }
 
 fn adopt(from: &File, to: &File) -> io::Result<()> {
@@ -115,7 +87,7 @@ fn adopt(from: &File, to: &File) -> io::Result<()> {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
-    use std::os::unix::fs::PermissionsExt;
+    use std::os::unix::fs::{PermissionsExt, symlink};
 
     fn directory(files: &[&str]) -> tempfile::TempDir {
         let root = tempfile::tempdir().unwrap();
@@ -152,5 +124,21 @@ mod tests {
                 expected.is_some()
             );
         }
+    }
+
+    #[test]
+    fn hard_links_and_extended_attributes_are_kept_and_pipes_are_left_out() {
+        use rustix::fs::{CWD, FileType, XattrFlags, getxattr, mknodat, setxattr};
+        let (image, volume) = (directory(&["data/a"]), directory(&[]));
+        let (data, volume) = (image.path().join("data"), volume.path());
+        fs::hard_link(data.join("a"), data.join("b")).unwrap();
+        setxattr(data.join("a"), "user.tag", b"red", XattrFlags::empty()).unwrap();
+        mknodat(CWD, data.join("pipe"), FileType::Fifo, Mode::RUSR, 0).unwrap();
+        from_image(image.path(), Path::new("/data"), volume).unwrap();
+        assert_eq!(volume.join("a").metadata().unwrap().nlink(), 2);
+        let mut tag = [0; 3];
+        getxattr(volume.join("b"), "user.tag", &mut tag[..]).unwrap();
+        assert_eq!(&tag, b"red");
+        assert_eq!(fs::read_dir(volume).unwrap().count(), 2);
     }
 }

@@ -20,11 +20,5 @@ pub(super) const PROGRESS_PERIOD: Duration = Duration::from_millis(250);
 /// Between two lines of progress in a log.
 pub(super) const PROGRESS_LINE_PERIOD: Duration = Duration::from_secs(10);
 
-/// What is copied or compared at a time: large enough to read a disk at its full speed.
-pub(super) const CHUNK_BYTES: u64 = 4 << 20;
-
-/// Linux's limit for an extended attribute, and for the list of their names.
-pub(super) const XATTR_BYTES: usize = 64 << 10;
-
 /// Parents of a process that are looked at. Reused process ids could form a circle.
 pub(super) const ANCESTOR_LEVELS: usize = 64;

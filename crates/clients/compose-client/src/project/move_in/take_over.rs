@@ -14,12 +14,12 @@ use crate::{
 use indicatif::HumanBytes;
 use pontoon_client::messages::ApplySetRequest;
 use pontoon_compose::PROJECT_LABEL;
+use pontoon_copier::{Progress, Source};
 use pontoon_operations::internal::Session;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, io, time::Instant};
 
 /// A volume that is ready to be copied.
@@ -184,28 +184,40 @@ impl Project {
 }
 
 impl Job<'_> {
-    async fn run(
+    async fn copy(&self, frontend: &mut dyn Frontend) -> Result<(), ComposeError> {
+        // People move a volume to another disk, and leave a link.
+        let from = self.transfer.volume.mountpoint.canonicalize();
+        let from = from.map_err(|error| self.transfer.refusal(error, REPEAT))?;
+        let (source, target) = (from.clone(), self.to.clone());
+        let copy =
+            move |done: &Progress| pontoon_copier::copy(Source::Host, &source, &target, done);
+        let mut index = self.run(frontend, "Copying", copy).await?;
+        let to = self.to.clone();
+        let verify = move |done: &Progress| {
+            pontoon_copier::verify(&mut index, &from, &Progress::default())?;
+            pontoon_copier::verify(&mut index, &to, done)
+        };
+        self.run(frontend, "Verifying", verify).await
+    }
+
+    async fn run<T: Send + 'static>(
         &self,
         frontend: &mut dyn Frontend,
         doing: &str,
-        work: fn(&Path, &Path, &AtomicU64) -> io::Result<()>,
-    ) -> Result<(), ComposeError> {
+        work: impl FnOnce(&Progress) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, ComposeError> {
         let (title, total) = (format!("{doing} {}", self.transfer), HumanBytes(self.bytes));
         frontend.note(&format!("{title}, {total}."));
         let progress = frontend.progress(title.clone());
-        let (from, to) = (self.transfer.volume.mountpoint.clone(), self.to.clone());
-        let (done, mut last_line) = (Arc::new(AtomicU64::new(0)), Instant::now());
+        let (done, mut last_line) = (Arc::new(Progress::default()), Instant::now());
         let counter = Arc::clone(&done);
-        let mut task = tokio::task::spawn_blocking(move || work(&from, &to, &counter));
+        let mut task = tokio::task::spawn_blocking(move || work(&counter));
         loop {
             if let Ok(result) = tokio::time::timeout(PROGRESS_PERIOD, &mut task).await {
                 let result = result.unwrap_or_else(|error| Err(io::Error::other(error)));
                 return result.map_err(|error| self.transfer.refusal(error, REPEAT));
             }
-            let state = format!(
-                "{title}: {} of {total}",
-                HumanBytes(done.load(Ordering::Relaxed))
-            );
+            let state = format!("{title}: {} of {total}", HumanBytes(done.read_bytes()));
             if !frontend.shows_progress() && last_line.elapsed() >= PROGRESS_LINE_PERIOD {
                 frontend.note(&state);
                 last_line = Instant::now();
@@ -354,8 +366,7 @@ async fn copy_at_rest(
     Box::pin(stop(frontend, plan)).await?;
     let starts = Box::pin(last_starts(plan)).await?;
     for job in jobs {
-        job.run(frontend, "Copying", tree::copy).await?;
-        job.run(frontend, "Verifying", tree::verify).await?;
+        job.copy(frontend).await?;
     }
     if Box::pin(last_starts(plan)).await? != starts {
         return Err(ComposeError::StartedDuringCopy);

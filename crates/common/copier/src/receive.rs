@@ -1,13 +1,15 @@
 //! Applies changes to a copy, and reads the copy back. The changes are not trusted. Nobody else
 //! writes to the copy.
 
-use super::Progress;
-use super::files::{self, Handle, component};
-use super::scan::{BLOCK, Index, ZEROS, identity};
-use crate::limits::{MOVE_BLOCK_BYTES, MOVE_DEPTH_COUNT};
+use crate::handle::{self, Handle, component};
+use crate::limits::{BLOCK_BYTES, DEPTH_LEVELS};
+use crate::scan::{BLOCK, Index, ZEROS, identity};
+use crate::{Progress, Source};
 use bytes::Bytes;
 use pontoon_wire::internal::node::v1::file_change::Change;
-use pontoon_wire::internal::node::v1::{FileAttributes, FileTime, LinkFile, MakeFile};
+use pontoon_wire::internal::node::v1::{
+    ExtendedAttribute, FileAttributes, FileTime, LinkFile, MakeFile,
+};
 use rustix::fs::{
     AtFlags, CWD, FallocateFlags, FileType, Mode, OFlags, Timespec, Timestamps, XattrFlags,
 };
@@ -22,7 +24,11 @@ use std::path::{Path, PathBuf};
 /// The smallest hole that file systems have.
 const PAGE: usize = 4096;
 
-pub(super) struct Receiver {
+/// The end of a copy that writes.
+pub struct Receiver {
+    source: Source,
+    /// Where the numbers of devices are read. No change carries one, so no stream makes a device.
+    devices: Option<PathBuf>,
     path: PathBuf,
     root: Handle,
     /// From the root's child down to the current file.
@@ -34,15 +40,17 @@ pub(super) struct Receiver {
 
 /// A receiver without open files, so that its volume can be unmounted.
 #[derive(Default)]
-pub(super) struct Paused {
+pub struct Paused {
     entered: Vec<Bytes>,
     index: Index,
     device: u64,
 }
 
 impl Receiver {
-    pub(super) fn new(root: &Path) -> io::Result<Self> {
+    pub(crate) fn new(root: &Path) -> io::Result<Self> {
         Ok(Self {
+            source: Source::Volume,
+            devices: None,
             path: root.to_owned(),
             root: Handle::root(root)?,
             entered: Vec::new(),
@@ -51,7 +59,17 @@ impl Receiver {
         })
     }
 
-    pub(super) fn pause(self) -> Paused {
+    pub(crate) fn local(source: Source, from: &Path, root: &Path) -> io::Result<Self> {
+        Ok(Self {
+            source,
+            devices: (source == Source::Host).then(|| from.to_owned()),
+            ..Self::new(root)?
+        })
+    }
+
+    /// Closes all files.
+    #[must_use]
+    pub fn pause(self) -> Paused {
         Paused {
             entered: self.entered.into_iter().map(|(name, _)| name).collect(),
             index: self.index,
@@ -59,7 +77,11 @@ impl Receiver {
         }
     }
 
-    pub(super) fn resume(root: &Path, paused: Paused) -> io::Result<Self> {
+    /// Goes on after a pause. With a default one, it begins in an empty directory.
+    ///
+    /// # Errors
+    /// Those of the system.
+    pub fn resume(root: &Path, paused: Paused) -> io::Result<Self> {
         let mut copy = Self::new(root)?;
         // The index knows files by their device. Without it, the copy is read back whole.
         if copy.root.metadata.dev() == paused.device {
@@ -71,8 +93,11 @@ impl Receiver {
         Ok(copy)
     }
 
-    /// A change that has failed for lack of space can be applied again.
-    pub(super) fn apply(&mut self, change: Change) -> io::Result<()> {
+    /// Applies one change.
+    ///
+    /// # Errors
+    /// Those of the system. A change that has failed for lack of space can be applied again.
+    pub fn apply(&mut self, change: Change) -> io::Result<()> {
         let applied = match change {
             Change::Enter(name) => self.enter(name),
             Change::Leave(attributes) => self.leave(&attributes),
@@ -83,16 +108,23 @@ impl Receiver {
             Change::Clear(offset) => self.writer().and_then(|file| clear(file, offset, BLOCK)),
             Change::End(_) => Ok(()),
         };
-        applied.map_err(|error| files::at(self.entered.iter().map(|(name, _)| name), &error))
+        applied.map_err(|error| handle::at(self.entered.iter().map(|(name, _)| name), &error))
     }
 
     /// Hashes the files that were changed since the last call.
-    pub(super) fn read_back(&mut self, progress: &Progress) -> io::Result<()> {
+    ///
+    /// # Errors
+    /// Those of the system.
+    pub fn read_back(&mut self, progress: &Progress) -> io::Result<()> {
         self.index
             .update(&self.path, Some(i64::MAX), progress, &mut |_| Ok(()))
     }
 
-    pub(super) fn verify(mut self, digest: &Bytes, progress: &Progress) -> io::Result<()> {
+    /// Compares the copy with the digest of the source's index.
+    ///
+    /// # Errors
+    /// If they differ, and those of the system.
+    pub fn verify(mut self, digest: &Bytes, progress: &Progress) -> io::Result<()> {
         self.read_back(progress)?;
         if self.index.digest() != *digest {
             return Err(io::Error::other(
@@ -115,7 +147,7 @@ impl Receiver {
     }
 
     fn enter(&mut self, name: Bytes) -> io::Result<()> {
-        if self.entered.len() >= MOVE_DEPTH_COUNT {
+        if self.entered.len() >= DEPTH_LEVELS {
             return Err(io::Error::other("the directories are nested too deeply"));
         }
         let file = self.current().child(&name)?;
@@ -126,7 +158,7 @@ impl Receiver {
 
     fn remove(&self, name: &[u8]) -> io::Result<()> {
         let name = OsStr::from_bytes(component(name)?);
-        pontoon_runtime::tree::remove(&self.current().path().join(name))
+        pontoon_files::tree::remove(&self.current().path().join(name))
     }
 
     fn make(&mut self, file: &MakeFile) -> io::Result<()> {
@@ -135,19 +167,29 @@ impl Receiver {
             FileType::Directory => rustix::fs::mkdirat(directory, name, Mode::RWXU),
             FileType::Symlink => rustix::fs::symlinkat(&file.target[..], directory, name),
             FileType::Unknown => Err(Errno::INVAL),
-            kind => rustix::fs::mknodat(directory, name, kind, Mode::RUSR | Mode::WUSR, 0),
+            kind => {
+                let device = self.device_number(kind, &file.name)?;
+                rustix::fs::mknodat(directory, name, kind, Mode::RUSR | Mode::WUSR, device)
+            }
         }?;
         let made = self.current().child(name)?;
         self.index.written.insert(identity(&made.metadata));
         Ok(())
     }
 
+    fn device_number(&self, kind: FileType, name: &Bytes) -> io::Result<u64> {
+        match (&self.devices, kind) {
+            (Some(from), FileType::CharacterDevice | FileType::BlockDevice) => {
+                let names = self.entered.iter().map(|(name, _)| name).chain([name]);
+                Ok(Handle::root(from)?.descend(names)?.metadata.rdev())
+            }
+            _ => Ok(0),
+        }
+    }
+
     fn link(&self, link: &LinkFile) -> io::Result<()> {
         let (first, steps) = link.path.split_last().ok_or(Errno::INVAL)?;
-        let mut directory = Handle::root(&self.path)?;
-        for name in steps {
-            directory = directory.child(name)?;
-        }
+        let directory = Handle::root(&self.path)?.descend(steps.iter())?;
         let (first, name) = (component(first)?, component(&link.name)?);
         let here = &self.current().fd;
         rustix::fs::linkat(&directory.fd, first, here, name, AtFlags::empty())?;
@@ -156,7 +198,7 @@ impl Receiver {
 
     /// Pages of zeros become holes.
     fn write(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
-        if data.len() > MOVE_BLOCK_BYTES || i64::try_from(offset).is_err() {
+        if data.len() > BLOCK_BYTES || i64::try_from(offset).is_err() {
             return Err(Errno::INVAL.into());
         }
         let file = self.writer()?;
@@ -188,11 +230,16 @@ impl Receiver {
         }
         for name in file.extended_names()? {
             if wanted.extended.iter().all(|it| it.name != name) {
-                rustix::fs::removexattr(&path, &name[..])?;
+                self.tolerate(rustix::fs::removexattr(&path, &name[..]))?;
             }
         }
-        for it in &wanted.extended {
-            rustix::fs::setxattr(&path, &it.name[..], &it.value, XattrFlags::empty())?;
+        for ExtendedAttribute { name, value } in &wanted.extended {
+            self.tolerate(rustix::fs::setxattr(
+                &path,
+                &name[..],
+                value,
+                XattrFlags::empty(),
+            ))?;
         }
         if !found.is_symlink() {
             rustix::fs::chmod(&path, Mode::from_raw_mode(wanted.mode))?;
@@ -208,6 +255,16 @@ impl Receiver {
         rustix::fs::utimensat(CWD, &path, &times, AtFlags::empty())?;
         self.entered.pop();
         Ok(())
+    }
+
+    /// A pod starts also where its volume cannot have an image's extended attributes.
+    fn tolerate(&self, attribute: Result<(), Errno>) -> Result<(), Errno> {
+        match attribute {
+            Err(Errno::NOTSUP | Errno::PERM | Errno::ACCESS) if self.source == Source::Image => {
+                Ok(())
+            }
+            other => other,
+        }
     }
 }
 

@@ -4,9 +4,9 @@
 //! exactly, whatever pods wrote during a scan. A later scan skips a file only if its inode and its
 //! ctime prove that nobody has written to it. No program can set a ctime.
 
-use super::Progress;
-use super::files::{self, Handle};
-use crate::limits::{MOVE_BLOCK_BYTES, MOVE_DEPTH_COUNT, MOVE_SETTLE_SECONDS};
+use crate::handle::{self, Handle};
+use crate::limits::{BLOCK_BYTES, DEPTH_LEVELS, SETTLE_SECONDS};
+use crate::{Progress, Source};
 use bytes::Bytes;
 use jiff::Timestamp;
 use pontoon_wire::internal::node::v1::file_change::Change;
@@ -21,26 +21,27 @@ use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::Path;
 
-pub(super) const BLOCK: u64 = MOVE_BLOCK_BYTES as u64;
-pub(super) static ZEROS: [u8; MOVE_BLOCK_BYTES] = [0; MOVE_BLOCK_BYTES];
+pub(crate) const BLOCK: u64 = BLOCK_BYTES as u64;
+pub(crate) static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 
 /// The magic numbers of ext4, XFS and btrfs. They renew the ctime at the first write through a
 /// mapping after a sync. tmpfs, for one, does not.
 const RENEW_CTIME: [i128; 3] = [0xEF53, 0x5846_5342, 0x9123_683E];
 
 /// A device and an inode.
-pub(super) type Identity = (u64, u64);
+pub(crate) type Identity = (u64, u64);
 
-pub(super) fn identity(metadata: &Metadata) -> Identity {
+pub(crate) fn identity(metadata: &Metadata) -> Identity {
     (metadata.dev(), metadata.ino())
 }
 
 /// What a copy has.
 #[derive(Debug, Default)]
-pub(super) struct Index {
+pub struct Index {
+    source: Source,
     root: Entry,
     /// Files that the next scan must read, whatever their ctime.
-    pub(super) written: HashSet<Identity>,
+    pub(crate) written: HashSet<Identity>,
 }
 
 #[derive(Debug, Default)]
@@ -49,6 +50,8 @@ struct Entry {
     attributes: FileAttributes,
     /// Of a symbolic link.
     target: Bytes,
+    /// Of a device. Only a copy on one machine has one, so the digest leaves it out.
+    device: u64,
     /// Of a further name: the path of the first one.
     first: Vec<Bytes>,
     /// The hashes by offset, in order. Blocks of zeros are left out.
@@ -61,18 +64,31 @@ struct Entry {
 /// Gives the second before which a ctime proves something in the scan that follows.
 ///
 /// A write to a page that is dirty in a mapping leaves the ctime alone, so all pages are cleaned.
-pub(super) fn settle(root: &Path, now: Timestamp) -> io::Result<Option<i64>> {
+///
+/// # Errors
+/// Those of the system.
+pub fn settle(root: &Path, now: Timestamp) -> io::Result<Option<i64>> {
     let root = File::open(root)?;
     if !RENEW_CTIME.contains(&i128::from(rustix::fs::fstatfs(&root)?.f_type)) {
         return Ok(None);
     }
     rustix::fs::syncfs(&root)?;
-    Ok(Some(now.as_second() - MOVE_SETTLE_SECONDS))
+    Ok(Some(now.as_second() - SETTLE_SECONDS))
 }
 
 impl Index {
-    /// Reads what has changed. After an error the index is of no use.
-    pub(super) fn update(
+    pub(crate) fn new(source: Source) -> Self {
+        Self {
+            source,
+            ..Self::default()
+        }
+    }
+
+    /// Reads what has changed. `settled` comes from [`settle`]; without it, the next scan reads all.
+    ///
+    /// # Errors
+    /// The first one of `send` or of the system, after which the index is of no use.
+    pub fn update(
         &mut self,
         root: &Path,
         settled: Option<i64>,
@@ -80,6 +96,7 @@ impl Index {
         send: &mut dyn FnMut(Change) -> io::Result<()>,
     ) -> io::Result<()> {
         let mut scan = Scan {
+            source: self.source,
             settled,
             written: std::mem::take(&mut self.written),
             progress,
@@ -87,17 +104,19 @@ impl Index {
             path: Vec::new(),
             entered: 0,
             firsts: HashMap::new(),
-            buffer: vec![0; MOVE_BLOCK_BYTES],
+            buffer: vec![0; BLOCK_BYTES],
         };
         let root = Handle::root(root)?;
         let attributes = root.attributes()?;
         let read = scan.directory(&root, &mut self.root);
-        read.map_err(|error| files::at(scan.path.iter(), &error))?;
+        read.map_err(|error| handle::at(scan.path.iter(), &error))?;
         self.root.attributes = comparable(&attributes);
         scan.emit(Change::Leave(attributes))
     }
 
-    pub(super) fn digest(&self) -> Bytes {
+    /// Equal for equal trees, on every node.
+    #[must_use]
+    pub fn digest(&self) -> Bytes {
         let mut hasher = Context::new(&SHA256);
         self.root.hash(&mut hasher);
         Bytes::copy_from_slice(hasher.finish().as_ref())
@@ -124,6 +143,10 @@ impl Entry {
     }
 }
 
+fn is_special(metadata: &Metadata) -> bool {
+    !(metadata.is_file() || metadata.is_dir() || metadata.is_symlink())
+}
+
 fn comparable(attributes: &FileAttributes) -> FileAttributes {
     FileAttributes {
         accessed: None,
@@ -132,6 +155,7 @@ fn comparable(attributes: &FileAttributes) -> FileAttributes {
 }
 
 struct Scan<'a> {
+    source: Source,
     settled: Option<i64>,
     written: HashSet<Identity>,
     progress: &'a Progress,
@@ -155,9 +179,9 @@ impl Scan<'_> {
     }
 
     fn directory(&mut self, directory: &Handle, entry: &mut Entry) -> io::Result<()> {
-        if self.path.len() >= MOVE_DEPTH_COUNT {
+        if self.path.len() >= DEPTH_LEVELS {
             return Err(io::Error::other(format!(
-                "a move takes at most {MOVE_DEPTH_COUNT} levels of directories"
+                "a copy takes at most {DEPTH_LEVELS} levels of directories"
             )));
         }
         let names = directory.names()?;
@@ -175,6 +199,7 @@ impl Scan<'_> {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
                     self.emit(Change::Remove(name))?;
                 }
+                Ok(file) if self.source == Source::Image && is_special(&file.metadata) => {}
                 file => {
                     let child = self.child(&name, &file?, known)?;
                     entry.children.insert(name, child);
@@ -221,11 +246,13 @@ impl Scan<'_> {
         file: &Handle,
         known: Option<Entry>,
     ) -> io::Result<(Entry, bool)> {
-        let mode = file.metadata.mode();
+        let (mode, device) = (file.metadata.mode(), file.metadata.rdev());
         let target = match FileType::from_raw_mode(mode) {
             FileType::Symlink => rustix::fs::readlinkat(&file.fd, "", Vec::new())?.into_bytes(),
             // The device 0:0 leads nowhere: it is a whiteout of overlayfs.
-            FileType::CharacterDevice | FileType::BlockDevice if file.metadata.rdev() != 0 => {
+            FileType::CharacterDevice | FileType::BlockDevice
+                if device != 0 && self.source != Source::Host =>
+            {
                 self.path.push(name.clone());
                 return Err(io::Error::other("a device cannot move to another node"));
             }
@@ -233,13 +260,17 @@ impl Scan<'_> {
         };
         if let Some(known) = known {
             let kind = FileType::from_raw_mode(known.attributes.mode);
-            if kind == FileType::from_raw_mode(mode) && known.target == target {
+            if kind == FileType::from_raw_mode(mode)
+                && known.target == target
+                && known.device == device
+            {
                 return Ok((known, false));
             }
             self.emit(Change::Remove(name.clone()))?;
         }
         let entry = Entry {
             target: target.into(),
+            device,
             ..Entry::default()
         };
         let (name, target) = (name.clone(), entry.target.clone());

@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use pontoon_wire::internal::node::v1::{ExtendedAttribute, FileAttributes, FileTime};
-use rustix::fs::{CWD, FileType, Mode, OFlags, openat};
+use rustix::fs::{CWD, Mode, OFlags, openat};
 use rustix::io::Errno;
 use std::fs::{File, Metadata};
 use std::io;
@@ -11,20 +11,18 @@ use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
-/// The label belongs to the node's policy, and not to the file.
-const SELINUX: &[u8] = b"security.selinux";
 /// `XATTR_SIZE_MAX` and `XATTR_LIST_MAX` of Linux.
 const EXTENDED_BYTES: usize = 64 << 10;
 
 /// A file of any type, as it was when it was found.
 #[derive(Debug)]
-pub(super) struct Handle {
-    pub(super) fd: File,
-    pub(super) metadata: Metadata,
+pub(crate) struct Handle {
+    pub(crate) fd: File,
+    pub(crate) metadata: Metadata,
 }
 
 impl Handle {
-    pub(super) fn root(path: &Path) -> io::Result<Self> {
+    pub(crate) fn root(path: &Path) -> io::Result<Self> {
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         Self::of(openat(CWD, path, flags, Mode::empty())?.into())
     }
@@ -34,18 +32,26 @@ impl Handle {
         Ok(Self { fd, metadata })
     }
 
-    pub(super) fn child(&self, name: &[u8]) -> io::Result<Self> {
+    pub(crate) fn child(&self, name: &[u8]) -> io::Result<Self> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         Self::of(openat(&self.fd, component(name)?, flags, Mode::empty())?.into())
     }
 
+    /// The file at the end of these names.
+    pub(crate) fn descend<'a>(
+        self,
+        mut names: impl Iterator<Item = &'a Bytes>,
+    ) -> io::Result<Self> {
+        names.try_fold(self, |directory, name| directory.child(name))
+    }
+
     /// Leads to this very file, also if it is a symbolic link.
-    pub(super) fn path(&self) -> PathBuf {
+    pub(crate) fn path(&self) -> PathBuf {
         PathBuf::from(format!("/proc/self/fd/{}", self.fd.as_raw_fd()))
     }
 
     /// Opens a regular file or a directory. Reading does not change its time of access.
-    pub(super) fn open(&self, access: OFlags) -> io::Result<File> {
+    pub(crate) fn open(&self, access: OFlags) -> io::Result<File> {
         if !self.metadata.is_file() && !self.metadata.is_dir() {
             return Err(io::Error::other("it is not a regular file"));
         }
@@ -57,7 +63,7 @@ impl Handle {
     }
 
     /// The names in a directory, in order.
-    pub(super) fn names(&self) -> io::Result<Vec<Bytes>> {
+    pub(crate) fn names(&self) -> io::Result<Vec<Bytes>> {
         let mut names = Vec::new();
         for entry in rustix::fs::Dir::new(self.open(OFlags::RDONLY)?)? {
             let name = Bytes::copy_from_slice(entry?.file_name().to_bytes());
@@ -69,8 +75,8 @@ impl Handle {
         Ok(names)
     }
 
-    /// The names of the extended attributes that a move keeps, in order.
-    pub(super) fn extended_names(&self) -> io::Result<Vec<Bytes>> {
+    /// The names of the extended attributes that a copy keeps, in order.
+    pub(crate) fn extended_names(&self) -> io::Result<Vec<Bytes>> {
         match rustix::fs::listxattr_query(self.path()) {
             Ok(0) | Err(Errno::NOTSUP) => return Ok(Vec::new()),
             other => drop(other?),
@@ -78,13 +84,13 @@ impl Handle {
         let mut list = vec![0_u8; EXTENDED_BYTES];
         let length = rustix::fs::listxattr(self.path(), &mut list[..])?;
         let names = list[..length].split(|byte| *byte == 0);
-        let names = names.filter(|name| !name.is_empty() && *name != SELINUX);
+        let names = names.filter(|name| !name.is_empty() && !belongs_to_place(name));
         let mut names: Vec<Bytes> = names.map(Bytes::copy_from_slice).collect();
         names.sort();
         Ok(names)
     }
 
-    pub(super) fn attributes(&self) -> io::Result<FileAttributes> {
+    pub(crate) fn attributes(&self) -> io::Result<FileAttributes> {
         let mut extended = Vec::new();
         for name in self.extended_names()? {
             let mut value = vec![0_u8; EXTENDED_BYTES];
@@ -111,8 +117,13 @@ impl Handle {
     }
 }
 
+/// An SELinux label belongs to the node's policy, and a property of btrfs to its file system.
+fn belongs_to_place(attribute: &[u8]) -> bool {
+    attribute == b"security.selinux" || attribute.starts_with(b"btrfs.")
+}
+
 /// Refuses a name that is more or less than one step down.
-pub(super) fn component(name: &[u8]) -> io::Result<&[u8]> {
+pub(crate) fn component(name: &[u8]) -> io::Result<&[u8]> {
     if matches!(name, b"" | b"." | b"..") || name.contains(&b'/') {
         let name = name.escape_ascii();
         return Err(io::Error::other(format!("\"{name}\" is not a file name")));
@@ -121,25 +132,9 @@ pub(super) fn component(name: &[u8]) -> io::Result<&[u8]> {
 }
 
 /// Adds the path of a file to its error.
-pub(super) fn at<'a>(path: impl Iterator<Item = &'a Bytes>, error: &io::Error) -> io::Error {
+pub(crate) fn at<'a>(path: impl Iterator<Item = &'a Bytes>, error: &io::Error) -> io::Error {
     let path: String = path
         .map(|name| format!("/{}", String::from_utf8_lossy(name)))
         .collect();
     io::Error::new(error.kind(), format!("file {path:?}: {error}"))
-}
-
-/// What the regular files below a directory take, each counted once.
-pub(super) fn used_bytes(root: &Path) -> io::Result<u64> {
-    let (mut bytes, mut linked) = (0_u64, std::collections::HashSet::new());
-    pontoon_runtime::tree::walk(root, |entry| {
-        let found = &entry.status;
-        if FileType::from_raw_mode(found.st_mode).is_file()
-            && (found.st_nlink == 1 || linked.insert(found.st_ino))
-        {
-            let taken = found.st_size.min(found.st_blocks.saturating_mul(512));
-            bytes = bytes.saturating_add(taken.unsigned_abs());
-        }
-        Ok(true)
-    })?;
-    Ok(bytes)
 }

@@ -12,7 +12,9 @@ use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-use crate::limits::TREE_OPEN_LEVELS;
+/// Levels of a directory tree that a walk or a removal keeps open. Few trees are deeper, and those
+/// take more steps instead of more descriptors.
+pub const TREE_OPEN_LEVELS: usize = 16;
 
 /// Removes a file, a link, or a directory with all that it has. Absence is success.
 ///
