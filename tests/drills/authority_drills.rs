@@ -4,7 +4,18 @@
 use pontoon_tests::{AgentProcess, Replacing, Servers, eventually};
 use serde_json::Value;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+
+/// The stages as a server's disk has them. In the last one, the new CAs are the current ones.
+const STAGES: [&str; 7] = [
+    "handing",
+    "peersSwitching",
+    "peersRedialling",
+    "peersRetiring",
+    "announcing",
+    "switching",
+    "",
+];
 
 /// Three servers, a node, and a copy of the administrator's kubeconfig that names all servers.
 fn cluster() -> (Servers, AgentProcess, PathBuf) {
@@ -36,6 +47,50 @@ fn stage(servers: &Servers, number: u8) -> String {
     stored["stage"].as_str().unwrap_or_default().to_owned()
 }
 
+/// How far a server is in [`STAGES`] with the replacement of `old`, if it has begun.
+fn progress(servers: &Servers, number: u8, old: &str) -> Option<usize> {
+    let stage = stage(servers, number);
+    let has_begun = !stage.is_empty() || authority(servers, number) != old;
+    let position = STAGES.iter().position(|it| *it == stage);
+    has_begun.then(|| position.unwrap_or_else(|| panic!("the stage {stage} is not listed")))
+}
+
+/// Replaces the CAs, and kills everything in each of `stages`. Returns those that it came too late for.
+fn replace_and_kill(
+    servers: &mut Servers,
+    node: &mut AgentProcess,
+    kubeconfig: &Path,
+    mut stages: Vec<usize>,
+) -> Vec<usize> {
+    let old = authority(servers, 1);
+    let replacing = Replacing::start(servers, kubeconfig, 0);
+    stages.retain(|&wanted| {
+        // The first server to reach a stage decides, so the others die one stage behind or in it.
+        let reached = eventually(&format!("a server reaches {:?}", STAGES[wanted]), || {
+            let all = [1, 2, 3].map(|number| progress(servers, number, &old));
+            let furthest = all.into_iter().flatten().max();
+            furthest
+                .filter(|it| *it >= wanted)
+                .ok_or(format!("{all:?}"))
+        });
+        if reached == wanted {
+            (1..=3).for_each(|number| servers.kill(number));
+            let killed_in = [1, 2, 3].map(|number| stage(servers, number));
+            println!("killed in {killed_in:?}");
+            node.kill();
+            (1..=3).for_each(|number| servers.launch(number, &[]));
+            node.launch_on(servers.namespace(), &["--runtime", "hollow"]);
+        }
+        reached != wanted
+    });
+    let said = replacing.ends();
+    assert!(
+        said.contains("Your kubeconfig is renewed") && !said.contains("- node"),
+        "{said}"
+    );
+    stages
+}
+
 /// Shows that the node has a session: only that makes a pod ready.
 #[track_caller]
 fn runs_a_pod(servers: &Servers, via: u8, name: &str) {
@@ -54,39 +109,14 @@ fn runs_a_pod(servers: &Servers, via: u8, name: &str) {
 fn all_servers_and_the_node_are_killed_in_every_stage() {
     let (mut servers, mut node, own) = cluster();
     let old = authority(&servers, 1);
-    let replacing = Replacing::start(&servers, &own, 0);
-    for wanted in [
-        "handing",
-        "peersSwitching",
-        "peersRedialling",
-        "peersRetiring",
-        "announcing",
-        "switching",
-        "",
-    ] {
-        // The first server to reach a stage decides, so the others die one stage behind or in it.
-        eventually(&format!("a server reaches the stage {wanted:?}"), || {
-            let stages = [1, 2, 3].map(|number| stage(&servers, number));
-            stages
-                .iter()
-                .any(|it| it == wanted)
-                .then_some(())
-                .ok_or(format!("{stages:?}"))
-        });
-        (1..=3).for_each(|number| servers.kill(number));
-        println!(
-            "killed in {:?}",
-            [1, 2, 3].map(|number| stage(&servers, number))
-        );
-        node.kill();
-        (1..=3).for_each(|number| servers.launch(number, &[]));
-        node.launch_on(servers.namespace(), &["--runtime", "hollow"]);
+    // Some stages last a tenth of a second. One that passed unseen gets another replacement.
+    let mut missed = Vec::from_iter(0..STAGES.len());
+    for _ in 0..3 {
+        if !missed.is_empty() {
+            missed = replace_and_kill(&mut servers, &mut node, &own, missed);
+        }
     }
-    let said = replacing.ends();
-    assert!(
-        said.contains("Your kubeconfig is renewed") && !said.contains("- node"),
-        "{said}"
-    );
+    assert!(missed.is_empty(), "no kill in {missed:?} of {STAGES:?}");
     let new = authority(&servers, 1);
     assert!(new != old && new == authority(&servers, 2) && new == authority(&servers, 3));
     runs_a_pod(&servers, 2, "after");
