@@ -1,16 +1,15 @@
-//! The released steps of a backup, which copy whole files while the writers are stopped.
+//! The released steps of a backup, which stage once while the writers are stopped.
 
 use super::cutoff::Cutoff;
-use super::walk::{Handle, Walk};
-use super::{DirectoryBackup, Listing, LocalCopy};
-use crate::limits::{MOMENT_ENTRIES_COUNT, READ_BYTES};
+use super::staged::{Pass, StageError};
+use super::staging::{Medium, Staging, StagingSpace};
+use super::walk::Walk;
+use super::{DirectoryBackup, Listing};
+use crate::limits::MOMENT_ENTRIES_COUNT;
 use crate::{Error, NewSnapshot, Snapshot};
 use jiff::Timestamp;
-use rustix::fs::{SeekFrom, seek};
-use rustix::io::Errno;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -20,13 +19,8 @@ pub struct Moment {
     cutoff: Cutoff,
 }
 
-/// Copies of files, one after the other in one file.
-struct Aside {
-    file: Arc<File>,
-    length: u64,
-    buffer: Vec<u8>,
-    until: Instant,
-}
+/// The caller's file. It stands for memory, whose copies all share one file and are never reflinks.
+struct Aside(Arc<File>);
 
 impl DirectoryBackup {
     /// Stores the files that last changed before `settled`: a time after which the caller flushed
@@ -52,31 +46,17 @@ impl DirectoryBackup {
         until: Instant,
     ) -> Result<Moment, Error> {
         let cutoff = Cutoff::at(settled);
-        let (mut aside, mut entries) = (Aside::new(aside, until), Vec::new());
-        for visited in Walk::new(&self.root) {
-            let (entry, handle) = self.archiver.session.backend.go_on().and(visited)?;
-            if entries.len() >= MOMENT_ENTRIES_COUNT {
-                let text = format!("it has more than {MOMENT_ENTRIES_COUNT} files");
-                return Err(Error::Files(text));
-            }
-            let copy = aside.in_time().and_then(|()| {
-                let copy = || aside.add(&handle, entry.stat.size);
-                self.lacks(&entry).then(copy).transpose()
-            });
-            let copy = copy.map_err(|error| {
-                Error::Files(format!("{:?} cannot be copied aside: {error}", entry.path))
-            })?;
-            let copy = copy.map(|start| LocalCopy {
-                file: Arc::clone(&aside.file),
-                start,
-                is_settled: cutoff.covers(&entry),
-            });
-            entries.push((entry, copy));
-        }
-        Ok(Moment {
-            entries: Arc::new(entries),
-            cutoff,
-        })
+        let backend = &self.archiver.session.backend;
+        let pass = Pass {
+            space: &Aside(Arc::new(aside)),
+            threads: 1,
+            may_continue: &|| backend.go_on().is_ok() && Instant::now() <= until,
+        };
+        let mut staging = Staging::default();
+        let staged = self.stage(&mut staging, &cutoff, &pass);
+        let entries = backend.go_on().and(staged.map_err(capture_error))?;
+        staging.keep();
+        Ok(Moment { entries, cutoff })
     }
 
     /// Whether the directory stood still from before a capture until now. It makes a capture one
@@ -117,43 +97,24 @@ impl DirectoryBackup {
     }
 }
 
-impl Aside {
-    fn new(file: File, until: Instant) -> Self {
-        Self {
-            file: Arc::new(file),
-            length: 0,
-            buffer: vec![0; READ_BYTES],
-            until,
+impl StagingSpace for Aside {
+    fn create(&self, medium: Medium) -> io::Result<Arc<File>> {
+        match medium {
+            Medium::Disk => Err(io::ErrorKind::Unsupported.into()),
+            Medium::Memory => Ok(Arc::clone(&self.0)),
         }
     }
 
-    fn in_time(&self) -> io::Result<()> {
-        if Instant::now() > self.until {
-            return Err(io::Error::other("the time is over"));
-        }
-        Ok(())
+    fn spare_bytes(&self, _: Medium) -> u64 {
+        u64::MAX
     }
+}
 
-    /// Copies a file, and gives the offset of the copy. Holes stay holes.
-    fn add(&mut self, handle: &Handle, size: u64) -> io::Result<u64> {
-        let (source, start) = (handle.open()?, self.length);
-        self.length = start.saturating_add(size);
-        self.file.set_len(self.length)?;
-        let mut at = 0;
-        while at < size {
-            at = match seek(&source, SeekFrom::Data(at)) {
-                Err(Errno::NXIO) => break,
-                data => data?,
-            };
-            let end = seek(&source, SeekFrom::Hole(at))?.min(size);
-            while at < end {
-                self.in_time()?;
-                let buffer = &mut self.buffer[..(end - at).min(READ_BYTES as u64) as usize];
-                source.read_exact_at(buffer, at)?;
-                self.file.write_all_at(buffer, start + at)?;
-                at += buffer.len() as u64;
-            }
-        }
-        Ok(start)
-    }
+fn capture_error(error: StageError) -> Error {
+    Error::Files(match error {
+        StageError::Walk(error) => return error,
+        StageError::TooManyFiles => format!("it has more than {MOMENT_ENTRIES_COUNT} files"),
+        StageError::Interrupted => "its files cannot be copied aside: the time is over".to_owned(),
+        other => other.to_string(),
+    })
 }

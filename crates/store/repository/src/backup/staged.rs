@@ -90,25 +90,7 @@ impl StagedBackup {
     /// Notes every entry, and brings the copies of all files that are not stored up to date.
     pub fn stage(&mut self, cutoff: &Cutoff, pass: &Pass<'_>) -> Result<(), StageError> {
         self.listing = None;
-        let mut listing = Vec::new();
-        let outcome = patch::run(pass, OnDifference::Patch, |queue| {
-            for visited in Walk::new(&self.backup.root) {
-                let (entry, handle) = visited?;
-                pass.check()?;
-                if listing.len() >= MOMENT_ENTRIES_COUNT {
-                    return Err(StageError::TooManyFiles);
-                }
-                let update = || self.staging.update(&entry, &handle, cutoff, queue);
-                match self.backup.lacks(&entry).then(update).transpose() {
-                    Err(StageError::Io(_)) if handle.is_deleted() => {}
-                    copy => listing.push((entry, copy?)),
-                }
-            }
-            Ok(())
-        });
-        self.staging.end_pass(outcome.as_ref().err());
-        outcome?;
-        self.listing = Some(Arc::new(listing));
+        self.listing = Some(self.backup.stage(&mut self.staging, cutoff, pass)?);
         Ok(())
     }
 
@@ -169,5 +151,35 @@ impl StagedBackup {
     pub fn publish(self) -> Result<Snapshot, Error> {
         let stored = (self.stored).ok_or_else(|| Error::Invalid("nothing is stored".to_owned()))?;
         self.backup.archiver.publish(&stored)
+    }
+}
+
+impl DirectoryBackup {
+    /// See [`StagedBackup::stage`].
+    pub(super) fn stage(
+        &self,
+        staging: &mut Staging,
+        cutoff: &Cutoff,
+        pass: &Pass<'_>,
+    ) -> Result<Listing, StageError> {
+        let mut listing = Vec::new();
+        let outcome = patch::run(pass, OnDifference::Patch, |queue| {
+            for visited in Walk::new(&self.root) {
+                let (entry, handle) = visited?;
+                pass.check()?;
+                if listing.len() >= MOMENT_ENTRIES_COUNT {
+                    return Err(StageError::TooManyFiles);
+                }
+                let update = || staging.update(&entry, &handle, cutoff, queue);
+                match self.lacks(&entry).then(update).transpose() {
+                    Err(StageError::Io(_)) if handle.is_deleted() => {}
+                    copy => listing.push((entry, copy?)),
+                }
+            }
+            Ok(())
+        });
+        staging.end_pass(outcome.as_ref().err());
+        outcome?;
+        Ok(Arc::new(listing))
     }
 }

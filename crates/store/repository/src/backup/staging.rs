@@ -140,6 +140,14 @@ impl Staging {
         (self.pass, self.reflinks) = (self.pass + 1, 0);
     }
 
+    /// Leaves the copies where they are, for as long as their files are open.
+    pub(super) fn keep(self) {
+        for staged in self.files.into_values() {
+            let mut slot = Arc::into_inner(staged.slot).expect("no pass is under way");
+            slot.capacity = None;
+        }
+    }
+
     pub(super) fn untracked_bytes(&self) -> u64 {
         let untracked = self.files.values().filter(|it| it.tracked.is_none());
         untracked.map(|it| it.bytes).sum()
