@@ -1,4 +1,4 @@
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, deprecated)]
 use super::*;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_wire::node::v1::Facts;

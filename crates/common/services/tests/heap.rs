@@ -1,7 +1,7 @@
 //! The heap that a node's table needs for each endpoint.
 #![allow(clippy::unwrap_used)]
 
-use pontoon_services::{Difference, Incoming, Name, Service, Table};
+use pontoon_services::{Buckets, Incoming, Name, Service, Table};
 use serde_json::{Value, json};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -53,7 +53,7 @@ fn the_table_of_a_node_stays_within_its_bytes_for_an_endpoint() {
         let name = Name::new("shop", &format!("app-{number}"));
         server.set(&name, Some(service(&name, number)));
     }
-    let difference = Difference::catching_up(node.digests(), &server);
+    let difference = Buckets::of(&server).catching_up(node.digests());
     let heap = allocation_counter::measure(|| {
         let mut incoming = Incoming::default();
         for facts in difference.messages(1) {

@@ -196,7 +196,7 @@ impl Named {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
+    #![allow(clippy::unwrap_used, deprecated)]
     use super::*;
 
     #[test]

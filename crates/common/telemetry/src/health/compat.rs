@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 impl Health {
     /// Adds a check that fails with the reason `why` until the returned [`Switch`] changes it.
+    #[deprecated(note = "use `add`")]
     pub fn add_switch(&self, probe: Probe, name: &'static str, why: &str) -> Switch {
         let state = Arc::new(RwLock::new(Err(why.to_owned())));
         let read = Arc::clone(&state);
