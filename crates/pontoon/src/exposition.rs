@@ -110,6 +110,7 @@ mod tests {
     #[tokio::test]
     async fn a_node_tells_its_metrics_and_whether_it_is_ready() {
         let health = Health::with_ping();
+        #[allow(deprecated)]
         let session = health.add_switch(Probe::Ready, "session", "no server answers");
         let exposition = Exposition {
             metrics: Metrics::install(),

@@ -188,6 +188,7 @@ async fn the_next_agent_has_the_digests_and_finds_its_own_pods_in_what_came_as_a
     first.services.begin_session();
     let table = server.services.state.lock().table.clone();
     let mut incoming = Incoming::default();
+    #[allow(deprecated)]
     for mut facts in Difference::catching_up(&first.services.digests(), &table).messages(1) {
         let local = table.local_to("n1").change_from(&incoming.local());
         facts.entries.extend(local.filter(|_| !facts.more));
