@@ -211,8 +211,8 @@ mod tests {
     use super::*;
     use crate::{Authorities, ServerNames};
 
-    fn authorities(root: &Path, name: &str) -> Authorities {
-        Authorities::open(&root.join(name), &World::real()).unwrap()
+    fn authorities() -> Authorities {
+        Authorities::generate(&World::real()).unwrap()
     }
 
     fn epoch(of: &Authorities, begin: u64) -> Epoch {
@@ -228,8 +228,7 @@ mod tests {
 
     #[test]
     fn a_later_history_supersedes_earlier_ones_and_the_first_cluster() {
-        let root = tempfile::tempdir().unwrap();
-        let ours = authorities(root.path(), "ours");
+        let ours = authorities();
         let first = "ffffffff-ffff-4fff-bfff-ffffffffffff";
         assert_eq!(ours.cluster.epoch(first).unwrap(), None);
         let begins = [1, 0xfff, 0x1000, 1 << 28, 1 << 40, (1 << 53) - 1];
@@ -245,7 +244,7 @@ mod tests {
     #[test]
     fn a_node_follows_its_cluster_to_a_new_authority_and_forgets_what_the_old_one_signed() {
         let root = tempfile::tempdir().unwrap();
-        let (old, new) = (authorities(root.path(), "a"), authorities(root.path(), "b"));
+        let (old, new) = (authorities(), authorities());
         let roots = Roots::new([old.cluster.certificate()]).unwrap();
         let file = EpochFile::following(&root.path().join("epoch"), &roots).unwrap();
         assert_eq!(
@@ -260,8 +259,7 @@ mod tests {
 
     #[test]
     fn only_the_authority_makes_an_epoch() {
-        let root = tempfile::tempdir().unwrap();
-        let (ours, theirs) = (authorities(root.path(), "a"), authorities(root.path(), "b"));
+        let (ours, theirs) = (authorities(), authorities());
         let trusted = [ours.cluster.certificate().clone()];
         let real = epoch(&ours, 7);
         let text = real.to_string();
@@ -281,7 +279,7 @@ mod tests {
     #[test]
     fn who_has_met_a_newer_server_refuses_older_ones_also_after_a_restart() {
         let root = tempfile::tempdir().unwrap();
-        let (ours, theirs) = (authorities(root.path(), "a"), authorities(root.path(), "b"));
+        let (ours, theirs) = (authorities(), authorities());
         let path = root.path().join("node/epoch");
         let open = |of: &Authorities| EpochFile::open(&path, &[of.cluster.certificate().clone()]);
         let (second, third) = (epoch(&ours, 7), epoch(&ours, 8));

@@ -203,6 +203,10 @@ mod tests {
         (directory, path)
     }
 
+    fn refusal(source: KeySource) -> String {
+        source.read().unwrap_err().to_string()
+    }
+
     #[test]
     fn a_file_that_others_may_read_is_refused_with_the_fix() {
         let secret = Secret::generate().unwrap();
@@ -212,10 +216,7 @@ mod tests {
         }
         for mode in [0o640, 0o604, 0o660, 0o644] {
             let (_held, path) = file(&secret.reveal(), mode);
-            let error = KeySource::File(path.clone())
-                .read()
-                .unwrap_err()
-                .to_string();
+            let error = refusal(KeySource::File(path.clone()));
             assert!(
                 error.contains(&format!("mode {mode:04o}"))
                     && error.ends_with(&format!("chmod 600 {}", path.display())),
@@ -227,19 +228,13 @@ mod tests {
     #[test]
     fn a_file_without_a_key_says_how_to_make_one_and_repeats_nothing() {
         let (_held, path) = file("hunter2", 0o600);
-        let error = KeySource::File(path).read().unwrap_err().to_string();
+        let error = refusal(KeySource::File(path));
         assert!(
             error.contains("openssl rand -base64 32") && !error.contains("hunter2"),
             "{error}"
         );
         let missing = KeySource::File("/nonexistent/key".into());
-        assert!(
-            missing
-                .read()
-                .unwrap_err()
-                .to_string()
-                .contains("/nonexistent/key")
-        );
+        assert!(refusal(missing).contains("/nonexistent/key"));
     }
 
     #[test]
@@ -252,18 +247,13 @@ mod tests {
     #[test]
     fn a_command_that_fails_is_quoted_with_what_it_said() {
         let command = KeySource::Command("echo the vault is shut >&2; exit 3".into());
-        let error = command.read().unwrap_err().to_string();
+        let error = refusal(command);
         assert!(
             error.contains("exit status: 3") && error.ends_with("and said: the vault is shut"),
             "{error}"
         );
         let mute = KeySource::Command("exit 1".into());
-        assert!(
-            mute.read()
-                .unwrap_err()
-                .to_string()
-                .contains("did not say why")
-        );
+        assert!(refusal(mute).contains("did not say why"));
         let much = KeySource::Command("yes; true".replace("yes", "yes | head -c 100000"));
         assert!(matches!(much.read(), Err(KeySourceError::NoKey(_))));
     }

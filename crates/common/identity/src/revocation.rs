@@ -197,9 +197,7 @@ mod tests {
     fn summary(
         issue: impl FnOnce(&Authorities, Timestamp) -> crate::Credentials,
     ) -> CertificateSummary {
-        let directory = tempfile::tempdir().unwrap();
-        let authorities =
-            Authorities::open(directory.path(), &manual::world(start(), 1).0).unwrap();
+        let authorities = Authorities::generate(&manual::world(start(), 1).0).unwrap();
         CertificateSummary::of(&issue(&authorities, start()).chain()[0]).unwrap()
     }
 

@@ -339,11 +339,21 @@ pub fn client(
     protocols: &[&[u8]],
     world: &World,
 ) -> Result<Arc<ClientConfig>, TlsError> {
+    let verifier = Arc::new(Anchor::Roots(roots.clone()));
+    client_with(verifier, presented, protocols, world)
+}
+
+fn client_with(
+    verifier: Arc<dyn ServerCertVerifier>,
+    presented: Option<Arc<Presented>>,
+    protocols: &[&[u8]],
+    world: &World,
+) -> Result<Arc<ClientConfig>, TlsError> {
     let config = ClientConfig::builder_with_details(provider(), time(world))
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(TlsError::Configuration)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Anchor::Roots(roots.clone())));
+        .with_custom_certificate_verifier(verifier);
     let mut config = match presented {
         Some(presented) => config.with_client_cert_resolver(presented),
         None => config.with_no_client_auth(),
@@ -370,15 +380,7 @@ pub fn pinned_client(
     protocols: &[&[u8]],
     world: &World,
 ) -> Result<Arc<ClientConfig>, TlsError> {
-    let mut config = ClientConfig::builder_with_details(provider(), time(world))
-        .with_protocol_versions(&[&rustls::version::TLS13])
-        .map_err(TlsError::Configuration)?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Anchor::Pinned(pin)))
-        .with_no_client_auth();
-    config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
-    config.resumption = Resumption::disabled();
-    Ok(Arc::new(config))
+    client_with(Arc::new(Anchor::Pinned(pin)), None, protocols, world)
 }
 
 /// Finds the authorities at each handshake, and then everything is as usual.

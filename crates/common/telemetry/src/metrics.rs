@@ -131,33 +131,30 @@ mod tests {
         handle.render()
     }
 
+    #[track_caller]
+    fn assert_has(text: &str, part: &str) {
+        assert!(text.contains(part), "{part} in:\n{text}");
+    }
+
     #[test]
     fn what_is_counted_is_rendered_with_its_description() {
         let text = rendered(|| {
             metrics::describe_counter!("pontoon_test_requests_total", "Requests served.");
             metrics::counter!("pontoon_test_requests_total", "verb" => "get").increment(3);
         });
-        assert!(
-            text.contains("# HELP pontoon_test_requests_total Requests served."),
-            "{text}"
-        );
-        assert!(
-            text.contains("pontoon_test_requests_total{verb=\"get\"} 3"),
-            "{text}"
-        );
+        assert_has(&text, "# HELP pontoon_test_requests_total Requests served.");
+        assert_has(&text, "pontoon_test_requests_total{verb=\"get\"} 3");
     }
 
     #[test]
     fn durations_fall_into_latency_buckets() {
         let text = rendered(|| metrics::histogram!("pontoon_test_request_seconds").record(0.000_2));
-        assert!(
-            text.contains("pontoon_test_request_seconds_bucket{le=\"0.0001\"} 0"),
-            "{text}"
-        );
-        assert!(
-            text.contains("pontoon_test_request_seconds_bucket{le=\"0.00025\"} 1"),
-            "{text}"
-        );
+        for bucket in ["{le=\"0.0001\"} 0", "{le=\"0.00025\"} 1"] {
+            assert_has(
+                &text,
+                &format!("pontoon_test_request_seconds_bucket{bucket}"),
+            );
+        }
     }
 
     #[test]

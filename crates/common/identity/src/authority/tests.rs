@@ -12,6 +12,10 @@ fn opened(directory: &Path) -> Authorities {
     Authorities::open(directory, &manual::world(start(), 1).0).unwrap()
 }
 
+fn generated() -> Authorities {
+    Authorities::generate(&manual::world(start(), 1).0).unwrap()
+}
+
 #[test]
 fn an_authority_is_made_once_and_read_back_after_that() {
     let directory = tempfile::tempdir().unwrap();
@@ -47,27 +51,17 @@ fn damaged(damage: impl FnOnce(&Path)) -> String {
 
 #[test]
 fn garbage_is_refused_by_the_name_of_its_file() {
-    let write = |name: &'static str, text: &'static str| {
-        damaged(move |pki| fs::write(pki.join(name), text).unwrap())
-    };
-    assert_eq!(
-        write("cluster-ca.crt", "hello"),
-        "PKI/cluster-ca.crt does not hold a PEM certificate"
-    );
-    assert_eq!(
-        write("peer-ca.key", ""),
-        "PKI/peer-ca.key does not hold a PEM private key"
-    );
-    let empty = "-----BEGIN CERTIFICATE-----\naGVsbG8=\n-----END CERTIFICATE-----\n";
-    assert_eq!(
-        write("peer-ca.crt", empty),
-        "PKI/peer-ca.crt does not hold a PEM certificate"
-    );
-    let empty = "-----BEGIN PRIVATE KEY-----\naGVsbG8=\n-----END PRIVATE KEY-----\n";
-    assert_eq!(
-        write("peer-ca.key", empty),
-        "PKI/peer-ca.key does not hold a PEM private key"
-    );
+    let (no_certificate, no_key) = ("certificate", "private key");
+    let empty = |kind| format!("-----BEGIN {kind}-----\naGVsbG8=\n-----END {kind}-----\n");
+    for (name, text, lacks) in [
+        ("cluster-ca.crt", "hello", no_certificate),
+        ("peer-ca.key", "", no_key),
+        ("peer-ca.crt", &empty("CERTIFICATE"), no_certificate),
+        ("peer-ca.key", &empty("PRIVATE KEY"), no_key),
+    ] {
+        let error = damaged(|pki| fs::write(pki.join(name), text).unwrap());
+        assert_eq!(error, format!("PKI/{name} does not hold a PEM {lacks}"));
+    }
 }
 
 #[test]
@@ -122,8 +116,7 @@ fn a_clock_before_the_authority_does_not_replace_it() {
 
 #[test]
 fn certificates_say_who_their_bearer_is_as_kubernetes_does() {
-    let directory = tempfile::tempdir().unwrap();
-    let authorities = opened(directory.path());
+    let authorities = generated();
     let admin = authorities.cluster.administrator(start()).unwrap();
     let identity = Identity::of_certificate(&admin.chain()[0]).unwrap();
     assert_eq!(identity.user, "pontoon-admin");
@@ -142,8 +135,7 @@ fn certificates_say_who_their_bearer_is_as_kubernetes_does() {
 
 #[test]
 fn a_members_certificate_names_its_cluster_and_its_number() {
-    let directory = tempfile::tempdir().unwrap();
-    let authorities = opened(directory.path());
+    let authorities = generated();
     let member = Member {
         cluster: "6f1c".to_owned(),
         id: 3,
@@ -159,11 +151,7 @@ fn a_members_certificate_names_its_cluster_and_its_number() {
 
 #[test]
 fn certificates_begin_before_their_issue_and_end_on_time() {
-    let directory = tempfile::tempdir().unwrap();
-    let issued = opened(directory.path())
-        .cluster
-        .administrator(start())
-        .unwrap();
+    let issued = generated().cluster.administrator(start()).unwrap();
     assert_eq!(issued.validity().not_before, start() - lifetime::BACKDATE);
     assert_eq!(
         issued.validity().not_after,
@@ -174,14 +162,10 @@ fn certificates_begin_before_their_issue_and_end_on_time() {
 
 #[test]
 fn a_server_name_that_is_none_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
     let names = ServerNames::of_cluster("cluster.local")
         .with("10.0.0.1")
         .with("not a name");
-    let error = opened(directory.path())
-        .cluster
-        .server(&names, start())
-        .unwrap_err();
+    let error = generated().cluster.server(&names, start()).unwrap_err();
     assert_eq!(
         error.to_string(),
         "\"not a name\" is neither a DNS name nor an IP address"
@@ -190,11 +174,7 @@ fn a_server_name_that_is_none_is_refused() {
 
 #[test]
 fn credentials_do_not_print_their_key() {
-    let directory = tempfile::tempdir().unwrap();
-    let issued = opened(directory.path())
-        .cluster
-        .administrator(start())
-        .unwrap();
+    let issued = generated().cluster.administrator(start()).unwrap();
     assert!(!format!("{issued:?}").contains("PRIVATE"));
 }
 

@@ -1,9 +1,8 @@
 //! TLS between two nodes. Each shows its node certificate, which is a client's and has no address.
 //! So the dialled node is verified as a client is, and then by its name.
 
-use super::{Server, TlsError, provider, time};
+use super::{Server, TlsError, client_with, provider};
 use crate::Identity;
-use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::server::{WebPkiClientVerifier, danger::ClientCertVerifier};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
@@ -29,15 +28,8 @@ pub fn node_client(own: &Server, node: &str) -> Result<Arc<ClientConfig>, TlsErr
         name: node.to_owned(),
         inner: inner.build().map_err(TlsError::NoRoots)?,
     };
-    let mut config = ClientConfig::builder_with_details(provider(), time(&own.world))
-        .with_protocol_versions(&[&rustls::version::TLS13])
-        .map_err(TlsError::Configuration)?
-        .dangerous()
-        .with_custom_certificate_verifier(Arc::new(verifier))
-        .with_client_cert_resolver(own.presented.clone());
-    config.alpn_protocols = vec![NODE_PROTOCOL.to_vec()];
-    config.resumption = Resumption::disabled();
-    Ok(Arc::new(config))
+    let presented = Some(own.presented.clone());
+    client_with(Arc::new(verifier), presented, &[NODE_PROTOCOL], &own.world)
 }
 
 impl ServerCertVerifier for NamedNode {

@@ -11,11 +11,12 @@ use rustls_pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+use ClientCertificate::{Optional, Required};
+
 struct Cluster {
     world: World,
     clock: Arc<ManualClock>,
     authorities: Authorities,
-    _directory: tempfile::TempDir,
 }
 
 impl Cluster {
@@ -30,13 +31,11 @@ impl Cluster {
     fn seeded(seed: u64) -> Self {
         let start: Timestamp = "2026-11-23T12:00:00Z".parse().unwrap();
         let (world, clock) = manual::world(start, seed);
-        let directory = tempfile::tempdir().unwrap();
-        let authorities = Authorities::open(directory.path(), &world).unwrap();
+        let authorities = Authorities::generate(&world).unwrap();
         Self {
             world,
             clock,
             authorities,
-            _directory: directory,
         }
     }
 
@@ -46,41 +45,50 @@ impl Cluster {
 
     fn server_presented(&self) -> Arc<Presented> {
         let names = ServerNames::of_cluster("cluster.local").with("10.0.0.1");
-        Presented::new(
-            &self
-                .authorities
-                .cluster
-                .server(&names, self.world.now())
-                .unwrap(),
-        )
-        .unwrap()
+        let issued = self.authorities.cluster.server(&names, self.world.now());
+        Presented::new(&issued.unwrap()).unwrap()
     }
 
     fn server(&self, demand: ClientCertificate) -> Server {
-        server(
-            self.server_presented(),
-            &self.roots(),
-            demand,
-            API_PROTOCOLS,
-            &self.world,
-        )
-        .unwrap()
+        self.server_with(self.server_presented(), demand)
+    }
+
+    fn server_with(&self, presented: Arc<Presented>, demand: ClientCertificate) -> Server {
+        server(presented, &self.roots(), demand, API_PROTOCOLS, &self.world).unwrap()
+    }
+
+    fn peer_roots(&self) -> Roots {
+        Roots::new([self.authorities.peers.certificate()]).unwrap()
+    }
+
+    fn peer(&self, id: u64) -> Arc<Presented> {
+        let peers = &self.authorities.peers;
+        Presented::new(&peers.member(&member("c", id), self.world.now()).unwrap()).unwrap()
+    }
+
+    fn peer_server(&self, id: u64) -> Server {
+        let roots = self.peer_roots();
+        server(self.peer(id), &roots, Required, GRPC_PROTOCOLS, &self.world).unwrap()
+    }
+
+    fn peer_client(&self, presented: Arc<Presented>) -> Arc<ClientConfig> {
+        let roots = self.peer_roots();
+        client(&roots, Some(presented), GRPC_PROTOCOLS, &self.world).unwrap()
     }
 
     fn admin(&self) -> Arc<Presented> {
-        Presented::new(
-            &self
-                .authorities
-                .cluster
-                .administrator(self.world.now())
-                .unwrap(),
-        )
-        .unwrap()
+        let issued = self.authorities.cluster.administrator(self.world.now());
+        Presented::new(&issued.unwrap()).unwrap()
     }
 
     fn client(&self, presented: Option<Arc<Presented>>) -> Arc<ClientConfig> {
         client(&self.roots(), presented, API_PROTOCOLS, &self.world).unwrap()
     }
+}
+
+fn member(cluster: &str, id: u64) -> Member {
+    let cluster = cluster.to_owned();
+    Member { cluster, id }
 }
 
 /// What the server learnt of the client, after bytes went both ways.
@@ -95,39 +103,28 @@ async fn meet(server: Server, client: Arc<ClientConfig>, name: &str) -> Result<M
     let (near, far) = tokio::io::duplex(64 << 10);
     let name = ServerName::try_from(name.to_owned()).unwrap();
     let serving = async {
-        let mut stream = TlsAcceptor::from(server.handshake().config)
-            .accept(far)
-            .await
-            .map_err(|error| error.to_string())?;
-        let asked = stream.read_u8().await.map_err(|error| error.to_string())?;
-        stream
-            .write_u8(asked)
-            .await
-            .map_err(|error| error.to_string())?;
+        let acceptor = TlsAcceptor::from(server.handshake().config);
+        let mut stream = acceptor.accept(far).await?;
+        let asked = stream.read_u8().await?;
+        stream.write_u8(asked).await?;
         let (_, session) = stream.get_ref();
         let certificate = session
             .peer_certificates()
             .map(|chain| chain[0].clone().into_owned());
-        Ok::<_, String>(Met {
+        io::Result::Ok(Met {
             certificate,
             protocol: session.alpn_protocol().map(<[u8]>::to_vec),
         })
     };
     let asking = async {
-        let mut stream = TlsConnector::from(client)
-            .connect(name, near)
-            .await
-            .map_err(|error| error.to_string())?;
-        stream
-            .write_u8(7)
-            .await
-            .map_err(|error| error.to_string())?;
-        stream.read_u8().await.map_err(|error| error.to_string())
+        let mut stream = TlsConnector::from(client).connect(name, near).await?;
+        stream.write_u8(7).await?;
+        stream.read_u8().await
     };
     let (served, asked) = tokio::join!(serving, asking);
     match (served, asked) {
         (Ok(met), Ok(7)) => Ok(met),
-        (Err(server), _) => Err(server),
+        (Err(server), _) => Err(server.to_string()),
         (Ok(_), wrong) => Err(format!("{wrong:?}")),
     }
 }
@@ -140,20 +137,15 @@ fn refused(result: Result<Met, String>, why: &str) {
 #[tokio::test]
 async fn a_good_certificate_is_let_in_and_says_who_it_is() {
     let cluster = Cluster::new();
-    for demand in [ClientCertificate::Optional, ClientCertificate::Required] {
+    for demand in [Optional, Required] {
         for name in [
             "localhost",
             "10.0.0.1",
             "kubernetes.default.svc.cluster.local",
             "::1",
         ] {
-            let met = meet(
-                cluster.server(demand),
-                cluster.client(Some(cluster.admin())),
-                name,
-            )
-            .await
-            .unwrap();
+            let admin = cluster.client(Some(cluster.admin()));
+            let met = meet(cluster.server(demand), admin, name).await.unwrap();
             let identity = Identity::of_certificate(&met.certificate.unwrap()).unwrap();
             assert!(identity.in_group("system:masters"));
             assert_eq!(met.protocol.unwrap(), b"h2");
@@ -164,33 +156,17 @@ async fn a_good_certificate_is_let_in_and_says_who_it_is() {
 #[tokio::test]
 async fn without_a_certificate_the_lenient_server_talks_and_the_strict_one_does_not() {
     let cluster = Cluster::new();
-    let met = meet(
-        cluster.server(ClientCertificate::Optional),
-        cluster.client(None),
-        "localhost",
-    )
-    .await
-    .unwrap();
-    assert!(met.certificate.is_none());
-    let met = meet(
-        cluster.server(ClientCertificate::Required),
-        cluster.client(None),
-        "localhost",
-    )
-    .await;
-    refused(met, "peer sent no certificates");
+    let meet = |demand| meet(cluster.server(demand), cluster.client(None), "localhost");
+    assert!(meet(Optional).await.unwrap().certificate.is_none());
+    refused(meet(Required).await, "peer sent no certificates");
 }
 
 #[tokio::test]
 async fn a_strangers_certificate_is_refused_even_where_none_would_do() {
     let (cluster, stranger) = (Cluster::new(), Cluster::stranger());
-    for demand in [ClientCertificate::Optional, ClientCertificate::Required] {
-        let met = meet(
-            cluster.server(demand),
-            cluster.client(Some(stranger.admin())),
-            "localhost",
-        )
-        .await;
+    for demand in [Optional, Required] {
+        let client = cluster.client(Some(stranger.admin()));
+        let met = meet(cluster.server(demand), client, "localhost").await;
         refused(met, "invalid peer certificate");
     }
 }
@@ -198,83 +174,33 @@ async fn a_strangers_certificate_is_refused_even_where_none_would_do() {
 #[tokio::test]
 async fn a_strangers_server_is_not_believed() {
     let (cluster, stranger) = (Cluster::new(), Cluster::stranger());
-    let met = meet(
-        stranger.server(ClientCertificate::Optional),
-        cluster.client(None),
-        "localhost",
-    )
-    .await;
+    let met = meet(stranger.server(Optional), cluster.client(None), "localhost").await;
     refused(met, "UnknownCA");
 }
 
 #[tokio::test]
 async fn a_clients_certificate_opens_no_door_between_replicas() {
     let cluster = Cluster::new();
-    let peers = Roots::new([cluster.authorities.peers.certificate()]).unwrap();
-    let member = Member {
-        cluster: "c".to_owned(),
-        id: 1,
-    };
-    let issued = cluster
-        .authorities
-        .peers
-        .member(&member, cluster.world.now())
-        .unwrap();
-    let presented = Presented::new(&issued).unwrap();
-    let strict = server(
-        Arc::clone(&presented),
-        &peers,
-        ClientCertificate::Required,
-        GRPC_PROTOCOLS,
-        &cluster.world,
-    )
-    .unwrap();
-    let dial = |presented| client(&peers, Some(presented), GRPC_PROTOCOLS, &cluster.world).unwrap();
-
-    let met = meet(strict.clone(), dial(presented), &member.server_name())
-        .await
-        .unwrap();
-    assert_eq!(
-        Member::of_certificate(&met.certificate.unwrap()).unwrap(),
-        member
-    );
-    let met = meet(strict, dial(cluster.admin()), &member.server_name()).await;
+    let (strict, name) = (cluster.peer_server(1), member("c", 1).server_name());
+    let met = meet(strict.clone(), cluster.peer_client(cluster.peer(1)), &name).await;
+    let shown = Member::of_certificate(&met.unwrap().certificate.unwrap());
+    assert_eq!(shown.unwrap(), member("c", 1));
+    let met = meet(strict, cluster.peer_client(cluster.admin()), &name).await;
     refused(met, "invalid peer certificate");
 }
 
 #[tokio::test]
 async fn another_member_does_not_answer_in_ones_place() {
     let cluster = Cluster::new();
-    let peers = Roots::new([cluster.authorities.peers.certificate()]).unwrap();
-    let member = |id| Member {
-        cluster: "c".to_owned(),
-        id,
-    };
-    let issued = cluster
-        .authorities
-        .peers
-        .member(&member(2), cluster.world.now())
-        .unwrap();
-    let presented = Presented::new(&issued).unwrap();
-    let strict = server(
-        Arc::clone(&presented),
-        &peers,
-        ClientCertificate::Required,
-        GRPC_PROTOCOLS,
-        &cluster.world,
-    )
-    .unwrap();
-    let dial = client(&peers, Some(presented), GRPC_PROTOCOLS, &cluster.world).unwrap();
-    refused(
-        meet(strict, dial, &member(1).server_name()).await,
-        "BadCertificate",
-    );
+    let dial = cluster.peer_client(cluster.peer(2));
+    let met = meet(cluster.peer_server(2), dial, &member("c", 1).server_name()).await;
+    refused(met, "BadCertificate");
 }
 
 #[tokio::test]
 async fn an_expired_certificate_is_refused_on_both_sides() {
     let cluster = Cluster::new();
-    let (server, admin) = (cluster.server(ClientCertificate::Optional), cluster.admin());
+    let (server, admin) = (cluster.server(Optional), cluster.admin());
     cluster
         .clock
         .advance(lifetime::MACHINE + Duration::from_secs(1));
@@ -283,7 +209,7 @@ async fn an_expired_certificate_is_refused_on_both_sides() {
         "CertificateExpired",
     );
     cluster.clock.advance(lifetime::ADMINISTRATOR);
-    let server = cluster.server(ClientCertificate::Optional);
+    let server = cluster.server(Optional);
     refused(
         meet(server, cluster.client(Some(admin)), "localhost").await,
         "expired",
@@ -294,12 +220,7 @@ async fn an_expired_certificate_is_refused_on_both_sides() {
 async fn a_name_the_server_does_not_have_is_refused() {
     let cluster = Cluster::new();
     for name in ["example.com", "10.0.0.2"] {
-        let met = meet(
-            cluster.server(ClientCertificate::Optional),
-            cluster.client(None),
-            name,
-        )
-        .await;
+        let met = meet(cluster.server(Optional), cluster.client(None), name).await;
         refused(met, "BadCertificate");
     }
 }
@@ -312,12 +233,7 @@ async fn tls_1_2_is_refused() {
         .unwrap()
         .with_root_certificates(cluster.roots().store())
         .with_no_client_auth();
-    let met = meet(
-        cluster.server(ClientCertificate::Optional),
-        Arc::new(old),
-        "localhost",
-    )
-    .await;
+    let met = meet(cluster.server(Optional), Arc::new(old), "localhost").await;
     refused(met, "peer is incompatible");
 }
 
@@ -325,14 +241,7 @@ async fn tls_1_2_is_refused() {
 async fn a_replaced_certificate_is_shown_to_the_next_and_the_last_keeps_talking() {
     let cluster = Cluster::new();
     let presented = cluster.server_presented();
-    let config = server(
-        Arc::clone(&presented),
-        &cluster.roots(),
-        ClientCertificate::Optional,
-        API_PROTOCOLS,
-        &cluster.world,
-    )
-    .unwrap();
+    let config = cluster.server_with(Arc::clone(&presented), Optional);
     let connect = async || {
         let (near, far) = tokio::io::duplex(64 << 10);
         let name = ServerName::try_from("localhost").unwrap();
@@ -351,15 +260,9 @@ async fn a_replaced_certificate_is_shown_to_the_next_and_the_last_keeps_talking(
     cluster.clock.advance(lifetime::MACHINE / 3 * 2);
     assert!(presented.validity().needs_rotation(cluster.world.now()));
     let names = ServerNames::of_cluster("cluster.local");
-    presented
-        .replace(
-            &cluster
-                .authorities
-                .cluster
-                .server(&names, cluster.world.now())
-                .unwrap(),
-        )
-        .unwrap();
+    let authority = &cluster.authorities.cluster;
+    let renewed = authority.server(&names, cluster.world.now()).unwrap();
+    presented.replace(&renewed).unwrap();
     assert!(!presented.validity().needs_rotation(cluster.world.now()));
 
     let (_, _, after) = connect().await;
@@ -427,10 +330,7 @@ async fn both_sides_are_told_why_a_clients_certificate_is_refused_and_what_to_do
     let now = cluster.world.now();
     let day = Duration::from_secs(86_400);
     let authority = &cluster.authorities.cluster;
-    let member = |cluster: &str| Member {
-        cluster: cluster.to_owned(),
-        id: 2,
-    };
+    let member = |cluster| member(cluster, 2);
     let names = ServerNames::of_cluster("cluster.local");
     let node = pontoon_types::NodeName::new("edge-1");
     let peers = &cluster.authorities.peers;
@@ -438,13 +338,8 @@ async fn both_sides_are_told_why_a_clients_certificate_is_refused_and_what_to_do
     let revoke = Revocations::default();
     let serial = CertificateSummary::of(&revoked.chain()[0]).unwrap().serial;
     revoke.replace(crate::Revoked::new([(crate::Target::Serial(serial), now)]));
-    let api = cluster
-        .server(ClientCertificate::Optional)
-        .refusing(revoke.clone());
-    let shown = Presented::new(&peers.member(&member("c"), now).unwrap()).unwrap();
-    let roots = Roots::new([peers.certificate()]).unwrap();
-    let strict = ClientCertificate::Required;
-    let between = server(shown, &roots, strict, GRPC_PROTOCOLS, &cluster.world).unwrap();
+    let api = cluster.server(Optional).refusing(revoke.clone());
+    let (between, roots) = (cluster.peer_server(2), cluster.peer_roots());
     let at = |port: Port| match port {
         Port::Api => (&api, "localhost".to_owned(), cluster.roots()),
         Port::Peers => (&between, member("c").server_name(), roots.clone()),
@@ -538,8 +433,7 @@ async fn both_sides_are_told_why_a_clients_certificate_is_refused_and_what_to_do
     let (refusal, told) = quarrel(&between, dialler, &name, Port::Peers).await;
     assert_eq!(refusal.label, "no-certificate");
     assert!(told.contains("demands a certificate"), "{told}");
-    let own = Presented::new(&peers.member(&member("c"), now).unwrap()).unwrap();
-    let dialler = client(&roots, Some(own), API_PROTOCOLS, &cluster.world).unwrap();
+    let dialler = client(&roots, Some(cluster.peer(2)), API_PROTOCOLS, &cluster.world).unwrap();
     let (refusal, told) = quarrel(&between, dialler, "member-9.pontoon.alt", Port::Peers).await;
     assert!(refusal.detail.contains("--peer-advertise"), "{refusal}");
     assert!(
@@ -551,7 +445,7 @@ async fn both_sides_are_told_why_a_clients_certificate_is_refused_and_what_to_do
 #[tokio::test]
 async fn both_sides_are_told_why_a_servers_certificate_is_refused_and_what_to_do() {
     let (cluster, stranger) = (Cluster::new(), Cluster::stranger());
-    let lenient = ClientCertificate::Optional;
+    let lenient = Optional;
     let anybody = || cluster.client(None);
     let (refusal, told) =
         quarrel(&stranger.server(lenient), anybody(), "localhost", Port::Api).await;
@@ -584,7 +478,7 @@ async fn both_sides_are_told_why_a_servers_certificate_is_refused_and_what_to_do
 async fn what_is_no_tls_is_told_so() {
     let cluster = Cluster::new();
     let (mut near, far) = tokio::io::duplex(64 << 10);
-    let handshake = cluster.server(ClientCertificate::Optional).handshake();
+    let handshake = cluster.server(Optional).handshake();
     near.write_all(b"GET /api HTTP/1.1\r\nhost: localhost\r\n\r\n")
         .await
         .unwrap();
@@ -598,9 +492,7 @@ async fn what_is_no_tls_is_told_so() {
 async fn a_revocation_holds_from_the_next_handshake_on() {
     let cluster = Cluster::new();
     let revocations = Revocations::default();
-    let server = cluster
-        .server(ClientCertificate::Optional)
-        .refusing(revocations.clone());
+    let server = cluster.server(Optional).refusing(revocations.clone());
     let admin = cluster.admin();
     let dial = || cluster.client(Some(Arc::clone(&admin)));
     meet(server.clone(), dial(), "localhost").await.unwrap();
@@ -638,7 +530,7 @@ async fn a_replaced_machine_is_told_so_and_one_that_is_only_revoked_is_not() {
     ] {
         let revocations = Revocations::default();
         revocations.replace(revoked.clone());
-        let server = cluster.server(ClientCertificate::Optional);
+        let server = cluster.server(Optional);
         let acceptor = TlsAcceptor::from(server.refusing(revocations).handshake().config);
         let shown = cluster.authorities.cluster.node(&name, issued).unwrap();
         let client = cluster.client(Some(Presented::new(&shown).unwrap()));

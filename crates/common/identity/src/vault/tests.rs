@@ -42,6 +42,10 @@ impl Stage {
         Vault::create(&self.path(), "c", wrapping, Keyring::generate().unwrap()).unwrap()
     }
 
+    fn open_with(&self, key: &str) -> Result<Vault, VaultError> {
+        self.open(&self.wrapped(key))
+    }
+
     fn open(&self, wrapping: &Wrapping) -> Result<Vault, VaultError> {
         Vault::open(&self.path(), "c", wrapping)
     }
@@ -123,11 +127,8 @@ fn a_wrapped_keyring_is_in_no_file_in_the_clear_and_opened_by_its_key_alone() {
     let secret = keyring.keys().next().unwrap().1.reveal();
     let before = stage.text();
     assert!(!before.contains(&secret));
-    assert_eq!(
-        stage.open(&stage.wrapped("key")).unwrap().keyring(),
-        keyring
-    );
-    let error = stage.open(&stage.wrapped("other")).unwrap_err();
+    assert_eq!(stage.open_with("key").unwrap().keyring(), keyring);
+    let error = stage.open_with("other").unwrap_err();
     assert!(matches!(error, VaultError::WrongKey { .. }));
     assert!(error.to_string().contains("encryption-key-file"), "{error}");
     let error = stage.open(&Wrapping::default()).unwrap_err();
@@ -146,7 +147,7 @@ fn the_key_that_wraps_is_given_later_or_changed_between_two_starts() {
     let keyring = stage.create(&Wrapping::default()).keyring();
     let secret = keyring.keys().next().unwrap().1.reveal();
     assert!(stage.text().contains(&secret));
-    stage.open(&stage.wrapped("one")).unwrap();
+    stage.open_with("one").unwrap();
     assert!(!stage.text().contains(&secret), "it is wrapped at once");
     let change = Wrapping {
         key: Some(stage.key("two")),
@@ -155,11 +156,8 @@ fn the_key_that_wraps_is_given_later_or_changed_between_two_starts() {
     for _ in 0..2 {
         assert_eq!(stage.open(&change).unwrap().keyring(), keyring);
     }
-    assert_eq!(
-        stage.open(&stage.wrapped("two")).unwrap().keyring(),
-        keyring
-    );
-    stage.open(&stage.wrapped("one")).unwrap_err();
+    assert_eq!(stage.open_with("two").unwrap().keyring(), keyring);
+    stage.open_with("one").unwrap_err();
     let wrong = Wrapping {
         key: Some(stage.key("three")),
         old_key: Some(stage.key("one")),
@@ -185,7 +183,7 @@ fn another_clusters_or_a_damaged_keyring_is_refused() {
         &text.replace("wrappedBy", "wrapedBy"),
     ] {
         fs::write(stage.path(), damaged).unwrap();
-        let error = stage.open(&stage.wrapped("key")).unwrap_err().to_string();
+        let error = stage.open_with("key").unwrap_err().to_string();
         assert!(
             error.contains(&stage.path().display().to_string()),
             "{error}"
@@ -193,7 +191,7 @@ fn another_clusters_or_a_damaged_keyring_is_refused() {
     }
     fs::remove_file(stage.path()).unwrap();
     assert!(matches!(
-        stage.open(&stage.wrapped("key")),
+        stage.open_with("key"),
         Err(VaultError::Missing(_))
     ));
 }
