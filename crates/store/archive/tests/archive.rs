@@ -87,22 +87,15 @@ fn what_was_written_is_read_sealed_or_not() {
     assert_eq!(read(&archive, None).unwrap(), objects);
     let closed = sealed(&archive);
     assert_eq!(read(&closed, Some(b"passphrase")).unwrap(), objects);
-    let summary = |sealed| Summary {
-        header: header(),
-        objects: 4,
-        sealed,
-    };
-    assert_eq!(
-        Reader::open(&archive[..], None).unwrap().check().unwrap(),
-        summary(false)
-    );
-    assert_eq!(
-        Reader::open(&closed[..], Some(b"passphrase"))
-            .unwrap()
-            .check()
-            .unwrap(),
-        summary(true)
-    );
+    for (bytes, passphrase) in [(&archive, None), (&closed, Some(&b"passphrase"[..]))] {
+        let summary = Summary {
+            header: header(),
+            objects: 4,
+            sealed: passphrase.is_some(),
+        };
+        let reader = Reader::open(&bytes[..], passphrase).unwrap();
+        assert_eq!(reader.check().unwrap(), summary);
+    }
     assert!(
         !closed.windows(4).any(|window| window == b"xxxx"),
         "nothing of it can be read"

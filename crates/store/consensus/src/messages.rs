@@ -500,16 +500,10 @@ mod tests {
 
     fn entries() -> Vec<LogEntry> {
         let joint = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
-        let members: BTreeMap<u64, BasicNode> = (1..=4)
-            .map(|id| {
-                (
-                    id,
-                    BasicNode {
-                        addr: format!("host{id}:1"),
-                    },
-                )
-            })
-            .collect();
+        let node = |id| BasicNode {
+            addr: format!("host{id}:1"),
+        };
+        let members: BTreeMap<u64, BasicNode> = (1..=4).map(|id| (id, node(id))).collect();
         let proposal = Proposal {
             origin: Origin {
                 node: 3,

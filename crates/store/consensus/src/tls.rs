@@ -164,9 +164,19 @@ mod tests {
         }
     }
 
-    fn parts(authorities: &Authorities, credentials: &Credentials, world: &World) -> TlsParts {
+    fn parts(authorities: &Authorities, credentials: &Credentials) -> TlsParts {
         let roots = Roots::new([authorities.peers.certificate()]).unwrap();
-        TlsParts::new(&Presented::new(credentials).unwrap(), &roots, world).unwrap()
+        TlsParts::new(
+            &Presented::new(credentials).unwrap(),
+            &roots,
+            &World::real(),
+        )
+        .unwrap()
+    }
+
+    fn issue(authorities: &Authorities, member: &Member) -> TlsParts {
+        let credentials = authorities.peers.member(member, World::real().now());
+        parts(authorities, &credentials.unwrap())
     }
 
     /// A handshake of `dialler` with `answerer`, who is dialled as `wanted` and serves cluster `c`: what
@@ -189,18 +199,8 @@ mod tests {
 
     #[tokio::test]
     async fn each_side_learns_who_the_other_is() {
-        let (root, world) = (tempfile::tempdir().unwrap(), World::real());
-        let authorities = Authorities::open(root.path(), &world).unwrap();
-        let issue = |id| {
-            parts(
-                &authorities,
-                &authorities
-                    .peers
-                    .member(&member("c", id), world.now())
-                    .unwrap(),
-                &world,
-            )
-        };
+        let authorities = Authorities::generate(&World::real()).unwrap();
+        let issue = |id| issue(&authorities, &member("c", id));
         let (dialled, served) = handshake(issue(1), issue(2), member("c", 2)).await;
         assert!(dialled);
         assert_eq!(served, Some(member("c", 1)));
@@ -208,43 +208,19 @@ mod tests {
 
     #[tokio::test]
     async fn another_member_than_the_dialled_one_is_refused() {
-        let (root, world) = (tempfile::tempdir().unwrap(), World::real());
-        let authorities = Authorities::open(root.path(), &world).unwrap();
-        let issue = |id| {
-            parts(
-                &authorities,
-                &authorities
-                    .peers
-                    .member(&member("c", id), world.now())
-                    .unwrap(),
-                &world,
-            )
-        };
+        let authorities = Authorities::generate(&World::real()).unwrap();
+        let issue = |id| issue(&authorities, &member("c", id));
         assert!(!handshake(issue(1), issue(3), member("c", 2)).await.0);
     }
 
     #[tokio::test]
     async fn members_of_another_cluster_and_clients_are_refused() {
-        let (root, world) = (tempfile::tempdir().unwrap(), World::real());
-        let authorities = Authorities::open(root.path(), &world).unwrap();
-        let good = parts(
-            &authorities,
-            &authorities
-                .peers
-                .member(&member("c", 2), world.now())
-                .unwrap(),
-            &world,
-        );
-        let foreign = authorities
-            .peers
-            .member(&member("other", 1), world.now())
-            .unwrap();
-        let node = authorities
-            .cluster
-            .node(&NodeName::new("n"), world.now())
-            .unwrap();
-        for intruder in [foreign, node] {
-            let intruder = parts(&authorities, &intruder, &world);
+        let world = World::real();
+        let authorities = Authorities::generate(&world).unwrap();
+        let good = issue(&authorities, &member("c", 2));
+        let foreign = issue(&authorities, &member("other", 1));
+        let node = authorities.cluster.node(&NodeName::new("n"), world.now());
+        for intruder in [foreign, parts(&authorities, &node.unwrap())] {
             assert_eq!(
                 handshake(intruder, good.clone(), member("c", 2)).await.1,
                 None

@@ -12,8 +12,8 @@ mod sparse;
 use crate::backend::{hash, hex};
 use crate::limits::CHANGE_TIME_GRAIN;
 use crate::{
-    Error, FileKind, NewSnapshot, Progress, Repository, S3Access, Snapshot, Store, StoreError,
-    Target,
+    DirectoryBackup, Error, FileKind, NewSnapshot, Progress, Repository, S3Access, Snapshot, Store,
+    StoreError, Target,
 };
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -132,6 +132,16 @@ impl Rig {
 
     fn back_up(&self) -> Result<Snapshot, Error> {
         (self.repository).back_up_directory(&self.data, &now(), &Progress::default())
+    }
+
+    fn begin(&self) -> DirectoryBackup {
+        let backup = (self.repository).begin_backup(&self.data, &Progress::default());
+        backup.unwrap()
+    }
+
+    fn open(&self, name: &str) -> fs::File {
+        let mut options = fs::File::options();
+        options.write(true).open(self.data.join(name)).unwrap()
     }
 
     fn restore(&self, snapshot: &Snapshot) -> Result<Description, Error> {

@@ -2,16 +2,17 @@
 #![allow(deprecated)]
 #![allow(clippy::unwrap_used)]
 
+use pontoon_fixtures::KillOnDrop;
 use pontoon_repository::{
     FileKind, NewSnapshot, Progress, Repository, S3Access, StoreError, Target,
 };
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 struct Server {
-    process: Child,
+    _process: KillOnDrop,
     access: S3Access,
 }
 
@@ -49,14 +50,8 @@ impl Server {
         access.access_key_id = "user".to_owned();
         access.secret_access_key = "secret".to_owned();
         access.ca_pem = Some(fs::read_to_string(home.join("cert.pem")).unwrap());
-        Self { process, access }
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        let _process = KillOnDrop(process);
+        Self { _process, access }
     }
 }
 

@@ -315,13 +315,8 @@ mod tests {
                         serde_json::json!({"metadata": {"name": name}, "text": "x".repeat(size)});
                     writes.put(Key::new(resource, "", &name), encode(&object).unwrap())
                 });
-            store
-                .propose(writes)
-                .now_or_never()
-                .unwrap()
-                .unwrap()
-                .committed()
-                .unwrap();
+            let outcome = store.propose(writes).now_or_never().unwrap();
+            outcome.unwrap().committed().unwrap();
         }
         let feed = Arc::new(Feed::new(store.view(), store.history()));
         let (mut watch, mut batches) = (feed.watch(Revision(0)).unwrap(), Vec::new());

@@ -152,7 +152,7 @@ pub fn admit(
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::limits::TRANSACTION_WRITES_AT_LEVEL_1;
@@ -164,19 +164,23 @@ mod tests {
         solo(levels).view()
     }
 
+    /// Writes the record of a member.
+    pub(crate) fn record(name: &str, wish: Wish, level: u32) -> Transaction {
+        let member = Member {
+            wish,
+            peer_address: String::new(),
+            api_address: String::new(),
+            version: String::new(),
+            level,
+            since: String::new(),
+        };
+        Transaction::default().put(Member::key(name), member.encoded(name))
+    }
+
     fn solo(levels: &[(u64, Wish, u32)]) -> Arc<Solo> {
         let solo = Solo::new();
         for (id, wish, level) in levels {
-            let name = id.to_string();
-            let member = Member {
-                wish: *wish,
-                peer_address: String::new(),
-                api_address: String::new(),
-                version: String::new(),
-                level: *level,
-                since: String::new(),
-            };
-            let put = Transaction::default().put(Member::key(&name), member.encoded(&name));
+            let put = record(&id.to_string(), *wish, *level);
             futures::executor::block_on(solo.propose(put)).unwrap();
         }
         solo

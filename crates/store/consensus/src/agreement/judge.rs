@@ -52,55 +52,34 @@ mod tests {
         Digest::from_bytes(&[of; 32]).unwrap()
     }
 
-    fn told(digests: &[(u64, u8)]) -> BTreeMap<u64, Digest> {
-        digests
-            .iter()
-            .map(|(member, of)| (*member, digest(*of)))
-            .collect()
+    fn verdict(voters: u64, digests: &[(u64, u8)]) -> Verdict {
+        let told = digests.iter().map(|(member, of)| (*member, digest(*of)));
+        judge(&(1..=voters).collect(), &told.collect())
+    }
+
+    fn diverged(member: u64) -> Verdict {
+        Verdict::Diverged {
+            digest: digest(7),
+            members: BTreeSet::from([member]),
+        }
     }
 
     #[test]
     fn the_minority_is_the_one_that_diverged() {
-        let voters = BTreeSet::from([1, 2, 3]);
-        assert_eq!(
-            judge(&voters, &told(&[(1, 7), (2, 7), (3, 7)])),
-            Verdict::Agreed
-        );
-        assert_eq!(judge(&voters, &told(&[(1, 7)])), Verdict::Agreed);
-        assert_eq!(
-            judge(&voters, &told(&[(1, 8), (2, 7), (3, 7)])),
-            Verdict::Diverged {
-                digest: digest(7),
-                members: BTreeSet::from([1])
-            }
-        );
+        assert_eq!(verdict(3, &[(1, 7), (2, 7), (3, 7)]), Verdict::Agreed);
+        assert_eq!(verdict(3, &[(1, 7)]), Verdict::Agreed);
+        assert_eq!(verdict(3, &[(1, 8), (2, 7), (3, 7)]), diverged(1));
     }
 
     #[test]
     fn without_a_majority_nobody_is_convicted() {
-        let voters = BTreeSet::from([1, 2, 3]);
-        assert_eq!(judge(&voters, &told(&[(1, 7), (2, 8)])), Verdict::Undecided);
-        let five = BTreeSet::from([1, 2, 3, 4, 5]);
-        assert_eq!(
-            judge(&five, &told(&[(1, 7), (2, 7), (3, 8)])),
-            Verdict::Undecided
-        );
+        assert_eq!(verdict(3, &[(1, 7), (2, 8)]), Verdict::Undecided);
+        assert_eq!(verdict(5, &[(1, 7), (2, 7), (3, 8)]), Verdict::Undecided);
     }
 
     #[test]
     fn a_learner_can_be_convicted_and_has_no_say() {
-        let voters = BTreeSet::from([1, 2]);
-        let (both, learners) = (
-            told(&[(1, 7), (2, 7), (3, 8)]),
-            told(&[(1, 7), (3, 8), (4, 8)]),
-        );
-        assert_eq!(
-            judge(&voters, &both),
-            Verdict::Diverged {
-                digest: digest(7),
-                members: BTreeSet::from([3])
-            }
-        );
-        assert_eq!(judge(&voters, &learners), Verdict::Undecided);
+        assert_eq!(verdict(2, &[(1, 7), (2, 7), (3, 8)]), diverged(3));
+        assert_eq!(verdict(2, &[(1, 7), (3, 8), (4, 8)]), Verdict::Undecided);
     }
 }

@@ -1,6 +1,7 @@
 //! Members whose states are compared, and one that holds something else.
 
-use crate::members::{Members, brisk, eventually, put};
+use crate::members::{Members, brisk, in_time, put};
+use pontoon_fixtures::until;
 use pontoon_state::replica::Trouble;
 use pontoon_state::{Replica as _, WatchEnd};
 use std::time::Duration;
@@ -19,9 +20,7 @@ async fn trouble_of(members: &Members, at: u64, id: u64, withdrawn: bool) -> Tro
         }
         unreachable!("the loop has no end")
     };
-    tokio::time::timeout(Duration::from_secs(60), found)
-        .await
-        .unwrap()
+    in_time(found).await
 }
 
 async fn diverged(members: &mut Members, id: u64) {
@@ -34,14 +33,10 @@ async fn diverged(members: &mut Members, id: u64) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_that_holds_something_else_serves_nothing_and_the_others_go_on() {
-    let mut members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
-    let odd = [1, 2, 3].into_iter().find(|id| *id != leader).unwrap();
+    let (mut members, [leader, odd, _]) = Members::three(brisk()).await;
     diverged(&mut members, odd).await;
-    let mut watch = members
-        .at(odd)
-        .watch(members.at(odd).view().revision())
-        .unwrap();
+    let replica = members.at(odd);
+    let mut watch = replica.watch(replica.view().revision()).unwrap();
     let trouble = trouble_of(&members, leader, odd, true).await;
     assert!(
         trouble
@@ -59,7 +54,7 @@ async fn a_follower_that_holds_something_else_serves_nothing_and_the_others_go_o
         .unwrap();
     assert!(matches!(watch.next().await, Err(WatchEnd::Closed)));
     for id in members.alive().into_iter().filter(|id| *id != odd) {
-        eventually("the others learn the verdict", || {
+        until("the others learn the verdict", async || {
             let told = members.at(id).members();
             let digest = |of| told.iter().find(|member| member.id == of).unwrap().digest;
             members.at(id).trouble().is_none() && digest(odd).is_some() && digest(odd) != digest(id)
@@ -84,9 +79,7 @@ async fn a_leader_that_holds_something_else_hands_over_and_is_not_asked_any_more
             members.at(2).leadership_changed(known).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), leads)
-        .await
-        .unwrap();
+    in_time(leads).await;
     members.start(3).await;
     trouble_of(&members, 2, 1, true).await;
     // Writes go on under another leader.

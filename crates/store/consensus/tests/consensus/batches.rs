@@ -1,9 +1,10 @@
 //! Proposals share appends, and a slow append holds up no later one.
 
-use crate::members::{Members, eventually, patient, put};
+use crate::members::{Members, commit, patient, put};
 use futures::future::BoxFuture;
 use pontoon_consensus::Consensus;
 use pontoon_consensus::limits::PROPOSE_DEADLINE;
+use pontoon_fixtures::until;
 use pontoon_state::Replica as _;
 use std::sync::Arc;
 
@@ -11,8 +12,7 @@ use std::sync::Arc;
 fn chain(replica: Arc<Consensus>, left: usize) -> BoxFuture<'static, ()> {
     Box::pin(async move {
         let next = (left > 1).then(|| tokio::spawn(chain(replica.clone(), left - 1)));
-        let outcome = replica.propose(put(&format!("k{left}"), "v")).await;
-        outcome.unwrap().committed().unwrap();
+        commit(&replica, put(&format!("k{left}"), "v")).await;
         if let Some(next) = next {
             next.await.unwrap();
         }
@@ -46,7 +46,7 @@ async fn proposals_reach_the_log_while_earlier_ones_are_not_committed() {
             proposals.push(tokio::spawn(
                 async move { replica.propose(transaction).await },
             ));
-            eventually("it is appended", || weather.appends() > before).await;
+            until("it is appended", async || weather.appends() > before).await;
         }
     });
     let appended = appended.await;

@@ -1,12 +1,20 @@
 //! Three members in one process, over real connections and real disks.
 
-use crate::members::{Members, brisk, key, put};
-use pontoon_consensus::{Consensus, Tuning};
+use crate::members::{Members, brisk, commit, in_time, key, put, snapshots_every};
+use pontoon_consensus::Consensus;
 use pontoon_state::{Outcome, Precondition, ProposeError, Replica as _, invariant};
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+
+#[track_caller]
+fn assert_unacknowledged(answer: Result<Outcome, ProposeError>) {
+    use ProposeError::{Indeterminate, Unavailable};
+    assert!(
+        matches!(answer, Err(Unavailable(_) | Indeterminate(_))),
+        "{answer:?}"
+    );
+}
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_one_member_is_told_every_member_holds() {
@@ -14,13 +22,7 @@ async fn what_one_member_is_told_every_member_holds() {
     let leader = members.leader().await;
     for (n, member) in [1, 2, 3].into_iter().enumerate() {
         // Followers forward; the answer's revision is visible where it was asked.
-        let (revision, _) = members
-            .at(member)
-            .propose(put(&format!("k{n}"), "v"))
-            .await
-            .unwrap()
-            .committed()
-            .unwrap();
+        let revision = commit(members.at(member), put(&format!("k{n}"), "v")).await;
         assert!(members.at(member).view().revision() >= revision);
     }
     for member in [1, 2, 3] {
@@ -31,42 +33,26 @@ async fn what_one_member_is_told_every_member_holds() {
             "member {member}, leader {leader}"
         );
     }
-    members.agree().await;
-    members.stop().await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_with_certificates_work_together_and_an_impostor_does_not() {
     let mut members = Members::certified(&[1, 2], brisk()).await;
     let leader = members.leader().await;
-    members
-        .at(3 - leader)
-        .propose(put("x", "1"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    commit(members.at(3 - leader), put("x", "1")).await;
     members.agree().await;
     // Member 2's address is now member 7's: whoever dials 2 there is refused before a word is said.
     let address = members.address(2);
     members.kill(2).await;
     members.start_in_place_of(7, &address).await;
-    let alone = members.at(1).propose(put("x", "2")).await;
-    assert!(
-        matches!(
-            alone,
-            Err(ProposeError::Unavailable(_) | ProposeError::Indeterminate(_))
-        ),
-        "{alone:?}"
-    );
+    assert_unacknowledged(members.at(1).propose(put("x", "2")).await);
     members.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_gets_refusals_and_objects_as_the_leader_does() {
-    let members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
-    let follower = [1, 2, 3].into_iter().find(|id| *id != leader).unwrap();
+    let (members, [_, follower, _]) = Members::three(brisk()).await;
     let done = members.at(follower).propose(put("x", "1")).await.unwrap();
     let (_, objects) = done.committed().unwrap();
     assert_eq!(&*objects[0].as_ref().unwrap().key.name, "x");
@@ -80,9 +66,7 @@ async fn a_follower_gets_refusals_and_objects_as_the_leader_does() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn of_many_at_once_through_a_follower_each_gets_its_own_answer() {
-    let members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
-    let follower = [1, 2, 3].into_iter().find(|id| *id != leader).unwrap();
+    let (members, [_, follower, _]) = Members::three(brisk()).await;
     let mut clients = JoinSet::new();
     for n in 0..300 {
         let replica = members.at(follower).clone();
@@ -98,39 +82,24 @@ async fn of_many_at_once_through_a_follower_each_gets_its_own_answer() {
     while let Some(done) = clients.join_next().await {
         done.unwrap();
     }
-    members.agree().await;
-    members.stop().await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_loss_of_the_leader_loses_nothing_acknowledged() {
-    let mut members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
+    let (mut members, [leader, ..]) = Members::three(brisk()).await;
     for n in 0..20 {
-        members
-            .at(leader)
-            .propose(put(&format!("before{n}"), "v"))
-            .await
-            .unwrap()
-            .committed()
-            .unwrap();
+        commit(members.at(leader), put(&format!("before{n}"), "v")).await;
     }
     members.kill(leader).await;
     let survivor = members.alive()[0];
-    let (revision, _) = members
-        .at(survivor)
-        .propose(put("after", "v"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    let revision = commit(members.at(survivor), put("after", "v")).await;
     assert_eq!(members.at(survivor).view().count("configmaps", None), 21);
     assert_ne!(members.leader().await, leader);
     // It comes back with its disk, and catches up from the log.
     members.start(leader).await;
     members.reached(leader, revision).await;
-    members.agree().await;
-    members.stop().await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -141,54 +110,23 @@ async fn without_a_majority_nothing_is_acknowledged() {
     for other in &others {
         members.kill(*other).await;
     }
-    let result = members.at(leader).propose(put("alone", "v")).await;
-    assert!(
-        matches!(
-            result,
-            Err(ProposeError::Unavailable(_) | ProposeError::Indeterminate(_))
-        ),
-        "{result:?}"
-    );
+    assert_unacknowledged(members.at(leader).propose(put("alone", "v")).await);
     for other in others {
         members.start(other).await;
     }
-    members
-        .at(leader)
-        .propose(put("together", "v"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
-    members.agree().await;
-    members.stop().await;
+    commit(members.at(leader), put("together", "v")).await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_member_that_missed_the_log_catches_up_by_snapshot() {
-    let tuning = Tuning {
-        snapshot_entries: 20,
-        kept_entries: 5,
-        ..brisk()
-    };
-    let mut members = Members::founded(&[1, 2, 3], tuning).await;
-    let leader = members.pin_leader().await;
-    let behind = [1, 2, 3].into_iter().find(|id| *id != leader).unwrap();
-    members
-        .at(leader)
-        .propose(put("first", "v"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    let (mut members, [leader, behind, _]) = Members::three(snapshots_every(20, 5, brisk())).await;
+    commit(members.at(leader), put("first", "v")).await;
     members.kill(behind).await;
     let mut last = None;
     for n in 0..150 {
-        let done = members
-            .at(leader)
-            .propose(put(&format!("k{}", n % 40), &n.to_string()))
-            .await
-            .unwrap();
-        last = Some(done.committed().unwrap().0);
+        let write = put(&format!("k{}", n % 40), &n.to_string());
+        last = Some(commit(members.at(leader), write).await);
     }
     members.start(behind).await;
     members.reached(behind, last.unwrap()).await;
@@ -200,16 +138,9 @@ async fn a_member_that_missed_the_log_catches_up_by_snapshot() {
     // What a snapshot brought survives a restart, and the log goes on from it.
     members.kill(behind).await;
     members.start(behind).await;
-    let (revision, _) = members
-        .at(leader)
-        .propose(put("last", "v"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    let revision = commit(members.at(leader), put("last", "v")).await;
     members.reached(behind, revision).await;
-    members.agree().await;
-    members.stop().await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -242,13 +173,7 @@ async fn a_whole_cluster_restarts_from_disk() {
 async fn a_cluster_of_one_grows_to_three() {
     let mut members = Members::founded(&[1], brisk()).await;
     members.pin_leader().await;
-    members
-        .at(1)
-        .propose(put("early", "v"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    commit(members.at(1), put("early", "v")).await;
     members.grow(1, &[2, 3]).await;
     let known = members.at(1).members();
     assert!(
@@ -256,47 +181,25 @@ async fn a_cluster_of_one_grows_to_three() {
         "{known:?}"
     );
     members.kill(1).await;
-    let (_, objects) = members
-        .at(2)
-        .propose(put("late", "v"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    let done = members.at(2).propose(put("late", "v")).await.unwrap();
+    let (_, objects) = done.committed().unwrap();
     assert!(objects[0].is_some());
-    assert_eq!(
-        members
-            .at(3)
-            .read()
-            .await
-            .unwrap()
-            .count("configmaps", None),
-        2
-    );
-    members.agree().await;
-    members.stop().await;
+    let view = members.at(3).read().await.unwrap();
+    assert_eq!(view.count("configmaps", None), 2);
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn purging_under_load_stops_nobody() {
     // openraft issue 2116: a purge that overtakes what is being applied.
-    let tuning = Tuning {
-        snapshot_entries: 50,
-        kept_entries: 1,
-        ..brisk()
-    };
-    let members = Members::founded(&[1, 2, 3], tuning).await;
-    let leader = members.pin_leader().await;
+    let (members, [leader, ..]) = Members::three(snapshots_every(50, 1, brisk())).await;
     for round in 0..20 {
         let writes = (0..100).map(|n| {
             members
                 .at(1 + n % 3)
                 .propose(put(&format!("k{n}"), &round.to_string()))
         });
-        let outcomes =
-            tokio::time::timeout(Duration::from_secs(60), futures::future::join_all(writes))
-                .await
-                .unwrap();
+        let outcomes = in_time(futures::future::join_all(writes)).await;
         for (n, outcome) in (0_u64..).zip(outcomes) {
             // A follower that lags gets a snapshot, which has no outcomes.
             let is_hidden = matches!(outcome, Err(ProposeError::Indeterminate(_)))
@@ -307,8 +210,7 @@ async fn purging_under_load_stops_nobody() {
         }
     }
     assert_eq!(members.at(leader).view().count("configmaps", None), 100);
-    members.agree().await;
-    members.stop().await;
+    members.agree_and_stop().await;
 }
 
 /// Writes names that nobody else writes, each to be absent before: a refusal would mean that a

@@ -3,21 +3,17 @@
 //!
 //! `PONTOON_CORRUPTIONS` says how many; how many were run at most is in docs/concepts/reliability.md.
 
-use pontoon_consensus::{Config, Consensus, OpenError, Tuning};
-use pontoon_identity::{KeyId, Keyring, Secret, Vault};
-use pontoon_state::{Command, Key, Leadership, Replica as _, Transaction, encode, invariant};
+use crate::members::{commit, leading, put, snapshots_every};
+use crate::single::config;
+use pontoon_consensus::{Consensus, OpenError, Tuning};
+use pontoon_fixtures::PATIENCE;
+use pontoon_state::{Command, Replica as _, invariant};
 use pontoon_types::Revision;
-use pontoon_world::World;
-use serde_json::json;
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
-
-/// Whoever needs longer hangs, which is no answer either.
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// Without the variable.
 const USUALLY: u64 = 120;
@@ -37,37 +33,6 @@ impl Dice {
     fn below(&mut self, end: u64) -> u64 {
         self.roll() % end.max(1)
     }
-}
-
-fn config(root: &Path) -> Config {
-    Config {
-        node: 1,
-        cluster: "test".into(),
-        data_dir: root.into(),
-        founders: Some(BTreeMap::from([(1, String::new())])),
-        tls: None,
-        tuning: Tuning {
-            snapshot_entries: 150,
-            kept_entries: 40,
-            ..Tuning::standard()
-        },
-        world: World::real(),
-        vault: vault(),
-    }
-}
-
-/// The same for every start.
-fn vault() -> Arc<Vault> {
-    let keyring = Keyring::single(KeyId::new(1 << 32), Secret::new([7; 32]));
-    Arc::new(Vault::in_memory(keyring).unwrap())
-}
-
-fn put(name: &str, value: &str) -> Transaction {
-    let object = json!({
-        "apiVersion": "v1", "kind": "ConfigMap", "data": {"v": value},
-        "metadata": {"namespace": "a", "name": name, "uid": name},
-    });
-    Transaction::default().put(Key::new("configmaps", "a", name), encode(&object).unwrap())
 }
 
 /// What a replica holds.
@@ -92,18 +57,11 @@ fn holding(replica: &Consensus) -> Result<Holding, String> {
     })
 }
 
-async fn leading(replica: &Consensus) -> Leadership {
-    let mut known = Leadership::default();
-    while !known.ready {
-        known = replica.leadership_changed(known).await;
-    }
-    known
-}
-
 async fn open(root: &Path) -> Result<Arc<Consensus>, OpenError> {
+    let tuning = snapshots_every(150, 40, Tuning::standard());
     // The last owner of the directory may still be ending.
     loop {
-        match Consensus::open(config(root)).await {
+        match Consensus::open(config(root, tuning)).await {
             Err(OpenError::Storage(pontoon_storage::OpenError::InUse { .. })) => {
                 tokio::task::yield_now().await;
             }
@@ -130,7 +88,7 @@ async fn template(writes: u32) -> Template {
                 &format!("k{}", n % 40),
                 &format!("{life}.{n} {}", "x".repeat(300)),
             );
-            replica.propose(write).await.unwrap().committed().unwrap();
+            commit(&replica, write).await;
         }
         if life == 1 {
             let target = Revision(replica.view().revision().0 / 2);
@@ -302,7 +260,7 @@ async fn no_corruption_of_a_stopped_replicas_files_is_silent() {
         let copied = tempfile::tempdir().unwrap();
         copy(template.root.path(), copied.path());
         let (kind, what) = damage(copied.path(), &mut Dice(seed));
-        let judged = tokio::time::timeout(LIMIT, judge(copied.path(), template)).await;
+        let judged = tokio::time::timeout(PATIENCE, judge(copied.path(), template)).await;
         match judged.unwrap_or_else(|_| Err("it hangs".into())) {
             Ok(verdict) => *tally.entry((kind, verdict)).or_default() += 1,
             Err(why) => silent.push(format!("seed {seed}, {what}: {why}")),

@@ -1,17 +1,13 @@
 //! Members whose disks are full or slow: leadership goes where the disk is well, and nobody fails.
 
-use crate::members::{Members, brisk, put};
+use crate::members::{Members, brisk, in_time, put, snapshots_every};
 use pontoon_consensus::internal::outage;
 use pontoon_consensus::limits::{FLOOR_BYTES, PROPOSE_DEADLINE, RESERVED_BYTES, ROOMY_BYTES};
-use pontoon_consensus::{Disk, Tuning};
+use pontoon_fixtures::until;
 use pontoon_state::{ProposeError, Replica as _};
-use pontoon_storage::Identity;
 use pontoon_wire::internal::Outage;
 use std::fs;
 use std::time::Duration;
-
-/// Whatever takes longer than this hangs: the machine may be slow, not that slow.
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// Several times as long as a leader whose disk is in trouble needs.
 const WHILE: Duration = Duration::from_secs(4);
@@ -20,12 +16,7 @@ const WHILE: Duration = Duration::from_secs(4);
 async fn another(members: &Members, than: u64) -> u64 {
     // A hand-over that a stall has broken ends with an election.
     members.allow_candidates(|id| id != than);
-    let other = async {
-        while members.leader().await == than {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(LIMIT, other).await.unwrap();
+    until("another leads", async || members.leader().await != than).await;
     members.pin_leader().await
 }
 
@@ -34,21 +25,15 @@ fn followers_first(leader: u64) -> [u64; 3] {
     [leader % 3 + 1, (leader + 1) % 3 + 1, leader]
 }
 
-async fn written(members: &Members, at: u64, name: &str) {
-    let done = async { while members.at(at).propose(put(name, "v")).await.is_err() {} };
-    tokio::time::timeout(LIMIT, done).await.unwrap();
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_without_room_hands_over_and_takes_part_again_when_room_returns() {
-    let members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
-    written(&members, leader, "before").await;
+    let (members, [leader, ..]) = Members::three(brisk()).await;
+    members.write(leader, "before", "v").await;
     members.agree().await;
     members.weather(leader).leave(FLOOR_BYTES / 2);
     let next = another(&members, leader).await;
     members.allow_candidates(|id| id == leader);
-    written(&members, next, "without-it").await;
+    members.write(next, "without-it", "v").await;
     let through = members.at(leader).propose(put("through-it", "v")).await;
     assert!(
         matches!(&through, Err(ProposeError::Unavailable(why)) if why.contains("almost full")),
@@ -64,29 +49,25 @@ async fn a_leader_without_room_hands_over_and_takes_part_again_when_room_returns
     members.unpin_leader();
     members.weather(leader).leave(u64::MAX);
     members.reached(leader, reached).await;
-    members.agree().await;
-    members.stop().await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_acknowledges_for_as_long_as_the_reserve_lasts() {
-    let members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
+    let (members, [leader, ..]) = Members::three(brisk()).await;
     for id in [1, 2, 3].into_iter().filter(|id| *id != leader) {
         members.weather(id).leave(2 * FLOOR_BYTES - 1);
     }
     // They may not lead for want of room, and their acknowledgements are needed.
     const { assert!(2 * FLOOR_BYTES <= RESERVED_BYTES) };
-    written(&members, leader, "x").await;
-    members.agree().await;
-    members.stop().await;
+    members.write(leader, "x", "v").await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn with_no_room_anywhere_the_leader_stays_and_refuses_until_there_is() {
-    let members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
-    written(&members, leader, "before").await;
+    let (members, [leader, ..]) = Members::three(brisk()).await;
+    members.write(leader, "before", "v").await;
     for id in followers_first(leader) {
         members.weather(id).leave(RESERVED_BYTES - 1);
     }
@@ -108,20 +89,18 @@ async fn with_no_room_anywhere_the_leader_stays_and_refuses_until_there_is() {
     for id in followers_first(leader).into_iter().rev() {
         members.weather(id).leave(ROOMY_BYTES);
     }
-    written(&members, leader, "after").await;
-    members.agree().await;
-    members.stop().await;
+    members.write(leader, "after", "v").await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_disk_is_slow_hands_over_and_stays_when_all_are() {
-    let members = Members::founded(&[1, 2, 3], brisk()).await;
-    let first = members.pin_leader().await;
-    written(&members, first, "before").await;
+    let (members, [first, ..]) = Members::three(brisk()).await;
+    members.write(first, "before", "v").await;
     members.agree().await;
     members.weather(first).slow(6_000);
     let second = another(&members, first).await;
-    written(&members, second, "after").await;
+    members.write(second, "after", "v").await;
     // Nobody is better off: leadership does not wander.
     for id in followers_first(second) {
         members.weather(id).slow(9_000);
@@ -135,55 +114,37 @@ async fn a_leader_whose_disk_is_slow_hands_over_and_stays_when_all_are() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_whose_snapshot_is_damaged_stops_and_does_not_start_on_it_again() {
-    let tuning = Tuning {
-        snapshot_entries: 40,
-        kept_entries: 10,
-        ..brisk()
-    };
-    let mut members = Members::founded(&[1, 2, 3], tuning).await;
-    let leader = members.pin_leader().await;
-    let behind = [1, 2, 3].into_iter().find(|id| *id != leader).unwrap();
-    written(&members, leader, "before").await;
+    let (mut members, [leader, behind, _]) = Members::three(snapshots_every(40, 10, brisk())).await;
+    members.write(leader, "before", "v").await;
     members.kill(behind).await;
     for n in 0..100 {
-        written(&members, leader, &format!("k{n}")).await;
+        members.write(leader, &format!("k{n}"), "v").await;
     }
     let snapshots = members.root(leader).join("snapshots");
-    let last = async {
-        loop {
-            // The next is due when so many entries have come.
-            let wanted = members.at(leader).applied_index().saturating_sub(39);
-            let found = fs::read_dir(&snapshots).unwrap().find_map(|entry| {
-                let path = entry.unwrap().path();
-                let name = path.file_name()?.to_str()?.to_owned();
-                let index = name.strip_prefix("snapshot-")?.split('-').next()?;
-                (index.parse::<u64>().ok()? >= wanted).then_some(path)
-            });
-            match found {
-                Some(found) => return found,
-                None => tokio::time::sleep(Duration::from_millis(20)).await,
-            }
-        }
-    };
-    let snapshot = tokio::time::timeout(LIMIT, last).await.unwrap();
+    let snapshot = until("the last snapshot", async || {
+        // The next is due when so many entries have come.
+        let wanted = members.at(leader).applied_index().saturating_sub(39);
+        fs::read_dir(&snapshots).unwrap().find_map(|entry| {
+            let path = entry.unwrap().path();
+            let name = path.file_name()?.to_str()?.to_owned();
+            let index = name.strip_prefix("snapshot-")?.split('-').next()?;
+            (index.parse::<u64>().ok()? >= wanted).then_some(path)
+        })
+    })
+    .await;
     let current = snapshot.join("CURRENT");
     let mut content = fs::read(&current).unwrap();
     content[3] ^= 1;
     fs::write(&current, content).unwrap();
     let replica = members.at(leader).clone();
     members.start(behind).await;
-    let why = tokio::time::timeout(LIMIT, replica.fatal()).await.unwrap();
+    let why = in_time(replica.fatal()).await;
     assert!(why.contains("CURRENT is not what was written"), "{why}");
     drop(replica);
-    let root = members.root(leader).to_owned();
     members.kill(leader).await;
-    let identity = Identity {
-        cluster: "test".into(),
-        node: leader,
-    };
-    let error = Disk::open(&root, &identity, &members.vault(leader)).unwrap_err();
+    let error = members.disk(leader).unwrap_err();
     assert!(error.is_damage(), "{error}");
     // The others go on without it.
-    written(&members, members.leader().await, "after").await;
+    members.write(members.leader().await, "after", "v").await;
     members.stop().await;
 }

@@ -1,12 +1,9 @@
 //! Members near and far from each other: a leader that is heard stays, and one that is lost is
 //! replaced.
 
-use crate::members::{Members, brisk, put};
+use crate::members::{Members, brisk};
 use pontoon_state::Replica as _;
 use std::time::{Duration, Instant};
-
-/// Whatever takes longer than this hangs: the machine may be slow, not that slow.
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// Elections that follow each other show within this time.
 const WHILE: Duration = Duration::from_secs(6);
@@ -15,11 +12,6 @@ const WHILE: Duration = Duration::from_secs(6);
 /// short for the distance cause one in each.
 const PERIODS: usize = 6;
 
-async fn written(members: &Members, at: u64, name: &str) {
-    let done = async { while members.at(at).propose(put(name, "v")).await.is_err() {} };
-    tokio::time::timeout(LIMIT, done).await.unwrap();
-}
-
 /// Writes and reads through each member for [`WHILE`]; says whether the term has stayed.
 async fn has_no_election(members: &Members) -> bool {
     let leader = members.leader().await;
@@ -27,7 +19,7 @@ async fn has_no_election(members: &Members) -> bool {
     let (begun, mut number) = (Instant::now(), 0);
     while begun.elapsed() < WHILE {
         let at = 1 + number % 3;
-        written(members, at, &format!("k{number}")).await;
+        members.write(at, &format!("k{number}"), "v").await;
         members.at(at).read().await.unwrap();
         number += 1;
     }
@@ -47,9 +39,8 @@ async fn keep_their_leader(round_trip: Duration) {
     let leader = members.leader().await;
     members.kill(leader).await;
     let next = members.leader().await;
-    written(&members, next, "after").await;
-    members.agree().await;
-    members.stop().await;
+    members.write(next, "after", "v").await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -70,7 +61,7 @@ async fn each_lost_leader_is_replaced_with_the_time_outs_of_a_server() {
         members.agree().await;
         members.kill(leader).await;
         let next = members.leader().await;
-        written(&members, next, &format!("round {round}")).await;
+        members.write(next, &format!("round {round}"), "v").await;
         members.start(leader).await;
     }
     members.stop().await;

@@ -1,7 +1,8 @@
 //! Keys among members: a new one reaches all, whoever was away, and nothing that is stored is ever out of reach.
 
-use crate::members::{Members, brisk, key, put, retry};
+use crate::members::{Members, brisk, in_time, key, retry, snapshots_every};
 use pontoon_consensus::Tuning;
+use pontoon_fixtures::until;
 use pontoon_state::keys::{KeyState, Keys as _};
 use pontoon_state::{Replica as _, invariant};
 use std::path::Path;
@@ -9,18 +10,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// Whatever takes longer than this hangs.
-const LIMIT: Duration = Duration::from_secs(60);
-
 const CANARY: &str = "a canary that sings in the clear";
 
 /// Snapshots often, and keeps next to no log behind them.
 fn forgetful() -> Tuning {
-    Tuning {
-        snapshot_entries: 20,
-        kept_entries: 5,
-        ..brisk()
-    }
+    snapshots_every(20, 5, brisk())
 }
 
 async fn state(members: &Members, id: u64) -> KeyState {
@@ -35,21 +29,12 @@ async fn state(members: &Members, id: u64) -> KeyState {
 /// Waits until all that live seal with this generation and have nothing left of older ones in their state.
 async fn settled(members: &Members, generation: u32) {
     for id in members.alive() {
-        let done = async {
-            loop {
-                let state = state(members, id).await;
-                if state.newest == generation && !state.rewriting {
-                    return;
-                }
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        };
-        let ended = tokio::time::timeout(LIMIT, done).await;
-        assert!(
-            ended.is_ok(),
-            "member {id} is at {:?}",
-            state(members, id).await
-        );
+        until(&format!("member {id} settles"), async || {
+            let state = state(members, id).await;
+            let is_settled = state.newest == generation && !state.rewriting;
+            is_settled.then_some(()).ok_or(format!("{state:?}"))
+        })
+        .await;
     }
 }
 
@@ -67,12 +52,7 @@ fn holds(directory: &Path, bytes: &[u8]) -> bool {
 
 async fn write(members: &Members, via: u64, range: std::ops::Range<u32>) {
     for number in range {
-        let name = format!("k{number}");
-        let written = async {
-            // As clients do when a busy machine gave no answer.
-            while members.at(via).propose(put(&name, CANARY)).await.is_err() {}
-        };
-        tokio::time::timeout(LIMIT, written).await.unwrap();
+        members.write(via, &format!("k{number}"), CANARY).await;
     }
 }
 
@@ -90,7 +70,7 @@ async fn no_file_of_any_member_holds_what_was_written_not_in_snapshots_either() 
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        tokio::time::timeout(LIMIT, made).await.unwrap();
+        in_time(made).await;
         assert!(!holds(members.root(id), CANARY.as_bytes()), "member {id}");
     }
     members.stop().await;

@@ -8,26 +8,23 @@ use cuts::{Cuts, Cuttable};
 use parking_lot::Mutex;
 use pontoon_consensus::internal::set_election_timer;
 use pontoon_consensus::{Config, Consensus, Disk, Sealed, TlsParts, Tuning, serve};
+use pontoon_fixtures::{Edit as _, PATIENCE, object, until};
 use pontoon_identity::{
     Authorities, KeyId, Keyring, Member, Presented, Roots, Secret, Vault, Wrapping,
 };
 use pontoon_state::{
     Command, Entry, Key, Leadership, Machine, Replica as _, Transaction, encode, invariant,
 };
-use pontoon_storage::{DataDir, Identity, StateStore};
+use pontoon_storage::{DataDir, Identity, OpenError, StateStore};
 use pontoon_types::{Revision, Term};
 use pontoon_world::World;
-use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use weather::Weather;
-
-/// Whatever takes longer than this hangs: the machine may be slow, not that slow.
-const LIMIT: Duration = Duration::from_secs(60);
 
 /// Quick elections. A test that relies on who leads calls [`Members::pin_leader`].
 pub fn brisk() -> Tuning {
@@ -49,26 +46,36 @@ pub fn patient() -> Tuning {
     }
 }
 
-pub async fn eventually(what: &str, holds: impl Fn() -> bool) {
-    let begun = Instant::now();
-    while !holds() {
-        assert!(begun.elapsed() < LIMIT, "{what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
+/// A snapshot after so many entries, behind which the log keeps some.
+pub fn snapshots_every(snapshot_entries: u64, kept_entries: u64, tuning: Tuning) -> Tuning {
+    Tuning {
+        snapshot_entries,
+        kept_entries,
+        ..tuning
     }
+}
+
+/// Panics if it hangs: the machine may be slow, not that slow.
+pub async fn in_time<T>(future: impl Future<Output = T>) -> T {
+    let ended = tokio::time::timeout(PATIENCE, Box::pin(future)).await;
+    ended.expect("it does not hang")
+}
+
+/// Waits until a replica leads and is ready.
+pub async fn leading(replica: &Consensus) -> Leadership {
+    let mut known = Leadership::default();
+    while !known.ready {
+        known = replica.leadership_changed(known).await;
+    }
+    known
 }
 
 /// Repeats a call until it succeeds. After a stall, a leader refuses until its lease is renewed.
 pub async fn retry<T, E: std::fmt::Debug, F: Future<Output = Result<T, E>>>(
     call: impl Fn() -> F,
 ) -> T {
-    let begun = Instant::now();
-    loop {
-        match Box::pin(call()).await {
-            Ok(done) => return done,
-            Err(error) => assert!(begun.elapsed() < LIMIT, "{error:?}"),
-        }
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
+    let attempt = async || Box::pin(call()).await.map_err(|it| format!("{it:?}"));
+    until("the call succeeds", attempt).await
 }
 
 pub fn key(name: &str) -> Key {
@@ -76,11 +83,24 @@ pub fn key(name: &str) -> Key {
 }
 
 pub fn put(name: &str, value: &str) -> Transaction {
-    let object = json!({
-        "apiVersion": "v1", "kind": "ConfigMap",
-        "metadata": {"namespace": "a", "name": name, "uid": name}, "data": {"v": value},
-    });
-    Transaction::default().put(key(name), encode(&object).unwrap())
+    let map = object("v1", "ConfigMap", &format!("a/{name}")).set("/data/v", value);
+    Transaction::default().put(key(name), encode(&map).unwrap())
+}
+
+/// Proposes once. The transaction must be committed.
+pub async fn commit(replica: &Consensus, transaction: Transaction) -> Revision {
+    let outcome = replica.propose(transaction).await.unwrap();
+    outcome.committed().unwrap().0
+}
+
+/// The same for every member and every start.
+pub fn first_keyring() -> Keyring {
+    Keyring::single(KeyId::new(1 << 32), Secret::new([7; 32]))
+}
+
+fn identity(node: u64) -> Identity {
+    let cluster = "test".into();
+    Identity { cluster, node }
 }
 
 struct Running {
@@ -89,13 +109,22 @@ struct Running {
     server: JoinHandle<()>,
 }
 
+impl Running {
+    async fn end(self) {
+        self.server.abort();
+        drop(self.stop);
+        let _ = self.server.await;
+        self.replica.shutdown().await;
+    }
+}
+
 pub struct Members {
     roots: BTreeMap<u64, tempfile::TempDir>,
     addresses: BTreeMap<u64, String>,
     running: BTreeMap<u64, Running>,
     founders: Vec<u64>,
     tuning: Tuning,
-    authorities: Option<(tempfile::TempDir, Authorities)>,
+    authorities: Option<Authorities>,
     pub cuts: Arc<Cuts>,
     weathers: BTreeMap<u64, Arc<Weather>>,
     pinned: Mutex<Option<u64>>,
@@ -114,17 +143,16 @@ impl Members {
 
     /// The same, of members that are so far from each other.
     pub async fn distant(ids: &[u64], tuning: Tuning, round_trip: Duration) -> Self {
-        let root = tempfile::tempdir().unwrap();
-        let authorities = Authorities::open(root.path(), &World::real()).unwrap();
+        let authorities = Authorities::generate(&World::real()).unwrap();
         let cuts = Arc::<Cuts>::default();
         cuts.stretch(round_trip);
-        Self::founded_by(ids, tuning, Some((root, authorities)), cuts).await
+        Self::founded_by(ids, tuning, Some(authorities), cuts).await
     }
 
     async fn founded_by(
         ids: &[u64],
         tuning: Tuning,
-        authorities: Option<(tempfile::TempDir, Authorities)>,
+        authorities: Option<Authorities>,
         cuts: Arc<Cuts>,
     ) -> Self {
         let mut members = Self {
@@ -159,7 +187,7 @@ impl Members {
     }
 
     fn tls(&self, id: u64) -> Option<TlsParts> {
-        let (_, authorities) = self.authorities.as_ref()?;
+        let authorities = self.authorities.as_ref()?;
         let world = World::real();
         let member = Member {
             cluster: "test".into(),
@@ -210,11 +238,7 @@ impl Members {
             world: World::real(),
             vault: self.vault(id),
         };
-        let identity = Identity {
-            cluster: config.cluster.clone(),
-            node: id,
-        };
-        let disk = Disk::open(&config.data_dir, &identity, &config.vault).unwrap();
+        let disk = Disk::open(&config.data_dir, &identity(id), &config.vault).unwrap();
         let disk = self.weathers.entry(id).or_default().over(disk);
         let dialer = Arc::new(Cuttable {
             me: id,
@@ -225,7 +249,6 @@ impl Members {
 
     /// A replica with an empty disk that answers nobody yet: a new one, or one that has lost what
     /// it had.
-    #[allow(dead_code, reason = "not every test that shares this module needs it")]
     pub async fn blank(&mut self, id: u64) -> Arc<Consensus> {
         self.roots.remove(&id);
         self.founders.retain(|founder| *founder != id);
@@ -233,24 +256,26 @@ impl Members {
     }
 
     /// Where each member is.
-    #[allow(dead_code, reason = "not every test that shares this module needs it")]
     pub const fn addresses(&self) -> &BTreeMap<u64, String> {
         &self.addresses
     }
 
     /// A member's keyring: the cluster's first one, or what it has become since.
-    pub fn vault(&self, id: u64) -> Arc<Vault> {
+    fn vault(&self, id: u64) -> Arc<Vault> {
         let path = self.roots[&id].path().join("keyring");
         let opened = Vault::open(&path, "test", &Wrapping::default());
         let vault = opened.unwrap_or_else(|_| {
-            let first = Keyring::single(KeyId::new(1 << 32), Secret::new([7; 32]));
-            Vault::create(&path, "test", &Wrapping::default(), first).unwrap()
+            Vault::create(&path, "test", &Wrapping::default(), first_keyring()).unwrap()
         });
         Arc::new(vault)
     }
 
+    /// Opens the disk of a stopped member.
+    pub fn disk(&self, id: u64) -> Result<Disk, OpenError> {
+        Disk::open(self.root(id), &identity(id), &self.vault(id))
+    }
+
     /// A member's directory.
-    #[allow(dead_code, reason = "not every test that shares this module needs it")]
     pub fn root(&self, id: u64) -> &std::path::Path {
         self.roots[&id].path()
     }
@@ -260,7 +285,6 @@ impl Members {
     }
 
     /// What a member's disk says of itself.
-    #[allow(dead_code, reason = "not every test that shares this module needs it")]
     pub fn weather(&self, id: u64) -> &Weather {
         &self.weathers[&id]
     }
@@ -271,6 +295,19 @@ impl Members {
 
     pub fn alive(&self) -> Vec<u64> {
         self.running.keys().copied().collect()
+    }
+
+    /// Writes as a client does, who asks again when no answer came.
+    pub async fn write(&self, at: u64, name: &str, value: &str) {
+        let asking = async {
+            loop {
+                match self.at(at).propose(put(name, value)).await {
+                    Ok(outcome) => return outcome,
+                    Err(_) => tokio::time::sleep(Duration::from_millis(20)).await,
+                }
+            }
+        };
+        in_time(asking).await.committed().unwrap();
     }
 
     /// Starts a member that is not a founder.
@@ -298,13 +335,8 @@ impl Members {
     }
 
     /// Changes what a stopped member holds behind everybody's back, as a bug in `apply` would.
-    #[allow(dead_code, reason = "not every test that shares this module needs it")]
     pub fn diverge(&self, id: u64) {
-        let identity = Identity {
-            cluster: "test".into(),
-            node: id,
-        };
-        let data = DataDir::open(self.roots[&id].path(), &identity).unwrap();
+        let data = DataDir::open(self.root(id), &identity(id)).unwrap();
         let seal = Arc::new(Sealed(self.vault(id)));
         let store = StateStore::open(&data, seal).unwrap();
         let mut machine = Machine::open(store).unwrap();
@@ -323,15 +355,7 @@ impl Members {
 
     /// Ends a member without a word to the others.
     pub async fn kill(&mut self, id: u64) {
-        let Running {
-            replica,
-            stop,
-            server,
-        } = self.running.remove(&id).unwrap();
-        server.abort();
-        drop(stop);
-        let _ = server.await;
-        replica.shutdown().await;
+        self.running.remove(&id).unwrap().end().await;
         if *self.pinned.get_mut() == Some(id) {
             self.unpin_leader();
         }
@@ -341,24 +365,15 @@ impl Members {
     pub async fn leader(&self) -> u64 {
         let waits = self.running.iter().map(|(id, running)| {
             Box::pin(async move {
-                let mut known = Leadership::default();
-                while !known.ready {
-                    known = running.replica.leadership_changed(known).await;
-                }
+                leading(&running.replica).await;
                 *id
             })
         });
-        tokio::time::timeout(LIMIT, futures::future::select_all(waits))
-            .await
-            .unwrap()
-            .0
+        in_time(futures::future::select_all(waits)).await.0
     }
 
     pub async fn reached(&self, id: u64, revision: Revision) {
-        tokio::time::timeout(LIMIT, self.at(id).reached(revision))
-            .await
-            .unwrap()
-            .unwrap();
+        in_time(self.at(id).reached(revision)).await.unwrap();
     }
 
     /// Whether a snapshot that it did not make is what its state came from.
@@ -393,17 +408,14 @@ impl Members {
         }
     }
 
+    pub async fn agree_and_stop(self) {
+        self.agree().await;
+        self.stop().await;
+    }
+
     pub async fn stop(mut self) {
         for id in self.alive() {
-            let Running {
-                replica,
-                stop,
-                server,
-            } = self.running.remove(&id).unwrap();
-            server.abort();
-            drop(stop);
-            let _ = server.await;
-            replica.shutdown().await;
+            self.running.remove(&id).unwrap().end().await;
         }
     }
 }

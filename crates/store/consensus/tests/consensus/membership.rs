@@ -1,70 +1,37 @@
 //! Members that come and go: the records wish, and whoever leads makes it so.
 
-use crate::members::{Members, brisk, put, retry};
+use crate::members::{Members, brisk, commit, in_time, retry};
 use crate::records::wish;
-use pontoon_consensus::{Config, Consensus, OpenError, Standing};
-use pontoon_identity::{KeyId, Keyring, Secret, Vault};
+use crate::single::config;
+use pontoon_consensus::{Consensus, OpenError, Standing};
+use pontoon_fixtures::{raise_level, until};
 use pontoon_state::level::LEVEL;
-use pontoon_state::records::{Member, Record as _, Wish};
-use pontoon_state::{Membership as _, MembershipError, Replica as _, Transaction};
-use pontoon_world::World;
-use std::sync::Arc;
-use std::time::Duration;
-
-/// Whatever takes longer than this hangs.
-const LIMIT: Duration = Duration::from_secs(60);
+use pontoon_state::records::Wish;
+use pontoon_state::{Membership as _, MembershipError, Replica as _};
 
 /// Waits until `at` knows exactly these members, all of them voters.
 async fn voters(members: &Members, at: u64, ids: &[u64]) {
-    let fits = async {
-        loop {
-            let known = members.at(at).members();
-            let same = known.iter().map(|member| member.id).eq(ids.iter().copied());
-            if same && known.iter().all(|member| member.voter) {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    let known = || members.at(at).members();
-    assert!(
-        tokio::time::timeout(LIMIT, fits).await.is_ok(),
-        "{ids:?} were to vote: {:?}",
-        known()
-    );
+    until(&format!("{ids:?} vote"), async || {
+        let known = members.at(at).members();
+        let same = known.iter().map(|member| member.id).eq(ids.iter().copied());
+        let fits = same && known.iter().all(|member| member.voter);
+        fits.then_some(()).ok_or(format!("{known:?}"))
+    })
+    .await;
 }
 
 /// Waits until these members of three have the end of the change of membership: in its middle a majority of the former voters is asked
 /// for as well, and of two that takes both.
 async fn settled(members: &Members, ids: &[u64]) {
     let end = vec![std::collections::BTreeSet::from([1, 2, 3])];
-    let fits = async {
-        while !ids.iter().all(|id| members.at(*id).inspect().voters == end) {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(LIMIT, fits).await.unwrap();
+    let has_end = |id: &u64| members.at(*id).inspect().voters == end;
+    until("the change has ended", async || ids.iter().all(has_end)).await;
 }
 
-/// Why a member ends.
-async fn end_of(members: &Members, id: u64) -> String {
-    tokio::time::timeout(LIMIT, members.at(id).fatal())
-        .await
-        .unwrap()
-}
-
-/// Writes as a client does, who asks again when no answer came.
-async fn write(members: &Members, at: u64, name: &str) {
-    let asking = async {
-        loop {
-            if let Ok(done) = members.at(at).propose(put(name, "v")).await {
-                return done;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    let done = tokio::time::timeout(LIMIT, asking).await.unwrap();
-    done.committed().unwrap();
+/// Waits until a member ends because it was removed.
+async fn assert_ends_as_removed(members: &Members, id: u64) {
+    let why = in_time(members.at(id).fatal()).await;
+    assert!(why.contains(&format!("member {id} was removed")), "{why}");
 }
 
 /// Has leadership handed to `to`, or to whoever is furthest, as soon as that one is far enough.
@@ -84,9 +51,8 @@ async fn a_cluster_of_one_becomes_three_by_records_alone() {
     voters(&members, 1, &[1, 2, 3]).await;
     settled(&members, &[2, 3]).await;
     members.kill(1).await;
-    write(&members, 2, "after").await;
-    members.agree().await;
-    members.stop().await;
+    members.write(2, "after", "v").await;
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -108,13 +74,9 @@ async fn a_leader_that_is_removed_hands_over_and_ends_and_says_why() {
     wish(&members, leader, leader, Wish::Removed).await;
     let rest: Vec<u64> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
     voters(&members, rest[0], &rest).await;
-    let why = end_of(&members, leader).await;
-    assert!(
-        why.contains(&format!("member {leader} was removed")),
-        "{why}"
-    );
+    assert_ends_as_removed(&members, leader).await;
     members.kill(leader).await;
-    write(&members, rest[0], "without").await;
+    members.write(rest[0], "without", "v").await;
     members.stop().await;
 }
 
@@ -128,8 +90,7 @@ async fn a_member_that_was_removed_while_it_was_away_is_told_so() {
     wish(&members, leader, away, Wish::Removed).await;
     voters(&members, leader, &rest).await;
     members.start(away).await;
-    let why = end_of(&members, away).await;
-    assert!(why.contains(&format!("member {away} was removed")), "{why}");
+    assert_ends_as_removed(&members, away).await;
     members.stop().await;
 }
 
@@ -150,23 +111,18 @@ async fn two_that_were_removed_while_they_were_away_do_not_count_on_each_other()
         members.start(*id).await;
     }
     for id in away {
-        let why = end_of(&members, *id).await;
-        assert!(why.contains(&format!("member {id} was removed")), "{why}");
+        assert_ends_as_removed(&members, *id).await;
     }
     members.stop().await;
 }
 
 /// What a member without a log is told as soon as somebody can tell.
 async fn standing(members: &Members, blank: &Consensus) -> Standing {
-    let asking = async {
-        loop {
-            match blank.standing(members.addresses()).await {
-                Standing::Unknown(_) => tokio::time::sleep(Duration::from_millis(20)).await,
-                known => return known,
-            }
-        }
+    let ask = async || match blank.standing(members.addresses()).await {
+        Standing::Unknown(_) => None,
+        known => Some(known),
     };
-    tokio::time::timeout(LIMIT, asking).await.unwrap()
+    until("somebody can tell", ask).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -194,9 +150,7 @@ async fn who_comes_with_an_empty_log_may_take_part_if_it_never_voted() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leadership_goes_to_who_is_named_and_only_to_who_can_lead() {
-    let mut members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
-    let other = [1, 2, 3].into_iter().find(|id| *id != leader).unwrap();
+    let (mut members, [leader, other, _]) = Members::three(brisk()).await;
     members.allow_candidates(|id| id == other);
     // Asked at any member; done when it is answered.
     assert_eq!(hand_over(&members, other, Some(other)).await, other);
@@ -219,15 +173,11 @@ async fn leadership_goes_to_who_is_named_and_only_to_who_can_lead() {
     );
     let gone = [1, 2, 3].into_iter().find(|id| *id != chosen).unwrap();
     members.kill(gone).await;
-    let refused = async {
-        loop {
-            match members.at(chosen).transfer(Some(gone)).await {
-                Err(MembershipError::Refused(why)) => return why,
-                _ => tokio::time::sleep(Duration::from_millis(100)).await,
-            }
-        }
+    let refusal = async || match members.at(chosen).transfer(Some(gone)).await {
+        Err(MembershipError::Refused(why)) => Some(why),
+        _ => None,
     };
-    let why = tokio::time::timeout(LIMIT, refused).await.unwrap();
+    let why = until("a refusal", refusal).await;
     assert!(why.contains("has not caught up"), "{why}");
     members.stop().await;
 }
@@ -235,28 +185,9 @@ async fn leadership_goes_to_who_is_named_and_only_to_who_can_lead() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_program_that_is_too_old_for_its_cluster_does_not_open_what_it_has_stored() {
     let root = tempfile::tempdir().unwrap();
-    let keyring = Keyring::single(KeyId::new(1 << 32), Secret::new([7; 32]));
-    let config = Config {
-        node: 1,
-        cluster: "test".into(),
-        data_dir: root.path().into(),
-        founders: Some([(1, String::new())].into()),
-        tls: None,
-        tuning: brisk(),
-        world: World::real(),
-        vault: Arc::new(Vault::in_memory(keyring).unwrap()),
-    };
+    let config = config(root.path(), brisk());
     let replica = Consensus::open(config.clone()).await.unwrap();
-    let newer = Member {
-        wish: Wish::Voter,
-        peer_address: String::new(),
-        api_address: String::new(),
-        version: "of tomorrow".into(),
-        level: LEVEL + 1,
-        since: String::new(),
-    };
-    let put = Transaction::default().put(Member::key("1"), newer.encoded("1"));
-    replica.propose(put).await.unwrap().committed().unwrap();
+    commit(&replica, raise_level(LEVEL + 1)).await;
     replica.shutdown().await;
     drop(replica);
     let error = Consensus::open(config).await.unwrap_err();

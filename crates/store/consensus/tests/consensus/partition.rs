@@ -1,11 +1,8 @@
 //! Networks that are cut in part: some members hear each other, some do not, and nobody is told.
 
-use crate::members::{Members, brisk, put};
+use crate::members::{Members, brisk, put, retry};
 use pontoon_state::Replica as _;
 use std::time::{Duration, Instant};
-
-/// What a busy machine may take for what is promised within three seconds.
-const SOON: Duration = Duration::from_secs(60);
 
 /// Cuts every connection between two members.
 fn part(members: &Members, one: u64, other: u64) {
@@ -14,33 +11,13 @@ fn part(members: &Members, one: u64, other: u64) {
 }
 
 /// Ends all cuts. A member that was cut off refuses reads until it reaches a quorum again.
-async fn heal(members: &Members) {
+async fn heal_and_stop(members: Members) {
     members.unpin_leader();
     members.cuts.heal();
-    let begun = Instant::now();
     for id in members.alive() {
-        while let Err(error) = members.at(id).read().await {
-            assert!(begun.elapsed() < SOON, "member {id}: {error}");
-            tokio::task::yield_now().await;
-        }
+        retry(|| members.at(id).read()).await;
     }
-}
-
-/// Writes at `at` until it is acknowledged; gives how long that took.
-async fn acknowledged(members: &Members, at: u64, name: &str) -> Duration {
-    let begun = Instant::now();
-    let written = async {
-        loop {
-            let outcome = members.at(at).propose(put(name, "v")).await;
-            if outcome.is_ok_and(|outcome| outcome.committed().is_ok()) {
-                return;
-            }
-        }
-    };
-    tokio::time::timeout(SOON, written)
-        .await
-        .unwrap_or_else(|_| panic!("member {at} got no acknowledgement within {SOON:?}"));
-    begun.elapsed()
+    members.agree_and_stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -54,26 +31,23 @@ async fn a_leader_that_reaches_one_member_only_does_not_keep_the_others_from_ele
         part(&members, leader, *cut_off);
     }
     members.unpin_leader();
-    let took = acknowledged(&members, others[1], "elected").await;
+    let begun = Instant::now();
+    members.write(others[1], "elected", "v").await;
+    let took = begun.elapsed();
     let now = members.at(others[1]).leadership().leader;
     assert_ne!(now, Some(leader), "after {took:?}");
-    heal(&members).await;
-    members.agree().await;
-    members.stop().await;
+    heal_and_stop(members).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_that_nobody_reaches_holds_up_nobody() {
-    let members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
-    let lost = [1, 2, 3].into_iter().find(|id| *id != leader).unwrap();
-    let other = 6 - leader - lost;
+    let (members, [leader, lost, other]) = Members::three(brisk()).await;
     for rest in [leader, other] {
         part(&members, lost, rest);
     }
     members.allow_candidates(|id| id == lost);
     for round in 0..20 {
-        acknowledged(&members, other, &format!("round-{round}")).await;
+        members.write(other, &format!("round-{round}"), "v").await;
     }
     assert_eq!(
         members.at(other).leadership().leader,
@@ -89,22 +63,16 @@ async fn a_follower_that_nobody_reaches_holds_up_nobody() {
         "{:?}",
         begun.elapsed()
     );
-    heal(&members).await;
-    members.agree().await;
-    members.stop().await;
+    heal_and_stop(members).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn of_three_in_a_row_the_middle_one_serves_both_ends() {
-    let members = Members::founded(&[1, 2, 3], brisk()).await;
-    let leader = members.pin_leader().await;
-    let ends: Vec<u64> = [1, 2, 3].into_iter().filter(|id| *id != leader).collect();
+    let (members, [leader, ends @ ..]) = Members::three(brisk()).await;
     part(&members, ends[0], ends[1]);
     for at in [leader, ends[0], ends[1]] {
-        acknowledged(&members, at, &format!("at-{at}")).await;
+        members.write(at, &format!("at-{at}"), "v").await;
         members.at(at).read().await.unwrap();
     }
-    heal(&members).await;
-    members.agree().await;
-    members.stop().await;
+    heal_and_stop(members).await;
 }

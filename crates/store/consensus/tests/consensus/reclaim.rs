@@ -1,7 +1,8 @@
 //! A server frees the space of expired history by itself.
 
-use crate::members::{Members, eventually, key, patient, put};
+use crate::members::{Members, commit, key, patient, put};
 use pontoon_consensus::limits::{FLOOR_BYTES, RESERVED_BYTES};
+use pontoon_fixtures::until;
 use pontoon_state::{Command, Replica as _};
 use std::fs;
 use std::hash::{BuildHasher as _, RandomState};
@@ -26,11 +27,10 @@ async fn a_full_server_frees_expired_versions_in_its_state_and_its_snapshot() {
         .collect();
     let replica = members.at(1);
     for n in 0..110 {
-        let write = replica.propose(put("x", &format!("{n}{noise}")));
-        write.await.unwrap().committed().unwrap();
+        commit(replica, put("x", &format!("{n}{noise}"))).await;
     }
     replica.snapshot().await.unwrap();
-    eventually("a large snapshot", || mebibytes(&snapshots) > 32).await;
+    until("a large snapshot", async || mebibytes(&snapshots) > 32).await;
     let last = replica.view().revision();
     for (free, expires) in [(FLOOR_BYTES - 1, false), (RESERVED_BYTES - 1, true)] {
         members.weather(1).leave(free);
@@ -41,8 +41,8 @@ async fn a_full_server_frees_expired_versions_in_its_state_and_its_snapshot() {
         assert_eq!(expiry.is_ok(), expires, "{expiry:?}");
     }
 
-    eventually("a small state", || mebibytes(&state) < 2).await;
-    eventually("a small snapshot", || mebibytes(&snapshots) < 2).await;
+    until("a small state", async || mebibytes(&state) < 2).await;
+    until("a small snapshot", async || mebibytes(&snapshots) < 2).await;
     let digest = replica.view().digest();
     members.kill(1).await;
     members.start(1).await;

@@ -1,8 +1,8 @@
 //! Members' records, as the administration writes them.
 
-use crate::members::Members;
+use crate::members::{Members, commit};
+use pontoon_state::Transaction;
 use pontoon_state::records::{Member, Record as _, Wish};
-use pontoon_state::{Replica as _, Transaction};
 
 /// Writes at `at` what member `id` is to be.
 pub async fn wish(members: &Members, at: u64, id: u64, wish: Wish) {
@@ -16,6 +16,5 @@ pub async fn wish(members: &Members, at: u64, id: u64, wish: Wish) {
         since: String::new(),
     };
     let put = Transaction::default().put(Member::key(&name), member.encoded(&name));
-    let done = members.at(at).propose(put).await.unwrap();
-    done.committed().unwrap();
+    commit(members.at(at), put).await;
 }

@@ -1,7 +1,8 @@
 //! Members that come back from an older copy of their disk.
 
-use crate::members::{Members, brisk, eventually, key, put};
+use crate::members::{Members, brisk, commit, key, put, snapshots_every};
 use pontoon_consensus::{Tuning, internal};
+use pontoon_fixtures::until;
 use pontoon_state::Replica as _;
 use std::path::Path;
 use std::process::Command;
@@ -30,31 +31,24 @@ async fn roll_back(members: &mut Members, id: u64, disk: &TempDir) {
 
 async fn all_hold(members: &Members, name: &str) {
     let holds = |id: &u64| members.at(*id).view().get(&key(name)).is_some();
-    eventually(name, || members.alive().iter().all(holds)).await;
+    until(name, async || members.alive().iter().all(holds)).await;
 }
 
 async fn write(members: &Members, at: u64, name: &str) {
-    let outcome = members.at(at).propose(put(name, "v")).await.unwrap();
-    outcome.committed().unwrap();
+    commit(members.at(at), put(name, "v")).await;
     all_hold(members, name).await;
 }
 
-/// Three members, and their ids with the pinned leader first.
+/// As [`Members::three`], and all hold a first write.
 async fn three(tuning: Tuning) -> (Members, [u64; 3]) {
-    let members = Members::founded(&[1, 2, 3], tuning).await;
-    let leader = members.pin_leader().await;
-    write(&members, leader, "first").await;
-    (members, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
+    let (members, ids) = Members::three(tuning).await;
+    write(&members, ids[0], "first").await;
+    (members, ids)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_follower_catches_up_by_log_or_snapshot_and_counts_for_the_quorum() {
-    let purging = Tuning {
-        snapshot_entries: 5,
-        kept_entries: 1,
-        ..brisk()
-    };
-    for tuning in [brisk(), purging] {
+    for tuning in [brisk(), snapshots_every(5, 1, brisk())] {
         let (mut members, [leader, victim, other]) = three(tuning).await;
         let disk = copy_disk(&mut members, victim).await;
         for n in 0..20 {
@@ -65,8 +59,7 @@ async fn a_follower_catches_up_by_log_or_snapshot_and_counts_for_the_quorum() {
         all_hold(&members, "k19").await;
         members.kill(other).await;
         write(&members, leader, "last").await;
-        members.agree().await;
-        members.stop().await;
+        members.agree_and_stop().await;
     }
 }
 
@@ -79,7 +72,7 @@ async fn a_leader_waits_for_the_third_member_and_says_so() {
     roll_back(&mut members, victim, &disk).await;
     members.start(victim).await;
     let says_so = |members: &Members| internal::rollback_fault(members.at(leader)).is_some();
-    eventually("the leader names the rollback", || says_so(&members)).await;
+    until("the leader names the rollback", async || says_so(&members)).await;
     members.start(other).await;
     all_hold(&members, "acknowledged").await;
     assert!(!says_so(&members));
@@ -99,7 +92,7 @@ async fn a_rolled_back_and_a_lagging_member_elect_nobody_and_say_so() {
         members.cuts.cut(leader, &members.address(id));
         members.start(id).await;
     }
-    eventually("the member reports its stall", || {
+    until("the member reports its stall", async || {
         for id in [victim, lagging] {
             assert!(!members.at(id).inspect().leads, "member {id} leads");
         }
@@ -129,6 +122,5 @@ async fn members_that_all_go_back_go_on_together() {
     all_hold(&members, &format!("before{leader}")).await;
     write(&members, members.leader().await, "last").await;
     assert!(members.at(one).view().get(&key("undone")).is_none());
-    members.agree().await;
-    members.stop().await;
+    members.agree_and_stop().await;
 }

@@ -1,86 +1,63 @@
 //! A cluster of one: the same code as any other, on a real disk.
 
-use crate::members::patient;
+use crate::members::{commit, first_keyring, in_time, key, leading, patient, put, snapshots_every};
 use pontoon_consensus::{Config, Consensus, OpenError, Tuning};
-use pontoon_identity::{KeyId, Keyring, Secret, Vault};
-use pontoon_state::{
-    Key, Leadership, Outcome, Precondition, Refusal, Replica as _, Transaction, encode, invariant,
-};
+use pontoon_fixtures::until;
+use pontoon_identity::Vault;
+use pontoon_state::{Outcome, Precondition, Refusal, Replica as _, invariant};
+use pontoon_storage::OpenError::{Damaged, Foreign, InUse};
 use pontoon_world::World;
-use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
-const LIMIT: Duration = Duration::from_secs(20);
-
-fn config(root: &Path) -> Config {
+pub fn config(root: &Path, tuning: Tuning) -> Config {
     Config {
         node: 1,
         cluster: "test".into(),
         data_dir: root.into(),
         founders: Some(BTreeMap::from([(1, String::new())])),
         tls: None,
-        tuning: Tuning::standard(),
+        tuning,
         world: World::real(),
-        vault: vault(),
+        vault: Arc::new(Vault::in_memory(first_keyring()).unwrap()),
     }
 }
 
-/// The same for every start.
-fn vault() -> Arc<Vault> {
-    let keyring = Keyring::single(KeyId::new(1 << 32), Secret::new([7; 32]));
-    Arc::new(Vault::in_memory(keyring).unwrap())
-}
-
-fn put(name: &str, value: &str) -> Transaction {
-    let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "a", "name": name, "uid": name}, "data": {"v": value}});
-    Transaction::default().put(Key::new("configmaps", "a", name), encode(&object).unwrap())
-}
-
-async fn leading(replica: &Consensus) -> Leadership {
-    let mut known = Leadership::default();
-    tokio::time::timeout(LIMIT, async {
-        while !known.ready {
-            known = replica.leadership_changed(known).await;
-        }
-        known
-    })
-    .await
-    .unwrap()
+async fn open_with(root: &Path, tuning: Tuning) -> Arc<Consensus> {
+    let replica = Consensus::open(config(root, tuning)).await.unwrap();
+    in_time(leading(&replica)).await;
+    replica
 }
 
 async fn open(root: &Path) -> Arc<Consensus> {
-    let replica = Consensus::open(config(root)).await.unwrap();
-    leading(&replica).await;
-    replica
+    open_with(root, Tuning::standard()).await
+}
+
+/// Why a member of this cluster cannot use the directory.
+async fn storage_error(root: &Path, cluster: &str) -> pontoon_storage::OpenError {
+    let mut config = config(root, Tuning::standard());
+    config.cluster = cluster.into();
+    match Consensus::open(config).await.unwrap_err() {
+        OpenError::Storage(error) => error,
+        other => panic!("{other}"),
+    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_member_leads_at_once_and_answers_with_what_it_stored() {
     let root = tempfile::tempdir().unwrap();
     // A member that waited for an election time-out would hang.
-    let config = Config {
-        tuning: patient(),
-        ..config(root.path())
-    };
-    let replica = Consensus::open(config).await.unwrap();
-    leading(&replica).await;
-    let (revision, objects) = replica
-        .propose(put("x", "1"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    let replica = open_with(root.path(), patient()).await;
+    let done = replica.propose(put("x", "1")).await.unwrap();
+    let (revision, objects) = done.committed().unwrap();
     assert_eq!(objects.len(), 1);
     assert!(replica.view().revision() >= revision);
     assert_eq!(replica.read().await.unwrap().revision(), revision);
-    let refused = replica
-        .propose(put("x", "2").require(Precondition::Absent(Key::new("configmaps", "a", "x"))))
-        .await;
+    let again = put("x", "2").require(Precondition::Absent(key("x")));
+    let refused = replica.propose(again).await;
     assert!(matches!(
         refused.unwrap(),
         Outcome::Refused(Refusal::Precondition { .. })
@@ -103,12 +80,7 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
     let replica = open(root.path()).await;
     assert_eq!(invariant::digest(&replica.read().await.unwrap()), before);
     assert_eq!(invariant::violations(&replica.view()), Vec::<String>::new());
-    replica
-        .propose(put("after", "v"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    commit(&replica, put("after", "v")).await;
     replica.shutdown().await;
 }
 
@@ -116,14 +88,8 @@ async fn what_was_acknowledged_is_there_after_a_restart() {
 async fn a_second_process_on_the_directory_is_refused() {
     let root = tempfile::tempdir().unwrap();
     let replica = open(root.path()).await;
-    let error = Consensus::open(config(root.path())).await.unwrap_err();
-    assert!(
-        matches!(
-            &error,
-            OpenError::Storage(pontoon_storage::OpenError::InUse { .. })
-        ),
-        "{error}"
-    );
+    let error = storage_error(root.path(), "test").await;
+    assert!(matches!(error, InUse { .. }), "{error}");
     replica.shutdown().await;
 }
 
@@ -131,27 +97,17 @@ async fn a_second_process_on_the_directory_is_refused() {
 async fn a_damaged_log_keeps_the_replica_from_starting() {
     let root = tempfile::tempdir().unwrap();
     let replica = open(root.path()).await;
-    replica
-        .propose(put("x", "1"))
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    commit(&replica, put("x", "1")).await;
     replica.shutdown().await;
     drop(replica);
     // The log's last owner may still be closing it.
     while std::fs::remove_dir_all(root.path().join("log")).is_err() {
         tokio::task::yield_now().await;
     }
-    let error = Consensus::open(config(root.path())).await.unwrap_err();
-    assert!(
-        matches!(
-            &error,
-            OpenError::Storage(pontoon_storage::OpenError::Damaged(_))
-        ),
-        "{error}"
-    );
-    assert!(error.to_string().contains("must not vote"));
+    let error = storage_error(root.path(), "test").await;
+    assert!(matches!(error, Damaged(_)), "{error}");
+    let told = OpenError::Storage(error).to_string();
+    assert!(told.contains("must not vote"));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -160,18 +116,8 @@ async fn another_members_directory_is_refused() {
     let replica = open(root.path()).await;
     replica.shutdown().await;
     drop(replica);
-    let other = Config {
-        cluster: "other".into(),
-        ..config(root.path())
-    };
-    let error = Consensus::open(other).await.unwrap_err();
-    assert!(
-        matches!(
-            &error,
-            OpenError::Storage(pontoon_storage::OpenError::Foreign { .. })
-        ),
-        "{error}"
-    );
+    let error = storage_error(root.path(), "other").await;
+    assert!(matches!(error, Foreign { .. }), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -181,61 +127,41 @@ async fn few_large_entries_make_a_snapshot_and_the_log_stays_within_its_size() {
         log_bytes: 1 << 20,
         ..Tuning::standard()
     };
-    let replica = Consensus::open(Config {
-        tuning,
-        ..config(root.path())
-    })
-    .await
-    .unwrap();
-    leading(&replica).await;
+    let replica = open_with(root.path(), tuning).await;
     let large = "x".repeat(256 << 10);
     for n in 0..20 {
         let put = put("large", &format!("{n}{large}"));
         replica.propose(put).await.unwrap();
     }
-    let trimmed = async {
-        loop {
-            let says = replica.inspect();
-            let left = says.last_log.unwrap_or(0) - says.purged.map_or(0, |purged| purged.index);
-            // At 256 KiB each: 1 MiB stays, and 2 MiB may.
-            if (4..=9).contains(&left) {
-                return;
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(30), trimmed)
-        .await
-        .unwrap_or_else(|_| panic!("{:?}", replica.inspect()));
+    until("the log is trimmed", async || {
+        let says = replica.inspect();
+        let left = says.last_log.unwrap_or(0) - says.purged.map_or(0, |purged| purged.index);
+        // At 256 KiB each: 1 MiB stays, and 2 MiB may.
+        let fits = (4..=9).contains(&left);
+        fits.then_some(()).ok_or(format!("{says:?}"))
+    })
+    .await;
     replica.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn compaction_among_writes_survives_restarts_and_snapshots() {
     let root = tempfile::tempdir().unwrap();
-    let tuning = Tuning {
-        snapshot_entries: 40,
-        kept_entries: 10,
-        ..Tuning::standard()
-    };
-    let config = Config {
-        tuning,
-        ..config(root.path())
-    };
+    let tuning = snapshots_every(40, 10, Tuning::standard());
     let mut last = String::new();
     for round in 0..4 {
-        let replica = Consensus::open(config.clone()).await.unwrap();
-        leading(&replica).await;
+        let replica = open_with(root.path(), tuning).await;
         if round > 0 {
             assert_eq!(invariant::digest(&replica.read().await.unwrap()), last);
         }
         let writes = (0..60).map(|n| {
             let replica = replica.clone();
             async move {
-                replica
-                    .propose(put(&format!("k{}", n % 7), &format!("{round}.{n}")))
-                    .await
-                    .unwrap();
+                commit(
+                    &replica,
+                    put(&format!("k{}", n % 7), &format!("{round}.{n}")),
+                )
+                .await;
                 if n % 9 == 0 {
                     let target = replica.view().revision();
                     replica
@@ -260,29 +186,14 @@ async fn child_that_writes_until_it_is_killed() {
         return;
     };
     let round = std::env::var("PONTOON_TEST_KILLED_ROUND").unwrap();
-    let tuning = Tuning {
-        snapshot_entries: 100,
-        kept_entries: 20,
-        ..Tuning::standard()
-    };
-    let replica = Consensus::open(Config {
-        tuning,
-        ..config(Path::new(&root))
-    })
-    .await
-    .unwrap();
-    leading(&replica).await;
+    let tuning = snapshots_every(100, 20, Tuning::standard());
+    let replica = open_with(Path::new(&root), tuning).await;
     let writers = (0..8).map(|writer| {
         let (replica, round) = (replica.clone(), round.clone());
         async move {
             for n in 0.. {
                 let name = format!("r{round}-{writer}-{n}");
-                replica
-                    .propose(put(&name, "v"))
-                    .await
-                    .unwrap()
-                    .committed()
-                    .unwrap();
+                commit(&replica, put(&name, "v")).await;
                 println!("acknowledged {name}");
             }
         }
@@ -325,7 +236,7 @@ async fn killed_at_any_moment_it_keeps_what_it_acknowledged() {
     let view = replica.read().await.unwrap();
     let lost: Vec<&String> = acknowledged
         .iter()
-        .filter(|name| view.get(&Key::new("configmaps", "a", name)).is_none())
+        .filter(|name| view.get(&key(name)).is_none())
         .collect();
     assert!(acknowledged.len() > 500, "{}", acknowledged.len());
     assert_eq!(lost, Vec::<&String>::new());

@@ -1,11 +1,11 @@
 //! The last member, and a member that has moved.
 
-use crate::members::{Members, brisk, eventually, key, patient, put};
+use crate::members::{Members, brisk, commit, key, patient, put};
+use pontoon_consensus::Held;
 use pontoon_consensus::internal::outage;
 use pontoon_consensus::limits::{LEADERLESS, PROPOSE_DEADLINE};
-use pontoon_consensus::{Disk, Held};
+use pontoon_fixtures::until;
 use pontoon_state::{ProposeError, Replica as _, RequestTag, Transaction};
-use pontoon_storage::Identity;
 use pontoon_wire::internal::Outage;
 use tokio::time::Instant;
 
@@ -37,7 +37,7 @@ async fn the_last_member_refuses_at_once_and_holds_what_only_its_log_has() {
         let replica = replica.clone();
         tokio::spawn(async move { replica.propose(write).await })
     });
-    eventually("both are in the log", || {
+    until("both are in the log", async || {
         replica.last_entry().1 == before + 2
     })
     .await;
@@ -45,7 +45,7 @@ async fn the_last_member_refuses_at_once_and_holds_what_only_its_log_has() {
         members.kill(other).await;
     }
     members.cuts.heal();
-    eventually("it notices", || replica.no_majority().is_some()).await;
+    until("it notices", async || replica.no_majority().is_some()).await;
 
     let begun = Instant::now();
     let write = replica.propose(put("refused", "v")).await;
@@ -73,12 +73,7 @@ async fn the_last_member_refuses_at_once_and_holds_what_only_its_log_has() {
     }
     drop(replica);
     members.kill(last).await;
-    let identity = Identity {
-        cluster: "test".into(),
-        node: last,
-    };
-    let disk = Disk::open(members.root(last), &identity, &members.vault(last)).unwrap();
-    check(Held::read(&disk).unwrap());
+    check(Held::read(&members.disk(last).unwrap()).unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -88,9 +83,9 @@ async fn the_leader_reaches_a_member_that_is_found_at_another_address() {
     let moved = leader % 3 + 1;
     members.kill(moved).await;
     members.start_in_place_of(moved, "127.0.0.2:0").await;
-    let done = members.at(leader).propose(put("x", "v")).await.unwrap();
+    let revision = commit(members.at(leader), put("x", "v")).await;
     members.at(leader).found_at(moved, &members.address(moved));
-    members.reached(moved, done.committed().unwrap().0).await;
+    members.reached(moved, revision).await;
     members.stop().await;
 }
 
@@ -105,7 +100,7 @@ async fn the_last_two_of_five_both_notice_though_one_of_them_leads() {
     }
     for id in [leader, follower] {
         let replica = members.at(id);
-        eventually("it notices", || replica.no_majority().is_some()).await;
+        until("it notices", async || replica.no_majority().is_some()).await;
         assert!(replica.alone_for().unwrap() >= LEADERLESS);
     }
     members.stop().await;

@@ -108,11 +108,11 @@ fn a_prune_in_the_middle_of_a_backup_costs_it_nothing() {
     let rig = Rig::new();
     rig.write("table", noise(1, 64 << 10));
     let old = rig.back_up().unwrap();
-    let backup = rig.repository.begin_backup(&rig.data, &Progress::default());
+    let backup = rig.begin();
     rig.repository.remove_snapshots(&[old.id]).unwrap();
     rig.repository.prune(&Progress::default()).unwrap();
     assert!(rig.stored_bytes() > 64 << 10, "packs are only marked");
-    let snapshot = backup.unwrap().finish_live(settle(), &now()).unwrap();
+    let snapshot = backup.finish_live(settle(), &now()).unwrap();
     assert_eq!(rig.restore(&snapshot).unwrap(), describe(&rig.data));
 }
 
@@ -147,8 +147,7 @@ fn a_full_target_a_broken_stream_an_unreadable_file_and_a_cancel_leave_no_snapsh
         &format!("{}file", "d/".repeat(crate::limits::DEPTH_COUNT)),
         "",
     );
-    let backup = rig.repository.begin_backup(&rig.data, &Progress::default());
-    let deep = backup.unwrap().finish_live(settle(), &now()).unwrap_err();
+    let deep = rig.begin().finish_live(settle(), &now()).unwrap_err();
     assert!(deep.to_string().ends_with("directories deep"), "{deep}");
     assert_eq!(rig.names(FileKind::Snapshot), [""; 0]);
 }

@@ -20,8 +20,7 @@ fn a_snapshot_has_the_files_of_its_capture_and_only_changes_are_copied_aside() {
     rig.write("hot", "1");
     rig.write("old/moved", "2");
     rig.write("removed", "3");
-    let progress = Progress::default();
-    let mut backup = rig.repository.begin_backup(&rig.data, &progress).unwrap();
+    let mut backup = rig.begin();
     assert_eq!(backup.changes().unwrap().files, 4);
     backup.copy_settled(settle()).unwrap();
     assert_eq!(rig.names(FileKind::Snapshot), [""; 0]);
@@ -57,8 +56,7 @@ fn a_file_that_was_not_settled_is_never_taken_for_known() {
     let rig = Rig::new();
     let before = settle();
     rig.write("hot", "1");
-    let begin = || rig.repository.begin_backup(&rig.data, &Progress::default());
-    let mut backup = begin().unwrap();
+    let mut backup = rig.begin();
     backup.copy_settled(before).unwrap();
     assert_eq!(backup.changes().unwrap().files, 1);
     let moment = backup.capture(aside(), before, later()).unwrap();
@@ -66,7 +64,7 @@ fn a_file_that_was_not_settled_is_never_taken_for_known() {
     backup.finish_live(before, &now()).unwrap();
 
     let unread = |settled| {
-        let snapshot = begin().unwrap().finish_live(settled, &now()).unwrap();
+        let snapshot = rig.begin().finish_live(settled, &now()).unwrap();
         let file = (rig.repository.session(&Progress::default())).named_snapshot(&snapshot.id);
         file.unwrap().summary.unwrap().files_unmodified
     };

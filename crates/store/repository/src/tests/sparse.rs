@@ -161,13 +161,10 @@ fn a_change_in_place_adds_only_its_own_chunks() {
     pages.chunks_mut(8192).for_each(|it| it[4096..].fill(0));
     rig.write("base/table", pages);
     let first = rig.back_up().unwrap();
-    let table = fs::File::options()
-        .write(true)
-        .open(rig.data.join("base/table"));
-    (table
-        .unwrap()
-        .write_all_at(&noise(2, 100_000), MIB - 30_000))
-    .unwrap();
+    let table = rig.open("base/table");
+    table
+        .write_all_at(&noise(2, 100_000), MIB - 30_000)
+        .unwrap();
     let second = rig.back_up().unwrap();
     assert!((100_000..MIB).contains(&second.added_bytes), "{second:?}");
     assert_eq!(second.bytes, first.bytes);
@@ -185,8 +182,7 @@ fn a_new_hole_in_a_dense_file_needs_no_disk_space() {
     pages.chunks_mut(600_001).for_each(|it| it[..128].fill(0));
     rig.write("image", pages);
     rig.back_up().unwrap();
-    let image = fs::File::options().write(true).open(rig.data.join("image"));
-    let image = image.unwrap();
+    let image = rig.open("image");
     image.set_len(16 * MIB).unwrap();
     image.set_len(20 * MIB).unwrap();
     let id = rig.back_up().unwrap().id;

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits::{JOURNAL_BYTES, JOURNAL_ENTRY_BYTES};
-use crate::records::{Member, Record as _, Wish};
+use crate::records::Wish;
 use crate::{Command, Kv as _, Machine, MemKv, Object, Outcome, Transaction, View, encode};
 use pontoon_types::{Revision, Term};
 use serde_json::json;
@@ -123,15 +123,7 @@ fn batches_and_restarts_do_not_change_what_is_stored() {
 const UUID: &str = "0f8fad5b-d9cb-469f-a165-70867728950e";
 
 fn server_at(id: &str, level: u32) -> Command {
-    let member = Member {
-        wish: Wish::Voter,
-        peer_address: String::new(),
-        api_address: String::new(),
-        version: String::new(),
-        level,
-        since: String::new(),
-    };
-    Command::Transact(Transaction::default().put(Member::key(id), member.encoded(id)))
+    Command::Transact(crate::level::tests::record(id, Wish::Voter, level))
 }
 
 fn create(name: &str, uid: &str) -> Command {

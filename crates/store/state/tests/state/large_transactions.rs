@@ -1,57 +1,33 @@
 //! A transaction may have more writes than the store reads or compacts at once. It stays whole.
 
-use bytes::Bytes;
-use pontoon_state::kv::{Batch, Family, Kv, Pair};
+use crate::store::{Store, writing};
+use pontoon_state::kv::{Batch, Family, Kv};
 use pontoon_state::limits::{COMPACTION_ENTRIES, TRANSACTION_WRITES};
-use pontoon_state::{Command, Entry, Feed, Key, Machine, MemKv, Transaction, Write, encode};
-use pontoon_types::{Revision, Term};
+use pontoon_state::{Command, Feed, Key, Transaction, Write, encode};
+use pontoon_types::Revision;
 use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;
 
 const MANY: usize = COMPACTION_ENTRIES + 3;
 
-struct Store {
-    kv: Arc<MemKv>,
-    machine: Machine<MemKv>,
-}
-
 fn key(number: usize) -> Key {
     Key::new("configmaps", "a", &format!("n{number:05}"))
 }
 
 impl Store {
-    fn open(kv: Arc<MemKv>) -> Self {
-        let machine = Machine::open(kv.clone()).unwrap();
-        Self { kv, machine }
-    }
-
-    fn run(&mut self, command: Command) {
-        let entry = Entry {
-            term: Term(1),
-            command: Some(command),
-        };
-        let mut applied = self.machine.apply(&[entry], Bytes::new()).unwrap();
-        let outcome = applied.outcomes.pop().flatten().unwrap();
-        outcome.committed().unwrap();
-    }
-
     /// Changes or creates these objects in one transaction.
     fn put(&mut self, numbers: Range<usize>) {
         let value = self.machine.view().revision().0;
         let object =
             encode(&json!({"metadata": {"name": "n", "uid": "u"}, "value": value})).unwrap();
         let writes = numbers.map(|number| Write::Put(key(number), object.clone()));
-        self.run(Command::Transact(Transaction {
-            writes: writes.collect(),
-            ..Transaction::default()
-        }));
+        self.one(writing(writes.collect())).committed().unwrap();
     }
 
     fn delete(&mut self, number: usize) {
-        self.run(Command::Transact(
-            Transaction::default().delete(key(number)),
-        ));
+        let deletion = Transaction::default().delete(key(number));
+        self.one(deletion).committed().unwrap();
     }
 
     /// Compacts everything, and gives the revision that each step reached.
@@ -59,20 +35,16 @@ impl Store {
         let target = self.machine.view().revision();
         let mut steps = Vec::new();
         while self.machine.view().compacted() < target {
-            self.run(Command::Compact(target));
+            self.run(Command::Compact(target)).committed().unwrap();
             steps.push(self.machine.view().compacted().0);
         }
         steps
-    }
-
-    fn all(&self, family: Family) -> Vec<Pair> {
-        self.kv.scan(family, &[], None, usize::MAX).unwrap()
     }
 }
 
 #[test]
 fn a_watch_that_reads_the_store_gets_every_change() {
-    let mut store = Store::open(Arc::default());
+    let mut store = Store::new();
     let sizes = [1, TRANSACTION_WRITES, 4_096, 2, 4_097, 1];
     for size in sizes {
         store.put(0..size);
@@ -85,7 +57,7 @@ fn a_watch_that_reads_the_store_gets_every_change() {
 
 #[test]
 fn compaction_leaves_only_the_current_objects() {
-    let mut store = Store::open(Arc::default());
+    let mut store = Store::new();
     store.put(MANY - 3..MANY);
     store.put(0..MANY);
     store.delete(MANY - 1);
@@ -97,7 +69,7 @@ fn compaction_leaves_only_the_current_objects() {
 
 #[test]
 fn a_store_with_a_half_compacted_revision_opens_without_its_deleted_objects() {
-    let mut store = Store::open(Arc::default());
+    let mut store = Store::new();
     store.put(MANY - 3..MANY);
     let replaced = store.all(Family::Versions);
     store.compact();

@@ -1,10 +1,11 @@
 //! Compares the state machine with a simple model: what is committed, refused, remembered and
 //! forgotten.
 
+use crate::store::{self, Store, transact, writing};
 use bytes::Bytes;
-use pontoon_state::apply::{Applied, History};
+use pontoon_state::apply::History;
 use pontoon_state::{
-    Command, Done, Entry, Feed, Key, Machine, MemKv, Outcome, Precondition, Refusal, RequestTag,
+    Command, Done, Entry, Feed, Key, Machine, Outcome, Precondition, Refusal, RequestTag,
     Transaction, View, WatchEnd, Write, encode, invariant,
 };
 use pontoon_types::{Revision, Term};
@@ -40,49 +41,10 @@ fn put(name: u8, value: u8) -> Write {
     Write::Put(key(name), encode(&object(name, value)).unwrap())
 }
 
-fn transact(transaction: Transaction) -> Entry {
-    Entry {
-        term: Term(1),
-        command: Some(Command::Transact(transaction)),
-    }
-}
-
-struct Fixture {
-    kv: Arc<MemKv>,
-    machine: Machine<MemKv>,
-}
-
-impl Fixture {
-    fn new() -> Self {
-        let kv = Arc::new(MemKv::default());
-        Self {
-            machine: Machine::open(kv.clone()).unwrap(),
-            kv,
-        }
-    }
-
-    fn apply(&mut self, entries: &[Entry]) -> Applied {
-        self.machine
-            .apply(entries, Bytes::from_static(b"applied"))
-            .unwrap()
-    }
-
-    fn one(&mut self, transaction: Transaction) -> Outcome {
-        self.apply(&[transact(transaction)])
-            .outcomes
-            .pop()
-            .flatten()
-            .unwrap()
-    }
-}
-
 #[test]
 fn a_transaction_commits_whole_at_one_revision() {
-    let mut fixture = Fixture::new();
-    let transaction = Transaction {
-        writes: vec![put(0, 1), put(1, 1)],
-        ..Transaction::default()
-    };
+    let mut fixture = Store::new();
+    let transaction = writing(vec![put(0, 1), put(1, 1)]);
     let (revision, objects) = fixture.one(transaction).committed().unwrap();
     assert_eq!(revision, Revision(1));
     for object in objects.into_iter().flatten() {
@@ -93,11 +55,8 @@ fn a_transaction_commits_whole_at_one_revision() {
 
 #[test]
 fn each_precondition_refuses_what_does_not_hold_and_nothing_is_changed() {
-    let mut fixture = Fixture::new();
-    fixture.one(Transaction {
-        writes: vec![put(0, 1)],
-        ..Transaction::default()
-    });
+    let mut fixture = Store::new();
+    fixture.one(writing(vec![put(0, 1)]));
     let before = invariant::digest(&fixture.machine.view());
     let failing = [
         Precondition::Absent(key(0)),
@@ -107,13 +66,10 @@ fn each_precondition_refuses_what_does_not_hold_and_nothing_is_changed() {
         Precondition::Revision(key(1), Revision(0)),
     ];
     for precondition in failing {
-        let transaction = Transaction::default()
+        let transaction = writing(vec![put(2, 1)])
             .require(Precondition::Live(key(0)))
             .require(precondition.clone());
-        let outcome = fixture.one(Transaction {
-            writes: vec![put(2, 1)],
-            ..transaction
-        });
+        let outcome = fixture.one(transaction);
         assert!(
             matches!(
                 outcome,
@@ -127,12 +83,8 @@ fn each_precondition_refuses_what_does_not_hold_and_nothing_is_changed() {
 
 #[test]
 fn a_plan_of_another_term_is_fenced() {
-    let mut fixture = Fixture::new();
-    let fenced = Transaction {
-        writes: vec![put(0, 1)],
-        ..Transaction::default()
-    }
-    .fenced(Term(2));
+    let mut fixture = Store::new();
+    let fenced = writing(vec![put(0, 1)]).fenced(Term(2));
     assert_eq!(
         fixture.one(fenced),
         Outcome::Refused(Refusal::Fenced {
@@ -144,7 +96,7 @@ fn a_plan_of_another_term_is_fenced() {
 
 #[test]
 fn malformed_transactions_are_outcomes() {
-    let mut fixture = Fixture::new();
+    let mut fixture = Store::new();
     let mut misplaced = encode(&object(0, 1)).unwrap();
     misplaced.splice = 3;
     let not_json = pontoon_state::encoding::Encoded {
@@ -158,10 +110,7 @@ fn malformed_transactions_are_outcomes() {
         vec![Write::Delete(Key::new("pods", "a", ""))],
         vec![Write::Delete(Key::new("pods", "a\0b", "x"))],
     ] {
-        let outcome = fixture.one(Transaction {
-            writes,
-            ..Transaction::default()
-        });
+        let outcome = fixture.one(writing(writes));
         assert!(
             matches!(outcome, Outcome::Refused(Refusal::Malformed(_))),
             "{outcome:?}"
@@ -172,15 +121,9 @@ fn malformed_transactions_are_outcomes() {
 
 #[test]
 fn writing_what_is_there_takes_no_revision() {
-    let mut fixture = Fixture::new();
-    fixture.one(Transaction {
-        writes: vec![put(0, 1)],
-        ..Transaction::default()
-    });
-    let applied = fixture.apply(&[transact(Transaction {
-        writes: vec![put(0, 1)],
-        ..Transaction::default()
-    })]);
+    let mut fixture = Store::new();
+    fixture.one(writing(vec![put(0, 1)]));
+    let applied = fixture.apply(&[transact(writing(vec![put(0, 1)]))]);
     assert_eq!(
         (applied.view.revision(), applied.changes.len()),
         (Revision(1), 0)
@@ -189,13 +132,10 @@ fn writing_what_is_there_takes_no_revision() {
 
 #[test]
 fn a_request_is_done_once_whatever_came_between_and_told_when() {
-    let mut fixture = Fixture::new();
-    let request = Transaction {
-        writes: vec![put(0, 1)],
-        ..Transaction::default()
-    }
-    .require(Precondition::Absent(key(0)))
-    .once(Some(tag(7)));
+    let mut fixture = Store::new();
+    let request = writing(vec![put(0, 1)])
+        .require(Precondition::Absent(key(0)))
+        .once(Some(tag(7)));
     let repeated = Outcome::Refused(Refusal::Repeated(Revision(1)));
     // This also holds within one batch, and before the preconditions are checked.
     let both = fixture.apply(&[transact(request.clone()), transact(request.clone())]);
@@ -216,7 +156,7 @@ fn a_request_is_done_once_whatever_came_between_and_told_when() {
 
 #[test]
 fn what_was_refused_or_changed_nothing_is_not_remembered() {
-    let mut fixture = Fixture::new();
+    let mut fixture = Store::new();
     let absent = Transaction::default()
         .require(Precondition::Live(key(0)))
         .put(key(0), encode(&object(0, 1)).unwrap())
@@ -258,28 +198,21 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 fn entry(step: &Step, view_revision: Revision) -> Entry {
-    let writes = |writes| Transaction {
-        writes,
-        ..Transaction::default()
-    };
     match step {
-        Step::Put(name, value) => transact(writes(vec![put(*name, *value)])),
-        Step::Delete(name) => transact(writes(vec![Write::Delete(key(*name))])),
+        Step::Put(name, value) => transact(writing(vec![put(*name, *value)])),
+        Step::Delete(name) => transact(writing(vec![Write::Delete(key(*name))])),
         Step::CreateOnly(name, value) => {
-            transact(writes(vec![put(*name, *value)]).require(Precondition::Absent(key(*name))))
+            transact(writing(vec![put(*name, *value)]).require(Precondition::Absent(key(*name))))
         }
         Step::Both(one, other, value) => {
-            transact(writes(vec![put(*one, *value), put(*other, *value)]))
+            transact(writing(vec![put(*one, *value), put(*other, *value)]))
         }
         Step::Once(name, value, request) => {
-            transact(writes(vec![put(*name, *value)]).once(Some(tag(*request))))
+            transact(writing(vec![put(*name, *value)]).once(Some(tag(*request))))
         }
         Step::Compact(percent) => {
             let target = view_revision.0 * u64::from(*percent) / 100;
-            Entry {
-                term: Term(1),
-                command: Some(Command::Compact(Revision(target))),
-            }
+            store::entry(Command::Compact(Revision(target)))
         }
     }
 }
@@ -327,7 +260,7 @@ fn drain(feed: &Arc<Feed>, after: Revision) -> Result<Vec<(Revision, usize)>, Wa
 proptest! {
     #[test]
     fn the_machine_follows_the_model_and_reloads_as_it_was(steps in proptest::collection::vec(step(), 1..60)) {
-        let mut fixture = Fixture::new();
+        let mut fixture = Store::new();
         let (mut expected, mut done) = (BTreeMap::new(), BTreeSet::new());
         for step in &steps {
             let revision = fixture.machine.view().revision();
@@ -346,7 +279,7 @@ proptest! {
 
     #[test]
     fn batches_do_not_matter(steps in proptest::collection::vec(step(), 1..40), cuts in proptest::collection::vec(1..6_usize, 1..40)) {
-        let (mut one, mut other) = (Fixture::new(), Fixture::new());
+        let (mut one, mut other) = (Store::new(), Store::new());
         let mut entries = Vec::new();
         for step in &steps {
             let next = entry(step, one.machine.view().revision());
@@ -369,7 +302,7 @@ proptest! {
     fn a_watch_from_any_retained_revision_sees_every_later_change_once_in_order(
         steps in proptest::collection::vec(step(), 1..50), at in 0..50_usize,
     ) {
-        let mut fixture = Fixture::new();
+        let mut fixture = Store::new();
         let mut committed: Vec<(Revision, usize)> = Vec::new();
         let mut feed = None;
         for (index, step) in steps.iter().enumerate() {
@@ -398,7 +331,7 @@ proptest! {
 
     #[test]
     fn the_past_is_as_it_was_until_it_is_compacted(steps in proptest::collection::vec(step(), 1..50)) {
-        let mut fixture = Fixture::new();
+        let mut fixture = Store::new();
         let mut past: Vec<(Revision, BTreeMap<Key, u8>)> = vec![(Revision(0), BTreeMap::new())];
         for step in &steps {
             let revision = fixture.machine.view().revision();
@@ -430,7 +363,7 @@ proptest! {
 
     #[test]
     fn a_view_answers_as_a_scan_would(steps in proptest::collection::vec(step(), 1..40), value in 0..5_u8) {
-        let mut fixture = Fixture::new();
+        let mut fixture = Store::new();
         for step in &steps {
             let revision = fixture.machine.view().revision();
             fixture.apply(&[entry(step, revision)]);
@@ -468,7 +401,7 @@ proptest! {
                 damaged[at] ^= flip.1;
             }
             if let Ok(command) = Command::decode(damaged.into()) {
-                Fixture::new().apply(&[Entry { term: Term(1), command: Some(command) }]);
+                Store::new().apply(&[store::entry(command)]);
             }
         }
     }
@@ -476,17 +409,14 @@ proptest! {
 
 #[test]
 fn a_live_watcher_that_falls_behind_what_memory_keeps_is_ended() {
-    let mut fixture = Fixture::new();
+    let mut fixture = Store::new();
     let feed = Arc::new(Feed::new(
         fixture.machine.view(),
         Arc::new(fixture.machine.past()),
     ));
     let mut watch = feed.watch(Revision(0)).unwrap();
-    let write = |fixture: &mut Fixture, value: u8| {
-        let applied = fixture.apply(&[transact(Transaction {
-            writes: vec![put(0, value)],
-            ..Transaction::default()
-        })]);
+    let write = |fixture: &mut Store, value: u8| {
+        let applied = fixture.apply(&[transact(writing(vec![put(0, value)]))]);
         feed.publish(applied.view, applied.changes);
     };
     write(&mut fixture, 1);

@@ -6,3 +6,4 @@ mod large_transactions;
 mod machine;
 mod markers;
 mod restore;
+mod store;

@@ -1,26 +1,13 @@
 //! Which transactions are followed by a marker.
 
-use bytes::Bytes;
+use crate::store::{Store, transact};
+use pontoon_fixtures::raise_level;
 use pontoon_state::apply::History as _;
 use pontoon_state::internal::marker::marked;
 use pontoon_state::level::LEVEL;
-use pontoon_state::records::{Member, Record as _, Wish};
-use pontoon_state::{Command, Entry, Key, Machine, MemKv, Transaction, encode};
-use pontoon_types::{Revision, Term};
+use pontoon_state::{Key, Machine, Transaction, encode};
+use pontoon_types::Revision;
 use serde_json::json;
-use std::sync::Arc;
-
-fn member(level: u32) -> Transaction {
-    let member = Member {
-        wish: Wish::Voter,
-        peer_address: String::new(),
-        api_address: String::new(),
-        version: String::new(),
-        level,
-        since: String::new(),
-    };
-    Transaction::default().put(Member::key("1"), member.encoded("1"))
-}
 
 fn put(objects: [(&str, &str); 2]) -> Transaction {
     objects
@@ -36,9 +23,9 @@ fn markers_follow_several_changes_of_a_resource_however_the_log_is_batched() {
     let log = [
         // An older server may be a member, and then one is.
         put([("pods", "a"), ("pods", "b")]),
-        member(9),
+        raise_level(9),
         put([("pods", "c"), ("pods", "d")]),
-        member(LEVEL),
+        raise_level(LEVEL),
         put([("pods", "e"), ("pods", "f")]),
         // No watch gets two events of these.
         put([("pods", "g"), ("services", "g")]),
@@ -47,18 +34,14 @@ fn markers_follow_several_changes_of_a_resource_however_the_log_is_batched() {
         put([("pods", "i"), ("pods", "j")]),
         put([("pods", "i"), ("pods", "j")]),
     ]
-    .map(|transaction| Entry {
-        term: Term(1),
-        command: Some(Command::Transact(transaction)),
-    });
+    .map(transact);
     for size in 1..=log.len() {
-        let kv = Arc::new(MemKv::default());
-        let mut machine = Machine::open(kv.clone()).unwrap();
+        let mut store = Store::new();
         for batch in log.chunks(size) {
-            let view = machine.apply(batch, Bytes::new()).unwrap().view;
+            let view = store.apply(batch).view;
             assert!(![5, 10].contains(&view.revision().0), "batches of {size}");
         }
-        let reopened = Machine::open(kv).unwrap();
+        let reopened = Machine::open(store.kv).unwrap();
         let sets = reopened.past().changes_after(Revision(0), 100).unwrap();
         let found: Vec<_> = sets.iter().filter_map(|set| marked(set)).collect();
         assert_eq!(found, [Revision(5), Revision(10)], "batches of {size}");

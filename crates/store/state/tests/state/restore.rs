@@ -2,6 +2,7 @@
 //! nothing of the old history is left.
 
 use futures::executor::block_on;
+use pontoon_fixtures::Store as _;
 use pontoon_state::apply::PastError;
 use pontoon_state::records::{self, Member, Record as _, Revocation, Token, Wish};
 use pontoon_state::{
@@ -13,16 +14,9 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-fn committed(solo: &Solo, command: Command) -> Revision {
-    block_on(solo.submit(command))
-        .unwrap()
-        .committed()
-        .unwrap()
-        .0
-}
-
-fn transact(solo: &Solo, transaction: Transaction) -> Revision {
-    committed(solo, Command::Transact(transaction))
+fn begin_at(solo: &Solo, revision: Revision) {
+    let outcome = block_on(solo.submit(Command::Begin(revision)));
+    outcome.unwrap().committed().unwrap();
 }
 
 fn config_map(name: &str, value: &str) -> Value {
@@ -35,10 +29,7 @@ fn config_map(name: &str, value: &str) -> Value {
 
 fn put(solo: &Solo, name: &str, value: &str) -> Revision {
     let object = encode(&config_map(name, value)).unwrap();
-    transact(
-        solo,
-        Transaction::default().put(Key::new("configmaps", "a", name), object),
-    )
+    solo.commit(Transaction::default().put(Key::new("configmaps", "a", name), object))
 }
 
 fn member(wish: Wish) -> Member {
@@ -68,16 +59,16 @@ fn begin(view: &View) -> Revision {
 /// Restores a backup of `view`.
 fn restored(view: &View) -> Arc<Solo> {
     let solo = Solo::new();
-    committed(&solo, Command::Begin(begin(view)));
+    begin_at(&solo, begin(view));
     let mut restoring = Restoring::new(origin(view));
     for object in view.iter() {
         let added = restoring.add(object.key.clone(), object.revision, object.json.clone());
         if let Some(full) = added.unwrap() {
-            transact(&solo, full);
+            solo.commit(full);
         }
     }
     let last = restoring.finish(&member(Wish::Voter)).unwrap();
-    transact(&solo, last);
+    solo.commit(last);
     solo
 }
 
@@ -155,7 +146,7 @@ fn a_history_begins_elsewhere_only_where_nothing_was_written() {
     let solo = Solo::new();
     refused(&solo, 0);
     refused(&solo, 1 << 53);
-    committed(&solo, Command::Begin(Revision(1 << 40)));
+    begin_at(&solo, Revision(1 << 40));
     assert_eq!(
         (solo.view().revision(), solo.view().compacted()),
         (Revision(1 << 40), Revision(1 << 40))
@@ -196,7 +187,7 @@ fn old_members_are_removed_tokens_are_gone_and_revocations_stay() {
     ] {
         write = write.put(Member::key(id), member(wish).encoded(id));
     }
-    transact(&old, write);
+    old.commit(write);
     let view = restored(&old.view()).view();
     let wishes: Vec<_> = records::members(&view)
         .into_iter()
@@ -267,6 +258,7 @@ fn what_is_not_a_view_is_refused() {
 }
 
 #[test]
+#[allow(deprecated)]
 fn a_digest_stands_for_every_object_walked_over_in_pieces() {
     let old = Solo::new();
     for name in ["a", "b", "c", "d", "e"] {
@@ -291,7 +283,7 @@ proptest! {
         let old = Solo::new();
         for (name, value) in writes {
             if value == 0 {
-                transact(&old, Transaction::default().delete(Key::new("configmaps", "a", &format!("n{name}"))));
+                old.remove(Key::new("configmaps", "a", &format!("n{name}")));
             } else {
                 put(&old, &format!("n{name}"), &value.to_string());
             }

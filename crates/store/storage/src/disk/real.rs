@@ -93,23 +93,22 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::disk::MemoryDisk;
+    use io::ErrorKind::{AlreadyExists, NotFound, UnexpectedEof};
+
+    fn kind<T: std::fmt::Debug>(result: io::Result<T>) -> io::ErrorKind {
+        result.unwrap_err().kind()
+    }
 
     /// Every disk does the same as long as nothing fails.
     fn conforms(disk: &dyn Disk, root: &Path) {
         let dir = root.join("dir");
-        assert_eq!(disk.list(&dir).unwrap_err().kind(), io::ErrorKind::NotFound);
+        assert_eq!(kind(disk.list(&dir)), NotFound);
         disk.make_dir(&dir).unwrap();
         disk.make_dir(&dir).unwrap();
         let path = dir.join("one");
-        assert_eq!(
-            disk.open(&path).unwrap_err().kind(),
-            io::ErrorKind::NotFound
-        );
+        assert_eq!(kind(disk.open(&path)), NotFound);
         let file = disk.create(&path).unwrap();
-        assert_eq!(
-            disk.create(&path).unwrap_err().kind(),
-            io::ErrorKind::AlreadyExists
-        );
+        assert_eq!(kind(disk.create(&path)), AlreadyExists);
         file.write_at(3, b"hello").unwrap();
         assert_eq!(file.length().unwrap(), 8);
         file.allocate(20).unwrap();
@@ -118,10 +117,7 @@ mod tests {
         let mut read = [7; 20];
         file.read_at(0, &mut read).unwrap();
         assert_eq!(&read, b"\0\0\0hello\0\0\0\0\0\0\0\0\0\0\0\0");
-        assert_eq!(
-            file.read_at(1, &mut read).unwrap_err().kind(),
-            io::ErrorKind::UnexpectedEof
-        );
+        assert_eq!(kind(file.read_at(1, &mut read)), UnexpectedEof);
         file.sync().unwrap();
         disk.create(&dir.join("two")).unwrap();
         disk.rename(&path, &dir.join("two")).unwrap();
@@ -131,10 +127,7 @@ mod tests {
         disk.remove(&dir.join("two")).unwrap();
         assert!(disk.list(&dir).unwrap().is_empty());
         file.write_at(0, b"still").unwrap();
-        assert_eq!(
-            disk.remove(&path).unwrap_err().kind(),
-            io::ErrorKind::NotFound
-        );
+        assert_eq!(kind(disk.remove(&path)), NotFound);
     }
 
     #[test]

@@ -1,35 +1,19 @@
 //! A read that fails once is no loss; one that goes on failing is.
 
+use crate::disks::{append_one, log_in_memory};
 use crate::vault;
 use pontoon_storage::disk::{MemoryDisk, Operation, Verdict};
-use pontoon_storage::log::{Settings, Syncing};
-use pontoon_storage::{Log, OpenError, Position, Record, StorageError};
-use std::path::Path;
+use pontoon_storage::{Log, OpenError, StorageError};
 use std::sync::Arc;
 
 fn open(disk: &MemoryDisk) -> Result<Arc<Log>, OpenError> {
-    let settings = Settings {
-        segment_bytes: 1 << 16,
-        syncing: Syncing::Inline,
-    };
-    Log::open_on(
-        Arc::new(disk.clone()),
-        Path::new("/"),
-        settings,
-        vault::vault(),
-    )
+    log_in_memory(disk, 1 << 16, vault::vault())
 }
 
 /// A disk with a log of one entry.
 fn disk() -> MemoryDisk {
     let disk = MemoryDisk::new();
-    let record = Record {
-        position: Position { term: 1, index: 0 },
-        payload: "kept".into(),
-    };
-    let log = open(&disk).unwrap();
-    log.append(vec![record], Box::new(|durable| durable.unwrap()))
-        .unwrap();
+    append_one(&open(&disk).unwrap(), 0, b"kept");
     disk
 }
 

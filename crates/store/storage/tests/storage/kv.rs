@@ -1,27 +1,12 @@
 //! The state on disk against its model in memory.
 
-use crate::vault;
+use crate::disks::{entries, open_state, put};
 use bytes::Bytes;
 use pontoon_state::kv::Batch;
 use pontoon_state::{Family, Kv, MemKv};
-use pontoon_storage::{DataDir, Identity, Snapshot, Snapshots, StateStore, StorageError};
+use pontoon_storage::{Snapshot, Snapshots, StateStore, StorageError};
 use proptest::collection::vec;
 use proptest::prelude::*;
-use std::path::Path;
-use std::sync::Arc;
-
-pub fn open(root: &Path) -> (DataDir, Arc<StateStore>) {
-    let data = DataDir::open(
-        root,
-        &Identity {
-            cluster: "c".into(),
-            node: 1,
-        },
-    )
-    .unwrap();
-    let store = StateStore::open(&data, vault::vault()).unwrap();
-    (data, store)
-}
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -71,7 +56,7 @@ proptest! {
     #[test]
     fn the_disk_does_what_the_model_does(steps in vec(step(), 1..40)) {
         let root = tempfile::tempdir().unwrap();
-        let (mut data, mut store) = open(root.path());
+        let (mut data, mut store) = open_state(root.path());
         let model = MemKv::default();
         for (number, step) in steps.into_iter().enumerate() {
             match step {
@@ -91,7 +76,7 @@ proptest! {
                 Step::Reopen => {
                     drop(store);
                     drop(data);
-                    (data, store) = open(root.path());
+                    (data, store) = open_state(root.path());
                 }
                 // A copy of the state takes the state's place: nothing changes.
                 Step::Checkpoint => {
@@ -107,16 +92,6 @@ proptest! {
     }
 }
 
-fn put(store: &StateStore, key: &str, value: &str) {
-    let mut batch = Batch::default();
-    batch.put(
-        Family::Versions,
-        key.as_bytes().to_vec(),
-        value.as_bytes().to_vec(),
-    );
-    store.write(batch).unwrap();
-}
-
 fn get(store: &StateStore, key: &str) -> Option<String> {
     let value = store.get(Family::Versions, key.as_bytes()).unwrap();
     value.map(|value| String::from_utf8(value.to_vec()).unwrap())
@@ -125,14 +100,14 @@ fn get(store: &StateStore, key: &str) -> Option<String> {
 #[test]
 fn a_snapshot_is_of_the_instant_it_was_taken_and_comes_back_after_a_restart() {
     let root = tempfile::tempdir().unwrap();
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     let snapshots = Snapshots::open(&data).unwrap();
     put(&store, "a", "before");
     let taken = snapshots.take(&store, b"at 1").unwrap();
     put(&store, "a", "after");
     taken.finish("1").unwrap();
     drop((snapshots, store, data));
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     assert_eq!(get(&store, "a").as_deref(), Some("after"));
     let snapshots = Snapshots::open(&data).unwrap();
     let current = snapshots.current().unwrap();
@@ -140,14 +115,14 @@ fn a_snapshot_is_of_the_instant_it_was_taken_and_comes_back_after_a_restart() {
     store.install(&current).unwrap();
     assert_eq!(get(&store, "a").as_deref(), Some("before"));
     drop((current, snapshots, store, data));
-    let (_data, store) = open(root.path());
+    let (_data, store) = open_state(root.path());
     assert_eq!(get(&store, "a").as_deref(), Some("before"));
 }
 
 #[test]
 fn what_rots_between_two_snapshots_is_not_taken_for_what_was_written() {
     let root = tempfile::tempdir().unwrap();
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     let snapshots = Snapshots::open(&data).unwrap();
     put(&store, "a", "1");
     let first = snapshots.take(&store, b"1").unwrap().finish("1").unwrap();
@@ -169,7 +144,7 @@ fn what_rots_between_two_snapshots_is_not_taken_for_what_was_written() {
 #[test]
 fn an_install_cut_short_leaves_the_old_state() {
     let root = tempfile::tempdir().unwrap();
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     put(&store, "a", "old");
     drop((store, data));
     // Everything but the last step: the marker still names the old generation.
@@ -177,36 +152,26 @@ fn an_install_cut_short_leaves_the_old_state() {
     std::fs::create_dir(state.join("generation-00000002")).unwrap();
     std::fs::write(state.join("generation-00000002/CURRENT"), "half").unwrap();
     std::fs::create_dir(state.join("generation-00000003.staged")).unwrap();
-    let (_data, store) = open(root.path());
+    let (_data, store) = open_state(root.path());
     assert_eq!(get(&store, "a").as_deref(), Some("old"));
-    let left: Vec<_> = std::fs::read_dir(state)
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name())
-        .collect();
+    let left = entries(&state);
     assert_eq!(left.len(), 2, "{left:?}");
 }
 
 #[test]
 fn a_newer_snapshot_takes_an_older_ones_place_and_a_damaged_one_is_dropped() {
     let root = tempfile::tempdir().unwrap();
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     let snapshots = Snapshots::open(&data).unwrap();
     put(&store, "a", "1");
     snapshots.take(&store, b"1").unwrap().finish("1").unwrap();
     put(&store, "a", "2");
     snapshots.take(&store, b"2").unwrap().finish("2").unwrap();
-    let dirs = || {
-        std::fs::read_dir(root.path().join("snapshots"))
-            .unwrap()
-            .map(|entry| entry.unwrap().path())
-    };
-    assert_eq!(dirs().count(), 1);
+    let dirs = entries(&root.path().join("snapshots"));
+    assert_eq!(dirs.len(), 1);
     drop(snapshots);
-    let manifest = dirs().next().unwrap();
-    let mut files = std::fs::read_dir(&manifest)
-        .unwrap()
-        .map(|entry| entry.unwrap().path());
-    let table = files
+    let table = entries(&dirs[0])
+        .into_iter()
         .find(|path| path.extension().is_some_and(|extension| extension == "sst"))
         .unwrap();
     // The table is linked into the live state as well: damage a copy.
@@ -220,7 +185,7 @@ fn a_newer_snapshot_takes_an_older_ones_place_and_a_damaged_one_is_dropped() {
 #[test]
 fn a_received_snapshot_is_refused_unless_it_is_what_was_sent() {
     let root = tempfile::tempdir().unwrap();
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     let snapshots = Snapshots::open(&data).unwrap();
     put(&store, "a", "sent");
     let sent = snapshots.take(&store, b"1").unwrap().finish("1").unwrap();
@@ -236,7 +201,7 @@ fn a_received_snapshot_is_refused_unless_it_is_what_was_sent() {
         .collect();
 
     let far = tempfile::tempdir().unwrap();
-    let (far_data, far_store) = open(far.path());
+    let (far_data, far_store) = open_state(far.path());
     let far_snapshots = Snapshots::open(&far_data).unwrap();
     // One flipped bit in one file.
     let mut incoming = far_snapshots.receive(sent.manifest().clone()).unwrap();
@@ -275,10 +240,5 @@ fn a_received_snapshot_is_refused_unless_it_is_what_was_sent() {
     far_snapshots.adopt(&received, "1").unwrap();
     drop(received);
     assert_eq!(get(&far_store, "a").as_deref(), Some("sent"));
-    assert_eq!(
-        std::fs::read_dir(far.path().join("snapshots"))
-            .unwrap()
-            .count(),
-        1
-    );
+    assert_eq!(entries(&far.path().join("snapshots")).len(), 1);
 }

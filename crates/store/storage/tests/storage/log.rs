@@ -1,8 +1,9 @@
 //! The log: what it promised to keep is there, or it says that it is not.
 
+use crate::disks::{append, append_one, at, data_dir};
 use crate::vault;
 use bytes::Bytes;
-use pontoon_storage::{DataDir, Identity, Log, OpenError, Position, Record};
+use pontoon_storage::{DataDir, Log, OpenError, Position, Record};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use std::fs;
@@ -11,13 +12,7 @@ use std::sync::Arc;
 use std::sync::mpsc;
 
 fn open(root: &Path) -> Result<(DataDir, Arc<Log>), OpenError> {
-    let data = DataDir::open(
-        root,
-        &Identity {
-            cluster: "c".into(),
-            node: 1,
-        },
-    )?;
+    let data = data_dir(root)?;
     let log = Log::open(&data, vault::vault())?;
     Ok((data, log))
 }
@@ -28,14 +23,6 @@ fn record(term: u64, index: u64) -> Record {
         position: Position { term, index },
         payload,
     }
-}
-
-/// Appends, and waits until it is durable.
-fn append(log: &Log, records: Vec<Record>) {
-    let (done, durable) = mpsc::channel();
-    log.append(records, Box::new(move |result| done.send(result).unwrap()))
-        .unwrap();
-    durable.recv().unwrap().unwrap();
 }
 
 fn fill(log: &Log, term: u64, range: std::ops::Range<u64>) {
@@ -67,11 +54,8 @@ fn the_bytes_behind_an_entry_are_counted_across_segments() {
     let root = tempfile::tempdir().unwrap();
     let (_data, log) = open(root.path()).unwrap();
     assert_eq!(log.bytes_behind(0), 0);
-    let large = Bytes::from(vec![7; 1 << 20]);
     for index in 0..20 {
-        let position = Position { term: 1, index };
-        let payload = large.clone();
-        append(&log, vec![Record { position, payload }]);
+        append_one(&log, index, &vec![7; 1 << 20]);
     }
     // Behind entry 19 is nothing; a segment ends with some unused space.
     for (index, mebibytes) in [(19, 0), (18, 1), (9, 10), (0, 19)] {
@@ -79,7 +63,7 @@ fn the_bytes_behind_an_entry_are_counted_across_segments() {
         let about = (mebibytes << 20)..=((mebibytes << 20) + (mebibytes << 18));
         assert!(about.contains(&behind), "{behind} behind {index}");
     }
-    log.purge(Position { term: 1, index: 9 }).unwrap();
+    log.purge(at(9)).unwrap();
     assert_eq!(log.bytes_behind(0), log.bytes_behind(9));
 }
 
@@ -89,16 +73,15 @@ fn what_was_reported_durable_is_there_after_a_crash() {
     let (_data, log) = open(root.path()).unwrap();
     fill(&log, 1, 0..50);
     log.save_vote(b"a vote").unwrap();
-    log.purge(Position { term: 1, index: 9 }).unwrap();
+    log.purge(at(9)).unwrap();
     fill(&log, 2, 50..60);
     log.truncate_after(Some(54)).unwrap();
-    log.save_committed(Some(Position { term: 1, index: 30 }))
-        .unwrap();
+    log.save_committed(Some(at(30))).unwrap();
     fill(&log, 3, 55..57);
     let copy = crashed(root.path());
     let (_data, log) = open(copy.path()).unwrap();
-    assert_eq!(log.purged(), Some(Position { term: 1, index: 9 }));
-    assert_eq!(log.committed(), Some(Position { term: 1, index: 30 }));
+    assert_eq!(log.purged(), Some(at(9)));
+    assert_eq!(log.committed(), Some(at(30)));
     assert_eq!(log.last(), Some(Position { term: 3, index: 56 }));
     assert_eq!(log.vote().as_deref(), Some(&b"a vote"[..]));
     let read = log.read(0..100).unwrap();
@@ -116,11 +99,10 @@ fn what_is_left_unsynced_is_durable_when_the_log_is_closed() {
     let root = tempfile::tempdir().unwrap();
     let (data, log) = open(root.path()).unwrap();
     fill(&log, 1, 0..5);
-    log.save_committed(Some(Position { term: 1, index: 4 }))
-        .unwrap();
+    log.save_committed(Some(at(4))).unwrap();
     drop((log, data));
     let (_data, log) = open(root.path()).unwrap();
-    assert_eq!(log.committed(), Some(Position { term: 1, index: 4 }));
+    assert_eq!(log.committed(), Some(at(4)));
 }
 
 #[test]
@@ -139,7 +121,7 @@ fn entries_that_left_memory_are_read_from_the_disk() {
     assert_eq!(log.read(0..100).unwrap(), expected);
     assert_eq!(log.read_limited(3..100, 3 << 19).unwrap().len(), 3);
     assert_eq!(log.read_limited(38..100, 1).unwrap(), expected[38..39]);
-    log.purge(Position { term: 1, index: 35 }).unwrap();
+    log.purge(at(35)).unwrap();
     append(&log, vec![record(40)]);
     drop((log, data));
     let (_data, log) = open(root.path()).unwrap();
@@ -174,7 +156,7 @@ fn a_gap_is_never_written() {
     let (_data, log) = open(root.path()).unwrap();
     fill(&log, 1, 0..5);
     assert!(log.append(vec![record(1, 6)], Box::new(|_| ())).is_err());
-    assert_eq!(log.last(), Some(Position { term: 1, index: 4 }));
+    assert_eq!(log.last(), Some(at(4)));
 }
 
 #[test]

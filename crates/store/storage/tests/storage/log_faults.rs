@@ -4,11 +4,12 @@
 //! kept or torn at sectors: what is found must be a state between the last one that was reported durable and the one being
 //! written. Then the disk rots, a byte at a time: what was durable is found whole, or the log does not open.
 
+use crate::disks::{log_in_memory, segment_paths};
 use crate::vault;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use pontoon_storage::disk::{Disk, Loss, MemoryDisk, Operation, Verdict};
-use pontoon_storage::log::{Log, Settings, Syncing};
+use pontoon_storage::log::Log;
 use pontoon_storage::{LogDamaged, OpenError, Position, Record, StorageError};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,12 +20,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 const SEGMENT: u64 = 2_048;
 
 fn open(disk: &MemoryDisk) -> Result<Arc<Log>, OpenError> {
-    let settings = Settings {
-        segment_bytes: SEGMENT,
-        syncing: Syncing::Inline,
-    };
-    let disk = Arc::new(disk.clone());
-    Log::open_on(disk, Path::new("/"), settings, vault::vault())
+    log_in_memory(disk, SEGMENT, vault::vault())
 }
 
 fn damaged(error: OpenError) -> LogDamaged {
@@ -248,8 +244,7 @@ fn run_whole(close: bool) -> (MemoryDisk, Run) {
 
 /// The segments, and where each ends.
 fn segments(disk: &MemoryDisk) -> Vec<(PathBuf, usize)> {
-    let paths = disk.paths().into_iter();
-    let paths = paths.filter(|path| path.to_string_lossy().contains("/segment-"));
+    let paths = segment_paths(disk).into_iter();
     let number = |path: &Path| -> u32 {
         let name = path.file_name().unwrap().to_string_lossy();
         name.trim_start_matches("segment-").parse().unwrap()
@@ -365,7 +360,7 @@ fn a_damaged_log_says_which_entries_are_lost() {
     drop(log);
     let (path, _) = segments(&disk).remove(0);
     // A record's head, ten bytes that are sealed, and padding.
-    let size = (40 + 10 + vault::OVERHEAD).next_multiple_of(8);
+    let size = (40 + 10 + vault::OVERHEAD_BYTES).next_multiple_of(8);
     disk.damage(&path, 512 + 7 * size + 45, 1);
     let damaged = damaged(open(&disk).unwrap_err());
     let lost = damaged.lost.unwrap();

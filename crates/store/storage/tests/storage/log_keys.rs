@@ -1,49 +1,24 @@
 //! Which keys the log needs: those of the entries that it has, and none of those that are purged.
 
+use crate::disks::{append_one, at, log_in_memory, segment_paths};
 use crate::vault;
 use crate::vault::Sealed;
 use pontoon_identity::KeyId;
 use pontoon_storage::disk::{Loss, MemoryDisk};
-use pontoon_storage::log::{Settings, Syncing};
-use pontoon_storage::{Log, OpenError, Position, Record, StorageError};
-use std::path::Path;
+use pontoon_storage::{Log, OpenError, StorageError};
 use std::sync::Arc;
 
 /// Room for some ten entries.
 const SEGMENT: u64 = 2_048;
 
 fn open(disk: &MemoryDisk, seal: &Arc<Sealed>) -> Result<Arc<Log>, OpenError> {
-    let settings = Settings {
-        segment_bytes: SEGMENT,
-        syncing: Syncing::Inline,
-    };
-    Log::open_on(
-        Arc::new(disk.clone()),
-        Path::new("/"),
-        settings,
-        seal.clone(),
-    )
-}
-
-fn at(index: u64) -> Position {
-    Position { term: 1, index }
+    log_in_memory(disk, SEGMENT, seal.clone())
 }
 
 fn append(log: &Log, indices: std::ops::Range<u64>) {
     for index in indices {
-        let record = Record {
-            position: at(index),
-            payload: vec![b'x'; 80].into(),
-        };
-        log.append(vec![record], Box::new(|durable| durable.unwrap()))
-            .unwrap();
+        append_one(log, index, &[b'x'; 80]);
     }
-}
-
-fn segments(disk: &MemoryDisk) -> usize {
-    let names = disk.paths();
-    let is_segment = |path: &&std::path::PathBuf| path.to_string_lossy().contains("/segment-");
-    names.iter().filter(is_segment).count()
 }
 
 /// A keyring without the keys before `oldest`.
@@ -62,7 +37,11 @@ fn a_log_opens_without_the_key_of_entries_that_are_purged_though_their_segment_i
     append(&log, 5..8);
     log.purge(at(4)).unwrap();
     drop(log);
-    assert_eq!(segments(&disk), 1, "the purged entries are on disk");
+    assert_eq!(
+        segment_paths(&disk).len(),
+        1,
+        "the purged entries are on disk"
+    );
     let forgetful = without_older(&seal, rotated);
     let log = open(&disk, &forgetful).unwrap();
     assert_eq!(log.read(0..u64::MAX).unwrap().len(), 3);

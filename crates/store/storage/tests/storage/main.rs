@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod bad_blocks;
+mod disks;
 mod kv;
 mod log;
 mod log_faults;

@@ -1,6 +1,6 @@
 //! The space of deleted values returns without further writes.
 
-use crate::kv::open;
+use crate::disks::{entries, open_state, put};
 use pontoon_state::kv::Batch;
 use pontoon_state::{Family, Kv};
 use pontoon_storage::internal::reclaim;
@@ -20,9 +20,7 @@ fn value(key: u8) -> Vec<u8> {
 /// Flushes 40 MiB.
 fn fill(store: &StateStore) {
     for key in 0..40 {
-        let mut batch = Batch::default();
-        batch.put(Family::Versions, vec![key], value(key));
-        store.write(batch).unwrap();
+        put(store, [key], value(key));
     }
     store.sync().unwrap();
 }
@@ -34,9 +32,8 @@ fn delete(store: &StateStore, keys: Range<u8>) {
 }
 
 fn tables(root: &Path) -> BTreeMap<PathBuf, u64> {
-    let entries = fs::read_dir(root.join("state/generation-00000001")).unwrap();
-    entries
-        .map(|entry| entry.unwrap().path())
+    entries(&root.join("state/generation-00000001"))
+        .into_iter()
         .filter(|path| path.extension().is_some_and(|it| it == "sst"))
         .map(|path| (path.clone(), fs::metadata(path).unwrap().len()))
         .collect()
@@ -45,7 +42,7 @@ fn tables(root: &Path) -> BTreeMap<PathBuf, u64> {
 #[test]
 fn garbage_goes_and_one_new_snapshot_is_due() {
     let root = tempfile::tempdir().unwrap();
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     let snapshots = Snapshots::open(&data).unwrap();
     let snapshot = |name| snapshots.take(&store, b"").unwrap().finish(name).unwrap();
     fill(&store);
@@ -58,7 +55,7 @@ fn garbage_goes_and_one_new_snapshot_is_due() {
 
     drop((store, snapshots, data));
     assert_eq!(tables(root.path()).values().sum::<u64>() / MIB, 4);
-    let (_data, store) = open(root.path());
+    let (_data, store) = open_state(root.path());
     let kept = store.scan(Family::Versions, &[], None, 40).unwrap();
     assert!(kept.into_iter().map(|it| it.1).eq((0..4).map(value)));
 }
@@ -66,7 +63,7 @@ fn garbage_goes_and_one_new_snapshot_is_due() {
 #[test]
 fn nothing_is_written_for_little_garbage_or_without_space() {
     let root = tempfile::tempdir().unwrap();
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     let snapshots = Snapshots::open(&data).unwrap();
     fill(&store);
     let before = tables(root.path());
@@ -80,7 +77,7 @@ fn nothing_is_written_for_little_garbage_or_without_space() {
 #[test]
 fn a_damaged_table_is_not_taken_for_garbage() {
     let root = tempfile::tempdir().unwrap();
-    let (data, store) = open(root.path());
+    let (data, store) = open_state(root.path());
     fill(&store);
     let (first, _) = tables(root.path()).pop_first().unwrap();
     let file = fs::OpenOptions::new().write(true).open(first).unwrap();

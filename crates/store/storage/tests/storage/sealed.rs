@@ -1,5 +1,6 @@
 //! What is on disk is sealed, each thing in its place, and can be sealed anew.
 
+use crate::disks::{append_one, data_dir, entries, log_in_memory, open_state, put, segment_paths};
 use crate::vault;
 use crate::vault::Sealed;
 use bytes::Bytes;
@@ -7,41 +8,20 @@ use pontoon_identity::Keyring;
 use pontoon_state::kv::Batch;
 use pontoon_state::{Family, Kv as _, KvError};
 use pontoon_storage::disk::{Disk as _, MemoryDisk};
-use pontoon_storage::log::{Settings, Syncing};
-use pontoon_storage::{
-    DataDir, Identity, Log, OpenError, Position, Record, Snapshots, StateStore, StorageError,
-};
+use pontoon_storage::{Log, OpenError, Snapshots, StateStore, StorageError};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 const CANARY: &[u8] = b"a canary that sings in the clear";
 
-fn data_dir(root: &Path) -> DataDir {
-    let identity = Identity {
-        cluster: "c".into(),
-        node: 1,
-    };
-    DataDir::open(root, &identity).unwrap()
-}
-
-fn put(store: &StateStore, pairs: &[(&[u8], &[u8])]) {
-    let mut batch = Batch::default();
-    for (key, value) in pairs {
-        batch.put(Family::Versions, key.to_vec(), value.to_vec());
-    }
-    store.write(batch).unwrap();
-}
-
 fn get(store: &StateStore, key: &[u8]) -> Result<Option<Bytes>, KvError> {
     store.get(Family::Versions, key)
 }
 
 fn files(root: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(root)
-        .unwrap()
-        .map(|entry| entry.unwrap().path());
-    entries
+    entries(root)
+        .into_iter()
         .flat_map(|path| {
             if path.is_dir() {
                 files(&path)
@@ -59,29 +39,14 @@ fn hold(root: &Path, bytes: &[u8]) -> bool {
     })
 }
 
-fn append(log: &Log, index: u64, payload: &[u8]) {
-    let record = Record {
-        position: Position { term: 1, index },
-        payload: payload.to_vec().into(),
-    };
-    let (done, durable) = std::sync::mpsc::channel();
-    log.append(
-        vec![record],
-        Box::new(move |result| done.send(result).unwrap()),
-    )
-    .unwrap();
-    durable.recv().unwrap().unwrap();
-}
-
 #[test]
 fn no_file_of_log_state_or_snapshots_holds_what_was_written() {
     let root = tempfile::tempdir().unwrap();
-    let data = data_dir(root.path());
-    let store = StateStore::open(&data, vault::vault()).unwrap();
+    let (data, store) = open_state(root.path());
     let snapshots = Snapshots::open(&data).unwrap();
     let log = Log::open(&data, vault::vault()).unwrap();
-    append(&log, 0, CANARY);
-    put(&store, &[(b"key-in-the-clear", CANARY)]);
+    append_one(&log, 0, CANARY);
+    put(&store, "key-in-the-clear", CANARY);
     assert!(!hold(root.path(), CANARY), "unflushed");
     snapshots.take(&store, b"1").unwrap().finish("1").unwrap();
     assert!(!hold(root.path(), CANARY), "in tables");
@@ -106,16 +71,13 @@ fn exchange(root: &Path, one: &[u8], other: &[u8]) {
 #[test]
 fn a_value_in_anothers_place_is_refused() {
     let root = tempfile::tempdir().unwrap();
-    let open = || {
-        let data = data_dir(root.path());
-        let store = StateStore::open(&data, vault::vault()).unwrap();
-        (data, store)
-    };
-    let (data, store) = open();
-    put(&store, &[(b"a", b"1"), (b"b", b"2"), (b"c", b"3")]);
+    let (data, store) = open_state(root.path());
+    for (key, value) in [("a", "1"), ("b", "2"), ("c", "3")] {
+        put(&store, key, value);
+    }
     drop((store, data));
     exchange(root.path(), b"a", b"b");
-    let (_data, store) = open();
+    let (_data, store) = open_state(root.path());
     for moved in [b"a", b"b"] {
         let error = get(&store, moved).unwrap_err();
         assert!(matches!(error, KvError::Corrupt(_)), "{error}");
@@ -129,27 +91,23 @@ fn a_value_in_anothers_place_is_refused() {
 #[test]
 fn a_store_whose_key_is_missing_says_so_and_is_not_taken_for_damaged() {
     let root = tempfile::tempdir().unwrap();
-    let data = data_dir(root.path());
-    let store = StateStore::open(&data, vault::vault()).unwrap();
+    let (data, store) = open_state(root.path());
     let log = Log::open(&data, vault::vault()).unwrap();
-    put(&store, &[(b"a", b"1")]);
-    append(&log, 0, b"entry");
+    put(&store, "a", "1");
+    append_one(&log, 0, b"entry");
     drop((store, log));
-    let before: Vec<_> = files(&root.path().join("log"))
-        .into_iter()
-        .map(|path| fs::read(path).unwrap())
-        .collect();
+    let contents = || -> Vec<_> {
+        let paths = files(&root.path().join("log"));
+        paths.iter().map(|path| fs::read(path).unwrap()).collect()
+    };
+    let before = contents();
     let other = vault::of(Keyring::generate().unwrap());
     let error = Log::open(&data, other.clone()).unwrap_err();
     assert!(
         matches!(&error, OpenError::Storage(StorageError::UnknownKey(why)) if why.contains("entry 0")),
         "{error}"
     );
-    let after: Vec<_> = files(&root.path().join("log"))
-        .into_iter()
-        .map(|path| fs::read(path).unwrap())
-        .collect();
-    assert!(before == after, "nothing was changed");
+    assert!(before == contents(), "nothing was changed");
     let store = StateStore::open(&data, other).unwrap();
     let error = get(&store, b"a").unwrap_err();
     assert!(matches!(error, KvError::Storage(_)), "{error}");
@@ -172,18 +130,18 @@ fn reseal(store: &StateStore) -> (usize, usize) {
 #[test]
 fn values_are_sealed_anew_and_then_need_no_older_key() {
     let root = tempfile::tempdir().unwrap();
-    let data = data_dir(root.path());
+    let data = data_dir(root.path()).unwrap();
     let seal: Arc<Sealed> = vault::vault();
     let store = StateStore::open(&data, seal.clone()).unwrap();
     let keys: Vec<Vec<u8>> = (0..1_000)
         .map(|number| format!("key {number:04}").into_bytes())
         .collect();
     for key in &keys {
-        put(&store, &[(key, key)]);
+        put(&store, key, key);
     }
     assert_eq!(reseal(&store).0, 0, "nothing is older than the first key");
     let rotated = seal.0.rotate(seal.0.newest()).unwrap();
-    put(&store, &[(b"new", b"new")]);
+    put(&store, "new", "new");
     let (values, steps) = reseal(&store);
     assert_eq!(values, 1_000);
     assert!(steps > 3, "{steps} steps for a thousand values");
@@ -203,7 +161,7 @@ fn values_are_sealed_anew_and_then_need_no_older_key() {
 #[test]
 fn the_journal_is_sealed_and_sealed_anew() {
     let root = tempfile::tempdir().unwrap();
-    let data = data_dir(root.path());
+    let data = data_dir(root.path()).unwrap();
     let seal = vault::vault();
     let store = StateStore::open(&data, seal.clone()).unwrap();
     let key = vec![pontoon_state::journal::PREFIX, b'b'];
@@ -222,12 +180,12 @@ fn the_journal_is_sealed_and_sealed_anew() {
 #[test]
 fn what_is_removed_while_values_are_sealed_anew_stays_removed() {
     let root = tempfile::tempdir().unwrap();
-    let data = data_dir(root.path());
+    let data = data_dir(root.path()).unwrap();
     let seal = vault::vault();
     let store = StateStore::open(&data, seal.clone()).unwrap();
     let key = |number: u32| format!("{number:06}").into_bytes();
     for number in 0..5_000 {
-        put(&store, &[(&key(number), b"value")]);
+        put(&store, key(number), "value");
     }
     seal.0.rotate(seal.0.newest()).unwrap();
     std::thread::scope(|scope| {
@@ -253,27 +211,16 @@ fn what_is_removed_while_values_are_sealed_anew_stays_removed() {
 #[test]
 fn an_entry_in_anothers_place_is_refused() {
     let disk = MemoryDisk::new();
-    let settings = Settings {
-        segment_bytes: 1 << 16,
-        syncing: Syncing::Inline,
-    };
-    let open = || {
-        let disk = Arc::new(disk.clone());
-        Log::open_on(disk, Path::new("/"), settings, vault::vault()).unwrap()
-    };
+    let open = || log_in_memory(&disk, 1 << 16, vault::vault()).unwrap();
     let log = open();
-    append(&log, 0, b"the first one");
-    append(&log, 1, b"the other one");
+    append_one(&log, 0, b"the first one");
+    append_one(&log, 1, b"the other one");
     drop(log);
     let log = open();
     assert_eq!(log.read(0..1).unwrap()[0].payload, "the first one");
-    let paths = disk.paths();
-    let segment = paths
-        .iter()
-        .find(|path| path.to_string_lossy().contains("/segment-"))
-        .unwrap();
+    let segment = &segment_paths(&disk)[0];
     let content = disk.content(segment);
-    let sealed = 13 + vault::OVERHEAD;
+    let sealed = 13 + vault::OVERHEAD_BYTES;
     let size = (40 + sealed).next_multiple_of(8);
     let file = disk.open(segment).unwrap();
     // Each gets the other's payload, and a checksum that is right: as who has the disk could do.

@@ -1,6 +1,5 @@
 //! Connections that can be cut in the middle, without either end being told: what a firewall does
 //! that drops. And connections over which everything takes longer.
-#![allow(dead_code, reason = "not every test that shares this module cuts")]
 
 use parking_lot::Mutex;
 use pontoon_consensus::transport::{Dialer, Stream, Tcp};

@@ -3,18 +3,30 @@
 //! Long time-outs are no substitute: founders split their first vote, and a hand-over that fails
 //! needs an election too.
 
-use super::{LIMIT, Members, eventually};
+use super::{Members, in_time};
+use pontoon_consensus::Tuning;
 use pontoon_consensus::internal::set_election_timer;
+use pontoon_fixtures::until;
 use pontoon_state::Replica as _;
 use pontoon_types::Term;
 
 impl Members {
+    /// Three founders without TLS, and their ids with the pinned leader first.
+    pub async fn three(tuning: Tuning) -> (Self, [u64; 3]) {
+        let members = Self::founded(&[1, 2, 3], tuning).await;
+        let leader = members.pin_leader().await;
+        (members, [leader, leader % 3 + 1, (leader + 1) % 3 + 1])
+    }
+
     /// Waits until all follow one leader, and stops their election timers. It leads until it hands
     /// over. Killing it starts the timers again.
     pub async fn pin_leader(&self) -> u64 {
         let pinning = async {
             loop {
-                eventually("all follow one leader", || self.common_leader().is_some()).await;
+                until("all follow one leader", async || {
+                    self.common_leader().is_some()
+                })
+                .await;
                 self.allow_candidates(|_| false);
                 let before = self.common_leader();
                 // The reads' heartbeats end a round of pre-votes that has begun already.
@@ -31,9 +43,7 @@ impl Members {
                 self.unpin_leader();
             }
         };
-        tokio::time::timeout(LIMIT, Box::pin(pinning))
-            .await
-            .unwrap()
+        in_time(pinning).await
     }
 
     pub fn unpin_leader(&self) {

@@ -1,8 +1,4 @@
 //! Disks that are as full and as slow as a test says, over disks that are neither.
-#![allow(
-    dead_code,
-    reason = "not every test that shares this module has weather"
-)]
 
 use bytes::Bytes;
 use parking_lot::{Condvar, Mutex};

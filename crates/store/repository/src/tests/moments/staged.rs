@@ -61,15 +61,7 @@ fn always() -> bool {
 }
 
 fn begin(rig: &Rig) -> StagedBackup {
-    let backup = rig.repository.begin_backup(&rig.data, &Progress::default());
-    StagedBackup::new(backup.unwrap())
-}
-
-fn open(rig: &Rig, name: &str) -> fs::File {
-    fs::File::options()
-        .write(true)
-        .open(rig.data.join(name))
-        .unwrap()
+    StagedBackup::new(rig.begin())
 }
 
 /// Stages once more, and sees that the snapshot has the directory as it is now.
@@ -96,7 +88,7 @@ fn every_kind_of_change_is_patched_on_disk_and_in_memory() {
         }
         backup.stage(&Cutoff::at(settle()), &space.pass()).unwrap();
         assert_eq!(backup.bytes_to_compare(), 0);
-        open(&rig, "regrown").set_len(10).unwrap();
+        rig.open("regrown").set_len(10).unwrap();
         backup.stage(&Cutoff::never(), &space.pass()).unwrap();
 
         for (name, at) in [
@@ -106,11 +98,11 @@ fn every_kind_of_change_is_patched_on_disk_and_in_memory() {
             ("outgrown", 3 * MIB),
             ("regrown", 190_000),
         ] {
-            open(&rig, name).write_all_at(b"xy", at).unwrap();
+            rig.open(name).write_all_at(b"xy", at).unwrap();
         }
-        open(&rig, "shrunk").set_len(5000).unwrap();
+        rig.open("shrunk").set_len(5000).unwrap();
         let punch = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-        fallocate(open(&rig, "punched"), punch, 8192, 100_000).unwrap();
+        fallocate(rig.open("punched"), punch, 8192, 100_000).unwrap();
         fs::remove_file(rig.data.join("removed")).unwrap();
         rig.write("new/empty", "");
         fs::rename(rig.data.join("renamed"), rig.data.join("new/name")).unwrap();
@@ -134,7 +126,7 @@ fn files_may_shrink_and_vanish_and_a_pass_may_end_at_any_step() {
         let disturb = || {
             if calls.replace(calls.get() + 1) == step {
                 fs::remove_dir_all(rig.data.join("a")).unwrap();
-                open(&rig, "b").set_len(1).unwrap();
+                rig.open("b").set_len(1).unwrap();
             }
             true
         };
@@ -171,7 +163,7 @@ fn holes_take_no_space_and_reach_no_limit_on_the_size_of_a_file() {
     let (rig, space) = (Rig::new(), Space::new(MIB, 0));
     for name in (0..10).map(|it: u8| it.to_string()) {
         rig.write(&name, "first");
-        open(&rig, &name).write_all_at(b"last", 2 << 40).unwrap();
+        rig.open(&name).write_all_at(b"last", 2 << 40).unwrap();
     }
     let mut backup = begin(&rig);
     backup.stage(&Cutoff::never(), &space.pass()).unwrap();
