@@ -4,11 +4,18 @@ use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::{self, BoxStream};
 use serde_json::{Value, json};
-use sha2::{Digest as _, Sha256};
 use std::io;
 use tar::{Builder, EntryType, Header};
 
+use crate::directory::DirectoryLibrary;
 use crate::image::Digest;
+
+/// An empty library, in a directory that has space for other files beside it.
+pub fn library() -> (tempfile::TempDir, DirectoryLibrary) {
+    let place = tempfile::tempdir().expect("a directory");
+    let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+    (place, library)
+}
 
 /// An archive whose names may be anything.
 pub struct Tar(Builder<Vec<u8>>);
@@ -84,11 +91,6 @@ impl Tar {
     }
 }
 
-pub fn digest(bytes: &[u8]) -> Digest {
-    let text = format!("sha256:{:x}", Sha256::digest(bytes));
-    text.parse().expect("a digest")
-}
-
 /// An image with its documents, as a registry or a layout has it.
 pub struct Sample {
     pub manifest: Vec<u8>,
@@ -102,7 +104,7 @@ impl Sample {
     pub fn new(layers: &[Vec<u8>], pack: fn(&[u8]) -> Vec<u8>, suffix: &str) -> Self {
         let diff_ids: Vec<String> = layers
             .iter()
-            .map(|layer| digest(layer).to_string())
+            .map(|layer| Digest::of(layer).to_string())
             .collect();
         let node = crate::platform::Platform::of_this_node();
         let config = json!({
@@ -143,14 +145,14 @@ impl Sample {
             .file("oci-layout", br#"{"imageLayoutVersion": "1.0.0"}"#)
             .file("index.json", index.as_bytes());
         for blob in self.blobs() {
-            tar = tar.file(&format!("blobs/sha256/{}", digest(blob).hex()), blob);
+            tar = tar.file(&format!("blobs/sha256/{}", Digest::of(blob).hex()), blob);
         }
         tar.bytes()
     }
 }
 
 pub fn describe(kind: &str, blob: &[u8]) -> Value {
-    json!({"mediaType": kind, "digest": digest(blob).as_str(), "size": blob.len()})
+    json!({"mediaType": kind, "digest": Digest::of(blob).as_str(), "size": blob.len()})
 }
 
 /// Bytes as they arrive from a client.

@@ -3,12 +3,10 @@
 use serde_json::json;
 
 use super::*;
-use crate::directory::DirectoryLibrary;
 use crate::sample::{self, Sample, Tar, stream};
 
 async fn load_bytes(archive: Vec<u8>) -> Result<Vec<String>, String> {
-    let place = tempfile::tempdir().expect("a directory");
-    let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+    let (place, library) = sample::library();
     let node = Platform::of_this_node();
     let loaded = load(&library, stream(archive), place.path(), &node).await;
     let loaded = loaded.map_err(|error| error.to_string())?;
@@ -65,32 +63,23 @@ async fn the_older_form_of_docker_has_links_between_its_layers() {
 async fn broken_archives_say_what_is_wrong() {
     let whole = sample(sample::gzip, "+gzip").layout("app");
     let nameless = json!({"schemaVersion": 2, "manifests": []}).to_string();
-    let missing = json!([{"Config": "c.json", "RepoTags": ["a"], "Layers": []}]).to_string();
-    let foreign = Sample {
-        config: br#"{"os": "windows", "architecture": "amd64", "rootfs": {"diff_ids": []}}"#
-            .to_vec(),
-        manifest: Vec::new(),
-        layers: Vec::new(),
-    };
     let manifest = json!([{"Config": "c.json", "RepoTags": ["a"], "Layers": []}]).to_string();
+    let foreign = br#"{"os": "windows", "architecture": "amd64", "rootfs": {"diff_ids": []}}"#;
+    let with = |name: &str, text: &str| Tar::new().file(name, text.as_bytes());
     for (archive, part) in [
         (whole[..3000].to_vec(), "is not whole"),
         (whole[..3100].to_vec(), "cannot be read"),
         (b"hello".to_vec(), "cannot be read"),
-        (Tar::new().file("x", b"").bytes(), "has no images"),
+        (with("x", "").bytes(), "has no images"),
+        (with("index.json", &nameless).bytes(), "does not name"),
+        (with("index.json", "{").bytes(), "index.json"),
         (
-            Tar::new().file("index.json", nameless.as_bytes()).bytes(),
-            "does not name",
-        ),
-        (Tar::new().file("index.json", b"{").bytes(), "index.json"),
-        (
-            Tar::new().file("manifest.json", missing.as_bytes()).bytes(),
+            with("manifest.json", &manifest).bytes(),
             "c.json is missing",
         ),
         (
-            Tar::new()
-                .file("manifest.json", manifest.as_bytes())
-                .file("c.json", &foreign.config)
+            with("manifest.json", &manifest)
+                .file("c.json", foreign)
                 .bytes(),
             "windows/amd64",
         ),
@@ -103,8 +92,7 @@ async fn broken_archives_say_what_is_wrong() {
 /// Loads an archive in which `again` follows `first` for ever, and returns the refusal.
 async fn load_endless(first: Vec<u8>, again: Vec<u8>) -> String {
     use futures::StreamExt;
-    let place = tempfile::tempdir().expect("a directory");
-    let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+    let (place, library) = sample::library();
     let again = futures::stream::repeat(Bytes::from(again)).map(Ok);
     let archive = stream(first).chain(again).boxed();
     let loaded = load(&library, archive, place.path(), &Platform::of_this_node()).await;

@@ -7,6 +7,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::process::Command;
 use tar::EntryType;
 
+use super::tests::load;
 use super::*;
 use crate::platform::Platform;
 use crate::sample::{self, Sample, Tar, stream};
@@ -22,19 +23,9 @@ fn unshare(library: &DirectoryLibrary, script: &str) -> Command {
     command
 }
 
-async fn load(library: &DirectoryLibrary, sample: &Sample, scratch: &Path) -> Image {
-    let node = Platform::of_this_node();
-    let archive = stream(sample.layout("app"));
-    let loaded = crate::archive::load(library, archive, scratch, &node).await;
-    let target = loaded.expect("loaded").remove(0).target;
-    let image = crate::stored::image(library, &target, &node).await;
-    image.expect("an image")
-}
-
 #[tokio::test]
 async fn overlayfs_hides_what_higher_layers_removed() {
-    let place = tempfile::tempdir().expect("a directory");
-    let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+    let store = Store::new();
     let lower = Tar::new()
         .file("etc/removed", b"1")
         .file("etc/kept", b"2")
@@ -48,30 +39,9 @@ async fn overlayfs_hides_what_higher_layers_removed() {
         .directory("var", 0o755)
         .file("var/new", b"6");
     let sample = Sample::new(&[lower.bytes(), upper.bytes()], sample::zstd, "+zstd");
-    let image = load(&library, &sample, place.path()).await;
-    let files = seen(&library, &image, "find . -type f | sort");
+    let image = load(&store.library, &sample, "app", store.place.path()).await;
+    let files = store.seen(&image, "find . -type f | sort");
     assert_eq!(files, "./etc/kept\n./srv/new\n./var/new\n");
-}
-
-/// What a script prints in the root of an image.
-fn seen(library: &DirectoryLibrary, image: &Image, script: &str) -> String {
-    let place = tempfile::tempdir().expect("a directory");
-    let mut names = String::new();
-    for (number, root) in library.roots(image).iter().enumerate().rev() {
-        std::os::unix::fs::symlink(root, place.path().join(number.to_string())).expect("linked");
-        names += &format!("{number}:");
-    }
-    let options = match library.rights().user_xattrs {
-        true => ",userxattr",
-        false => "",
-    };
-    let script = format!(
-        "mkdir empty root; mount -t overlay overlay -o lowerdir={names}empty{options} root; cd root; {script}"
-    );
-    let output = unshare(library, &script).current_dir(&place).output();
-    let output = output.expect("unshare");
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
 struct Store {
@@ -81,8 +51,7 @@ struct Store {
 
 impl Store {
     fn new() -> Self {
-        let place = tempfile::tempdir().expect("a directory");
-        let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+        let (place, library) = sample::library();
         Self { place, library }
     }
 
@@ -90,11 +59,30 @@ impl Store {
     async fn load(&self, layers: impl IntoIterator<Item = Tar>) -> Image {
         let layers: Vec<Vec<u8>> = layers.into_iter().map(Tar::bytes).collect();
         let sample = Sample::new(&layers, sample::plain, "");
-        load(&self.library, &sample, self.place.path()).await
+        load(&self.library, &sample, "app", self.place.path()).await
     }
 
+    /// What a script prints in the root of an image.
     fn seen(&self, image: &Image, script: &str) -> String {
-        seen(&self.library, image, script)
+        let library = &self.library;
+        let place = tempfile::tempdir().expect("a directory");
+        let mut names = String::new();
+        for (number, root) in library.roots(image).iter().enumerate().rev() {
+            std::os::unix::fs::symlink(root, place.path().join(number.to_string()))
+                .expect("linked");
+            names += &format!("{number}:");
+        }
+        let options = match library.rights().user_xattrs {
+            true => ",userxattr",
+            false => "",
+        };
+        let script = format!(
+            "mkdir empty root; mount -t overlay overlay -o lowerdir={names}empty{options} root; cd root; {script}"
+        );
+        let output = unshare(library, &script).current_dir(&place).output();
+        let output = output.expect("unshare");
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stdout).into_owned()
     }
 }
 
@@ -142,29 +130,19 @@ async fn implied_directories_keep_what_each_image_has_below_them() {
 
     let between = |layer: Tar| [home(0o700), layer, seed()];
     let file = |path: &str| Tar::new().file(path, b"");
-    for (layer, modes) in [
-        (file("home/app/other"), "751:0:0 700:1000:2 755:0:0\n"),
-        (
-            file("home/app/.wh..wh..opq"),
-            "751:0:0 700:1000:2 755:0:0\n",
-        ),
-        (file("home/.wh..wh..opq"), "751:0:0 755:0:0 755:0:0\n"),
-        (file("home/.wh.app"), "751:0:0 755:0:0 755:0:0\n"),
-        (
-            file(".wh.home").file("home/f", b""),
-            "755:0:0 755:0:0 755:0:0\n",
-        ),
-        (
-            Tar::new().symlink("home", "/usr"),
-            "755:0:0 755:0:0 755:0:0\n",
-        ),
-        (
-            seed().directory("home/app", 0o711),
-            "751:0:0 711:0:0 755:0:0\n",
-        ),
+    let (both, outer) = ("751:0:0 700:1000:2", "751:0:0 755:0:0");
+    let neither = "755:0:0 755:0:0";
+    for (layer, kept) in [
+        (file("home/app/other"), both),
+        (file("home/app/.wh..wh..opq"), both),
+        (file("home/.wh..wh..opq"), outer),
+        (file("home/.wh.app"), outer),
+        (file(".wh.home").file("home/f", b""), neither),
+        (Tar::new().symlink("home", "/usr"), neither),
+        (seed().directory("home/app", 0o711), "751:0:0 711:0:0"),
     ] {
         let image = store.load(between(layer)).await;
-        assert_eq!(store.seen(&image, MODES), modes);
+        assert_eq!(store.seen(&image, MODES), format!("{kept} 755:0:0\n"));
     }
 }
 
@@ -219,7 +197,7 @@ async fn a_layer_of_300_megabytes_of_zeros_takes_no_room() {
     let store = Store::new();
     let layer = Tar::new().file("lastlog", &vec![0; 300 << 20]).bytes();
     let sample = Sample::new(&[layer], sample::zstd, "+zstd");
-    let image = load(&store.library, &sample, store.place.path()).await;
+    let image = load(&store.library, &sample, "app", store.place.path()).await;
     assert_eq!(
         store.seen(&image, "stat -c '%s %b' lastlog"),
         "314572800 0\n"
@@ -240,8 +218,7 @@ fn a_full_disk_leaves_nothing_half() {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         return runtime.block_on(fill_disk(Path::new(&disk)));
     }
-    let place = tempfile::tempdir().expect("a directory");
-    let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+    let (place, library) = sample::library();
     let script = format!(
         "mount -t tmpfs -o size=2m tmpfs {disk}; {SMALL_DISK}={disk} exec {program} --exact {test}",
         disk = place.path().display(),

@@ -140,41 +140,41 @@ fn too_much_is_refused() {
         bytes: 4000,
         ..WIDE
     };
-    let (_place, result) = unpack_within(&*large, small);
-    assert!(
-        result
-            .expect_err("too large")
-            .to_string()
-            .contains("far larger")
-    );
+    let refusal = |archive: &[u8], bounds| {
+        let (_place, result) = unpack_within(archive, bounds);
+        result.expect_err("too much").to_string()
+    };
+    assert!(refusal(&large, small).contains("far larger"));
     let many = (0..5).fold(Tar::new(), |tar, number| tar.file(&number.to_string(), b""));
     let few = Bounds { entries: 4, ..WIDE };
-    let (_place, result) = unpack_within(&*many.bytes(), few);
-    assert!(
-        result
-            .expect_err("too many")
-            .to_string()
-            .contains("more than 4")
-    );
+    assert!(refusal(&many.bytes(), few).contains("more than 4"));
 }
 
-fn library() -> (tempfile::TempDir, DirectoryLibrary) {
-    let place = tempfile::tempdir().expect("a directory");
-    let library = DirectoryLibrary::open(place.path()).expect("a library");
-    (place, library)
+pub(super) async fn load(
+    library: &DirectoryLibrary,
+    sample: &Sample,
+    name: &str,
+    scratch: &Path,
+) -> Image {
+    let node = crate::platform::Platform::of_this_node();
+    let archive = sample::stream(sample.layout(name));
+    let loaded = crate::archive::load(library, archive, scratch, &node).await;
+    let target = loaded.expect("loaded").remove(0).target;
+    let image = crate::stored::image(library, &target, &node).await;
+    image.expect("an image")
 }
 
 #[tokio::test]
 async fn a_broken_blob_continues_where_it_stopped_even_after_a_restart() {
-    let (place, library) = library();
-    let digest = sample::digest(b"half and half");
+    let (place, library) = sample::library();
+    let digest = Digest::of(b"half and half");
     let mut half = library.ingest(&digest, 13).await.expect("begun");
     half.write(Bytes::from_static(b"half and "))
         .await
         .expect("written");
     drop(half);
     drop(library);
-    let library = DirectoryLibrary::open(place.path()).expect("a library");
+    let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
     assert_eq!(library.size(&digest).await.expect("answered"), None);
     let mut rest = library.ingest(&digest, 13).await.expect("continued");
     assert_eq!(rest.offset(), 9);
@@ -193,8 +193,8 @@ async fn a_broken_blob_continues_where_it_stopped_even_after_a_restart() {
 
 #[tokio::test]
 async fn damaged_blobs_are_thrown_away() {
-    let (_place, library) = library();
-    let digest = sample::digest(b"right");
+    let (_place, library) = sample::library();
+    let digest = Digest::of(b"right");
     for wrong in ["wrong", "far too long", "no"] {
         let mut ingest = library.ingest(&digest, 5).await.expect("begun");
         assert_eq!(ingest.offset(), 0);
@@ -206,19 +206,11 @@ async fn damaged_blobs_are_thrown_away() {
 
 #[tokio::test]
 async fn only_what_nobody_needs_is_collected() {
-    let (place, library) = library();
+    let (place, library) = sample::library();
     let load = async |text: &str| {
-        let sample = Sample::new(
-            &[Tar::new().file("f", text.as_bytes()).bytes()],
-            sample::gzip,
-            "+gzip",
-        );
-        let archive = sample::stream(sample.layout(text));
-        let node = crate::platform::Platform::of_this_node();
-        let loaded = crate::archive::load(&library, archive, place.path(), &node).await;
-        let target = loaded.expect("loaded").remove(0).target;
-        let image = crate::stored::image(&library, &target, &node).await;
-        image.expect("an image")
+        let layer = Tar::new().file("f", text.as_bytes()).bytes();
+        let sample = Sample::new(&[layer], sample::gzip, "+gzip");
+        load(&library, &sample, text, place.path()).await
     };
     let (named, running, gone) = (
         load("named").await,
@@ -241,16 +233,11 @@ async fn only_what_nobody_needs_is_collected() {
             .expect("answered")
             .is_some()
     );
-    let collected = library
-        .collect(std::slice::from_ref(&running))
-        .await
-        .expect("collected");
+    let collect = || library.collect(std::slice::from_ref(&running));
+    let collected = collect().await.expect("collected");
     assert_eq!((collected.blobs, collected.layers), (2, 1));
     drop(hold);
-    let collected = library
-        .collect(std::slice::from_ref(&running))
-        .await
-        .expect("collected");
+    let collected = collect().await.expect("collected");
     assert_eq!((collected.blobs, collected.layers), (1, 0));
     for image in [&named, &running] {
         library.unpack(image).await.expect("still there");
@@ -260,23 +247,12 @@ async fn only_what_nobody_needs_is_collected() {
     assert!(!library.roots(&gone)[0].exists());
 }
 
-#[test]
-fn the_root_of_a_layer_can_be_entered_by_all() {
-    let (_place, library) = library();
-    let layer = tokio::runtime::Runtime::new()
-        .expect("a runtime")
-        .block_on(async {
-            let sample = Sample::new(&[Tar::new().file("f", b"").bytes()], sample::plain, "");
-            let node = crate::platform::Platform::of_this_node();
-            let scratch = library.shelf.scratch();
-            let archive = sample::stream(sample.layout("x"));
-            let loaded = crate::archive::load(&library, archive, &scratch, &node).await;
-            let target = loaded.expect("loaded").remove(0).target;
-            let image = crate::stored::image(&library, &target, &node)
-                .await
-                .expect("an image");
-            library.roots(&image).remove(0)
-        });
+#[tokio::test]
+async fn the_root_of_a_layer_can_be_entered_by_all() {
+    let (_place, library) = sample::library();
+    let sample = Sample::new(&[Tar::new().file("f", b"").bytes()], sample::plain, "");
+    let image = load(&library, &sample, "x", &library.shelf.scratch()).await;
+    let layer = library.roots(&image).remove(0);
     let mode = fs::metadata(layer)
         .expect("a directory")
         .permissions()

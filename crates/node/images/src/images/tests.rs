@@ -30,8 +30,7 @@ impl Node {
 
     /// It gives up a registry that sends nothing for so long.
     fn with_silence(silence: Duration) -> Self {
-        let place = tempfile::tempdir().expect("a directory");
-        let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+        let (place, library) = sample::library();
         let library = Arc::new(library);
         let settings = ImageSettings {
             registries: place.path().join("registries"),
@@ -54,6 +53,11 @@ impl Node {
         let directory = self.path().join("registries").join(registry);
         std::fs::create_dir_all(&directory).expect("made");
         std::fs::write(directory.join("hosts.toml"), hosts).expect("written");
+    }
+
+    /// Makes a mock the server of a registry.
+    fn set_server(&self, registry: &str, mock: &mock::Mock) {
+        self.set(registry, &format!("server = \"http://{}\"", mock.address));
     }
 
     async fn ensure(
@@ -85,6 +89,15 @@ impl Node {
         let root = self.library.roots(image).pop().expect("a layer");
         std::fs::read_to_string(root.join("f")).expect("a file")
     }
+}
+
+/// A node whose registry `ex.org` gives these answers.
+async fn served_by(
+    answer: impl Fn(&mock::Request) -> mock::Reply + Send + Sync + 'static,
+) -> (mock::Mock, Node) {
+    let (mock, node) = (mock::Mock::start(answer).await, Node::new());
+    node.set_server("ex.org", &mock);
+    (mock, node)
 }
 
 /// An image with one layer that does not compress.

@@ -14,14 +14,11 @@ fn is_layer(sample: &Sample) -> impl Fn(&Request) -> bool + Send + Sync + 'stati
 async fn spoiled(spoil: impl Fn(&Request, Reply) -> Reply + Send + Sync + 'static) -> (Mock, Node) {
     let sample = sample_image();
     let (usual, is_layer) = (registry(&sample), is_layer(&sample));
-    let mock = Mock::start(move |request: &Request| match is_layer(request) {
+    served_by(move |request| match is_layer(request) {
         true => spoil(request, usual(request)),
         false => usual(request),
     })
-    .await;
-    let node = Node::new();
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
-    (mock, node)
+    .await
 }
 
 #[tokio::test]
@@ -105,7 +102,7 @@ async fn a_registry_that_hangs_is_given_up() {
     })
     .await;
     let node = Node::with_silence(Duration::from_millis(400));
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    node.set_server("ex.org", &mock);
     let message = node.pull("ex.org/a").await.expect_err("silence");
     assert!(
         message.contains("sent nothing for 0.4 seconds"),
@@ -157,9 +154,7 @@ async fn images_for_other_machines_and_endless_documents_are_refused() {
     let (old, new) = (Digest::of(&sample.config), Digest::of(&other));
     sample.manifest = manifest.replace(old.as_str(), new.as_str()).into_bytes();
     sample.config = other;
-    let mock = Mock::start(registry(&sample)).await;
-    let node = Node::new();
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    let (mock, node) = served_by(registry(&sample)).await;
     let message = node.pull("ex.org/a").await.expect_err("another system");
     assert!(message.contains("plan9/"), "{message}");
     assert_eq!(mock.count("GET", Digest::of(&sample.layers[0]).as_str()), 0);
@@ -169,10 +164,7 @@ async fn images_for_other_machines_and_endless_documents_are_refused() {
         _ => Reply::body(&vec![b' '; 5 << 20]),
     })
     .await;
-    node.set(
-        "ex.org",
-        &format!("server = \"http://{}\"", endless.address),
-    );
+    node.set_server("ex.org", &endless);
     let message = node.pull("ex.org/b").await.expect_err("too large");
     assert!(message.contains("document of more than"), "{message}");
 }

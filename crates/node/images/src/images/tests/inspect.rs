@@ -2,7 +2,7 @@
 
 use pontoon_runtime::internal::{ImageDetails, LoadedImages as _};
 
-use super::mock::{Mock, registry};
+use super::mock::registry;
 use super::*;
 
 const NAME: &str = "ex.org/a/b:1";
@@ -18,9 +18,7 @@ async fn inspect(node: &Node, image: &str, policy: PullPolicy) -> ImageDetails {
 
 #[tokio::test]
 async fn an_inspection_fetches_no_layer_and_names_nothing() {
-    let mock = Mock::start(registry(&sample_image())).await;
-    let node = Node::new();
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    let (mock, node) = served_by(registry(&sample_image())).await;
     let remote = inspect(&node, NAME, PullPolicy::IfNotPresent).await;
     assert_eq!(mock.count("GET", "/blobs/"), 1);
     assert!(node.images.list().await.expect("listed").is_empty());

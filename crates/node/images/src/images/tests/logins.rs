@@ -14,7 +14,7 @@ pub(super) fn config(host: &str, user: &str) -> String {
 /// A registry that shows its images to Ann and to the node, who get a token for their login.
 async fn private() -> (Mock, Node) {
     let usual = registry(&sample_image());
-    let mock = Mock::start(move |request: &Request| {
+    served_by(move |request| {
         let host = request.header("host").to_owned();
         if request.path.starts_with("/token") {
             let known = ["ann", "node"]
@@ -33,10 +33,7 @@ async fn private() -> (Mock, Node) {
         );
         Reply::status(401).header("www-authenticate", challenge)
     })
-    .await;
-    let node = Node::new();
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
-    (mock, node)
+    .await
 }
 
 #[tokio::test]
@@ -66,39 +63,26 @@ async fn a_private_image_is_for_pods_with_its_login() {
     let image = "ex.org/a";
     let (ann, bob) = (config("ex.org", "ann"), config("ex.org", "bob"));
     let (present, never) = (PullPolicy::IfNotPresent, PullPolicy::Never);
-    node.ensure(image, present, Some(&ann))
-        .await
-        .expect("her login is good");
+    let ensure = |policy, login| node.ensure(image, policy, login);
+    ensure(present, Some(&*ann)).await.expect("hers is good");
     let asked = mock.requests().len();
-    node.ensure(image, present, Some(&ann))
-        .await
-        .expect("known");
-    node.ensure(image, never, Some(&ann)).await.expect("known");
+    ensure(present, Some(&*ann)).await.expect("known");
+    ensure(never, Some(&*ann)).await.expect("known");
     assert_eq!(mock.requests().len(), asked, "nobody is asked");
     for login in [None, Some(bob.as_str())] {
-        let refused = node
-            .ensure(image, present, login)
-            .await
-            .expect_err("not for him");
+        let refused = ensure(present, login).await.expect_err("not for him");
         let message = refused.to_string();
         assert!(
             message.contains("pull access denied") && message.contains("imagePullSecrets"),
             "{message}"
         );
         assert!(!message.contains("secret\""), "{message}");
-        let refused = node
-            .ensure(image, never, login)
-            .await
-            .expect_err("not for him");
+        let refused = ensure(never, login).await.expect_err("not for him");
         assert!(refused.to_string().contains("private"), "{refused}");
     }
     std::fs::write(node.path().join("config.json"), config("ex.org", "node")).expect("written");
-    node.ensure(image, present, None)
-        .await
-        .expect("the node has a login");
-    node.ensure(image, never, None)
-        .await
-        .expect("which is for all its pods");
+    ensure(present, None).await.expect("the node has a login");
+    ensure(never, None).await.expect("it is for all its pods");
 }
 
 #[tokio::test]
@@ -136,22 +120,14 @@ async fn a_local_registry_without_a_file_leads_to_no_other_plain_server() {
 async fn identity_tokens_are_exchanged_and_the_helpers_of_pods_are_not_run() {
     let (mock, node) = private().await;
     let token = r#"{"auths": {"ex.org": {"identitytoken": "long-lived"}}}"#;
-    let policy = PullPolicy::Always;
-    node.ensure("ex.org/a", policy, Some(token))
-        .await
-        .expect("exchanged");
+    let ensure = |login| node.ensure("ex.org/a", PullPolicy::Always, Some(login));
+    ensure(token).await.expect("exchanged");
     assert_eq!(mock.count("POST", "/token"), 1);
     let helper = r#"{"credHelpers": {"ex.org": "vault"}}"#;
-    let refused = node
-        .ensure("ex.org/a", policy, Some(helper))
-        .await
-        .expect_err("not run");
-    assert!(refused.to_string().contains("\"vault\""), "{refused}");
-    let refused = node
-        .ensure("ex.org/a", policy, Some("{"))
-        .await
-        .expect_err("broken");
-    assert!(refused.to_string().contains("pull secret"), "{refused}");
+    for (login, part) in [(helper, "\"vault\""), ("{", "pull secret")] {
+        let refused = ensure(login).await.expect_err(part);
+        assert!(refused.to_string().contains(part), "{refused}");
+    }
 }
 
 #[tokio::test]
@@ -182,7 +158,7 @@ async fn a_mirror_does_not_see_the_login_of_the_registry() {
 async fn a_credential_provider_is_asked_only_for_a_pull_and_its_login_is_for_all_pods() {
     let (mock, node) = private().await;
     for registry in ["provided.test", "broken.test"] {
-        node.set(registry, &format!("server = \"http://{}\"", mock.address));
+        node.set_server(registry, &mock);
     }
     let plugin = crate::providers::tests::Plugin::new(
         r#"case "$request" in *broken*) echo "no identity" >&2; exit 3;; esac

@@ -30,10 +30,11 @@ struct Peer {
     habit: Habit,
 }
 
-struct Peers(Vec<Arc<Peer>>);
-
-/// A cluster whose newest image no node sends.
-struct Ahead;
+struct Peers {
+    all: Vec<Arc<Peer>>,
+    /// The cluster's image, unless a peer sends one.
+    newest: String,
+}
 
 /// A registry, a node that has pulled from it, and a new node.
 struct Scene {
@@ -72,29 +73,14 @@ impl BlobSource for Peer {
 impl ImagePeers for Peers {
     async fn locate(&self, _: &str, _: Option<&str>, grants: Vec<String>) -> Location {
         let mut location = Location::default();
-        for peer in &self.0 {
+        location.digest.clone_from(&self.newest);
+        for peer in &self.all {
             if let Some(grant) = grants.iter().find(|it| peer.image.grants.contains(it)) {
                 (location.digest, location.grant) = (peer.image.digest.clone(), grant.clone());
                 location.holders.push(peer.clone());
             }
         }
         location
-    }
-
-    fn offer(&self, _: PulledImage) {}
-
-    fn report_fallback(&self, _: &str, _: &str, _: &[String]) {}
-
-    async fn fetch_loaded(&self, _: &dyn LoadedImages, _: &str) {}
-}
-
-#[async_trait]
-impl ImagePeers for Ahead {
-    async fn locate(&self, _: &str, _: Option<&str>, _: Vec<String>) -> Location {
-        Location {
-            digest: Digest::of(b"newer").to_string(),
-            ..Location::default()
-        }
     }
 
     fn offer(&self, _: PulledImage) {}
@@ -121,7 +107,7 @@ impl Scene {
         .await;
         let (holder, node) = (Arc::new(Node::new()), Node::new());
         for it in [&*holder, &node] {
-            it.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+            it.set_server("ex.org", &mock);
         }
         holder
             .ensure(IMAGE, PullPolicy::Always, login)
@@ -136,7 +122,8 @@ impl Scene {
                 habit: *habit,
             })
         });
-        let peers = Arc::new(Peers(peers.collect()));
+        let (all, newest) = (peers.collect(), String::new());
+        let peers = Arc::new(Peers { all, newest });
         node.images.attach(Arc::<Peers>::downgrade(&peers));
         Self {
             mock,
@@ -202,7 +189,7 @@ async fn an_outage_opens_no_private_image_to_a_pod_without_its_login() {
 #[tokio::test]
 async fn a_holder_sends_no_blob_of_another_image() {
     let scene = Scene::new(&[Habit::Honest], None).await;
-    let (peer, other) = (&scene.peers.0[0], Digest::of(b"other"));
+    let (peer, other) = (&scene.peers.all[0], Digest::of(b"other"));
     let _hold = peer.holder.library.hold().await.expect("held");
     let mut ingest = peer.holder.library.ingest(&other, 5).await.expect("begun");
     ingest.write(Bytes::from("other")).await.expect("written");
@@ -213,9 +200,11 @@ async fn a_holder_sends_no_blob_of_another_image() {
 
 #[tokio::test]
 async fn an_outage_starts_no_image_that_is_older_than_the_clusters() {
-    let (scene, ahead) = (Scene::new(&[], None).await, Arc::new(Ahead));
+    let scene = Scene::new(&[], None).await;
+    let (all, newest) = (Vec::new(), Digest::of(b"newer").to_string());
+    let ahead = Arc::new(Peers { all, newest });
     assert!(scene.starts(PullPolicy::Always, None).await);
-    scene.node.images.attach(Arc::<Ahead>::downgrade(&ahead));
+    scene.node.images.attach(Arc::<Peers>::downgrade(&ahead));
     scene.status.store(503, Ordering::Relaxed);
     let pulled = scene.node.ensure(IMAGE, PullPolicy::Always, None).await;
     let message = pulled.expect_err("its own is older").to_string();
@@ -229,15 +218,14 @@ async fn an_outage_starts_no_image_that_is_older_than_the_clusters() {
 #[tokio::test]
 async fn an_open_manifest_does_not_make_protected_blobs_public() {
     let usual = registry(&sample_image());
-    let mock = Mock::start(move |request: &Request| {
+    let (_mock, node) = served_by(move |request| {
         match request.path.contains("/blobs/") && request.header("authorization").is_empty() {
             true => Reply::status(401).header("www-authenticate", "Basic realm=\"test\""),
             false => usual(request),
         }
     })
     .await;
-    let (node, ann) = (Node::new(), config("ex.org", "ann"));
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    let ann = config("ex.org", "ann");
     for login in [Some(ann.as_str()), None, Some(ann.as_str())] {
         let pulled = node.ensure(IMAGE, PullPolicy::Always, login).await;
         assert_eq!(pulled.is_ok(), login.is_some());

@@ -24,7 +24,7 @@ async fn each_pod_of_a_shared_pull_sees_its_progress_and_a_later_one_sees_none()
     .await;
     // The node asks for the rest after this time. A stall of the machine is shorter.
     let node = Node::with_silence(Duration::from_secs(5));
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    node.set_server("ex.org", &mock);
     let (one, mut first) = observe(Box::pin(node.pull("ex.org/a")));
     let (other, mut second) = observe(Box::pin(node.pull("ex.org/a")));
     let watching = async {

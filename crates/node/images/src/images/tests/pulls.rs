@@ -7,9 +7,7 @@ use super::*;
 
 #[tokio::test]
 async fn all_pods_that_want_an_image_at_once_share_one_pull() {
-    let mock = Mock::start(registry(&sample_image())).await;
-    let node = Node::new();
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    let (mock, node) = served_by(registry(&sample_image())).await;
     let pulled = join_all((0..10).map(|_| node.pull("ex.org/a/b:1"))).await;
     for image in &pulled {
         assert_eq!(node.file(image.as_ref().expect("pulled")), "contents");
@@ -89,7 +87,7 @@ async fn layers_count_as_free_space_only_when_no_needed_name_has_them() {
     let mock = Mock::start(registry(&sample_image())).await;
     let node = Node::new();
     for registry in ["ex.org", "other.org"] {
-        node.set(registry, &format!("server = \"http://{}\"", mock.address));
+        node.set_server(registry, &mock);
     }
     let image = node.pull("ex.org/a/b:1").await.expect("pulled");
     node.pull("other.org/a/b:1").await.expect("pulled");
@@ -109,9 +107,7 @@ async fn layers_count_as_free_space_only_when_no_needed_name_has_them() {
 
 #[tokio::test]
 async fn an_image_keeps_its_layers_when_it_is_listed_during_a_collection() {
-    let mock = Mock::start(registry(&sample_image())).await;
-    let node = Node::new();
-    node.set("ex.org", &format!("server = \"http://{}\"", mock.address));
+    let (_mock, node) = served_by(registry(&sample_image())).await;
     let image = node.pull("ex.org/a/b:1").await.expect("pulled");
     let _hold = node.library.hold().await.expect("held");
     node.images.list().await.expect("listed");

@@ -1,20 +1,14 @@
 //! Docker's own registry, with TLS and logins.
 
+use pontoon_fixtures::KillOnDrop;
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 use super::*;
 
 struct Registry {
-    process: Child,
+    _process: KillOnDrop,
     address: String,
-}
-
-impl Drop for Registry {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
 }
 
 fn run(program: &str, arguments: &[&str]) -> Vec<u8> {
@@ -61,7 +55,7 @@ fn start(place: &Path) -> Registry {
     });
     std::thread::spawn(move || log.for_each(drop));
     Registry {
-        process,
+        _process: KillOnDrop(process),
         address: address.expect("it says where it listens"),
     }
 }
