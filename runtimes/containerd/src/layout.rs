@@ -21,10 +21,9 @@
 
 use pontoon_runtime::{ContainerId, SandboxId};
 use sha2::{Digest as _, Sha256};
-use std::fmt::Write as _;
-use std::fs;
 use std::path::{Path, PathBuf};
 
+pub(crate) use pontoon_runtime::internal::machine::boot_id;
 pub(crate) use pontoon_runtime::records::{
     make_private_directory, open_lock, read_record, write_record, write_whole,
 };
@@ -123,24 +122,8 @@ pub(crate) fn sandbox_id(pod_uid: &str, attempt: u32) -> SandboxId {
 /// Name of a container, the same in containerd. Containerd takes at most 76 characters, which a uid
 /// and a long name exceed, so it is a hash of them.
 pub(crate) fn container_id(sandbox: &SandboxId, name: &str, attempt: u32) -> ContainerId {
-    ContainerId::new(hex(&Sha256::digest(format!("{sandbox}_{name}_{attempt}"))))
-}
-
-/// Bytes as hexadecimal digits.
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |mut text, byte| {
-        // Writing into a string does not fail.
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
-/// The running kernel's own id, which says whether namespaces and processes can still be there.
-pub(crate) fn boot_id() -> String {
-    fs::read_to_string("/proc/sys/kernel/random/boot_id")
-        .unwrap_or_default()
-        .trim()
-        .to_owned()
+    let digest = Sha256::digest(format!("{sandbox}_{name}_{attempt}"));
+    ContainerId::new(format!("{digest:x}"))
 }
 
 #[cfg(test)]

@@ -5,6 +5,8 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 
+pub(crate) use pontoon_runtime::internal::machine::boot_id;
+
 /// One process as `/proc/PID/stat` tells it (proc_pid_stat(5)).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProcessStat {
@@ -99,14 +101,6 @@ pub(crate) fn has_id(map: &str, id: u32) -> bool {
         let numbers: Vec<u64> = numbers.collect();
         matches!(numbers[..], [first, _, count] if (first..first + count).contains(&id.into()))
     })
-}
-
-/// Names the running kernel instance: pids of another boot mean nothing.
-pub(crate) fn boot_id() -> String {
-    fs::read_to_string("/proc/sys/kernel/random/boot_id")
-        .unwrap_or_default()
-        .trim()
-        .to_owned()
 }
 
 #[cfg(test)]

@@ -26,6 +26,8 @@ pub mod program;
 pub mod recovery;
 pub mod rights;
 pub mod sample;
+#[doc(hidden)]
+pub mod specs;
 pub mod start;
 pub mod stop;
 pub mod users;

@@ -133,12 +133,7 @@ impl FakeRuntime {
 
     /// Ends a running container as if its program had ended with this code. False when no such container runs.
     pub fn exit(&self, pod_uid: &str, container: &str, code: i32) -> bool {
-        let reason = if code == 0 {
-            ExitReason::Completed
-        } else {
-            ExitReason::Error
-        };
-        self.end_running(pod_uid, container, code, reason)
+        self.end_running(pod_uid, container, code, reason_of(code))
     }
 
     /// Ends a running container as if it had exceeded its memory limit. False when no such container runs.
@@ -328,27 +323,15 @@ impl FakeRuntime {
             warnings: Vec::new(),
         };
         let behaviour = Behaviour::of(spec);
+        let mut container = Container {
+            spec: spec.clone(),
+            status: status.clone(),
+            behaviour: behaviour.clone(),
+        };
         if let Behaviour::FailsToStart(_) = behaviour {
-            let mut failed = status.clone();
-            failed.state = ContainerState::Created;
-            node.containers.insert(
-                id,
-                Container {
-                    spec: spec.clone(),
-                    status: failed,
-                    behaviour: behaviour.clone(),
-                },
-            );
-        } else {
-            node.containers.insert(
-                id,
-                Container {
-                    spec: spec.clone(),
-                    status: status.clone(),
-                    behaviour: behaviour.clone(),
-                },
-            );
+            container.status.state = ContainerState::Created;
         }
+        node.containers.insert(id, container);
         Ok(Admission::Started(status, behaviour))
     }
 }
@@ -356,6 +339,13 @@ impl FakeRuntime {
 enum Admission {
     Exists(ContainerStatus),
     Started(ContainerStatus, Behaviour),
+}
+
+fn reason_of(code: i32) -> ExitReason {
+    match code {
+        0 => ExitReason::Completed,
+        _ => ExitReason::Error,
+    }
 }
 
 fn not_found(id: &ContainerId) -> RuntimeError {
@@ -451,12 +441,7 @@ impl Runtime for FakeRuntime {
                 let (fake, id) = (self.clone(), status.id.clone());
                 tokio::spawn(async move {
                     if interpreter::await_word(&fifo).await.is_ok() {
-                        let reason = if code == 0 {
-                            ExitReason::Completed
-                        } else {
-                            ExitReason::Error
-                        };
-                        fake.end(&id, code, reason, "");
+                        fake.end(&id, code, reason_of(code), "");
                     }
                 });
                 Ok(status)
@@ -490,12 +475,7 @@ impl Runtime for FakeRuntime {
                 137
             }
         };
-        let reason = if code == 0 {
-            ExitReason::Completed
-        } else {
-            ExitReason::Error
-        };
-        match self.end(id, code, reason, "") {
+        match self.end(id, code, reason_of(code), "") {
             Some(status) => Ok(status),
             None => self.status(id),
         }

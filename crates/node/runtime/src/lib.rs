@@ -70,7 +70,7 @@ pub use pontoon_files::tree;
 pub mod internal {
     pub use crate::cgroup::freezer::Freezer;
     pub use crate::changes::Changes;
-    pub use crate::contract::exec::PROBE_VARIABLE;
+    pub use crate::contract::exec::{PROBE_VARIABLE, carry_output};
     pub use crate::contract::loaded::{
         ImageArchive, ImageDetails, LoadedImage, LoadedImages, NameConflict,
     };

@@ -33,6 +33,12 @@ fn stock(capacity: Option<u64>, available: Option<u64>) -> Stock {
     }
 }
 
+/// Names the running kernel instance. Processes and namespaces of another boot are gone.
+pub fn boot_id() -> String {
+    let id = fs::read_to_string("/proc/sys/kernel/random/boot_id");
+    id.unwrap_or_default().trim().to_owned()
+}
+
 /// In bytes. What the kernel can drop at once is available.
 pub fn memory() -> Stock {
     let text = fs::read_to_string("/proc/meminfo").unwrap_or_default();

@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::node;
 use crate::daemon::{CallError, Daemon, unless_absent};
-use crate::layout::hex;
 use crate::limits::STEP_WAIT;
 use crate::proto::services::diff::v1::ApplyRequest;
 use crate::proto::services::snapshots::v1::{
@@ -29,7 +28,7 @@ pub(crate) fn chain_id(layers: &[Layer]) -> Option<String> {
 
 fn above(below: &str, layer: &Layer) -> String {
     let digest = Sha256::digest(format!("{below} {}", layer.diff_id));
-    format!("sha256:{}", hex(&digest))
+    format!("sha256:{digest:x}")
 }
 
 /// Makes the snapshots that are missing.
@@ -150,6 +149,6 @@ mod tests {
         assert_eq!(one, format!("sha256:{}", "a".repeat(64)));
         let text = format!("{one} sha256:{}", "b".repeat(64));
         let both = chain_id(&[layer('a'), layer('b')]).unwrap();
-        assert_eq!(both, format!("sha256:{}", hex(&Sha256::digest(text))));
+        assert_eq!(both, format!("sha256:{:x}", Sha256::digest(text)));
     }
 }

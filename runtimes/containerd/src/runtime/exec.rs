@@ -1,7 +1,7 @@
 //! Commands beside a container's program.
 
 use oci_spec::runtime::{Process, Spec};
-use pontoon_runtime::internal::ExecOverrides;
+use pontoon_runtime::internal::{ExecOverrides, carry_output};
 use pontoon_runtime::limits::EXEC_QUEUE_CHUNKS;
 use pontoon_runtime::{ExecExit, ExecOutput, ExecSession, ExecSpec, RuntimeError, oci};
 use std::fs;
@@ -188,10 +188,10 @@ impl Running {
     fn session(self, mut fifos: Fifos, has_input: bool) -> ExecSession {
         let (sender, output) = mpsc::channel(EXEC_QUEUE_CHUNKS);
         let (input, mut received) = mpsc::channel(EXEC_QUEUE_CHUNKS);
-        let outputs = fifos.outputs.drain(..).map(|(fifo, wrap)| {
-            let carried = streams::carry_output(fifo.opened(), sender.clone(), wrap);
-            tokio::spawn(carried)
-        });
+        let outputs = fifos
+            .outputs
+            .drain(..)
+            .map(|(fifo, wrap)| tokio::spawn(carry_output(fifo.opened(), sender.clone(), wrap)));
         let outputs: Vec<JoinHandle<()>> = outputs.collect();
         let (inner, target) = (self.inner.clone(), self.target.clone());
         let mut stdin = fifos.stdin.take();

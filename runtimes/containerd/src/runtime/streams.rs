@@ -1,13 +1,11 @@
 //! Streams between a caller and a command: fifos on containerd's side, bounded queues on the other.
 
-use bytes::Bytes;
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
-use pontoon_runtime::limits::EXEC_CHUNK_BYTES;
-use pontoon_runtime::{ExecInput, ExecOutput, TerminalSize};
+use pontoon_runtime::{ExecInput, TerminalSize};
 use std::io;
 use std::path::Path;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
+use tokio::io::AsyncWriteExt;
 use tokio::net::unix::pipe;
 use tokio::sync::mpsc;
 
@@ -43,21 +41,6 @@ impl Incoming {
 /// The writing end of a fifo, which does not break when there is no reader.
 pub(super) fn outgoing(path: &Path) -> io::Result<pipe::Sender> {
     pipe::OpenOptions::new().read_write(true).open_sender(path)
-}
-
-/// Hands on output until it ends or nobody wants it.
-pub(super) async fn carry_output(
-    mut source: impl AsyncRead + Unpin,
-    sender: mpsc::Sender<ExecOutput>,
-    wrap: fn(Bytes) -> ExecOutput,
-) {
-    let mut buffer = vec![0; EXEC_CHUNK_BYTES];
-    while let Ok(length @ 1..) = source.read(&mut buffer).await {
-        let chunk = wrap(Bytes::copy_from_slice(&buffer[..length]));
-        if sender.send(chunk).await.is_err() {
-            return;
-        }
-    }
 }
 
 /// The process in containerd that input is for.

@@ -1,5 +1,6 @@
 //! A containerd of the tests' own: its files, its socket, its end. The machine's is never touched.
 
+use pontoon_fixtures::eventually_within;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -91,23 +92,12 @@ impl Daemon {
     }
 
     fn await_answer(&self) {
-        let patience = Instant::now() + Duration::from_secs(30);
-        let answers = || {
+        eventually_within(Duration::from_secs(30), "containerd starts", || {
             let mut ctr = Command::new("ctr");
             ctr.arg("--address").arg(self.socket()).arg("version");
-            ctr.output()
-                .expect("package containerd is needed")
-                .status
-                .success()
-        };
-        while !answers() {
-            assert!(
-                Instant::now() < patience,
-                "containerd does not start: {}",
-                self.log()
-            );
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            let output = ctr.output().expect("package containerd is needed");
+            output.status.success().then_some(()).ok_or(self.log())
+        });
     }
 
     fn log(&self) -> String {

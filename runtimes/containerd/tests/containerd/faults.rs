@@ -7,7 +7,7 @@ use nix::unistd::Pid;
 use pontoon_runtime::conformance::case::{entries, in_time, tell_fifo};
 use pontoon_runtime::conformance::program::Program;
 use pontoon_runtime::conformance::{Case, Subject};
-use pontoon_runtime::{ContainerState, ExitReason, RuntimeError};
+use pontoon_runtime::{ContainerId, ContainerStatus, ExitReason, RuntimeError};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,7 +39,8 @@ async fn an_end_while_containerd_is_away_is_known_afterwards() {
     );
     let _told = tell_fifo(&fifo);
     case.subject.daemon().start_again();
-    let exit = case.exit_after_return(&status.id).await;
+    status_after_return(&case, &status.id).await;
+    let exit = case.exit_of(&status.id).await;
     assert_eq!((exit.exit_code, exit.reason), (21, ExitReason::Error));
     let log = case.log(&spec);
     assert_eq!(entries(&log)[0].text, b"said");
@@ -68,7 +69,7 @@ async fn a_hanging_containerd_is_unavailable_and_nothing_has_ended() {
         "{:?}",
         begun.elapsed()
     );
-    let after = case.status_after_return(&status.id).await;
+    let after = status_after_return(&case, &status.id).await;
     assert_eq!(after, status);
     case.finish().await;
 }
@@ -104,45 +105,19 @@ async fn a_container_that_no_record_explains_is_removed() {
         .await
         .unwrap_err();
     assert!(matches!(error, RuntimeError::NotFound { .. }), "{error:?}");
-    let namespace = &case.subject.config().namespace;
-    assert_eq!(
-        case.subject
-            .daemon()
-            .ctr(namespace, &["containers", "ls", "-q"]),
-        ""
-    );
+    assert_eq!(case.subject.ctr(&["containers", "ls", "-q"]), "");
     case.finish().await;
 }
 
-/// Waits for calls that may be refused while containerd starts.
-trait AfterReturn {
-    async fn status_after_return(
-        &self,
-        id: &pontoon_runtime::ContainerId,
-    ) -> pontoon_runtime::ContainerStatus;
-    async fn exit_after_return(&self, id: &pontoon_runtime::ContainerId) -> pontoon_runtime::Exit;
-}
-
-impl AfterReturn for Case<ContainerdSubject> {
-    async fn status_after_return(
-        &self,
-        id: &pontoon_runtime::ContainerId,
-    ) -> pontoon_runtime::ContainerStatus {
-        let answered = async {
-            loop {
-                match self.runtime().container_status(id).await {
-                    Err(RuntimeError::Unavailable { .. }) => {}
-                    status => return status.unwrap(),
-                }
+/// Repeats a call that may be refused while containerd starts.
+async fn status_after_return(case: &Case<ContainerdSubject>, id: &ContainerId) -> ContainerStatus {
+    let answered = async {
+        loop {
+            match case.runtime().container_status(id).await {
+                Err(RuntimeError::Unavailable { .. }) => {}
+                status => return status.unwrap(),
             }
-        };
-        in_time("an answer", answered).await
-    }
-
-    async fn exit_after_return(&self, id: &pontoon_runtime::ContainerId) -> pontoon_runtime::Exit {
-        match self.status_after_return(id).await.state {
-            ContainerState::Exited(exit) => exit,
-            _ => self.exit_of(id).await,
         }
-    }
+    };
+    in_time("an answer", answered).await
 }

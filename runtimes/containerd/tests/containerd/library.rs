@@ -15,10 +15,8 @@ async fn case() -> Case<ContainerdSubject> {
 
 /// Lets containerd collect what nothing refers to, and waits until it has.
 fn collect(case: &Case<ContainerdSubject>) {
-    let namespace = &case.subject.config().namespace;
-    let daemon = case.subject.daemon();
-    daemon.ctr(namespace, &["leases", "create", "--id", "collect"]);
-    daemon.ctr(namespace, &["leases", "delete", "--sync", "collect"]);
+    case.subject.ctr(&["leases", "create", "--id", "collect"]);
+    case.subject.ctr(&["leases", "delete", "--sync", "collect"]);
 }
 
 /// A download that broke off goes on where it stopped. What is damaged begins anew.
@@ -70,12 +68,7 @@ async fn only_what_has_a_name_is_kept() {
     let case = case().await;
     let runtime = case.runtime();
     let image = case.subject.image();
-    let namespace = case.subject.config().namespace.clone();
-    let contents = || {
-        case.subject
-            .daemon()
-            .ctr(&namespace, &["content", "ls", "-q"])
-    };
+    let contents = || case.subject.ctr(&["content", "ls", "-q"]);
     let status = runtime.ensure_image(&image, PullPolicy::IfNotPresent).await;
     assert!(status.unwrap().contains("@sha256:"));
     let before = contents();

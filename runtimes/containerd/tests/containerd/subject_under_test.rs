@@ -7,8 +7,8 @@ use nix::unistd::Pid;
 use pontoon_containerd::{ContainerdConfig, ContainerdRuntime};
 use pontoon_images::ImageSettings;
 use pontoon_runtime::conformance::Subject;
-use pontoon_runtime::conformance::program::Program;
-use pontoon_runtime::conformance::{images, sample};
+use pontoon_runtime::conformance::attempts::volume;
+use pontoon_runtime::conformance::images;
 use pontoon_runtime::{ContainerId, Mount, Runtime};
 use std::ffi::OsString;
 use std::fs;
@@ -86,6 +86,11 @@ impl ContainerdSubject {
         &self.daemon
     }
 
+    /// What containerd's own client says of this subject's namespace.
+    pub fn ctr(&self, args: &[&str]) -> String {
+        self.daemon.ctr(&self.config.namespace, args)
+    }
+
     pub fn config(&self) -> &ContainerdConfig {
         &self.config
     }
@@ -132,10 +137,9 @@ impl Drop for ContainerdSubject {
             }
             return;
         }
-        let left =
-            ["tasks", "containers"].map(|kind| self.daemon.ctr(namespace, &[kind, "ls", "-q"]));
+        let left = ["tasks", "containers"].map(|kind| self.ctr(&[kind, "ls", "-q"]));
         assert_eq!(left, ["", ""], "left in containerd");
-        let snapshots = self.daemon.ctr(namespace, &["snapshots", "ls"]);
+        let snapshots = self.ctr(&["snapshots", "ls"]);
         assert!(
             !snapshots.contains("Active"),
             "left in containerd: {snapshots}"
@@ -159,24 +163,12 @@ impl Subject for ContainerdSubject {
         self.runtime = Some(Arc::new(ContainerdRuntime::open(config).await.unwrap()));
     }
 
-    fn image(&self) -> String {
-        sample::PLAIN.to_owned()
-    }
-
-    fn command(&self, program: &Program) -> Vec<String> {
-        program.shell()
-    }
-
     fn directory(&self) -> &Path {
         self.directory.path()
     }
 
     fn mounts(&self) -> Vec<Mount> {
-        vec![Mount {
-            host_path: self.directory.path().to_owned(),
-            container_path: self.directory.path().to_owned(),
-            read_only: false,
-        }]
+        vec![volume(self.directory(), self.directory())]
     }
 
     fn has_images(&self) -> bool {

@@ -3,7 +3,7 @@
 use futures::StreamExt;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use pontoon_runtime::conformance::case::{FifoReader, entries, in_time, joined, tell_fifo};
+use pontoon_runtime::conformance::case::{FifoReader, in_time, pid_of, tell_fifo};
 use pontoon_runtime::conformance::program::Program;
 use pontoon_runtime::conformance::{Case, Subject, sample};
 use pontoon_runtime::{ContainerState, RuntimeError, RuntimeEvent, SandboxState};
@@ -77,9 +77,7 @@ async fn a_hanging_docker_is_unavailable_and_nothing_has_ended() {
 async fn a_killed_shim_ends_the_container_once() {
     let case = case().await;
     let status = case.run(&Program::Forever).await;
-    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
-        panic!("{status:?}")
-    };
+    let pid = pid_of(&status);
     let facts = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let shim = facts
         .lines()
@@ -151,8 +149,7 @@ async fn output_while_no_agent_runs_is_logged_once() {
         case.subject.engines().docker(&format!("wait {id}"));
         case.subject.restart().await;
         case.exit_of(&id).await;
-        let text: Vec<u8> = entries(&case.log(&spec)).iter().flat_map(joined).collect();
-        let text = String::from_utf8(text).unwrap().replace('\r', "");
+        let text = case.text(&spec).replace('\r', "");
         let lines: String = (1..=1000).map(|line| format!("{line}\n")).collect();
         assert!(
             text == lines + &"x".repeat(40000) + "\nend",

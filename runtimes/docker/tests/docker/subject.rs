@@ -3,8 +3,8 @@
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use pontoon_docker::{DockerConfig, DockerRuntime};
+use pontoon_runtime::conformance::attempts::volume;
 use pontoon_runtime::conformance::case::in_time;
-use pontoon_runtime::conformance::program::Program;
 use pontoon_runtime::conformance::{Subject, images, sample};
 use pontoon_runtime::oci::capabilities::CapabilitySet;
 use pontoon_runtime::{ContainerId, Mount, PullPolicy, Runtime};
@@ -99,24 +99,12 @@ impl Subject for DockerSubject {
         self.await_docker().await;
     }
 
-    fn image(&self) -> String {
-        sample::PLAIN.to_owned()
-    }
-
-    fn command(&self, program: &Program) -> Vec<String> {
-        program.shell()
-    }
-
     fn directory(&self) -> &Path {
         self.directory.path()
     }
 
     fn mounts(&self) -> Vec<Mount> {
-        vec![Mount {
-            host_path: self.directory().to_owned(),
-            container_path: self.directory().to_owned(),
-            read_only: false,
-        }]
+        vec![volume(self.directory(), self.directory())]
     }
 
     fn has_images(&self) -> bool {

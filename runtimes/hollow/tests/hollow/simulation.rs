@@ -3,53 +3,10 @@
 use bytes::Bytes;
 use futures::StreamExt as _;
 use pontoon_hollow::HollowRuntime;
-use pontoon_runtime::{
-    ContainerSpec, ContainerState, ExecInput, ExecOutput, ExecSpec, PodIdentity, Privileges,
-    ProcessScope, ResourceLimits, Runtime, RuntimeEvent, SandboxSpec,
-};
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use pontoon_runtime::conformance::specs;
+use pontoon_runtime::{ContainerState, ExecInput, ExecOutput, Runtime, RuntimeEvent};
+use std::path::PathBuf;
 use std::sync::Arc;
-
-fn sandbox(uid: &str, logs: &Path) -> SandboxSpec {
-    SandboxSpec {
-        pod: PodIdentity {
-            namespace: "default".to_owned(),
-            name: uid.to_owned(),
-            uid: uid.to_owned(),
-        },
-        attempt: 0,
-        labels: BTreeMap::new(),
-        hostname: uid.to_owned(),
-        netns: None,
-        resolv_conf: None,
-        hosts: None,
-        limits: ResourceLimits::UNLIMITED,
-        log_dir: logs.to_owned(),
-        processes: ProcessScope::Container,
-    }
-}
-
-fn container(command: &[&str], logs: &Path) -> ContainerSpec {
-    ContainerSpec {
-        name: "main".to_owned(),
-        attempt: 0,
-        image: "nginx:1".to_owned(),
-        command: command.iter().map(|word| (*word).to_owned()).collect(),
-        args: Vec::new(),
-        env: Vec::new(),
-        working_dir: None,
-        mounts: Vec::new(),
-        limits: ResourceLimits::UNLIMITED,
-        oom_score_adj: 0,
-        tty: false,
-        stdin: false,
-        stdin_once: false,
-        log_path: logs.join("main-0.log"),
-        run_as: None,
-        privileges: Privileges::default(),
-    }
-}
 
 fn runtime() -> HollowRuntime {
     HollowRuntime::new(Arc::new(jiff::Timestamp::now))
@@ -59,8 +16,11 @@ fn runtime() -> HollowRuntime {
 async fn a_scripted_container_ends_when_its_time_is_over_and_is_told() {
     let (runtime, logs) = (runtime(), PathBuf::from("/nonexistent"));
     let mut events = runtime.events();
-    let made = runtime.create_sandbox(&sandbox("a", &logs)).await.unwrap();
-    let spec = container(&["exit", "3", "3600"], &logs);
+    let made = runtime
+        .create_sandbox(&specs::sandbox("a", "a", &logs))
+        .await
+        .unwrap();
+    let spec = specs::container("nginx:1", &["exit", "3", "3600"], &logs);
     let started = runtime.start_container(&made, &spec).await.unwrap();
     assert!(matches!(started.state, ContainerState::Running { .. }));
     let Some(RuntimeEvent::ContainerExited(ended)) = events.next().await else {
@@ -75,15 +35,14 @@ async fn a_scripted_container_ends_when_its_time_is_over_and_is_told() {
 #[tokio::test]
 async fn an_exec_says_what_it_was_asked_and_echoes() {
     let (runtime, logs) = (runtime(), PathBuf::from("/nonexistent"));
-    let made = runtime.create_sandbox(&sandbox("a", &logs)).await.unwrap();
-    let spec = container(&[], &logs);
+    let made = runtime
+        .create_sandbox(&specs::sandbox("a", "a", &logs))
+        .await
+        .unwrap();
+    let spec = specs::container("nginx:1", &[], &logs);
     let started = runtime.start_container(&made, &spec).await.unwrap();
-    let exec = ExecSpec {
-        command: vec!["cat".to_owned(), "-".to_owned()],
-        terminal: None,
-        stdin: true,
-        env: Vec::new(),
-    };
+    let mut exec = specs::exec(vec!["cat".to_owned(), "-".to_owned()]);
+    exec.stdin = true;
     let mut session = runtime.exec(&started.id, &exec).await.unwrap();
     let word = ExecInput::Stdin(Bytes::from_static(b"word"));
     session.input.send(word).await.unwrap();
@@ -107,8 +66,11 @@ async fn a_pod_costs_little_and_touches_no_file() {
     let runtime = runtime();
     for number in 0..PODS {
         let uid = format!("00000000-0000-4000-8000-{number:012x}");
-        let made = runtime.create_sandbox(&sandbox(&uid, &logs)).await.unwrap();
-        let mut spec = container(&[], &logs);
+        let made = runtime
+            .create_sandbox(&specs::sandbox(&uid, &uid, &logs))
+            .await
+            .unwrap();
+        let mut spec = specs::container("nginx:1", &[], &logs);
         spec.env = (0..50)
             .map(|n| (format!("VARIABLE_{n}"), "x".repeat(100)))
             .collect();

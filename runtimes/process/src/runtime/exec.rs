@@ -1,10 +1,9 @@
 //! Exec sessions: a helper process that enters the container, and tasks that carry its streams.
 
-use bytes::Bytes;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use pontoon_runtime::internal::ExecOverrides;
-use pontoon_runtime::limits::{EXEC_CHUNK_BYTES, EXEC_QUEUE_CHUNKS};
+use pontoon_runtime::internal::{ExecOverrides, carry_output};
+use pontoon_runtime::limits::EXEC_QUEUE_CHUNKS;
 use pontoon_runtime::{
     ContainerState, ExecExit, ExecInput, ExecOutput, ExecSession, ExecSpec, RuntimeError,
 };
@@ -15,7 +14,7 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
+use tokio::io::{AsyncWrite, AsyncWriteExt, Interest};
 use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 use tokio::sync::{mpsc, oneshot};
@@ -41,9 +40,7 @@ pub(super) async fn exec(
     overrides: &ExecOverrides,
 ) -> Result<ExecSession, RuntimeError> {
     if !matches!(container.status().state, ContainerState::Running { .. }) {
-        return Err(RuntimeError::NotRunning {
-            what: format!("container {}", container.id),
-        });
+        return Err(container.not_running());
     }
     let request =
         leave_request(container, spec, overrides).map_err(|error| unavailable("exec", error))?;
@@ -170,24 +167,6 @@ async fn with_terminal(
     ))];
     let input = tokio::spawn(carry_to_terminal(writer, master, received));
     Ok((child, Carriers { outputs, input }))
-}
-
-async fn carry_output(
-    mut source: impl AsyncRead + Unpin,
-    sender: mpsc::Sender<ExecOutput>,
-    wrap: fn(Bytes) -> ExecOutput,
-) {
-    let mut buffer = vec![0; EXEC_CHUNK_BYTES];
-    // A terminal answers EIO once the command has gone, which is its end of file.
-    while let Ok(length @ 1..) = source.read(&mut buffer).await {
-        if sender
-            .send(wrap(Bytes::copy_from_slice(&buffer[..length])))
-            .await
-            .is_err()
-        {
-            return;
-        }
-    }
 }
 
 async fn carry_to_pipe(

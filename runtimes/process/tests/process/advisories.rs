@@ -10,7 +10,7 @@ use pontoon_runtime::conformance::attempts::{Attempts, beside, open_directory, u
 use pontoon_runtime::conformance::case::in_time;
 use pontoon_runtime::conformance::program::Program;
 use pontoon_runtime::conformance::sample::Variant;
-use pontoon_runtime::conformance::{Case, Subject, exec};
+use pontoon_runtime::conformance::{Case, Subject, exec, specs};
 use pontoon_runtime::{ExecSpec, RuntimeError, TerminalSize};
 use serde_json::json;
 use std::fs;
@@ -179,10 +179,9 @@ async fn the_parent_of_an_exec_is_outside_and_runs_from_a_read_only_mount() {
 
 fn shell(script: &str, terminal: Option<TerminalSize>) -> ExecSpec {
     ExecSpec {
-        command: ["/bin/sh", "-c", script].map(str::to_owned).into(),
         terminal,
         stdin: true,
-        env: Vec::new(),
+        ..specs::shell(script)
     }
 }
 

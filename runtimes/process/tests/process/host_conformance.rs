@@ -1,6 +1,6 @@
 //! The process runtime passes the suite that every runtime passes, as root and as an ordinary user.
 
-use crate::subject_under_test::{run_as_ordinary_user, subject};
+use crate::subject_under_test::{UNSHARE, run_as_ordinary_user, subject};
 use pontoon_runtime::conformance::Case;
 use pontoon_runtime::conformance::limits::every_limit_is_enforced;
 
@@ -15,17 +15,7 @@ fn the_suite_passes_for_an_ordinary_user() {
 /// And in namespaces that an ordinary user makes, where only control groups and other users are missing.
 #[test]
 fn the_suite_passes_in_namespaces_of_an_ordinary_user() {
-    run_as_ordinary_user(
-        module_path!(),
-        &[
-            "unshare",
-            "--user",
-            "--map-root-user",
-            "--mount",
-            "--net",
-            "--",
-        ],
-    );
+    run_as_ordinary_user(module_path!(), &Vec::from_iter(UNSHARE.split(' ')));
 }
 
 /// And on a kernel that has only control groups v2, whatever this machine has.

@@ -2,10 +2,11 @@
 
 use crate::subject_under_test::{ProcessSubject, subject};
 use nix::sys::statvfs::{FsFlags, statvfs};
+use pontoon_runtime::conformance::case::pid_of;
 use pontoon_runtime::conformance::program::Program;
 use pontoon_runtime::conformance::{Case, Subject};
 use pontoon_runtime::internal::PROBE_VARIABLE;
-use pontoon_runtime::{ContainerState, ExecSpec, ProcessScope, RuntimeError};
+use pontoon_runtime::{ExecSpec, ProcessScope, RuntimeError};
 use std::fs;
 use std::path::Path;
 
@@ -15,15 +16,9 @@ async fn nothing_is_left_of_a_container_of_an_image() {
     case.runtime().remove_sandbox(&case.sandbox).await.unwrap();
     case.sandbox_spec.attempt = 1;
     case.sandbox_spec.processes = ProcessScope::Pod;
-    case.sandbox = case
-        .runtime()
-        .create_sandbox(&case.sandbox_spec)
-        .await
-        .unwrap();
+    case.create_sandbox().await;
     let status = case.run(&Program::Forever).await;
-    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
-        panic!("{status:?}")
-    };
+    let pid = pid_of(&status);
     assert_eq!(status.warnings, Vec::<String>::new());
     let firsts = case.subject.firsts();
     assert_eq!(firsts.len(), 1);
@@ -54,9 +49,7 @@ async fn nothing_is_left_of_a_container_of_an_image() {
 async fn the_shim_of_an_image_runs_from_a_read_only_mount() {
     let case = Case::new(ProcessSubject::with_images().await).await;
     let status = case.run(&Program::Forever).await;
-    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
-        panic!("{status:?}")
-    };
+    let pid = pid_of(&status);
     let text = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let shim = text.lines().find_map(|line| line.strip_prefix("PPid:"));
     let program = format!("/proc/{}/exe", shim.unwrap().trim());
@@ -102,9 +95,7 @@ async fn a_program_of_the_node_can_have_fewer_rights() {
 async fn probes_add_no_orphans_to_a_program_that_collects_zombies() {
     let case = Case::new(ProcessSubject::with_images().await).await;
     let status = case.run(&Program::Forever).await;
-    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
-        panic!("{status:?}")
-    };
+    let pid = pid_of(&status);
     let adopted = || {
         let list = fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"));
         list.unwrap().split_whitespace().count()

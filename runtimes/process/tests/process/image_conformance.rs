@@ -1,7 +1,7 @@
 //! The process runtime passes the suite with containers of images, as it does with programs of the
 //! node.
 
-use crate::subject_under_test::{ProcessSubject, run_as_ordinary_user};
+use crate::subject_under_test::{ProcessSubject, UNSHARE, run_as_ordinary_user};
 use pontoon_runtime::conformance::Case;
 use pontoon_runtime::conformance::limits::every_limit_is_enforced;
 
@@ -10,20 +10,9 @@ pontoon_runtime::conformance_suite!(ProcessSubject::with_images);
 /// The same suite in namespaces that an ordinary user makes, as `pontoon dev` does.
 #[test]
 fn the_suite_passes_in_namespaces_of_an_ordinary_user() {
-    run_as_ordinary_user(
-        module_path!(),
-        &[
-            "unshare",
-            "--user",
-            "--map-root-user",
-            "--mount",
-            "--net",
-            "--",
-            "sh",
-            "-c",
-            r#"busybox ip link set lo up && exec "$0" "$@""#,
-        ],
-    );
+    let loopback = ["sh", "-c", r#"busybox ip link set lo up && exec "$0" "$@""#];
+    let wrapper: Vec<_> = UNSHARE.split(' ').chain(loopback).collect();
+    run_as_ordinary_user(module_path!(), &wrapper);
 }
 
 /// The same suite on a kernel that has only control groups v2, whatever this machine has.

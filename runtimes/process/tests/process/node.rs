@@ -4,15 +4,20 @@
 mod recovery;
 
 use crate::subject_under_test::{ProcessSubject, subject};
+use nix::sys::signal::{SIGCONT, SIGKILL, SIGSTOP, SIGUSR2, SigHandler, Signal, kill, signal};
+use nix::unistd::Pid;
+use pontoon_fixtures::until;
 use pontoon_process::{OpenError, ProcessConfig, ProcessRuntime};
-use pontoon_runtime::conformance::case::{FifoReader, entries, in_time};
+use pontoon_runtime::conformance::attempts::volume;
+use pontoon_runtime::conformance::case::{FifoReader, entries, in_time, pid_of};
 use pontoon_runtime::conformance::program::Program;
-use pontoon_runtime::conformance::{Case, Subject, exec};
+use pontoon_runtime::conformance::{Case, Subject, exec, specs};
 use pontoon_runtime::log::files_of;
 use pontoon_runtime::{
-    ContainerSpec, ContainerState, ExecSession, ExecSpec, ExitReason, Mount, RunAs, Runtime,
-    RuntimeError, SandboxState,
+    ContainerSpec, ContainerState, ExecSession, ExitReason, Mount, RunAs, Runtime, RuntimeError,
+    SandboxState,
 };
+use std::ffi::OsString;
 use std::fs;
 use std::io::BufRead;
 use std::os::unix::fs::PermissionsExt;
@@ -29,8 +34,14 @@ async fn case() -> Case<ProcessSubject> {
     Case::new(subject().await).await
 }
 
-fn sh(script: &str) -> Vec<String> {
-    ["/bin/sh", "-c", script].map(str::to_owned).to_vec()
+/// A runtime without cgroups or images.
+fn bare_config(state_dir: PathBuf, shim_command: Vec<OsString>) -> ProcessConfig {
+    ProcessConfig {
+        state_dir,
+        shim_command,
+        cgroup_parent: None,
+        images: None,
+    }
 }
 
 fn container_directory(case: &Case<ProcessSubject>, name: &str) -> PathBuf {
@@ -64,17 +75,12 @@ async fn containers_of_a_pod_share_its_network_namespace() {
     let netns = PathBuf::from(format!("/proc/{}/ns/net", holder.id()));
     case.sandbox_spec.netns = Some(netns.clone());
     let node = case.sandbox.clone();
-    case.sandbox = case
-        .runtime()
-        .create_sandbox(&case.sandbox_spec)
-        .await
-        .unwrap();
+    case.create_sandbox().await;
     let expected = fs::read_link(&netns)
         .unwrap()
         .to_string_lossy()
         .into_owned();
-    let mut spec = case.container(&Program::Exit { code: 0 });
-    spec.command = sh("readlink /proc/self/ns/net; hostname; cat /etc/hostname || hostname");
+    let spec = case.script("readlink /proc/self/ns/net; hostname; cat /etc/hostname || hostname");
     let (told, _) = case.output_of(&spec).await;
     let told: Vec<_> = told
         .lines()
@@ -109,9 +115,9 @@ async fn a_sandbox_without_its_network_namespace_is_not_made() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn logs_rotate_at_ten_mebibytes() {
     let case = case().await;
-    let mut spec = case.container(&Program::Exit { code: 0 });
-    spec.command =
-        sh("yes 0123456789012345678901234567890123456789 | head -c 25000000; echo; echo the end");
+    let spec = case.script(
+        "yes 0123456789012345678901234567890123456789 | head -c 25000000; echo; echo the end",
+    );
     assert_eq!(case.run_to_end(&spec).await.exit_code, 0);
     let files = files_of(&spec.log_path);
     assert!(files.len() > 1 && files.len() <= 5, "{files:?}");
@@ -129,8 +135,7 @@ async fn logs_rotate_at_ten_mebibytes() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_container_can_have_a_terminal_and_another_user() {
     let case = case().await;
-    let mut spec = case.container(&Program::Exit { code: 0 });
-    spec.command = sh("test -t 0 && test -t 1 && test -t 2 && id -u && id -g && id -G");
+    let mut spec = case.script("test -t 0 && test -t 1 && test -t 2 && id -u && id -g && id -G");
     spec.tty = true;
     spec.run_as = Some(RunAs {
         uid: 1234,
@@ -149,9 +154,9 @@ async fn a_container_can_have_a_terminal_and_another_user() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_container_sees_its_own_processes_only_and_no_foreign_descriptors() {
     let case = case().await;
-    let mut spec = case.container(&Program::Exit { code: 0 });
-    spec.command =
-        sh("ls -d /proc/[0-9]* | wc -l; ls /proc/$$/fd | tr '\\n' ' '; env | sort | cut -d= -f1");
+    let spec = case.script(
+        "ls -d /proc/[0-9]* | wc -l; ls /proc/$$/fd | tr '\\n' ' '; env | sort | cut -d= -f1",
+    );
     let (told, _) = case.output_of(&spec).await;
     let mut lines = told.lines();
     assert!(
@@ -180,21 +185,18 @@ async fn a_volume_inside_a_volume_and_a_single_file_are_shown() {
     fs::create_dir(&inner).unwrap();
     let file = case.subject.directory().join("file");
     fs::write(&file, "one file\n").unwrap();
-    let mount = |host_path: &Path, at: &str, read_only| Mount {
-        host_path: host_path.to_owned(),
-        container_path: PathBuf::from(at),
-        read_only,
-    };
-    let mut spec = case.container(&Program::Exit { code: 0 });
-    spec.mounts = vec![
-        mount(&outer, "/pontoon-outer", false),
-        mount(&inner, "/pontoon-outer/below/inner", false),
-        mount(&file, "/etc/pontoon/app.conf", true),
-    ];
-    spec.command = sh(
+    let mut spec = case.script(
         "echo a > /pontoon-outer/a; echo b > /pontoon-outer/below/inner/b; cat /etc/pontoon/app.conf; \
                        head -n 1 /etc/passwd; touch /etc/pontoon/app.conf 2>/dev/null || echo refused",
     );
+    spec.mounts = vec![
+        volume(&outer, "/pontoon-outer"),
+        volume(&inner, "/pontoon-outer/below/inner"),
+        Mount {
+            read_only: true,
+            ..volume(&file, "/etc/pontoon/app.conf")
+        },
+    ];
     let (told, exit) = case.output_of(&spec).await;
     assert!(
         told.starts_with("one file\nroot:") && told.ends_with("refused\n"),
@@ -212,31 +214,17 @@ async fn a_volume_that_cannot_be_shown_is_named() {
     let case = case().await;
     let gone = case.subject.directory().join("gone");
     let mut spec = case.container(&Program::Exit { code: 0 });
-    spec.mounts = vec![Mount {
-        host_path: gone.clone(),
-        container_path: PathBuf::from("/srv"),
-        read_only: false,
-    }];
-    let error = case.start(&spec).await.unwrap_err();
-    assert!(
-        error.to_string().contains(gone.to_str().unwrap()),
-        "{error}"
-    );
-    spec.attempt = 1;
     let file = case.subject.directory().join("file");
     fs::write(&file, "").unwrap();
-    spec.mounts = vec![Mount {
-        host_path: file,
-        container_path: PathBuf::from("/srv"),
-        read_only: false,
-    }];
-    let error = case.start(&spec).await.unwrap_err();
-    assert!(
-        error
-            .to_string()
-            .contains("a file cannot be shown over a directory"),
-        "{error}"
-    );
+    for (source, words) in [
+        (&gone, gone.to_str().unwrap()),
+        (&file, "a file cannot be shown over a directory"),
+    ] {
+        spec.mounts = vec![volume(source, "/srv")];
+        let error = case.start(&spec).await.unwrap_err();
+        assert!(error.to_string().contains(words), "{error}");
+        spec.attempt += 1;
+    }
     case.finish().await;
 }
 
@@ -253,12 +241,7 @@ async fn one_state_directory_has_one_agent() {
 #[tokio::test]
 async fn a_shim_command_that_does_not_work_is_told_at_once() {
     let directory = tempfile::tempdir().unwrap();
-    let config = ProcessConfig {
-        state_dir: directory.path().join("state"),
-        shim_command: vec!["/bin/false".into()],
-        cgroup_parent: None,
-        images: None,
-    };
+    let config = bare_config(directory.path().join("state"), vec!["/bin/false".into()]);
     let error = ProcessRuntime::open(config).await.unwrap_err();
     assert!(matches!(error, OpenError::Shim { .. }), "{error:?}");
 }
@@ -279,9 +262,7 @@ async fn nothing_is_left_when_a_sandbox_is_removed() {
     };
     let status = case.run(&Program::Forever).await;
     assert!(groups() > 0);
-    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
-        panic!("{status:?}")
-    };
+    let pid = pid_of(&status);
     let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap();
     case.runtime().remove_sandbox(&case.sandbox).await.unwrap();
     assert_eq!(groups(), 0);
@@ -320,39 +301,31 @@ async fn a_shim_is_small() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_death_of_the_zygote_ends_no_container_and_prevents_none() {
-    containers_start_after_the_zygote_got(nix::sys::signal::SIGKILL, "(zombie)").await;
+    containers_start_after_the_zygote_got(SIGKILL, "(zombie)").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stopped_zygote_is_replaced() {
-    containers_start_after_the_zygote_got(nix::sys::signal::SIGSTOP, "(stopped)").await;
+    containers_start_after_the_zygote_got(SIGSTOP, "(stopped)").await;
 }
 
 /// The kernel gives the number of an ended mount namespace to the next one that is made.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_end_of_a_container_that_shares_processes_kills_no_stranger() {
-    use nix::sys::signal::{SIGCONT, SIGKILL, SIGSTOP, kill};
     use std::io::Write;
     let mut case = case().await;
     case.runtime().remove_sandbox(&case.sandbox).await.unwrap();
     case.sandbox_spec.attempt += 1;
     case.sandbox_spec.processes = pontoon_runtime::ProcessScope::Pod;
-    case.sandbox = (case.runtime().create_sandbox(&case.sandbox_spec).await).unwrap();
-    let mut spec = case.container(&Program::Forever);
-    (spec.command, spec.args) = (sh("exec sleep 1000"), Vec::new());
+    case.create_sandbox().await;
+    let spec = case.script("exec sleep 1000");
     let started = case.start(&spec).await.unwrap();
-    let ContainerState::Running { pid: Some(pid), .. } = started.state else {
-        panic!("{started:?}");
-    };
-    let shim = nix::unistd::Pid::from_raw(shim_of(&case));
+    let pid = pid_of(&started);
+    let shim = Pid::from_raw(shim_of(&case));
     kill(shim, SIGSTOP).unwrap();
-    kill(nix::unistd::Pid::from_raw(pid), SIGKILL).unwrap();
-    let ended = async {
-        while !(fs::read_to_string(format!("/proc/{pid}/status")).unwrap()).contains("(zombie)") {
-            tokio::task::yield_now().await;
-        }
-    };
-    in_time("end of the program", ended).await;
+    kill(Pid::from_raw(pid), SIGKILL).unwrap();
+    let status = || fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
+    until("end of the program", async || status().contains("(zombie)")).await;
 
     let echoes = |cat: &mut std::process::Child| {
         let mut output = std::io::BufReader::new(cat.stdout.as_mut().unwrap());
@@ -372,7 +345,7 @@ async fn the_end_of_a_container_that_shares_processes_kills_no_stranger() {
     case.finish().await;
 }
 
-async fn containers_start_after_the_zygote_got(signal: nix::sys::signal::Signal, then: &str) {
+async fn containers_start_after_the_zygote_got(signal: Signal, then: &str) {
     let case = case().await;
     let first = case.run(&Program::Forever).await;
     let state = case.subject.state_dir().to_str().unwrap();
@@ -386,17 +359,12 @@ async fn containers_start_after_the_zygote_got(signal: nix::sys::signal::Signal,
     assert!(!zygotes.is_empty());
     for pid in zygotes {
         // A fork has its name too, and may just have ended.
-        let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), signal);
-        let has_ended = || {
+        let _ = kill(Pid::from_raw(pid), signal);
+        let has_ended = async || {
             let status = fs::read_to_string(format!("/proc/{pid}/status"));
             status.map_or(true, |it| it.contains(then) || it.contains("(zombie)"))
         };
-        let ended = async {
-            while !has_ended() {
-                tokio::task::yield_now().await;
-            }
-        };
-        in_time("end of the zygote", ended).await;
+        until("end of the zygote", has_ended).await;
     }
     let mut second = case.container(&Program::Forever);
     second.name = "second".to_owned();
@@ -433,14 +401,8 @@ async fn an_exec_whose_agent_died_before_it_began_runs_nothing_and_ends() {
 async fn a_shim_that_does_not_obey_is_killed_with_its_container() {
     let case = case().await;
     let status = case.run(&Program::Forever).await;
-    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
-        panic!("{status:?}")
-    };
-    nix::sys::signal::kill(
-        nix::unistd::Pid::from_raw(shim_of(&case)),
-        nix::sys::signal::Signal::SIGSTOP,
-    )
-    .unwrap();
+    let pid = pid_of(&status);
+    kill(Pid::from_raw(shim_of(&case)), SIGSTOP).unwrap();
     let exit = case.stop(&status.id, Duration::ZERO).await;
     assert_eq!((exit.reason, exit.exit_code), (ExitReason::Unknown, 137));
     assert!(
@@ -459,15 +421,10 @@ async fn a_directory_with_many_entries_can_take_one_more() {
     for number in 0..1500 {
         fs::write(crowded.join(number.to_string()), "").unwrap();
     }
-    let volume = case.subject.directory().join("volume");
-    fs::create_dir(&volume).unwrap();
-    let mut spec = case.container(&Program::Exit { code: 0 });
-    spec.command = sh(&format!("ls {} | wc -l; ulimit -n", crowded.display()));
-    spec.mounts = vec![Mount {
-        host_path: volume,
-        container_path: crowded.join("new"),
-        read_only: false,
-    }];
+    let source = case.subject.directory().join("volume");
+    fs::create_dir(&source).unwrap();
+    let mut spec = case.script(&format!("ls {} | wc -l; ulimit -n", crowded.display()));
+    spec.mounts = vec![volume(source, crowded.join("new"))];
     let (told, _) = case.output_of(&spec).await;
     let limit = nix::sys::resource::getrlimit(nix::sys::resource::Resource::RLIMIT_NOFILE)
         .unwrap()
@@ -491,12 +448,7 @@ async fn a_start_takes_no_pauses() {
         let begun = Instant::now();
         let status = case.start(&spec).await.unwrap();
         fastest = fastest.min(begun.elapsed());
-        in_time(
-            "stop",
-            case.runtime().stop_container(&status.id, Duration::ZERO),
-        )
-        .await
-        .unwrap();
+        case.stop(&status.id, Duration::ZERO).await;
     }
     case.finish().await;
 }
@@ -507,9 +459,7 @@ async fn an_oom_score_that_cannot_be_set_is_said() {
     let mut spec = case.container(&Program::Forever);
     spec.oom_score_adj = -997;
     let status = case.start(&spec).await.unwrap();
-    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
-        panic!("{status:?}")
-    };
+    let pid = pid_of(&status);
     let have = fs::read_to_string(format!("/proc/{pid}/oom_score_adj")).unwrap();
     assert_eq!(
         have.trim() == "-997",
@@ -554,12 +504,7 @@ async fn neither_execs_nor_containers_leave_zombies() {
     let mut held = FifoReader::open(&fifo);
     let (program, fifo) = (program.display(), fifo.display());
     let script = format!("{program} 1000 & exec 9>{fifo}; echo ready >&9; {program} 1000");
-    let spec = ExecSpec {
-        command: sh(&script),
-        terminal: None,
-        stdin: false,
-        env: Vec::new(),
-    };
+    let spec = specs::shell(&script);
     let session = case.runtime().exec(&status.id, &spec).await.unwrap();
     held.await_writer().await;
     let ExecSession { output, exit, .. } = session;
@@ -582,23 +527,12 @@ async fn a_program_can_open_terminals_and_hears_every_signal() {
     fs::write(&words, "").unwrap();
     // As an agent that was started by nohup.
     // SAFETY: ignoring a signal runs no code of ours.
-    unsafe {
-        nix::sys::signal::signal(
-            nix::sys::signal::Signal::SIGUSR2,
-            nix::sys::signal::SigHandler::SigIgn,
-        )
-    }
-    .unwrap();
-    let mut spec = case.container(&Program::Exit { code: 0 });
-    // As the agent shows the file for termination messages, which does not exist on the node.
-    spec.mounts = vec![Mount {
-        host_path: words,
-        container_path: PathBuf::from("/dev/pontoon-words"),
-        read_only: false,
-    }];
-    spec.command = sh(
+    unsafe { signal(SIGUSR2, SigHandler::SigIgn) }.unwrap();
+    let mut spec = case.script(
         "grep SigIgn /proc/self/status; umask; script -qec 'test -t 1 && echo terminal' /dev/null",
     );
+    // As the agent shows the file for termination messages, which does not exist on the node.
+    spec.mounts = vec![volume(words, "/dev/pontoon-words")];
     spec.run_as = Some(RunAs {
         uid: 1234,
         gid: None,

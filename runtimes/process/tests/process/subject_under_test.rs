@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use pontoon_process::{ImageStore, ProcessConfig, ProcessRuntime};
-use pontoon_runtime::conformance::program::Program;
+use pontoon_runtime::conformance::attempts::volume;
 use pontoon_runtime::conformance::{Subject, images, sample};
 use pontoon_runtime::{ContainerId, Mount, Runtime};
 use std::ffi::OsString;
@@ -206,16 +206,8 @@ impl Subject for ProcessSubject {
     }
 
     fn mounts(&self) -> Vec<Mount> {
-        let shown = Mount {
-            host_path: self.directory.path().to_owned(),
-            container_path: self.directory.path().to_owned(),
-            read_only: false,
-        };
+        let shown = volume(self.directory(), self.directory());
         Vec::from_iter(self.has_images().then_some(shown))
-    }
-
-    fn command(&self, program: &Program) -> Vec<String> {
-        program.shell()
     }
 
     fn directory(&self) -> &Path {
@@ -237,6 +229,9 @@ impl Subject for ProcessSubject {
 pub async fn subject() -> ProcessSubject {
     ProcessSubject::new(true).await
 }
+
+/// Runs a command in namespaces that an ordinary user can make.
+pub const UNSHARE: &str = "unshare --user --map-root-user --mount --net --";
 
 /// Runs the tests of a module again without privileges.
 pub fn run_as_ordinary_user(module: &str, wrapper: &[&str]) {

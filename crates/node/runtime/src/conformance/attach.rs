@@ -4,8 +4,7 @@
 use bytes::Bytes;
 
 use super::case::{Case, Subject, in_time};
-use super::exec;
-use super::program::Program;
+use super::exec::{self, send};
 use crate::contract::exec::{ExecInput, ExecSession, TerminalSize};
 use crate::contract::id::ContainerId;
 use crate::error::RuntimeError;
@@ -18,17 +17,10 @@ async fn attach<S: Subject>(case: &Case<S>, id: &ContainerId) -> Option<ExecSess
     }
 }
 
-async fn send(session: &ExecSession, input: ExecInput) {
-    let sent = in_time("input", session.input.send(input)).await;
-    sent.expect("the session listens");
-}
-
 /// Who attaches to a terminal sees what the program writes, and it reads what they type. The log
 /// has the same.
 pub async fn a_terminal_can_be_attached_to<S: Subject>(case: Case<S>) {
-    let mut spec = case.container(&Program::Script {
-        script: "read word; echo $(stty size) got $word; read word; exit 5".to_owned(),
-    });
+    let mut spec = case.script("read word; echo $(stty size) got $word; read word; exit 5");
     (spec.tty, spec.stdin) = (true, true);
     let status = case.start(&spec).await.expect("it starts");
     if let Some(mut session) = attach(&case, &status.id).await {
@@ -55,9 +47,7 @@ pub async fn a_terminal_can_be_attached_to<S: Subject>(case: Case<S>) {
 
 /// Without a terminal both streams are apart, and input can have an end.
 pub async fn input_ends_with_the_first_who_had_some<S: Subject>(case: Case<S>) {
-    let mut spec = case.container(&Program::Script {
-        script: "cat; echo done >&2; exit 3".to_owned(),
-    });
+    let mut spec = case.script("cat; echo done >&2; exit 3");
     (spec.stdin, spec.stdin_once) = (true, true);
     let status = case.start(&spec).await.expect("it starts");
     if let Some(session) = attach(&case, &status.id).await {

@@ -6,7 +6,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use super::case::{Case, FifoReader, Subject, entries, in_time, joined};
+use super::case::{Case, FifoReader, Subject, in_time};
 use super::exec;
 use super::program::Program;
 use crate::{
@@ -74,9 +74,7 @@ impl Attempts {
         case: &Case<S>,
     ) -> Result<(i32, String), RuntimeError> {
         let exit = case.exit_of(&self.launch(case).await?.id).await;
-        let log = case.log(&self.spec);
-        let text: Vec<u8> = entries(&log).iter().flat_map(joined).collect();
-        Ok((exit.exit_code, String::from_utf8_lossy(&text).into_owned()))
+        Ok((exit.exit_code, case.text(&self.spec)))
     }
 
     /// Runs a script as the next attempt: the exit code, and both streams.
@@ -117,10 +115,7 @@ impl Attempts {
 
 /// Both streams of a script that runs beside a program and must succeed.
 pub async fn beside<S: Subject>(case: &Case<S>, id: &ContainerId, script: &str) -> String {
-    let program = Program::Script {
-        script: format!("({script}) 2>&1"),
-    };
-    let (code, output, _) = exec::run(case, id, &program).await.expect("the exec runs");
+    let (code, output, _) = exec::run_script(case, id, &format!("({script}) 2>&1")).await;
     assert_eq!(code, 0, "{script}: {output}");
     output
 }

@@ -2,7 +2,6 @@
 
 use async_trait::async_trait;
 use futures::StreamExt;
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -13,12 +12,12 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 
 use super::program::Program;
+use super::specs;
 use crate::contract::Runtime;
+use crate::contract::capabilities::Capability;
 use crate::contract::id::{ContainerId, SandboxId};
-use crate::contract::spec::{
-    ContainerSpec, Mount, PodIdentity, Privileges, ProcessScope, ResourceLimits, SandboxSpec,
-};
-use crate::contract::status::{ContainerState, ContainerStatus, Exit, RuntimeEvent};
+use crate::contract::spec::{ContainerSpec, Mount, SandboxSpec};
+use crate::contract::status::{ContainerState, ContainerStatus, Exit, Inventory, RuntimeEvent};
 use crate::error::RuntimeError;
 use crate::limits::CONFORMANCE_WAIT_SECONDS;
 use crate::log::{LogEntry, parse_entry};
@@ -33,10 +32,14 @@ pub trait Subject: Send + Sync {
     async fn restart(&mut self);
 
     /// An image that has `/bin/sh` and the usual tools (or the fake's).
-    fn image(&self) -> String;
+    fn image(&self) -> String {
+        super::sample::PLAIN.to_owned()
+    }
 
     /// The command that does this in such an image.
-    fn command(&self, program: &Program) -> Vec<String>;
+    fn command(&self, program: &Program) -> Vec<String> {
+        program.shell()
+    }
 
     /// A directory that containers see at the same path, for marks and fifos.
     fn directory(&self) -> &Path;
@@ -92,24 +95,14 @@ impl<S: Subject> Case<S> {
     /// Makes a sandbox for a pod of its own.
     pub async fn new(subject: S) -> Self {
         let number = POD.fetch_add(1, Ordering::Relaxed);
-        let pod = PodIdentity {
-            namespace: "default".to_owned(),
-            name: format!("pod-{number}"),
-            uid: format!("{:08x}-0000-4000-8000-{number:012x}", std::process::id()),
-        };
+        let uid = format!("{:08x}-0000-4000-8000-{number:012x}", std::process::id());
         let log_dir = subject.directory().join("logs");
         std::fs::create_dir_all(&log_dir).expect("the subject's directory is writable");
         let sandbox_spec = SandboxSpec {
-            pod,
-            attempt: 0,
-            labels: BTreeMap::new(),
             hostname: "conformance".to_owned(),
-            netns: None,
             resolv_conf: Some("nameserver 192.0.2.53\n".to_owned()),
             hosts: Some("192.0.2.1 conformance\n".to_owned()),
-            limits: ResourceLimits::UNLIMITED,
-            log_dir,
-            processes: ProcessScope::Container,
+            ..specs::sandbox(&format!("pod-{number}"), &uid, &log_dir)
         };
         let sandbox = subject
             .runtime()
@@ -128,25 +121,47 @@ impl<S: Subject> Case<S> {
         self.subject.runtime()
     }
 
+    /// Whether the runtime claims a capability.
+    #[doc(hidden)]
+    pub fn can(&self, capability: Capability) -> bool {
+        self.runtime().capabilities().has(capability)
+    }
+
+    /// What the runtime lists.
+    #[doc(hidden)]
+    pub async fn list(&self) -> Inventory {
+        self.runtime().list().await.expect("a list")
+    }
+
+    /// How the first container that is listed has ended.
+    pub(super) async fn first_exit(&self) -> Exit {
+        match self.list().await.containers.remove(0).state {
+            ContainerState::Exited(exit) => exit,
+            state => panic!("{state:?}"),
+        }
+    }
+
+    /// Makes the sandbox that `sandbox_spec` describes, and goes on with that one.
+    #[doc(hidden)]
+    pub async fn create_sandbox(&mut self) {
+        let made = self.runtime().create_sandbox(&self.sandbox_spec).await;
+        self.sandbox = made.expect("a sandbox is made");
+    }
+
+    /// A container that runs a line of shell.
+    #[doc(hidden)]
+    pub fn script(&self, script: &str) -> ContainerSpec {
+        let script = script.to_owned();
+        self.container(&Program::Script { script })
+    }
+
     /// A container that does this, with nothing special.
     pub fn container(&self, program: &Program) -> ContainerSpec {
         ContainerSpec {
-            name: "main".to_owned(),
-            attempt: 0,
-            image: self.subject.image(),
             command: self.subject.command(program),
-            args: Vec::new(),
             env: vec![("PATH".to_owned(), "/usr/local/bin:/usr/bin:/bin".to_owned())],
-            working_dir: None,
             mounts: self.subject.mounts(),
-            limits: ResourceLimits::UNLIMITED,
-            oom_score_adj: 0,
-            tty: false,
-            stdin: false,
-            stdin_once: false,
-            log_path: self.sandbox_spec.log_dir.join("main-0.log"),
-            run_as: None,
-            privileges: Privileges::default(),
+            ..specs::container(&self.subject.image(), &[], &self.sandbox_spec.log_dir)
         }
     }
 
@@ -192,9 +207,15 @@ impl<S: Subject> Case<S> {
     /// What a program that ends wrote to its streams, joined.
     pub async fn output_of(&self, spec: &ContainerSpec) -> (String, Exit) {
         let exit = self.run_to_end(spec).await;
+        (self.text(spec), exit)
+    }
+
+    /// What a container has written to its streams so far, joined.
+    #[doc(hidden)]
+    pub fn text(&self, spec: &ContainerSpec) -> String {
         let log = self.log(spec);
         let text: Vec<u8> = entries(&log).iter().flat_map(joined).collect();
-        (String::from_utf8_lossy(&text).into_owned(), exit)
+        String::from_utf8_lossy(&text).into_owned()
     }
 
     /// A fifo that containers can reach.
@@ -223,6 +244,16 @@ impl<S: Subject> Case<S> {
             left.sandboxes.is_empty() && left.containers.is_empty(),
             "left behind: {left:?}"
         );
+    }
+}
+
+/// The process of a container that must be running.
+#[doc(hidden)]
+#[track_caller]
+pub fn pid_of(status: &ContainerStatus) -> i32 {
+    match status.state {
+        ContainerState::Running { pid: Some(pid), .. } => pid,
+        _ => panic!("no process: {status:?}"),
     }
 }
 

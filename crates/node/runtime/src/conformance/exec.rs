@@ -5,18 +5,30 @@ use std::time::Duration;
 
 use super::case::{Case, FifoReader, Subject, in_time, tell_fifo};
 use super::program::Program;
+use super::specs;
 use crate::contract::capabilities::Capability;
 use crate::contract::exec::{ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize};
 use crate::contract::id::ContainerId;
 use crate::error::RuntimeError;
 
-fn plain(command: Vec<String>) -> ExecSpec {
-    ExecSpec {
-        command,
-        terminal: None,
-        stdin: false,
-        env: Vec::new(),
-    }
+pub(super) async fn send(session: &ExecSession, input: ExecInput) {
+    let sent = in_time("input", session.input.send(input)).await;
+    sent.expect("the session listens");
+}
+
+async fn begin<S: Subject>(case: &Case<S>, id: &ContainerId, spec: &ExecSpec) -> ExecSession {
+    case.runtime().exec(id, spec).await.expect("it runs")
+}
+
+/// Runs a line of shell to its end: code, standard output, standard error.
+pub(super) async fn run_script<S: Subject>(
+    case: &Case<S>,
+    id: &ContainerId,
+    script: &str,
+) -> (i32, String, String) {
+    let script = script.to_owned();
+    let told = run(case, id, &Program::Script { script }).await;
+    told.expect("it runs")
 }
 
 /// Runs a command to its end: code, standard output, standard error.
@@ -25,7 +37,7 @@ pub async fn run<S: Subject>(
     id: &ContainerId,
     program: &Program,
 ) -> Result<(i32, String, String), RuntimeError> {
-    let spec = plain(case.subject.command(program));
+    let spec = specs::exec(case.subject.command(program));
     in_time("exec", async {
         collect(case.runtime().exec(id, &spec).await?).await
     })
@@ -83,23 +95,15 @@ pub async fn an_exec_sees_the_environment<S: Subject>(case: Case<S>) {
 /// Input reaches the command, and its end ends it.
 pub async fn an_exec_takes_input<S: Subject>(case: Case<S>) {
     let status = case.run(&Program::Forever).await;
-    let mut spec = plain(case.subject.command(&Program::Echo));
+    let mut spec = specs::exec(case.subject.command(&Program::Echo));
     spec.stdin = true;
-    let session = case
-        .runtime()
-        .exec(&status.id, &spec)
-        .await
-        .expect("it runs");
-    session
-        .input
-        .send(ExecInput::Stdin(Bytes::from_static(b"a\0b\xff\n")))
-        .await
-        .expect("it listens");
-    session
-        .input
-        .send(ExecInput::StdinClosed)
-        .await
-        .expect("it listens");
+    let session = begin(&case, &status.id, &spec).await;
+    send(
+        &session,
+        ExecInput::Stdin(Bytes::from_static(b"a\0b\xff\n")),
+    )
+    .await;
+    send(&session, ExecInput::StdinClosed).await;
     let (code, stdout, _) = in_time("exec", collect(session)).await.expect("it ends");
     assert_eq!((code, stdout.as_str()), (0, "a\0b\u{fffd}\n"));
     case.finish().await;
@@ -108,41 +112,26 @@ pub async fn an_exec_takes_input<S: Subject>(case: Case<S>) {
 /// A terminal has the size asked for, and follows a resize.
 pub async fn an_exec_with_a_terminal_knows_its_size<S: Subject>(case: Case<S>) {
     let status = case.run(&Program::Forever).await;
-    let mut spec = plain(case.subject.command(&Program::TerminalSize));
+    let mut spec = specs::exec(case.subject.command(&Program::TerminalSize));
     spec.terminal = Some(TerminalSize {
         columns: 111,
         rows: 33,
     });
     spec.stdin = true;
-    let mut session = case
-        .runtime()
-        .exec(&status.id, &spec)
-        .await
-        .expect("it runs");
+    let mut session = begin(&case, &status.id, &spec).await;
+    let new_line = || ExecInput::Stdin(Bytes::from_static(b"\n"));
     if case.subject.sizes_terminals_late() {
-        let again = ExecInput::Stdin(Bytes::from_static(b"\n"));
-        session.input.send(again).await.expect("it listens");
+        send(&session, new_line()).await;
     }
     read_until(&mut session, "33 111").await;
-    session
-        .input
-        .send(ExecInput::Resize(TerminalSize {
-            columns: 80,
-            rows: 24,
-        }))
-        .await
-        .expect("it listens");
-    session
-        .input
-        .send(ExecInput::Stdin(Bytes::from_static(b"\n")))
-        .await
-        .expect("it listens");
+    let smaller = TerminalSize {
+        columns: 80,
+        rows: 24,
+    };
+    send(&session, ExecInput::Resize(smaller)).await;
+    send(&session, new_line()).await;
     read_until(&mut session, "24 80").await;
-    session
-        .input
-        .send(ExecInput::StdinClosed)
-        .await
-        .expect("it listens");
+    send(&session, ExecInput::StdinClosed).await;
     assert_eq!(
         in_time("exec", collect(session)).await.expect("it ends").0,
         0
@@ -198,11 +187,7 @@ pub async fn an_exec_needs_a_running_container<S: Subject>(case: Case<S>) {
 
 /// A command whose caller has gone is killed.
 pub async fn a_dropped_exec_is_killed<S: Subject>(case: Case<S>) {
-    if case
-        .runtime()
-        .capabilities()
-        .has(Capability::KillDescendants)
-    {
+    if case.can(Capability::KillDescendants) {
         let status = case.run(&Program::Forever).await;
         let (session, held) = hold(&case, &status.id).await;
         drop(session);
@@ -213,11 +198,7 @@ pub async fn a_dropped_exec_is_killed<S: Subject>(case: Case<S>) {
 
 /// A command dies with its container.
 pub async fn an_exec_ends_with_its_container<S: Subject>(case: Case<S>) {
-    if case
-        .runtime()
-        .capabilities()
-        .has(Capability::KillDescendants)
-    {
+    if case.can(Capability::KillDescendants) {
         let status = case.run(&Program::Forever).await;
         let (session, held) = hold(&case, &status.id).await;
         case.stop(&status.id, Duration::ZERO).await;
@@ -244,7 +225,7 @@ pub async fn what_an_exec_started_goes_with_its_caller<S: Subject>(case: Case<S>
             format!("(setsid sh -c '{keep}' &); exit 0"),
         ] {
             let mut descendant = FifoReader::open(&fifo);
-            let spec = plain(case.subject.command(&Program::Script { script }));
+            let spec = specs::exec(case.subject.command(&Program::Script { script }));
             let session = runtime.exec(&status.id, &spec).await.expect("it runs");
             descendant.await_writer().await;
             drop(session);
@@ -258,8 +239,7 @@ pub async fn what_an_exec_started_goes_with_its_caller<S: Subject>(case: Case<S>
 
 /// A server that a command starts and leaves to itself runs on after the command has ended.
 pub async fn what_an_exec_leaves_running_stays<S: Subject>(case: Case<S>) {
-    let runtime = case.runtime();
-    if runtime.capabilities().has(Capability::PidNamespace) {
+    if case.can(Capability::PidNamespace) {
         let status = case.run(&Program::Forever).await;
         let (go, answer) = (case.fifo("go"), case.fifo("answer"));
         let mut server = FifoReader::open(&answer);
@@ -280,8 +260,8 @@ pub async fn what_an_exec_leaves_running_stays<S: Subject>(case: Case<S>) {
 async fn hold<S: Subject>(case: &Case<S>, id: &ContainerId) -> (ExecSession, FifoReader) {
     let fifo = case.fifo("held");
     let mut held = FifoReader::open(&fifo);
-    let spec = plain(case.subject.command(&Program::Hold { fifo }));
-    let session = case.runtime().exec(id, &spec).await.expect("it runs");
+    let spec = specs::exec(case.subject.command(&Program::Hold { fifo }));
+    let session = begin(case, id, &spec).await;
     held.await_writer().await;
     (session, held)
 }

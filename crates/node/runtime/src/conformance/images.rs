@@ -5,11 +5,11 @@
 use futures::StreamExt;
 use std::time::Duration;
 
+use super::attempts::volume;
 use super::case::{Case, FifoReader, Subject};
-use super::exec;
+use super::exec::run_script;
 use super::program::Program;
 use super::sample::{self, TALKATIVE};
-use crate::contract::id::ContainerId;
 use crate::contract::image::ImageRequest;
 use crate::contract::loaded::LoadedImage;
 use crate::contract::spec::{ContainerSpec, PullPolicy, RunAs, Seccomp};
@@ -89,11 +89,7 @@ pub async fn an_image_has_an_environment<S: Subject>(case: Case<S>) {
         assert_eq!(case.output_of(&spec).await.0, expected);
         next(&mut spec, "exec sleep 1000");
         let status = case.start(&spec).await.expect("it starts");
-        let script = Program::Script {
-            script: script.to_owned(),
-        };
-        let told = exec::run(&case, &status.id, &script).await;
-        assert_eq!(told.expect("it runs").1, expected);
+        assert_eq!(run_script(&case, &status.id, script).await.1, expected);
         next(&mut spec, "pwd");
         spec.working_dir = Some("/usr".into());
         assert_eq!(case.output_of(&spec).await.0, "/usr\n");
@@ -104,7 +100,7 @@ pub async fn an_image_has_an_environment<S: Subject>(case: Case<S>) {
 /// An image names its user by a name of its own /etc/passwd.
 pub async fn an_image_has_a_user<S: Subject>(case: Case<S>) {
     use crate::contract::capabilities::Capability;
-    let can = case.runtime().capabilities().has(Capability::RunAsUser);
+    let can = case.can(Capability::RunAsUser);
     if has_images(&case).await && can {
         let mut spec = silent(&case);
         let script = "echo $(id -u):$(id -g) $(id -G) $HOME; grep CapEff /proc/self/status";
@@ -114,11 +110,7 @@ pub async fn an_image_has_a_user<S: Subject>(case: Case<S>) {
         assert_eq!(told, expected);
         next(&mut spec, "exec sleep 1000");
         let status = case.start(&spec).await.expect("it starts");
-        let script = Program::Script {
-            script: script.to_owned(),
-        };
-        let told = exec::run(&case, &status.id, &script).await;
-        assert_eq!(told.expect("it runs").1, expected);
+        assert_eq!(run_script(&case, &status.id, script).await.1, expected);
         next(&mut spec, "echo $(id -u):$(id -g) $(id -G)");
         spec.run_as = Some(RunAs {
             uid: RunAs::IMAGE_USER,
@@ -227,11 +219,7 @@ pub async fn capabilities_are_the_pods_choice<S: Subject>(case: Case<S>) {
         assert_eq!(case.output_of(&spec).await.0, few);
         next(&mut spec, "exec sleep 1000");
         let status = case.start(&spec).await.expect("it starts");
-        let script = Program::Script {
-            script: script.to_owned(),
-        };
-        let told = exec::run(&case, &status.id, &script).await;
-        assert_eq!(told.expect("it runs").1, few);
+        assert_eq!(run_script(&case, &status.id, script).await.1, few);
     }
     case.finish().await;
 }
@@ -288,18 +276,11 @@ pub async fn devices_are_the_usual_ones<S: Subject>(case: Case<S>) {
 
 /// A device of the node that is mounted into a container works there.
 pub async fn a_mounted_device_can_be_opened<S: Subject>(case: Case<S>) {
-    let is_root = case
-        .runtime()
-        .capabilities()
-        .has(crate::Capability::RunAsUser);
+    let is_root = case.can(crate::Capability::RunAsUser);
     if has_images(&case).await && is_root {
         let mut spec = case.container(&Program::Exit { code: 0 });
         // No runtime permits this device by itself, and opening it has no effect.
-        spec.mounts.push(crate::Mount {
-            host_path: "/dev/fuse".into(),
-            container_path: "/dev/given".into(),
-            read_only: false,
-        });
+        spec.mounts.push(volume("/dev/fuse", "/dev/given"));
         next(&mut spec, "test -c /dev/given && exec 9<>/dev/given");
         let (told, exit) = case.output_of(&spec).await;
         assert_eq!(exit.exit_code, 0, "{told}");
@@ -333,7 +314,8 @@ pub async fn images_are_listed_and_removed<S: Subject>(case: Case<S>) {
             matches!(refused, Err(RuntimeError::ImageNotFound { .. })),
             "{refused:?}"
         );
-        keeps_its_files(&case, &running).await;
+        let (_, told, _) = run_script(&case, &running, "cat /srv/replaced").await;
+        assert_eq!(told, "of the upper layer\n");
     }
     case.finish().await;
 }
@@ -379,14 +361,6 @@ pub async fn a_loaded_image_comes_back_from_its_export<S: Subject>(case: Case<S>
         assert_eq!(listed().await, Some(image));
     }
     case.finish().await;
-}
-
-async fn keeps_its_files<S: Subject>(case: &Case<S>, running: &ContainerId) {
-    let script = Program::Script {
-        script: "cat /srv/replaced".to_owned(),
-    };
-    let told = exec::run(case, running, &script).await.expect("it runs");
-    assert_eq!(told.1, "of the upper layer\n");
 }
 
 /// Loads the images of the suite into a runtime; for a subject's own preparation.

@@ -9,7 +9,7 @@ use crate::contract::status::ExitReason;
 
 /// True when the capability is there; otherwise checks that its absence is said.
 async fn can<S: Subject>(case: &Case<S>, capability: Capability, spec: &mut ContainerSpec) -> bool {
-    if case.runtime().capabilities().has(capability) {
+    if case.can(capability) {
         return true;
     }
     if case
@@ -88,12 +88,12 @@ pub async fn a_pids_limit_holds<S: Subject>(case: Case<S>) {
 
 /// Usage of a running container is measured.
 pub async fn usage_is_measured<S: Subject>(case: Case<S>) {
-    if case.runtime().capabilities().has(Capability::Stats) {
+    if case.can(Capability::Stats) {
         let status = case.run(&Program::Forever).await;
         let stats = case.runtime().stats(&status.id).await.expect("it runs");
         assert!(stats.pids.is_none_or(|pids| pids > 0), "{stats:?}");
         // The kernel's own count of a small process' pages is batched and may still read 0; a group's is exact.
-        let exact = case.runtime().capabilities().has(Capability::MemoryLimit);
+        let exact = case.can(Capability::MemoryLimit);
         assert!(stats.memory_working_set_bytes > 0 || !exact, "{stats:?}");
         if let Some(group) = case.runtime().container_group(&status.id).filter(|_| exact) {
             let all = group.counters();
@@ -114,7 +114,7 @@ pub async fn usage_is_measured<S: Subject>(case: Case<S>) {
 #[doc(hidden)]
 pub async fn a_container_can_be_frozen<S: Subject>(case: Case<S>) {
     let id = case.run(&Program::Forever).await.id;
-    let has_cgroups = case.runtime().capabilities().has(Capability::MemoryLimit);
+    let has_cgroups = case.can(Capability::MemoryLimit);
     if let Some(group) = case.runtime().container_group(&id).filter(|_| has_cgroups) {
         let freezer = Freezer::of(&group).expect("the node has a freezer");
         assert!(!freezer.is_frozen());

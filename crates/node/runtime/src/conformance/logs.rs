@@ -5,6 +5,12 @@ use super::program::Program;
 use crate::limits::LOG_LINE_BYTES;
 use crate::log::LogStream;
 
+async fn log_of<S: Subject>(case: &Case<S>, program: &Program) -> Vec<u8> {
+    let spec = case.container(program);
+    case.run_to_end(&spec).await;
+    case.log(&spec)
+}
+
 /// Both streams arrive, each under its name.
 pub async fn both_streams_are_logged<S: Subject>(case: Case<S>) {
     let print = Program::Print {
@@ -12,9 +18,7 @@ pub async fn both_streams_are_logged<S: Subject>(case: Case<S>) {
         stderr: "three\n".to_owned(),
         code: 0,
     };
-    let spec = case.container(&print);
-    case.run_to_end(&spec).await;
-    let log = case.log(&spec);
+    let log = log_of(&case, &print).await;
     let text_of = |stream| -> Vec<&[u8]> {
         entries(&log)
             .iter()
@@ -34,9 +38,7 @@ pub async fn a_last_line_without_an_end_is_partial<S: Subject>(case: Case<S>) {
         stderr: String::new(),
         code: 3,
     };
-    let spec = case.container(&print);
-    case.run_to_end(&spec).await;
-    let log = case.log(&spec);
+    let log = log_of(&case, &print).await;
     let tags: Vec<_> = entries(&log)
         .iter()
         .map(|entry| (entry.text, entry.partial))
@@ -51,9 +53,7 @@ pub async fn a_last_line_without_an_end_is_partial<S: Subject>(case: Case<S>) {
 /// A line longer than an entry is cut and can be joined again.
 pub async fn a_long_line_is_cut_and_joins_again<S: Subject>(case: Case<S>) {
     let bytes = LOG_LINE_BYTES * 3 + 17;
-    let spec = case.container(&Program::PrintLongLine { bytes });
-    case.run_to_end(&spec).await;
-    let log = case.log(&spec);
+    let log = log_of(&case, &Program::PrintLongLine { bytes }).await;
     let entries = entries(&log);
     assert!(
         entries.len() >= 4
@@ -69,9 +69,7 @@ pub async fn a_long_line_is_cut_and_joins_again<S: Subject>(case: Case<S>) {
 
 /// Output is bytes, not text.
 pub async fn binary_output_is_kept<S: Subject>(case: Case<S>) {
-    let spec = case.container(&Program::PrintBinary);
-    case.run_to_end(&spec).await;
-    let log = case.log(&spec);
+    let log = log_of(&case, &Program::PrintBinary).await;
     let bytes: Vec<u8> = entries(&log).iter().flat_map(joined).collect();
     assert_eq!(bytes, (0..=255).collect::<Vec<u8>>());
     case.finish().await;

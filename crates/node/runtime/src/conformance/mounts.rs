@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use super::attempts::volume;
 use super::case::{Case, Subject};
 use super::program::Program;
 use crate::contract::capabilities::Capability;
@@ -9,11 +10,7 @@ use crate::contract::spec::Mount;
 
 /// A volume appears at any path, existing or not, and what is written there is in the volume.
 pub async fn a_volume_appears_at_any_path<S: Subject>(case: Case<S>) {
-    if case
-        .runtime()
-        .capabilities()
-        .has(Capability::MountNamespace)
-    {
+    if case.can(Capability::MountNamespace) {
         for (attempt, path) in [
             "/pontoon-conformance/deep/data",
             "/usr/share/pontoon-conformance",
@@ -31,36 +28,24 @@ pub async fn a_volume_appears_at_any_path<S: Subject>(case: Case<S>) {
             };
             let mut spec = case.container(&write);
             spec.attempt = attempt as u32;
-            spec.mounts.push(Mount {
-                host_path: host_path.clone(),
-                container_path,
-                read_only: false,
-            });
+            spec.mounts.push(volume(&host_path, container_path));
             assert_eq!(case.run_to_end(&spec).await.exit_code, 0, "{path}");
             assert_eq!(
                 std::fs::read_to_string(host_path.join("file")).expect("the file"),
                 "kept"
             );
         }
-        assert!(
-            !PathBuf::from("/pontoon-conformance").exists(),
-            "the node's own file system was changed"
-        );
-        assert!(
-            !PathBuf::from("/usr/share/pontoon-conformance").exists(),
-            "the node's own file system was changed"
-        );
+        for path in ["/pontoon-conformance", "/usr/share/pontoon-conformance"] {
+            let is_made = PathBuf::from(path).exists();
+            assert!(!is_made, "the node's own file system was changed: {path}");
+        }
     }
     case.finish().await;
 }
 
 /// A read-only volume can be read and not written.
 pub async fn a_read_only_volume_refuses_writes<S: Subject>(case: Case<S>) {
-    if case
-        .runtime()
-        .capabilities()
-        .has(Capability::MountNamespace)
-    {
+    if case.can(Capability::MountNamespace) {
         let host_path = case.subject.directory().join("volume");
         std::fs::create_dir(&host_path).expect("a directory");
         std::fs::write(host_path.join("file"), "fixed\n").expect("a file");
@@ -86,11 +71,7 @@ pub async fn a_read_only_volume_refuses_writes<S: Subject>(case: Case<S>) {
 
 /// The pod's own resolv.conf and hosts are what a program reads.
 pub async fn network_files_are_the_pods_own<S: Subject>(case: Case<S>) {
-    if case
-        .runtime()
-        .capabilities()
-        .has(Capability::MountNamespace)
-    {
+    if case.can(Capability::MountNamespace) {
         let mut spec = case.container(&Program::PrintFile {
             path: PathBuf::from("/etc/resolv.conf"),
         });
@@ -108,8 +89,7 @@ pub async fn network_files_are_the_pods_own<S: Subject>(case: Case<S>) {
 /// Outer volumes are mounted before inner ones, also where the outer one is read-only or holds the
 /// pod's own files.
 pub async fn a_volume_inside_another_is_shown_whatever_the_order<S: Subject>(case: Case<S>) {
-    let runtime = case.runtime();
-    if runtime.capabilities().has(Capability::MountNamespace) {
+    if case.can(Capability::MountNamespace) {
         let mount = |name: &str, at: &str, read_only| {
             let host_path = case.subject.directory().join(name);
             std::fs::create_dir(&host_path).expect("a directory");
@@ -121,9 +101,7 @@ pub async fn a_volume_inside_another_is_shown_whatever_the_order<S: Subject>(cas
             }
         };
         let script = "cd /pontoon-outer; cat name a/name a/b/name; touch a/b/new a/new && touch new || cat /etc/hosts";
-        let mut spec = case.container(&Program::Script {
-            script: script.to_owned(),
-        });
+        let mut spec = case.script(script);
         spec.mounts = vec![
             mount("third", "/pontoon-outer/a/b", false),
             mount("second", "/pontoon-outer/a", false),

@@ -3,15 +3,16 @@
 use std::path::Path;
 
 use super::attempts::{Attempts, volume};
-use super::case::{Case, Subject};
+use super::case::{Case, Subject, pid_of};
 use super::exec::collect;
+use super::specs;
+use crate::Capability;
 use crate::exec_user::{AccountFiles, ExecOverrides};
 use crate::ulimits;
-use crate::{Capability, ContainerState, ExecSpec};
 
 /// Ulimits, a tmpfs, and a command with another user and directory.
 pub async fn a_container_and_its_commands_get_dockers_options<S: Subject>(case: Case<S>) {
-    if case.subject.has_images() && case.runtime().capabilities().has(Capability::RunAsUser) {
+    if case.subject.has_images() && case.can(Capability::RunAsUser) {
         let mut main = Attempts::of(&case, "main");
         main.options.ulimits = vec![ulimits::within_node("nofile", 200, 200).expect("it exists")];
         main.spec.mounts.push(volume(&main.shared, "/memory"));
@@ -23,21 +24,13 @@ pub async fn a_container_and_its_commands_get_dockers_options<S: Subject>(case: 
         let (id, output) = main.stay(&case, script).await;
         assert_eq!(output, "200\n7:750\n1\n");
         let status = case.runtime().container_status(&id).await;
-        let Ok(ContainerState::Running { pid: Some(pid), .. }) = status.map(|it| it.state) else {
-            panic!("the program has no process");
-        };
+        let pid = pid_of(&status.expect("it is listed"));
         let files = AccountFiles::read(Path::new(&format!("/proc/{pid}/root")));
         let overrides = ExecOverrides {
             user: files.expect("its root is open").user("7:8").ok(),
             working_dir: Some("/memory".into()),
         };
-        let script = "ulimit -n; pwd; : > file; stat -c %u:%g file";
-        let spec = ExecSpec {
-            command: ["/bin/sh", "-c", script].map(str::to_owned).to_vec(),
-            terminal: None,
-            stdin: false,
-            env: Vec::new(),
-        };
+        let spec = specs::shell("ulimit -n; pwd; : > file; stat -c %u:%g file");
         let session = case.runtime().exec_with(&id, &spec, &overrides).await;
         let (_, output, errors) = collect(session.expect("it starts")).await.expect("it ends");
         assert_eq!(output, "200\n/memory\n7:8\n", "{errors}");

@@ -5,13 +5,13 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt, chown};
 
 use super::attempts::{Attempts, beside, make_sandbox, renew, user};
-use super::case::{Case, Subject};
+use super::case::{Case, Subject, pid_of};
 use super::devices::changeable_devices;
 use super::images::has_images;
 use super::profiles::assert_waits;
 use super::rights::RIGHTS;
 use super::sample::Variant;
-use crate::{ContainerState, ProcessScope, Protection, SandboxSpec, Seccomp};
+use crate::{ProcessScope, Protection, SandboxSpec, Seccomp};
 
 /// How many ids Kubernetes gives a pod.
 const IDS: u32 = 65536;
@@ -30,9 +30,7 @@ async fn first_id<S: Subject>(case: &Case<S>, name: &str) -> u32 {
     let script = "echo $(id -u) $(cat /proc/self/uid_map /proc/self/gid_map)";
     let (id, output) = Attempts::of(case, name).stay(case, script).await;
     let status = case.runtime().container_status(&id).await;
-    let Ok(ContainerState::Running { pid: Some(pid), .. }) = status.map(|it| it.state) else {
-        panic!("{id} does not run");
-    };
+    let pid = pid_of(&status.expect("it is listed"));
     let process = fs::metadata(format!("/proc/{pid}"));
     let first = process.expect("the program runs").uid();
     assert_eq!(output, format!("0 0 {first} {IDS} 0 {first} {IDS}\n"));

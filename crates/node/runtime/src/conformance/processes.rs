@@ -1,7 +1,6 @@
 //! Which processes a container sees.
 
 use super::case::{Case, Subject};
-use super::program::Program;
 use crate::contract::capabilities::Capability;
 use crate::contract::spec::ProcessScope;
 
@@ -14,8 +13,7 @@ pub(super) async fn choose<S: Subject>(case: &mut Case<S>, scope: ProcessScope) 
     let former = case.sandbox.clone();
     case.sandbox_spec.attempt += 1;
     case.sandbox_spec.processes = scope;
-    let made = runtime.create_sandbox(&case.sandbox_spec).await;
-    case.sandbox = made.expect("a sandbox is made");
+    case.create_sandbox().await;
     let removed = runtime.remove_sandbox(&former).await;
     removed.expect("the former one is removed");
 }
@@ -23,17 +21,12 @@ pub(super) async fn choose<S: Subject>(case: &mut Case<S>, scope: ProcessScope) 
 /// Containers that share the pod's processes see each other, and one can end while the others go
 /// on.
 pub async fn containers_can_share_their_processes<S: Subject>(mut case: Case<S>) {
-    let runtime = case.runtime();
-    if runtime.capabilities().has(Capability::PidNamespace) {
+    if case.can(Capability::PidNamespace) {
         choose(&mut case, ProcessScope::Pod).await;
-        let mut first = case.container(&Program::Script {
-            script: "sleep 1000 & sleep 1000".to_owned(),
-        });
+        let mut first = case.script("sleep 1000 & sleep 1000");
         first.name = "first".to_owned();
         let first = case.start(&first).await.expect("it starts").id;
-        let spec = case.container(&Program::Script {
-            script: LIST.to_owned(),
-        });
+        let spec = case.script(LIST);
         let (told, exit) = case.output_of(&spec).await;
         assert_eq!(exit.exit_code, 0);
         assert!(told.lines().count() < 12, "these are the node's: {told}");
@@ -51,13 +44,10 @@ pub async fn containers_can_share_their_processes<S: Subject>(mut case: Case<S>)
 
 /// A container that shares the node's processes sees them.
 pub async fn a_container_can_see_the_nodes_processes<S: Subject>(mut case: Case<S>) {
-    let runtime = case.runtime();
-    if runtime.capabilities().has(Capability::PidNamespace) {
+    if case.can(Capability::PidNamespace) {
         choose(&mut case, ProcessScope::Node).await;
         let own = std::fs::read_link("/proc/self").expect("/proc is there");
-        let spec = case.container(&Program::Script {
-            script: format!("test -e /proc/{}/comm", own.display()),
-        });
+        let spec = case.script(&format!("test -e /proc/{}/comm", own.display()));
         assert_eq!(case.run_to_end(&spec).await.exit_code, 0);
     }
     case.finish().await;

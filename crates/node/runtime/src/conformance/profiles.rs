@@ -89,7 +89,7 @@ pub(super) async fn assert_waits<S: Subject>(case: &Case<S>, main: &Attempts, re
         Err(RuntimeError::NotPermitted { message }) if message.contains(reason) => {}
         other => panic!("not refused for {reason}: {other:?}"),
     }
-    let listed = case.runtime().list().await.expect("a list").containers;
+    let listed = case.list().await.containers;
     let waits = |it: &ContainerStatus| it.state == ContainerState::Created;
     assert!(listed.iter().all(waits), "{listed:?}");
 }

@@ -53,11 +53,7 @@ pub async fn an_end_is_remembered<S: Subject>(mut case: Case<S>) {
     let spec = case.container(&print);
     let before = case.run_to_end(&spec).await;
     case.subject.restart().await;
-    let inventory = case.runtime().list().await.expect("a list");
-    match &inventory.containers[0].state {
-        ContainerState::Exited(exit) => assert_eq!(*exit, before),
-        state => panic!("{state:?}"),
-    }
+    assert_eq!(case.first_exit().await, before);
     case.finish().await;
 }
 
@@ -67,11 +63,7 @@ pub async fn a_failed_start_is_remembered<S: Subject>(mut case: Case<S>) {
         .await
         .expect_err("no such program");
     case.subject.restart().await;
-    let inventory = case.runtime().list().await.expect("a list");
-    match &inventory.containers[0].state {
-        ContainerState::Exited(exit) => assert_eq!(exit.reason, ExitReason::StartError),
-        state => panic!("{state:?}"),
-    }
+    assert_eq!(case.first_exit().await.reason, ExitReason::StartError);
     case.finish().await;
 }
 

@@ -10,7 +10,8 @@ use super::attempts::{Attempts, beside, renew, user};
 use super::case::{Case, Subject, in_time};
 use super::images::has_images;
 use super::sample::Variant;
-use crate::{Capability, ExecSpec, ProcessScope, Seccomp};
+use super::specs;
+use crate::{Capability, ProcessScope, Seccomp};
 
 /// Prints everything that confines a process.
 pub(super) const RIGHTS: &str = "grep -E '^(Umask|[UG]id|Groups|Cap|NoNewPrivs|Seccomp)' /proc/self/status; \
@@ -28,7 +29,7 @@ pub async fn an_exec_has_the_rights_of_the_program<S: Subject>(mut case: Case<S>
         let usual = same_rights(&case, &mut main).await;
         assert!(usual.contains("CapPrm:\t00000000a80425fb\n"), "{usual}");
         assert!(usual.contains("NoNewPrivs:\t0\nSeccomp:\t2\n"), "{usual}");
-        if case.runtime().capabilities().has(Capability::RunAsUser) {
+        if case.can(Capability::RunAsUser) {
             main.spec.run_as = user(1);
             let unprivileged = same_rights(&case, &mut main).await;
             let expected = ["Uid:\t1\t1\t1\t1\n", "CapPrm:\t0000000000000000\n"];
@@ -67,14 +68,8 @@ pub async fn no_visible_process_has_more_rights<S: Subject>(mut case: Case<S>) {
             main.spec.privileges.seccomp = Seccomp::RuntimeDefault;
             main.spec.privileges.no_new_privileges = true;
             let (id, program) = main.stay(&case, RIGHTS).await;
-            let command = ExecSpec {
-                command: ["/bin/sh", "-c", "echo; read end"]
-                    .map(str::to_owned)
-                    .into(),
-                terminal: None,
-                stdin: true,
-                env: Vec::new(),
-            };
+            let mut command = specs::shell("echo; read end");
+            command.stdin = true;
             let mut exec = case.runtime().exec(&id, &command).await.expect("it runs");
             in_time("a line of the exec", exec.output.recv()).await;
             let visible = visible_to(&program);

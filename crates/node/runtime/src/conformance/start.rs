@@ -51,7 +51,7 @@ pub async fn a_running_container_is_listed<S: Subject>(case: Case<S>) {
         matches!(started.state, ContainerState::Running { .. }),
         "{started:?}"
     );
-    let inventory = case.runtime().list().await.expect("a list");
+    let inventory = case.list().await;
     assert_eq!(inventory.sandboxes.len(), 1);
     assert_eq!(inventory.sandboxes[0].pod, case.sandbox_spec.pod);
     assert_eq!(inventory.containers, std::slice::from_ref(&started));
@@ -89,8 +89,7 @@ const MISSING_DIRECTORY: &str = "/pontoon-conformance/no-such-directory";
 
 /// A missing working directory is made inside the container, and nowhere else.
 pub async fn a_missing_working_directory_is_made<S: Subject>(case: Case<S>) {
-    let runtime = case.runtime();
-    if runtime.capabilities().has(Capability::MountNamespace) {
+    if case.can(Capability::MountNamespace) {
         let mut spec = case.container(&Program::PrintWorkingDirectory);
         spec.working_dir = Some(PathBuf::from(MISSING_DIRECTORY));
         let told = case.output_of(&spec).await.0;
@@ -103,8 +102,7 @@ pub async fn a_missing_working_directory_is_made<S: Subject>(case: Case<S>) {
 
 /// Where a runtime cannot make a working directory, the error names it.
 pub async fn a_missing_working_directory_is_a_start_error<S: Subject>(case: Case<S>) {
-    let runtime = case.runtime();
-    if !runtime.capabilities().has(Capability::MountNamespace) {
+    if !case.can(Capability::MountNamespace) {
         let mut spec = case.container(&Program::Exit { code: 0 });
         spec.working_dir = Some(PathBuf::from(MISSING_DIRECTORY));
         let error = case.start(&spec).await.expect_err("it does not exist");
@@ -119,34 +117,24 @@ pub async fn a_missing_working_directory_is_a_start_error<S: Subject>(case: Case
 }
 
 async fn assert_recorded<S: Subject>(case: &Case<S>, reason: ExitReason) {
-    let inventory = case.runtime().list().await.expect("a list");
-    match &inventory.containers[0].state {
-        ContainerState::Exited(exit) => {
-            assert_eq!(
-                (exit.reason, exit.exit_code, exit.started_at),
-                (reason, 128, None)
-            );
-            assert!(!exit.message.is_empty());
-        }
-        state => panic!("{state:?}"),
-    }
+    let exit = case.first_exit().await;
+    assert_eq!(
+        (exit.reason, exit.exit_code, exit.started_at),
+        (reason, 128, None)
+    );
+    assert!(!exit.message.is_empty());
 }
 
 /// An unreadable image name is refused as such.
 pub async fn a_malformed_image_name_is_refused<S: Subject>(case: Case<S>) {
-    let error = case
-        .runtime()
-        .ensure_image("not an image", PullPolicy::IfNotPresent)
-        .await
-        .expect_err("malformed");
+    let runtime = case.runtime();
+    let ensure = async |image: &str| runtime.ensure_image(image, PullPolicy::IfNotPresent).await;
+    let error = ensure("not an image").await.expect_err("malformed");
     assert!(
         matches!(error, RuntimeError::InvalidImageName { .. }),
         "{error:?}"
     );
-    case.runtime()
-        .ensure_image(&case.subject.image(), PullPolicy::IfNotPresent)
-        .await
-        .expect("it is there");
+    ensure(&case.subject.image()).await.expect("it is there");
     case.finish().await;
 }
 
@@ -171,10 +159,7 @@ pub async fn the_same_sandbox_is_made_once<S: Subject>(case: Case<S>) {
         .await
         .expect("it exists");
     assert_eq!(again, case.sandbox);
-    assert_eq!(
-        case.runtime().list().await.expect("a list").sandboxes.len(),
-        1
-    );
+    assert_eq!(case.list().await.sandboxes.len(), 1);
     case.finish().await;
 }
 
@@ -219,15 +204,7 @@ pub async fn attempts_are_separate<S: Subject>(case: Case<S>) {
     spec.command = case.subject.command(&Program::Exit { code: 2 });
     let second = case.run_to_end(&spec).await;
     assert_eq!((first.exit_code, second.exit_code), (1, 2));
-    assert_eq!(
-        case.runtime()
-            .list()
-            .await
-            .expect("a list")
-            .containers
-            .len(),
-        2
-    );
+    assert_eq!(case.list().await.containers.len(), 2);
     case.finish().await;
 }
 

@@ -1,6 +1,7 @@
 //! Stopping and removing.
 
 use std::net::TcpListener;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -131,50 +132,38 @@ pub async fn stopping_is_idempotent<S: Subject>(case: Case<S>) {
     case.finish().await;
 }
 
-/// What a program has started dies with it when it is stopped, even in a session of its own.
-pub async fn descendants_die_when_the_container_is_stopped<S: Subject>(case: Case<S>) {
-    if !case
-        .runtime()
-        .capabilities()
-        .has(Capability::KillDescendants)
-    {
-        return case.finish().await;
-    }
+/// Starts a program, and waits until its descendant holds a fifo.
+async fn daemonise<S: Subject>(
+    case: &Case<S>,
+    then_exit: Option<PathBuf>,
+) -> (ContainerId, FifoReader) {
     let fifo = case.fifo("descendant");
     let mut descendant = FifoReader::open(&fifo);
-    let status = case
-        .run(&Program::Daemonise {
-            fifo,
-            then_exit: None,
-        })
-        .await;
+    let status = case.run(&Program::Daemonise { fifo, then_exit }).await;
     descendant.await_writer().await;
-    case.stop(&status.id, Duration::from_millis(100)).await;
+    (status.id, descendant)
+}
+
+/// What a program has started dies with it when it is stopped, even in a session of its own.
+pub async fn descendants_die_when_the_container_is_stopped<S: Subject>(case: Case<S>) {
+    if !case.can(Capability::KillDescendants) {
+        return case.finish().await;
+    }
+    let (id, descendant) = daemonise(&case, None).await;
+    case.stop(&id, Duration::from_millis(100)).await;
     descendant.await_end().await;
     case.finish().await;
 }
 
 /// What a program has started dies with it when it ends by itself.
 pub async fn descendants_die_when_the_program_ends<S: Subject>(case: Case<S>) {
-    if !case
-        .runtime()
-        .capabilities()
-        .has(Capability::KillDescendants)
-    {
+    if !case.can(Capability::KillDescendants) {
         return case.finish().await;
     }
-    let fifo = case.fifo("descendant");
-    let mut descendant = FifoReader::open(&fifo);
     let go = case.fifo("go");
-    let status = case
-        .run(&Program::Daemonise {
-            fifo,
-            then_exit: Some(go.clone()),
-        })
-        .await;
-    descendant.await_writer().await;
+    let (id, descendant) = daemonise(&case, Some(go.clone())).await;
     let _told = tell_fifo(&go);
-    assert_eq!(case.exit_of(&status.id).await.exit_code, 0);
+    assert_eq!(case.exit_of(&id).await.exit_code, 0);
     descendant.await_end().await;
     case.finish().await;
 }
@@ -182,29 +171,14 @@ pub async fn descendants_die_when_the_program_ends<S: Subject>(case: Case<S>) {
 /// A running container is not removed; an ended one is; an absent one is no error.
 pub async fn removal_is_idempotent_and_refuses_what_runs<S: Subject>(case: Case<S>) {
     let status = case.run(&Program::Forever).await;
-    let error = case
-        .runtime()
-        .remove_container(&status.id)
-        .await
-        .expect_err("it runs");
+    let runtime = case.runtime();
+    let remove = || runtime.remove_container(&status.id);
+    let error = remove().await.expect_err("it runs");
     assert!(matches!(error, RuntimeError::Busy { .. }), "{error:?}");
     case.stop(&status.id, Duration::ZERO).await;
-    case.runtime()
-        .remove_container(&status.id)
-        .await
-        .expect("it has ended");
-    case.runtime()
-        .remove_container(&status.id)
-        .await
-        .expect("it is gone");
-    assert!(
-        case.runtime()
-            .list()
-            .await
-            .expect("a list")
-            .containers
-            .is_empty()
-    );
+    remove().await.expect("it has ended");
+    remove().await.expect("it is gone");
+    assert!(case.list().await.containers.is_empty());
     case.finish().await;
 }
 
@@ -214,13 +188,10 @@ pub async fn a_stopped_sandbox_runs_nothing<S: Subject>(case: Case<S>) {
     second.name = "second".to_owned();
     case.run(&Program::Forever).await;
     case.start(&second).await.expect("it starts");
-    in_time(
-        "stop of the sandbox",
-        case.runtime().stop_sandbox(&case.sandbox),
-    )
-    .await
-    .expect("it stops");
-    let inventory = case.runtime().list().await.expect("a list");
+    let runtime = case.runtime();
+    let stop = || in_time("stop of the sandbox", runtime.stop_sandbox(&case.sandbox));
+    stop().await.expect("it stops");
+    let inventory = case.list().await;
     assert_eq!(inventory.containers.len(), 2);
     assert!(
         inventory
@@ -239,17 +210,9 @@ pub async fn a_stopped_sandbox_runs_nothing<S: Subject>(case: Case<S>) {
         .await
         .expect_err("the sandbox is stopped");
     assert!(matches!(error, RuntimeError::NotFound { .. }), "{error:?}");
-    case.runtime()
-        .stop_sandbox(&case.sandbox)
-        .await
-        .expect("it is stopped");
-    case.runtime()
-        .remove_sandbox(&case.sandbox)
-        .await
-        .expect("it goes");
-    case.runtime()
-        .remove_sandbox(&case.sandbox)
-        .await
-        .expect("it is gone");
+    stop().await.expect("it is stopped");
+    let remove = || runtime.remove_sandbox(&case.sandbox);
+    remove().await.expect("it goes");
+    remove().await.expect("it is gone");
     case.finish().await;
 }

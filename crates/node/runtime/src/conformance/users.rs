@@ -11,14 +11,10 @@ const GROUPS: &str = "root:x:0:\nweb:x:2345:\nlogs:x:3456:db,web\nothers:x:4567:
 
 /// A container with these users; `None` where a runtime cannot change to one, or show their files.
 fn container<S: Subject>(case: &Case<S>, script: &str, run_as: RunAs) -> Option<ContainerSpec> {
-    let runtime = case.runtime();
-    let can = |capability| runtime.capabilities().has(capability);
-    if !can(Capability::RunAsUser) || !can(Capability::MountNamespace) {
+    if !case.can(Capability::RunAsUser) || !case.can(Capability::MountNamespace) {
         return None;
     }
-    let mut spec = case.container(&Program::Script {
-        script: script.to_owned(),
-    });
+    let mut spec = case.script(script);
     for (name, contents) in [("passwd", USERS), ("group", GROUPS)] {
         let host_path = case.subject.directory().join(name);
         std::fs::write(&host_path, contents).expect("a file");
@@ -90,13 +86,7 @@ pub async fn a_user_has_a_home<S: Subject>(case: Case<S>) {
         spec.env
             .extend(own.map(|own| ("HOME".to_owned(), own.to_owned())));
         let status = case.start(&spec).await.expect("it starts");
-        let print = Program::Script {
-            script: "echo $HOME; id -u".to_owned(),
-        };
-        let told = exec::run(&case, &status.id, &print)
-            .await
-            .expect("it runs")
-            .1;
+        let (_, told, _) = exec::run_script(&case, &status.id, "echo $HOME; id -u").await;
         assert_eq!(told, format!("{home}\n{uid}\n"));
         spec.attempt += 10;
         spec.log_path.set_file_name(format!("{attempt}.log"));
@@ -120,12 +110,7 @@ pub async fn any_user_can_open_its_output<S: Subject>(case: Case<S>) {
         spec.attempt = 1;
         spec.command = case.subject.command(&Program::Forever);
         let status = case.start(&spec).await.expect("it starts");
-        let script = Program::Script {
-            script: script.to_owned(),
-        };
-        let told = exec::run(&case, &status.id, &script)
-            .await
-            .expect("it runs");
+        let told = exec::run_script(&case, &status.id, script).await;
         assert_eq!(told, (0, "one\ntwo\n".to_owned(), "three\n".to_owned()));
     }
     case.finish().await;

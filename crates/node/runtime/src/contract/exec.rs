@@ -1,9 +1,11 @@
 //! A command run beside a container's program.
 
 use bytes::Bytes;
+use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::error::RuntimeError;
+use crate::limits::EXEC_CHUNK_BYTES;
 
 /// Set in the environment of an exec probe. A runtime may kill what such a command leaves behind.
 #[doc(hidden)]
@@ -67,4 +69,21 @@ pub struct ExecSession {
     pub output: mpsc::Receiver<ExecOutput>,
     /// Resolves once the command has ended and its output has been handed over.
     pub exit: oneshot::Receiver<Result<ExecExit, RuntimeError>>,
+}
+
+/// Hands on a command's output until it ends or nobody wants it.
+#[doc(hidden)]
+pub async fn carry_output(
+    mut source: impl AsyncRead + Unpin,
+    sender: mpsc::Sender<ExecOutput>,
+    wrap: fn(Bytes) -> ExecOutput,
+) {
+    let mut buffer = vec![0; EXEC_CHUNK_BYTES];
+    // A terminal answers EIO once the command has gone, which is its end of file.
+    while let Ok(length @ 1..) = source.read(&mut buffer).await {
+        let chunk = wrap(Bytes::copy_from_slice(&buffer[..length]));
+        if sender.send(chunk).await.is_err() {
+            return;
+        }
+    }
 }

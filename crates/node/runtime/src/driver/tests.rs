@@ -14,10 +14,11 @@ use super::start::{create_sandbox, start_container};
 use super::stop::{remove_container, remove_sandbox, stop_container, stop_sandbox};
 use super::*;
 use crate::cgroup::Group;
+use crate::conformance::specs;
 use crate::limits::KILL_WAIT;
 use crate::{
-    ContainerId, ContainerSpec, ContainerState, ContainerStatus, Exit, ExitReason, PodIdentity,
-    Privileges, ProcessScope, ResourceLimits, SandboxId, SandboxSpec, SandboxState, StartOptions,
+    ContainerId, ContainerSpec, ContainerState, ContainerStatus, Exit, ExitReason, SandboxId,
+    SandboxSpec, SandboxState, StartOptions,
 };
 
 /// How long each step takes.
@@ -207,44 +208,12 @@ async fn with_container() -> Node {
 }
 
 async fn create(node: &Node) -> Result<SandboxId, RuntimeError> {
-    let spec = SandboxSpec {
-        pod: PodIdentity {
-            namespace: "default".to_owned(),
-            name: "web".to_owned(),
-            uid: "uid".to_owned(),
-        },
-        attempt: 0,
-        labels: BTreeMap::new(),
-        hostname: "web".to_owned(),
-        netns: None,
-        resolv_conf: None,
-        hosts: None,
-        limits: ResourceLimits::UNLIMITED,
-        log_dir: "/logs".into(),
-        processes: ProcessScope::Container,
-    };
+    let spec = specs::sandbox("web", "uid", "/logs".as_ref());
     create_sandbox(node, &spec).await
 }
 
 async fn start(node: &Node) -> Result<ContainerState, RuntimeError> {
-    let spec = ContainerSpec {
-        name: "main".to_owned(),
-        attempt: 0,
-        image: "app:1".to_owned(),
-        command: Vec::new(),
-        args: Vec::new(),
-        env: Vec::new(),
-        working_dir: None,
-        mounts: Vec::new(),
-        limits: ResourceLimits::UNLIMITED,
-        oom_score_adj: 0,
-        tty: false,
-        stdin: false,
-        stdin_once: false,
-        log_path: "/logs/0.log".into(),
-        run_as: None,
-        privileges: Privileges::default(),
-    };
+    let spec = specs::container("app:1", &[], "/logs".as_ref());
     let status = start_container(node, &pod(), &spec, &StartOptions::default()).await?;
     Ok(status.state)
 }

@@ -48,11 +48,7 @@ impl Behaviour {
         }
         let ends = |code| Self::Ends {
             code,
-            reason: if code == 0 {
-                ExitReason::Completed
-            } else {
-                ExitReason::Error
-            },
+            reason: super::reason_of(code),
         };
         match program {
             Program::Missing => Self::FailsToStart(missing()),

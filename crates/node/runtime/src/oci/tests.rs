@@ -1,27 +1,15 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
-use crate::{Propagation, ResourceLimits, Seccomp};
+use crate::{Propagation, Seccomp};
 use serde_json::{Value, json};
 use std::fs;
 
 fn container() -> ContainerSpec {
-    let spec = json!({
-        "name": "main",
-        "attempt": 0,
-        "image": "web:1",
-        "command": ["/web"],
-        "args": ["-v"],
-        "env": [["MODE", "image"], ["PATH", "/opt"], ["MODE", "pod"]],
-        "working_dir": "/srv",
-        "mounts": [],
-        "limits": ResourceLimits::UNLIMITED,
-        "oom_score_adj": 0,
-        "tty": false,
-        "stdin": false,
-        "log_path": "/logs/0.log",
-        "run_as": null,
-    });
-    let mut spec: ContainerSpec = serde_json::from_value(spec).unwrap();
+    let mut spec = crate::conformance::specs::container("web:1", &["/web"], Path::new("/logs"));
+    let env = [("MODE", "image"), ("PATH", "/opt"), ("MODE", "pod")];
+    spec.env = env.map(|(name, value)| (name.into(), value.into())).into();
+    spec.args = vec!["-v".to_owned()];
+    spec.working_dir = Some("/srv".into());
     spec.privileges.seccomp = Seccomp::RuntimeDefault;
     spec
 }

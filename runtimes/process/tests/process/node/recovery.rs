@@ -1,6 +1,7 @@
 //! What the next agent finds after a reboot, a kill, or work that was cut short.
 
 use super::*;
+use pontoon_runtime::ContainerId;
 
 /// Replaces a word in a record, as if the machine had changed under it.
 fn falsify(path: &Path, field: &str, value: &str) {
@@ -10,16 +11,22 @@ fn falsify(path: &Path, field: &str, value: &str) {
     fs::write(path, format!("{}{value}{}", &text[..begin], &text[end..])).unwrap();
 }
 
+/// Leaves no agent, and a container whose end is not recorded. Returns it with its directory.
+async fn cut_power(case: &mut Case<ProcessSubject>) -> (ContainerId, PathBuf) {
+    let id = case.run(&Program::Forever).await.id;
+    let directory = container_directory(case, "main-0");
+    case.subject.kill_supervisor(&id).await;
+    case.exit_of(&id).await;
+    case.subject.close();
+    fs::remove_file(directory.join("exit.json")).unwrap();
+    (id, directory)
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn after_a_reboot_containers_have_ended_and_no_stranger_is_killed() {
     let mut case = case().await;
-    let status = case.run(&Program::Forever).await;
-    let directory = container_directory(&case, "main-0");
-    case.subject.kill_supervisor(&status.id).await;
-    case.exit_of(&status.id).await;
+    let (id, directory) = cut_power(&mut case).await;
     // The same pids belong to somebody else after a reboot: to this test.
-    case.subject.close();
-    fs::remove_file(directory.join("exit.json")).unwrap();
     let stat = fs::read_to_string("/proc/self/stat").unwrap();
     let start = stat
         .rsplit_once(')')
@@ -39,13 +46,7 @@ async fn after_a_reboot_containers_have_ended_and_no_stranger_is_killed() {
         falsify(&directory.join(record), "boot_id", "\"another\"");
     }
     case.subject.restart().await;
-    match case
-        .runtime()
-        .container_status(&status.id)
-        .await
-        .unwrap()
-        .state
-    {
+    match case.runtime().container_status(&id).await.unwrap().state {
         ContainerState::Exited(exit) => {
             assert_eq!(exit.reason, ExitReason::Unknown);
             assert!(exit.message.contains("restarted"), "{exit:?}");
@@ -59,12 +60,7 @@ async fn after_a_reboot_containers_have_ended_and_no_stranger_is_killed() {
 async fn records_that_a_power_cut_left_empty_do_not_stop_the_runtime() {
     for record in ["shim.json", "started.json", "plan.json"] {
         let mut case = case().await;
-        let status = case.run(&Program::Forever).await;
-        let directory = container_directory(&case, "main-0");
-        case.subject.kill_supervisor(&status.id).await;
-        case.exit_of(&status.id).await;
-        case.subject.close();
-        fs::remove_file(directory.join("exit.json")).unwrap();
+        let (id, directory) = cut_power(&mut case).await;
         fs::write(directory.join(record), "").unwrap();
         falsify(
             &directory.join("../../sandbox.json"),
@@ -72,7 +68,7 @@ async fn records_that_a_power_cut_left_empty_do_not_stop_the_runtime() {
             "\"another\"",
         );
         case.subject.restart().await;
-        let found = case.runtime().container_status(&status.id).await;
+        let found = case.runtime().container_status(&id).await;
         let has_ended = found.map(|it| matches!(it.state, ContainerState::Exited(_)));
         assert_eq!(has_ended.ok(), (record != "plan.json").then_some(true));
         case.finish().await;
@@ -108,11 +104,7 @@ async fn a_sandbox_whose_network_namespace_has_gone_is_not_ready() {
     let node = case.sandbox.clone();
     case.sandbox_spec.attempt = 1;
     case.sandbox_spec.netns = Some(name.clone());
-    case.sandbox = case
-        .runtime()
-        .create_sandbox(&case.sandbox_spec)
-        .await
-        .unwrap();
+    case.create_sandbox().await;
     case.subject.restart().await;
     let before = state_of_sandbox(&case).await;
     nix::mount::umount(&name).unwrap();
@@ -141,7 +133,7 @@ async fn a_start_that_was_cut_short_before_its_shim_can_be_repeated() {
     let plan = fs::read_to_string(old.join("plan.json")).unwrap();
     fs::write(new.join("plan.json"), plan.replace("\"other\"", "\"main\"")).unwrap();
     case.subject.restart().await;
-    let listed = case.runtime().list().await.unwrap();
+    let listed = case.list().await;
     let cut = listed
         .containers
         .iter()
@@ -159,7 +151,7 @@ async fn a_sandbox_whose_removal_was_cut_short_is_removed_by_the_next_agent() {
     let directory = container_directory(&case, "x");
     fs::remove_dir_all(directory.parent().unwrap()).unwrap();
     case.subject.restart().await;
-    let listed = case.runtime().list().await.unwrap();
+    let listed = case.list().await;
     assert_eq!(listed.sandboxes.len(), 1, "{listed:?}");
     case.runtime().remove_sandbox(&case.sandbox).await.unwrap();
     assert!(!directory.parent().unwrap().parent().unwrap().exists());
@@ -183,15 +175,13 @@ async fn rubbish_in_the_state_directory_is_removed() {
 async fn what_runs_while_its_state_directory_is_deleted_is_ended_by_the_next_agent() {
     let mut case = case().await;
     let status = case.run(&Program::Forever).await;
-    let ContainerState::Running { pid: Some(pid), .. } = status.state else {
-        panic!("{status:?}")
-    };
+    let pid = pid_of(&status);
     case.subject.close();
     fs::remove_dir_all(case.subject.state_dir()).unwrap();
     case.subject.restart().await;
     // One that has ended has no working directory, also while its parent has not asked for it.
     assert!(fs::read_link(format!("/proc/{pid}/cwd")).is_err());
-    let listed = case.runtime().list().await.unwrap();
+    let listed = case.list().await;
     assert!(listed.sandboxes.is_empty(), "{listed:?}");
     case.finish().await;
 }
@@ -206,12 +196,8 @@ async fn an_agent_to_be_killed() {
     let Some(state) = std::env::var_os(AGENT_STATE) else {
         return;
     };
-    let config = ProcessConfig {
-        state_dir: PathBuf::from(&state),
-        shim_command: vec![std::env::current_exe().unwrap().into(), "__shim".into()],
-        cgroup_parent: None,
-        images: None,
-    };
+    let shim = vec![std::env::current_exe().unwrap().into(), "__shim".into()];
+    let config = bare_config(PathBuf::from(&state), shim);
     let runtime = ProcessRuntime::open(config).await.unwrap();
     let inventory = runtime.list().await.unwrap();
     let sandbox = inventory.sandboxes[0].id.clone();
@@ -262,8 +248,8 @@ fn run_and_kill(state: &Path, word: &str, longer: Duration) {
             .any(|line| line.contains(word))
     );
     std::thread::sleep(longer);
-    let group = nix::unistd::Pid::from_raw(-i32::try_from(agent.id()).unwrap());
-    nix::sys::signal::kill(group, nix::sys::signal::Signal::SIGKILL).unwrap();
+    let group = Pid::from_raw(-i32::try_from(agent.id()).unwrap());
+    kill(group, SIGKILL).unwrap();
     agent.wait().unwrap();
 }
 
@@ -289,7 +275,7 @@ async fn a_killed_agent_leaves_its_containers_running() {
     run_and_kill(&state, "started", Duration::ZERO);
     await_ready.await_writer().await;
     case.subject.restart().await;
-    let found = case.runtime().list().await.unwrap().containers.remove(0);
+    let found = case.list().await.containers.remove(0);
     assert!(
         matches!(found.state, ContainerState::Running { .. }),
         "{found:?}"
@@ -303,8 +289,7 @@ async fn a_killed_agent_leaves_its_containers_running() {
 async fn an_agent_killed_at_any_moment_runs_no_attempt_twice() {
     let mut case = case().await;
     let mark = case.subject.directory().join("mark");
-    let mut spec = case.container(&Program::Forever);
-    spec.command = sh(&format!(
+    let spec = case.script(&format!(
         "echo $ATTEMPT >> {}; exec sleep 1000",
         mark.display()
     ));
@@ -316,7 +301,7 @@ async fn an_agent_killed_at_any_moment_runs_no_attempt_twice() {
         run_and_kill(&state, "opened", Duration::from_millis(7 * round));
     }
     case.subject.restart().await;
-    let containers = case.runtime().list().await.unwrap().containers;
+    let containers = case.list().await.containers;
     let of_state = |wanted: fn(&ContainerState) -> bool| {
         containers.iter().filter(|c| wanted(&c.state)).count()
     };
