@@ -22,6 +22,8 @@ mod terminating;
 use crate::records::{self, Backup, Job, Restore, Series};
 use crate::service::ForNodes;
 use futures::{StreamExt as _, TryStreamExt as _};
+use mishaps::backed_up;
+use pontoon_fixtures::{Edit as _, owner};
 use pontoon_repository::FileKind;
 use pontoon_state::Leadership;
 use pontoon_state::records::Record as _;
@@ -29,9 +31,8 @@ use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::node::v1::backups_server::Backups as _;
 use pontoon_wire::internal::node::v1::repository_file::Kind;
 use pontoon_wire::internal::pontoon::v1 as wire;
-use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use serde_json::json;
-use stage::{Stage, as_admin, as_node};
+use stage::{Stage, as_node, pod_with};
 use tonic::Code;
 
 fn only_last(location: &str) -> wire::SetBackupTargetRequest {
@@ -50,15 +51,8 @@ fn only_last(location: &str) -> wire::SetBackupTargetRequest {
 
 #[tokio::test]
 async fn a_dead_node_holds_up_nobody_and_its_last_copy_outlives_the_backups() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
-    stage.add_claim("a", "n1");
-    stage.add_claim("b", "n2");
-    stage.add_claim("shared", "");
-    stage
-        .set_target(only_last(&stage.location()))
-        .await
-        .unwrap();
+    let stage = Stage::with_claims(&[("a", "n1"), ("b", "n2"), ("shared", "")]);
+    stage.keep_only_last().await;
     let first = stage.finish_backup().await;
     assert_eq!((first.copied, first.failed, first.not_covered), (2, 0, 1));
 
@@ -96,13 +90,8 @@ async fn a_dead_node_holds_up_nobody_and_its_last_copy_outlives_the_backups() {
 
 #[tokio::test]
 async fn the_next_leader_continues_a_backup_and_a_late_one_is_a_problem() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
-    stage.add_claim("a", "n1");
-    stage
-        .set_target(only_last(&stage.location()))
-        .await
-        .unwrap();
+    let stage = Stage::with_claims(&[("a", "n1")]);
+    stage.keep_only_last().await;
     let (id, job) = stage.job().await;
     let follower = Leadership {
         term: pontoon_api::Term(2),
@@ -129,8 +118,8 @@ async fn the_next_leader_continues_a_backup_and_a_late_one_is_a_problem() {
 
 #[tokio::test]
 async fn a_target_has_one_owner_and_the_next_keeps_what_it_inherits() {
-    let directory = tempfile::tempdir().unwrap();
-    let [old, new] = ["old", "new"].map(|id| Stage::new(id, directory.path()));
+    let old = Stage::new("old");
+    let new = old.beside("new");
     old.add_claim("a", "n1");
     let mut asked = only_last(&old.location());
     old.set_target(asked.clone()).await.unwrap();
@@ -164,14 +153,7 @@ async fn a_target_has_one_owner_and_the_next_keeps_what_it_inherits() {
 
 #[tokio::test]
 async fn a_node_reads_only_what_its_job_needs() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
-    stage.add_claim("a", "n1");
-    stage
-        .set_target(only_last(&stage.location()))
-        .await
-        .unwrap();
-    stage.finish_backup().await;
+    let stage = backed_up().await;
     let front = ForNodes::new(stage.backups.0.clone());
     let file = |job: &str, kind: Kind, name: &str| node::RepositoryFile {
         job: job.to_owned(),
@@ -218,11 +200,7 @@ async fn a_node_reads_only_what_its_job_needs() {
     };
     let denied = Code::PermissionDenied;
 
-    stage
-        .api()
-        .start(as_admin(Default::default()))
-        .await
-        .unwrap();
+    stage.request().await;
     let (id, job) = stage.job().await;
     assert_eq!((packs.len(), readable(&id).await), (2, 1));
     assert_eq!(read("n2", file(&id, Kind::Config, "")).await, Err(denied));
@@ -245,40 +223,23 @@ async fn a_node_reads_only_what_its_job_needs() {
 
 #[tokio::test]
 async fn a_claim_binds_to_its_restored_volume_only_after_the_old_pod_has_ended() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
-    stage.add_claim("a", "n1");
-    stage
-        .set_target(only_last(&stage.location()))
-        .await
-        .unwrap();
-    stage.finish_backup().await;
-    let mut pod = json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "p", "uid": "p"},
-        "spec": {
-            "nodeName": "n1", "containers": [{"name": "c", "image": "i"}], "terminationGracePeriodSeconds": 30,
-            "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "a"}}],
-        },
-    });
-    stage.put("pods", pod.clone());
+    let stage = backed_up().await;
+    let pod = pod_with("p", &["a"]).set("/spec/terminationGracePeriodSeconds", 30);
+    stage.put(pod.clone());
     let refusal = stage.restore("a", "", false).await.unwrap_err();
     assert!(
         refusal.message().contains("no controller would make again"),
         "{refusal}"
     );
-    let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "s", "uid": "s", "controller": true});
-    pod["metadata"]["ownerReferences"] = json!([owner]);
-    stage.put("pods", pod);
+    stage.put(pod.set("/metadata/ownerReferences", owner("StatefulSet", "s")));
 
     stage.restore("a", "", false).await.unwrap();
-    let (id, job) = stage.job().await;
+    let open = stage.job().await;
     assert_eq!(
         stage.get("persistentvolumeclaims", "shop", "a")["spec"]["volumeName"],
         "pv-a"
     );
-    stage
-        .report(&id, &job, node::BackupJobResult::default())
-        .await;
+    let job = stage.end(open, "").await;
     let waiting = |view: &_| {
         records::get::<Restore>(view, "shop/a").filter(|it| it.waiting.contains("must end"))
     };
@@ -296,7 +257,7 @@ async fn a_claim_binds_to_its_restored_volume_only_after_the_old_pod_has_ended()
 
     stage.remove("pods", "shop", "p");
     stage
-        .until(|view| (Restore::all(view).count() + Job::all(view).count() == 0).then_some(()))
+        .until(|view| Restore::all(view).count() + Job::all(view).count() == 0)
         .await;
     assert_eq!(bytes(), "1048576");
     assert!(stage.get("persistentvolumes", "", "pv-a")["metadata"]["deletionTimestamp"].is_null());

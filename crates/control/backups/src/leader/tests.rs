@@ -6,6 +6,7 @@ use crate::repositories::Restic;
 use crate::restore::Step;
 use crate::tests::mishaps::backed_up;
 use crate::tests::stage::Stage;
+use pontoon_fixtures::Store as _;
 use pontoon_leader::internal::{Runner, async_trait};
 use std::collections::BTreeSet;
 
@@ -25,8 +26,7 @@ fn leader(stage: &Stage) -> Leader<'_> {
 
 #[tokio::test]
 async fn a_deposed_leader_removes_no_snapshot_that_it_does_not_know_and_makes_no_repository() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let view = stage.store.view();
     let (deposed, mut leadership) = (leader(&stage), stage.store.leadership());
     leadership.term.0 += 1;
@@ -57,15 +57,14 @@ async fn a_deposed_leader_removes_no_snapshot_that_it_does_not_know_and_makes_no
 
 #[tokio::test]
 async fn the_archives_of_a_forgotten_target_are_not_taken_for_abandoned() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let leader = leader(&stage);
     let archive = leader.own_objects().await.unwrap().1.remove(0);
     let record = Backup::key(catalog::tag(&archive, "backup"));
     let forget = pontoon_state::Transaction::default()
         .delete(record)
         .delete(Setting::key(ONLY));
-    stage.store.propose(forget).await.unwrap();
+    stage.store.commit(forget);
     assert!(!leader.is_abandoned(&stage.store.view(), &archive));
 }
 
@@ -79,8 +78,7 @@ async fn change_state(leader: &Leader<'_>, change: fn(&mut State)) {
 
 #[tokio::test]
 async fn a_check_skips_no_repository_when_an_older_server_drops_its_new_fields() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.stop();
     let leader = leader(&stage);
     leader.begin_check().await.unwrap();
@@ -121,8 +119,7 @@ impl Repositories for Locked {
 
 #[tokio::test]
 async fn a_locked_backup_stays_whole_without_a_problem_and_goes_when_its_lock_ends() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.stop();
     let mut leader = leader(&stage);
     let (id, _) = records::backups(&leader.view()).remove(0);
@@ -131,8 +128,7 @@ async fn a_locked_backup_stays_whole_without_a_problem_and_goes_when_its_lock_en
         Ok(())
     });
     removed.await.unwrap();
-    let deletion = pontoon_state::Transaction::default().delete(claims::key("shop/a"));
-    stage.store.propose(deletion).await.unwrap();
+    stage.store.remove(claims::key("shop/a"));
     let targets: [(&dyn Repositories, usize); 2] = [(&Locked, 1), (&Restic, 0)];
     for (repositories, left) in targets {
         leader.repositories = repositories;
@@ -150,8 +146,7 @@ async fn a_locked_backup_stays_whole_without_a_problem_and_goes_when_its_lock_en
 
 #[tokio::test]
 async fn a_prune_that_a_lock_prevents_tells_only_whoever_asked_for_it() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.stop();
     let mut leader = leader(&stage);
     leader.repositories = &Locked;
@@ -169,8 +164,7 @@ async fn a_prune_that_a_lock_prevents_tells_only_whoever_asked_for_it() {
 
 #[tokio::test]
 async fn a_node_that_took_no_job_gets_the_next_one_of_the_same_backup() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.stop();
     let (leader, mut memory) = (leader(&stage), volumes::Memory::default());
     change_state(&leader, |it| it.backup.requested += 1).await;
@@ -185,8 +179,7 @@ async fn a_node_that_took_no_job_gets_the_next_one_of_the_same_backup() {
 
 #[tokio::test]
 async fn a_restore_meets_no_prune_and_discards_only_for_a_copy_that_is_kept() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.stop();
     let leader = leader(&stage);
     let series: Series = records::get(&leader.view(), "shop/a").unwrap();

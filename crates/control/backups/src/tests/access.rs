@@ -1,12 +1,10 @@
 //! Targets that lose the files which are written once.
 
 use super::mishaps::{backed_up, checked};
-use super::stage::{Stage, as_admin};
+use super::stage::Stage;
 use crate::records::{self, ONLY, Setting};
 use pontoon_repository::internal::{Access, ensure_access};
 use pontoon_repository::{Error, FileKind, Repository};
-use pontoon_wire::internal::pontoon::v1 as wire;
-use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 
 const REPOSITORIES: [&str; 2] = ["cluster", "volumes/shop/a"];
 
@@ -21,8 +19,7 @@ fn assert_passphrase_opens(stage: &Stage) {
 
 #[tokio::test]
 async fn a_backup_replaces_a_lost_key_file_and_config() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     for name in REPOSITORIES {
         stage.lose(name, FileKind::Key);
         stage.lose(name, FileKind::Config);
@@ -34,26 +31,20 @@ async fn a_backup_replaces_a_lost_key_file_and_config() {
 
 #[tokio::test]
 async fn a_check_replaces_a_damaged_key_file() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     for name in REPOSITORIES {
         for file in std::fs::read_dir(format!("{}/{name}/keys", stage.location())).unwrap() {
             std::fs::write(file.unwrap().path(), "rot").unwrap();
         }
     }
-    let asked = wire::StartBackupTaskRequest {
-        prune: true,
-        ..Default::default()
-    };
-    stage.api().start(as_admin(asked)).await.unwrap();
+    stage.prune().await;
     assert_eq!(checked(&stage).await, "");
     assert_passphrase_opens(&stage);
 }
 
 #[tokio::test]
 async fn a_changed_passphrase_fails_the_backup_and_is_not_undone() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let store = stage.target().store("cluster").unwrap();
     let access = Access {
         master_key: records::get::<Setting>(&stage.view(), ONLY)

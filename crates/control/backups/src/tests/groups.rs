@@ -1,6 +1,6 @@
 //! Volumes that share a pod, and copies that are not crash-consistent.
 
-use super::stage::{Stage, as_admin, as_node, as_tenant};
+use super::stage::{Stage, as_admin, as_node, as_tenant, pod_with};
 use crate::groups;
 use crate::records::{self, Job, ONLY, Series, VolumeCopy};
 use crate::service::ForNodes;
@@ -9,25 +9,12 @@ use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::node::v1::backups_server::Backups as _;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
-use serde_json::{Value, json};
-use std::path::Path;
-
-fn share(stage: &Stage, pod: &str, claims: &[&str]) {
-    let volume = |it| json!({"name": it, "persistentVolumeClaim": {"claimName": it}});
-    let volumes: Value = claims.iter().map(volume).collect();
-    let pod = json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": pod, "uid": pod},
-        "spec": {"nodeName": "n1", "containers": [], "volumes": volumes},
-    });
-    stage.put("pods", pod);
-}
+use serde_json::json;
 
 /// A cluster whose pod has the claims `a` and `b`, and whose first backup has begun.
-async fn pair(directory: &Path) -> Stage {
-    let stage = Stage::new("one", directory);
-    stage.add_claim("a", "n1");
-    stage.add_claim("b", "n1");
-    share(&stage, "db", &["a", "b"]);
+async fn pair() -> Stage {
+    let stage = Stage::with_claims(&[("a", "n1"), ("b", "n1")]);
+    stage.put(pod_with("db", &["a", "b"]));
     stage.keep_only_last().await;
     stage
 }
@@ -45,22 +32,20 @@ fn newest(stage: &Stage, claim: &str) -> VolumeCopy {
 
 #[tokio::test]
 async fn claims_are_grouped_through_their_pods_but_not_through_a_share() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
+    let stage = Stage::new("one");
     for claim in ["a", "b", "c", "d"] {
         stage.add_claim(claim, "n1");
     }
     stage.add_claim("nfs", "");
-    share(&stage, "p", &["a", "b", "nfs"]);
-    share(&stage, "q", &["b", "c"]);
-    share(&stage, "r", &["nfs", "d"]);
+    stage.put(pod_with("p", &["a", "b", "nfs"]));
+    stage.put(pod_with("q", &["b", "c"]));
+    stage.put(pod_with("r", &["nfs", "d"]));
     assert_eq!(grouped(&stage), ["abc", "d", "nfs"]);
 }
 
 #[tokio::test]
 async fn a_group_is_captured_again_after_a_restart_and_outlives_its_pod() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = pair(directory.path()).await;
+    let stage = pair().await;
     let (id, job) = stage.job_of("a").await;
     let mut result = stage.copy(&id, &job);
     result.capture = "before the restart".into();
@@ -83,8 +68,7 @@ async fn a_group_is_captured_again_after_a_restart_and_outlives_its_pod() {
 
 #[tokio::test]
 async fn one_bad_member_fails_its_group_and_the_last_good_copies_stay() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = pair(directory.path()).await;
+    let stage = pair().await;
     stage.finish_backup().await;
     let good = ["a", "b"].map(|it| newest(&stage, it));
     for (captures, torn, error) in [
@@ -113,20 +97,16 @@ async fn one_bad_member_fails_its_group_and_the_last_good_copies_stay() {
 
 #[tokio::test]
 async fn separate_copies_are_not_consistent_when_a_pod_took_both_meanwhile() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
-    stage.add_claim("a", "n1");
-    stage.add_claim("b", "n1");
+    let stage = Stage::with_claims(&[("a", "n1"), ("b", "n1")]);
     stage.keep_only_last().await;
     stage.job_of("b").await;
-    share(&stage, "db", &["a", "b"]);
+    stage.put(pod_with("db", &["a", "b"]));
     assert_eq!(stage.finish_backup().await.not_at_one_moment, 2);
 }
 
 #[tokio::test]
 async fn a_namespace_learns_nothing_of_others_or_of_an_earlier_claim() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = super::mishaps::backed_up(directory.path()).await;
+    let stage = super::mishaps::backed_up().await;
     let written = stage.backups.0.write(|draft| {
         records::change(draft, "shop/a", |it: &mut Series| {
             it.damage = "payroll".into()
@@ -140,7 +120,7 @@ async fn a_namespace_learns_nothing_of_others_or_of_an_earlier_claim() {
     let mut claim = stage.get("persistentvolumeclaims", "shop", "a");
     stage.remove("persistentvolumeclaims", "shop", "a");
     claim["metadata"] = json!({"namespace": "shop", "name": "a", "uid": "another"});
-    stage.put("persistentvolumeclaims", claim);
+    stage.put(claim);
 
     let namespace = "shop".into();
     let asked = wire::BackupStatusRequest { namespace };

@@ -4,8 +4,7 @@ use super::stage::{Stage, as_admin, as_node};
 use crate::images::{self, release};
 use crate::records::{self, Series};
 use crate::service::ForImages;
-use k8s_openapi::api::batch::v1::CronJob;
-use pontoon_api::Resource as _;
+use pontoon_fixtures::{Edit as _, object, pod};
 use pontoon_repository::{FileKind, Repository};
 use pontoon_state::records::Record as _;
 use pontoon_wire::internal::node::v1 as node;
@@ -38,16 +37,14 @@ async fn report(stage: &Stage, node: &str, digit: Option<&str>, changed: &[&str]
 
 /// A pod on n3.
 fn add_pod(stage: &Stage, image: &str, image_id: &str) {
-    stage.put("pods", json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "web", "uid": "web"},
-        "spec": {"nodeName": "n3", "containers": [{"name": "c", "image": image}]},
-        "status": {"containerStatuses": [{"name": "c", "imageID": image_id}]},
-    }));
+    let spec = json!({"nodeName": "n3", "containers": [{"name": "c", "image": image}]});
+    let status = json!({"containerStatuses": [{"name": "c", "imageID": image_id}]});
+    stage.put(pod("shop/web").set("/spec", spec).set("/status", status));
 }
 
 /// n1 and n2 have the image.
-async fn shop(directory: &tempfile::TempDir) -> Stage {
-    let stage = Stage::new("one", directory.path());
+async fn shop() -> Stage {
+    let stage = Stage::new("one");
     for (node, digit) in [("n1", Some("a")), ("n2", Some("a")), ("n3", None)] {
         stage.add_node(node);
         assert!(report(&stage, node, digit, &[]).await);
@@ -68,8 +65,7 @@ fn find(stage: &Stage, node: &str) -> Option<node::ImageCopy> {
 
 #[tokio::test]
 async fn an_image_is_copied_once_outlives_its_nodes_and_goes_with_its_last_backup() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(&directory).await;
+    let stage = shop().await;
     stage.keep_only_last().await;
     assert_eq!(stage.finish_backup().await.copied, 0);
     let store = stage
@@ -91,8 +87,7 @@ async fn an_image_is_copied_once_outlives_its_nodes_and_goes_with_its_last_backu
 
 #[tokio::test]
 async fn only_a_restore_gives_the_node_of_a_pod_the_digest_of_the_backup() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(&directory).await;
+    let stage = shop().await;
     stage.keep_only_last().await;
     stage.finish_backup().await;
     assert!(find(&stage, "n3").is_none());
@@ -116,15 +111,9 @@ async fn only_a_restore_gives_the_node_of_a_pod_the_digest_of_the_backup() {
 
 #[tokio::test]
 async fn an_image_that_fails_is_named_and_comes_from_another_node() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(&directory).await;
+    let stage = shop().await;
     stage.keep_only_last().await;
-    let (id, job) = stage.job().await;
-    let failure = node::BackupJobResult {
-        error: "rot".into(),
-        ..Default::default()
-    };
-    stage.report(&id, &job, failure).await;
+    let job = stage.end(stage.job().await, "rot").await;
     assert_eq!(stage.finish_backup().await.failed, 0);
     assert_eq!(records::state(&stage.view()).failing_volumes, 0);
     assert!(stage.status().await.problems[0].summary.contains(NAME));
@@ -151,8 +140,7 @@ async fn an_image_that_fails_is_named_and_comes_from_another_node() {
 
 #[tokio::test]
 async fn a_loaded_image_counts_unless_its_pods_run_another() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(&directory).await;
+    let stage = shop().await;
     assert!(!report(&stage, "n1", Some("/"), &[]).await);
     let [loaded, pulled] = ["a", "b"].map(|it| format!("shop@{}", digest(it)));
     for (image, id, count) in [
@@ -164,20 +152,14 @@ async fn a_loaded_image_counts_unless_its_pods_run_another() {
         assert_eq!(images::subjects(&stage.view()).len(), count, "{image}");
     }
     let template = json!({"spec": {"initContainers": [{"image": "shop:1"}]}});
-    stage.put(
-        CronJob::RESOURCE,
-        json!({
-            "metadata": {"namespace": "shop", "name": "nightly"},
-            "spec": {"jobTemplate": {"spec": {"template": template}}},
-        }),
-    );
+    let nightly = object("batch/v1", "CronJob", "shop/nightly");
+    stage.put(nightly.set("/spec/jobTemplate/spec/template", template));
     assert_eq!(images::subjects(&stage.view()).len(), 1);
 }
 
 #[tokio::test]
 async fn an_image_that_has_lost_files_is_uploaded_again_or_fails() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(&directory).await;
+    let stage = shop().await;
     stage.keep_only_last().await;
     stage.finish_backup().await;
     let name = format!("images/{}-x86_64", "a".repeat(64));

@@ -1,22 +1,20 @@
 //! Removed and damaged backups, a full target, and restores that would do harm.
 
-use super::only_last;
+use super::restores::{VOLUMES, ask, request};
 use super::stage::{Stage, as_admin};
 use crate::catalog;
 use crate::records::{self, ONLY, Restore, Setting};
+use pontoon_fixtures::{Edit as _, pod, pvc_volume};
 use pontoon_repository::{FileKind, NewSnapshot, Progress};
 use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use serde_json::json;
-use std::path::Path;
 
 /// A cluster with one backup of the claim `a`.
-pub(crate) async fn backed_up(directory: &Path) -> Stage {
-    let stage = Stage::new("one", directory);
-    stage.add_claim("a", "n1");
-    let asked = only_last(&stage.location());
-    stage.set_target(asked).await.unwrap();
+pub(crate) async fn backed_up() -> Stage {
+    let stage = Stage::with_claims(&[("a", "n1")]);
+    stage.keep_only_last().await;
     stage.finish_backup().await;
     stage
 }
@@ -25,8 +23,7 @@ async fn remove_newest(stage: &Stage) {
     let (backup, _) = records::backups(&stage.view()).pop().unwrap();
     let asked = as_admin(wire::RemoveBackupRequest { backup });
     stage.api().remove(asked).await.unwrap();
-    let is_done = |view: &_| (!records::state(view).must_thin).then_some(());
-    stage.until(is_done).await;
+    stage.until(|view| !records::state(view).must_thin).await;
 }
 
 /// Waits for the checks that were asked for, and gives the error of the last.
@@ -40,8 +37,7 @@ pub(super) async fn checked(stage: &Stage) -> String {
 
 #[tokio::test]
 async fn a_removed_backup_is_not_named_as_a_copy_and_a_prune_frees_its_room_at_once() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     remove_newest(&stage).await;
     let status = stage.status().await;
     assert_eq!(status.claims[0].notes, ["No backup has a copy of it."]);
@@ -50,19 +46,14 @@ async fn a_removed_backup_is_not_named_as_a_copy_and_a_prune_frees_its_room_at_o
     let store = stage.target().store("cluster").unwrap();
     let packs = || store.list(FileKind::Pack).unwrap().len();
     let before = packs();
-    let asked = wire::StartBackupTaskRequest {
-        prune: true,
-        ..Default::default()
-    };
-    stage.api().start(as_admin(asked)).await.unwrap();
+    stage.prune().await;
     assert_eq!(checked(&stage).await, "");
     assert!(packs() < before, "{before} packs stay");
 }
 
 #[tokio::test]
 async fn damage_that_a_restore_meets_is_a_problem_until_a_check_finds_none() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let store = stage.target().store("volumes/shop/a").unwrap();
     for is_true in [false, true] {
         stage.restore("a", "", false).await.unwrap();
@@ -70,12 +61,8 @@ async fn damage_that_a_restore_meets_is_a_problem_until_a_check_finds_none() {
             let (pack, _) = store.list(FileKind::Pack).unwrap().remove(0);
             store.remove(FileKind::Pack, &pack).unwrap();
         }
-        let (id, job) = stage.job().await;
-        let result = node::BackupJobResult {
-            error: "the repository is damaged: a pack is missing".into(),
-            ..Default::default()
-        };
-        stage.report(&id, &job, result).await;
+        let error = "the repository is damaged: a pack is missing";
+        stage.end_job("a", error).await;
         let failed =
             |view: &_| records::get::<Restore>(view, "shop/a").filter(|it| it.failures > 0);
         stage.until(failed).await;
@@ -86,8 +73,7 @@ async fn damage_that_a_restore_meets_is_a_problem_until_a_check_finds_none() {
 
 #[tokio::test]
 async fn the_code_of_a_failed_restore_starts_a_check_and_its_words_do_not() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let requested = || stage.until(|view| Some(records::state(view).check.requested));
     for (error, is_damaged) in [
         ("\"x is damaged: y\" cannot be written", false),
@@ -111,26 +97,15 @@ async fn the_code_of_a_failed_restore_starts_a_check_and_its_words_do_not() {
 
 #[tokio::test]
 async fn a_volume_is_not_restored_where_its_pod_cannot_follow() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.add_node("n2");
-    let mut node = stage.get("nodes", "", "n2");
-    node["spec"] = json!({"taints": [{"key": "gpu", "effect": "NoSchedule"}]});
-    stage.put("nodes", node);
-    stage.put("pods", json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "p", "uid": "p"},
-        "spec": {"containers": [], "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "a"}}]},
-    }));
+    let taints = json!([{"key": "gpu", "effect": "NoSchedule"}]);
+    stage.set(["nodes", "", "n2"], "/spec/taints", taints);
+    stage.put(pod("shop/p").set("/spec/volumes", [pvc_volume("a")]));
     let onto = async |node: &str| {
-        let asked = wire::RestoreRequest {
-            namespace: "shop".into(),
-            claim: "a".into(),
-            node: node.into(),
-            dry_run: true,
-            ..Default::default()
-        };
-        let plan = stage.api().restore(as_admin(asked)).await.unwrap();
-        plan.into_inner().items.remove(0).obstacle
+        let mut asked = request("a");
+        (asked.node, asked.dry_run) = (node.into(), true);
+        ask(&stage, &asked).await.unwrap().items.remove(0).obstacle
     };
     assert_eq!(onto("n1").await, "");
     let obstacle = onto("n2").await;
@@ -139,12 +114,10 @@ async fn a_volume_is_not_restored_where_its_pod_cannot_follow() {
 
 #[tokio::test]
 async fn the_restore_of_a_namespace_tells_of_a_kept_volume_with_newer_data() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.remove("persistentvolumeclaims", "shop", "a");
-    let mut volume = stage.get("persistentvolumes", "", "pv-a");
-    volume["spec"]["claimRef"] = json!({"namespace": "shop", "name": "a", "uid": "a"});
-    stage.put("persistentvolumes", volume);
+    let reference = json!({"namespace": "shop", "name": "a", "uid": "a"});
+    stage.set([VOLUMES, "", "pv-a"], "/spec/claimRef", reference);
     let plan = stage.restore("", "", true).await.unwrap();
     let claim = plan.items.iter().find(|it| it.name == "a").unwrap();
     assert!(claim.notes[0].contains("`pontoon undo`"), "{claim:?}");
@@ -152,8 +125,7 @@ async fn the_restore_of_a_namespace_tells_of_a_kept_volume_with_newer_data() {
 
 #[tokio::test]
 async fn the_archive_of_a_failed_backup_is_removed_and_that_of_an_earlier_epoch_stays() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let mut setting: Setting = records::get(&stage.view(), ONLY).unwrap();
     let repository = catalog::open_objects(&setting).unwrap();
     let upload = |setting: &Setting| {
@@ -174,9 +146,8 @@ async fn the_archive_of_a_failed_backup_is_removed_and_that_of_an_earlier_epoch_
 
 #[tokio::test]
 async fn the_list_counts_no_copy_whose_repository_was_removed() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
-    std::fs::remove_dir_all(directory.path().join("target/volumes/shop/a")).unwrap();
+    let stage = backed_up().await;
+    std::fs::remove_dir_all(stage.path("target/volumes/shop/a")).unwrap();
     stage.request().await;
     stage.job().await;
     let listed = stage.api().list(as_admin(Default::default())).await;
@@ -187,14 +158,13 @@ async fn the_list_counts_no_copy_whose_repository_was_removed() {
 #[tokio::test]
 #[allow(deprecated)]
 async fn an_unchanged_volume_gets_no_snapshot_that_needs_a_lost_pack() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.lose("volumes/shop/a", FileKind::Pack);
     stage.request().await;
     let (_, job) = stage.job().await;
     let repository = catalog::open(&stage.target(), "volumes/shop/a", &job.master_key).unwrap();
     let new = NewSnapshot::new(jiff::Timestamp::UNIX_EPOCH, "n1", Vec::new());
-    let data = directory.path().join("data");
+    let data = stage.path("data");
     assert!(
         repository
             .back_up_directory(&data, &new, &Progress::default())

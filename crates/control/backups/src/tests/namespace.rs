@@ -1,75 +1,40 @@
 //! What a restored namespace has, and where its volumes go.
 
 use super::mishaps::backed_up;
-use super::only_last;
-use super::restores::{ask, edit, request};
+use super::restores::{ask, request};
 use super::stage::Stage;
 use crate::records::Restore;
+use pontoon_fixtures::{Edit as _, condition, deployment, object, pod};
 use pontoon_state::records::Record as _;
 use serde_json::{Value, json};
 
-pub(super) fn add(
-    stage: &Stage,
-    (resource, version, kind): (&str, &str, &str),
-    name: &str,
-    owner: &str,
-    mut object: Value,
-) {
-    (object["apiVersion"], object["kind"]) = (version.into(), kind.into());
-    object["metadata"] = json!({"namespace": "shop", "name": name, "uid": name});
-    if !owner.is_empty() {
-        let reference = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": owner, "uid": owner, "controller": true});
-        object["metadata"]["ownerReferences"] = json!([reference]);
-    }
-    stage.put(resource, object);
+/// Gives an object a ConfigMap as its controller.
+pub(super) fn owned_by(owner: &str, object: Value) -> Value {
+    let reference = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": owner, "uid": owner, "controller": true});
+    object.set("/metadata/ownerReferences", [reference])
+}
+
+fn ended_job(name: &str, end: &str) -> Value {
+    object("batch/v1", "Job", name).set("/status/conditions", [condition(end, "True")])
 }
 
 #[tokio::test]
 async fn a_namespace_gets_what_people_made_and_no_claim_gets_an_empty_volume() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
-    stage.add_claim("shared", "");
-    let pod = json!({"spec": {"nodeName": "n1", "containers": [{"name": "c", "image": "i"}]}});
-    let (pods, secrets) = (("pods", "v1", "Pod"), ("secrets", "v1", "Secret"));
-    let done = json!({"status": {"conditions": [{"type": "Complete", "status": "True"}]}});
-    let service = json!({"spec": {"clusterIP": "10.96.0.77", "ports": [{"port": 80}]}});
-    add(
-        &stage,
-        ("serviceaccounts", "v1", "ServiceAccount"),
-        "default",
-        "",
-        json!({}),
-    );
-    add(
-        &stage,
-        ("configmaps", "v1", "ConfigMap"),
+    let stage = Stage::with_claims(&[("shared", "")]);
+    let service = json!({"clusterIP": "10.96.0.77", "ports": [{"port": 80}]});
+    stage.put(object("v1", "ServiceAccount", "shop/default"));
+    stage.put(object("v1", "ConfigMap", "shop/operator"));
+    stage.put(owned_by(
         "operator",
-        "",
-        json!({}),
-    );
-    add(&stage, secrets, "password", "operator", json!({}));
-    add(&stage, secrets, "stray", "gone", json!({}));
-    add(&stage, pods, "bare", "", pod.clone());
-    add(&stage, pods, "owned", "operator", pod);
-    add(
-        &stage,
-        ("jobs.batch", "batch/v1", "Job"),
-        "migration",
-        "",
-        done,
-    );
-    add(&stage, ("services", "v1", "Service"), "web", "", service);
-    add(
-        &stage,
-        ("widgets.example.test", "example.test/v1", "Widget"),
-        "w",
-        "",
-        json!({}),
-    );
-    stage
-        .set_target(only_last(&stage.location()))
-        .await
-        .unwrap();
+        object("v1", "Secret", "shop/password"),
+    ));
+    stage.put(owned_by("gone", object("v1", "Secret", "shop/stray")));
+    stage.put(pod("shop/bare").set("/spec/nodeName", "n1"));
+    stage.put(owned_by("operator", pod("shop/owned")).set("/spec/nodeName", "n1"));
+    stage.put(ended_job("shop/migration", "Complete"));
+    stage.put(object("v1", "Service", "shop/web").set("/spec", service));
+    stage.put(object("example.test/v1", "Widget", "shop/w"));
+    stage.keep_only_last().await;
     stage.finish_backup().await;
 
     let revision = stage.view().revision();
@@ -131,22 +96,14 @@ async fn the_volumes_of_one_lost_node_go_where_all_of_them_have_room() {
 
 /// Where claims of 1 MiB go that were on n1, n2 and n1, when the nodes x and y have this room.
 async fn places(room: [&str; 2]) -> Vec<String> {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
-    for (claim, node) in [("a", "n1"), ("b", "n2"), ("c", "n1")] {
-        stage.add_claim(claim, node);
-    }
-    stage
-        .set_target(only_last(&stage.location()))
-        .await
-        .unwrap();
+    let stage = Stage::with_claims(&[("a", "n1"), ("b", "n2"), ("c", "n1")]);
+    stage.keep_only_last().await;
     stage.finish_backup().await;
     for (lost, new, room) in [("n1", "x", room[0]), ("n2", "y", room[1])] {
         stage.remove("nodes", "", lost);
         stage.add_node(new);
-        let mut node = stage.get("nodes", "", new);
-        node["status"]["capacity"]["pontoon/volume-space"] = room.into();
-        stage.put("nodes", node);
+        let capacity = json!({"pontoon/volume-space": room});
+        stage.set(["nodes", "", new], "/status/capacity", capacity);
     }
     stage.restore("", "trial", false).await.unwrap();
     let nodes = stage.until(|view| {
@@ -159,10 +116,7 @@ async fn places(room: [&str; 2]) -> Vec<String> {
 
 #[tokio::test]
 async fn a_stopped_service_comes_back_stopped() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
-    let deployments = ("deployments.apps", "apps/v1", "Deployment");
-    let sets = ("replicasets.apps", "apps/v1", "ReplicaSet");
+    let stage = backed_up().await;
     let cases = [
         ("stopped", "1=true,2=true", 0),
         ("mixed", "1=true,2=failed", 0),
@@ -171,15 +125,13 @@ async fn a_stopped_service_comes_back_stopped() {
         ("exited", "1=completed,2=failed", 2),
     ];
     for (name, record, _) in cases {
-        let (labels, set) = (json!({"app": name}), format!("{name}-1"));
-        let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
-        let body = json!({"spec": {"replicas": 2, "selector": {"matchLabels": labels}, "template": template}});
-        add(&stage, deployments, name, "", body.clone());
-        add(&stage, sets, &set, name, body);
-        edit(&stage, [sets.0, "shop", set.as_str()], |it| {
-            it["metadata"]["ownerReferences"][0]["kind"] = deployments.2.into();
-            it["metadata"]["annotations"] = json!({"pontoon/exited-replicas": record});
-        });
+        let deployment = deployment(&format!("shop/{name}"), 2);
+        let set = object("apps/v1", "ReplicaSet", &format!("shop/{name}-1"));
+        let mut set = owned_by(name, set).set("/spec", deployment["spec"].clone());
+        set["metadata"]["ownerReferences"][0]["kind"] = "Deployment".into();
+        set["metadata"]["annotations"] = json!({"pontoon/exited-replicas": record});
+        stage.put(deployment);
+        stage.put(set);
     }
     stage.back_up().await;
     let mut warned = stage.restore("", "trial", true).await.unwrap().items;
@@ -189,7 +141,7 @@ async fn a_stopped_service_comes_back_stopped() {
     assert_eq!(names, ["exited", "half"]);
     stage.restore("", "trial", false).await.unwrap();
     for (name, _, replicas) in cases {
-        let restored = stage.get(deployments.0, "trial", name);
+        let restored = stage.get("deployments.apps", "trial", name);
         let before = restored["metadata"]["annotations"]["compose.pontoon/stopped"].as_str();
         assert_eq!(restored["spec"]["replicas"], replicas, "{name}");
         assert_eq!(before, (replicas == 0).then_some("2"), "{name}");
@@ -198,16 +150,10 @@ async fn a_stopped_service_comes_back_stopped() {
 
 #[tokio::test]
 async fn a_compose_service_does_not_wait_for_a_job_that_had_completed() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
-    let deployments = ("deployments.apps", "apps/v1", "Deployment");
-    for (name, end) in [("good", "Complete"), ("bad", "Failed")] {
-        let job = json!({"status": {"conditions": [{"type": end, "status": "True"}]}});
-        add(&stage, ("jobs.batch", "batch/v1", "Job"), name, "", job);
-    }
-    edit(&stage, ["jobs.batch", "shop", "good"], |it| {
-        it["metadata"]["annotations"] = json!({"pontoon/start-after": "deployment/db"});
-    });
+    let stage = backed_up().await;
+    let after = |order| json!({"metadata": {"annotations": {"pontoon/start-after": order}}});
+    stage.put(ended_job("shop/good", "Complete").with(after("deployment/db")));
+    stage.put(ended_job("shop/bad", "Failed"));
     let order = "job/good=completed,job/bad=completed";
     let cases = [
         (
@@ -220,16 +166,14 @@ async fn a_compose_service_does_not_wait_for_a_job_that_had_completed() {
     for (name, label, _) in cases {
         let labels = json!({label: name});
         let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
-        let body = json!({"spec": {"selector": {"matchLabels": labels}, "template": template}});
-        add(&stage, deployments, name, "", body);
-        edit(&stage, [deployments.0, "shop", name], |it| {
-            it["metadata"]["annotations"] = json!({"pontoon/start-after": order});
-        });
+        let spec = json!({"selector": {"matchLabels": labels}, "template": template});
+        let deployment = object("apps/v1", "Deployment", &format!("shop/{name}"));
+        stage.put(deployment.set("/spec", spec).with(after(order)));
     }
     stage.back_up().await;
     stage.restore("", "trial", false).await.unwrap();
     for (name, _, kept) in cases {
-        let restored = stage.get(deployments.0, "trial", name);
+        let restored = stage.get("deployments.apps", "trial", name);
         assert_eq!(
             restored["metadata"]["annotations"]["pontoon/start-after"],
             kept

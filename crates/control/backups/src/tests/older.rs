@@ -1,16 +1,14 @@
 //! Targets as 0.2.0 leaves them.
 
 use super::mishaps::backed_up;
-use super::only_last;
 use super::stage::Stage;
 use crate::records::{self, Series};
 use pontoon_repository::FileKind;
 use pontoon_state::Replica as _;
-use std::path::Path;
 
 /// The archive names a crash-consistent copy that is gone, and a later one that is not consistent.
-async fn with_removed_copy(directory: &Path) -> Stage {
-    let stage = backed_up(directory).await;
+async fn with_removed_copy() -> Stage {
+    let stage = backed_up().await;
     let store = stage.target().store("volumes/shop/a").unwrap();
     let (first, _) = store.list(FileKind::Snapshot).unwrap().remove(0);
     stage.request().await;
@@ -26,20 +24,15 @@ async fn with_removed_copy(directory: &Path) -> Stage {
 
 #[tokio::test]
 async fn a_cluster_inherits_no_copy_that_is_gone() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut asked = only_last(&with_removed_copy(directory.path()).await.location());
-    asked.take_over = true;
-    let new = Stage::new("new", directory.path());
-    new.stop();
-    new.set_target(asked).await.unwrap();
+    let new = with_removed_copy().await.beside("new");
+    new.inherit_target().await;
     let series: Series = records::get(&new.view(), "shop/a").unwrap();
     assert_eq!(series.newest_copy("a").unwrap().1.not_at_one_moment, "busy");
 }
 
 #[tokio::test]
 async fn the_restore_of_a_cluster_takes_the_copy_that_is_left_and_warns() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = with_removed_copy(directory.path()).await;
+    let stage = with_removed_copy().await;
     let recovery = crate::Recovery::read(&stage.location(), None, "words", "").unwrap();
     for transaction in recovery.corrections() {
         stage.store.propose(transaction).await.unwrap();

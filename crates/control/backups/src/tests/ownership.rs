@@ -1,14 +1,15 @@
 //! Owners and status of restored objects, and whose data a namespace gets.
 
 use super::mishaps::backed_up;
-use super::namespace::add;
-use super::restores::{CLAIMS, VOLUMES, ask, edit, request};
+use super::namespace::owned_by;
+use super::restores::{CLAIMS, VOLUMES, ask, request};
 use super::stage::Stage;
 use crate::records;
+use pontoon_fixtures::{Edit as _, object};
 use serde_json::{Value, json};
 
-const MAPS: (&str, &str, &str) = ("configmaps", "v1", "ConfigMap");
-const DATABASES: (&str, &str, &str) = ("databases.example.test", "example.test/v1", "Database");
+const MAPS: &str = "configmaps";
+const DATABASES: &str = "databases.example.test";
 
 /// A custom resource that owns the PVC `a` and these ConfigMaps.
 fn add_database(stage: &Stage, maps: &[&str]) {
@@ -18,27 +19,21 @@ fn add_database(stage: &Stage, maps: &[&str]) {
         "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}},
     });
     let definition = json!({
-        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": DATABASES.0},
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": DATABASES},
         "spec": {"group": "example.test", "scope": "Namespaced", "names": names, "versions": [version]},
         "status": {"acceptedNames": names, "conditions": [{"type": "Established", "status": "True"}]},
     });
-    stage.put("customresourcedefinitions.apiextensions.k8s.io", definition);
-    add(
-        stage,
-        DATABASES,
-        "db",
-        "",
-        json!({"status": {"observedGeneration": 7}}),
-    );
-    edit(stage, [DATABASES.0, "shop", "db"], |it| {
-        it["metadata"]["generation"] = 7.into()
-    });
+    stage.put(definition);
+    let seen = json!({"metadata": {"generation": 7}, "status": {"observedGeneration": 7}});
+    stage.put(object("example.test/v1", "Database", "shop/db").with(seen));
     let owners =
-        json!([{"apiVersion": DATABASES.1, "kind": "Database", "name": "db", "uid": "db"}]);
-    for (resource, name) in maps.iter().map(|it| (MAPS.0, *it)).chain([(CLAIMS, "a")]) {
-        edit(stage, [resource, "shop", name], |it| {
-            it["metadata"]["ownerReferences"] = owners.clone()
-        });
+        json!([{"apiVersion": "example.test/v1", "kind": "Database", "name": "db", "uid": "db"}]);
+    for (resource, name) in maps.iter().map(|it| (MAPS, *it)).chain([(CLAIMS, "a")]) {
+        stage.set(
+            [resource, "shop", name],
+            "/metadata/ownerReferences",
+            owners.clone(),
+        );
     }
 }
 
@@ -50,15 +45,14 @@ fn owner(object: &Value) -> &str {
 
 #[tokio::test]
 async fn owners_and_status_come_back_in_one_transaction_whatever_the_order() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
-    add(&stage, MAPS, "hen", "egg", json!({}));
-    add(&stage, MAPS, "egg", "hen", json!({}));
+    let stage = backed_up().await;
+    stage.put(owned_by("egg", object("v1", "ConfigMap", "shop/hen")));
+    stage.put(owned_by("hen", object("v1", "ConfigMap", "shop/egg")));
     add_database(&stage, &[]);
     stage.back_up().await;
     stage.restore("", "trial", false).await.unwrap();
     let get = |resource: &str, name: &str| stage.get(resource, "trial", name);
-    let (database, claim) = (get(DATABASES.0, "db"), get(CLAIMS, "a"));
+    let (database, claim) = (get(DATABASES, "db"), get(CLAIMS, "a"));
     assert_eq!(database["metadata"]["uid"], owner(&claim));
     assert_eq!(
         database["metadata"]["resourceVersion"],
@@ -67,10 +61,7 @@ async fn owners_and_status_come_back_in_one_transaction_whatever_the_order() {
     assert_eq!(database["status"]["observedGeneration"], 7);
     assert_eq!(database["metadata"]["generation"], 7);
     for (one, other) in [("hen", "egg"), ("egg", "hen")] {
-        assert_eq!(
-            get(MAPS.0, one)["metadata"]["uid"],
-            owner(&get(MAPS.0, other))
-        );
+        assert_eq!(get(MAPS, one)["metadata"]["uid"], owner(&get(MAPS, other)));
     }
 
     stage.remove(CLAIMS, "shop", "a");
@@ -80,23 +71,17 @@ async fn owners_and_status_come_back_in_one_transaction_whatever_the_order() {
 
 #[tokio::test]
 async fn dependents_that_need_several_transactions_get_their_owner_too() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let maps = ["x", "y", "z"];
     for name in maps {
-        add(
-            &stage,
-            MAPS,
-            name,
-            "",
-            json!({"data": {"text": "a".repeat(800_000)}}),
-        );
+        let map = object("v1", "ConfigMap", &format!("shop/{name}"));
+        stage.put(map.set("/data/text", "a".repeat(800_000)));
     }
     add_database(&stage, &maps);
     stage.back_up().await;
     stage.restore("", "trial", false).await.unwrap();
-    let database = stage.get(DATABASES.0, "trial", "db");
-    for (resource, name) in [(CLAIMS, "a"), (MAPS.0, "x"), (MAPS.0, "z")] {
+    let database = stage.get(DATABASES, "trial", "db");
+    for (resource, name) in [(CLAIMS, "a"), (MAPS, "x"), (MAPS, "z")] {
         assert_eq!(
             database["metadata"]["uid"],
             owner(&stage.get(resource, "trial", name))
@@ -106,8 +91,7 @@ async fn dependents_that_need_several_transactions_get_their_owner_too() {
 
 #[tokio::test]
 async fn a_restored_namespace_gets_its_earlier_data_and_a_namesake_does_not() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.remove(CLAIMS, "shop", "a");
     stage.remove("namespaces", "", "shop");
     for claim in ["", "", "a"] {
@@ -115,9 +99,7 @@ async fn a_restored_namespace_gets_its_earlier_data_and_a_namesake_does_not() {
     }
 
     stage.remove(CLAIMS, "shop", "a");
-    edit(&stage, ["namespaces", "", "shop"], |it| {
-        it["metadata"]["uid"] = "another".into()
-    });
+    stage.set(["namespaces", "", "shop"], "/metadata/uid", "another");
     let plan = stage.restore("a", "", true).await.unwrap();
     assert!(
         plan.items[0]
@@ -127,14 +109,10 @@ async fn a_restored_namespace_gets_its_earlier_data_and_a_namesake_does_not() {
         "{plan:?}"
     );
     stage.restore("", "", true).await.unwrap_err();
-    let bindings = (
-        "rolebindings.rbac.authorization.k8s.io",
-        "rbac.authorization.k8s.io/v1",
-        "RoleBinding",
-    );
+    let binding = object("rbac.authorization.k8s.io/v1", "RoleBinding", "shop/team");
     let role =
         json!({"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "edit"});
-    add(&stage, bindings, "team", "", json!({"roleRef": role}));
+    stage.put(binding.set("/roleRef", role));
     for claim in ["", "a"] {
         let mut asked = request(claim);
         let refusal = ask(&stage, &asked).await.unwrap_err();
@@ -146,19 +124,18 @@ async fn a_restored_namespace_gets_its_earlier_data_and_a_namesake_does_not() {
 
 #[tokio::test]
 async fn a_pvc_gets_the_copy_of_its_predecessor_only_in_the_same_namespace() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
-    edit(&stage, [CLAIMS, "shop", "a"], |it| {
-        it["metadata"]["uid"] = "second".into()
-    });
+    let stage = backed_up().await;
+    stage.set([CLAIMS, "shop", "a"], "/metadata/uid", "second");
     stage.silence("n1");
     for (created, is_same) in [
         ("2000-01-01T00:00:00Z", true),
         ("2999-01-01T00:00:00Z", false),
     ] {
-        edit(&stage, ["namespaces", "", "shop"], |it| {
-            it["metadata"]["creationTimestamp"] = created.into()
-        });
+        stage.set(
+            ["namespaces", "", "shop"],
+            "/metadata/creationTimestamp",
+            created,
+        );
         stage.back_up().await;
         let mut asked = request("a");
         (asked.backup, asked.dry_run) = (records::backups(&stage.view()).pop().unwrap().0, true);
@@ -175,16 +152,13 @@ async fn a_pvc_gets_the_copy_of_its_predecessor_only_in_the_same_namespace() {
 
 #[tokio::test]
 async fn a_restore_gives_no_volume_or_address_that_was_only_named() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
-    edit(&stage, [VOLUMES, "", "pv-a"], |it| {
-        it["spec"]["claimRef"] =
-            json!({"namespace": "shop", "name": "a", "uid": "of an earlier team"});
-    });
+    let stage = backed_up().await;
+    let reference = json!({"namespace": "shop", "name": "a", "uid": "of an earlier team"});
+    stage.set([VOLUMES, "", "pv-a"], "/spec/claimRef", reference);
     let pod = json!({"spec": {"containers": []}, "status": {"podIP": "10.244.0.9"}});
-    add(&stage, ("pods", "v1", "Pod"), "p", "set", pod);
+    stage.put(owned_by("set", object("v1", "Pod", "shop/p").with(pod)));
     let endpoints = json!({"subsets": [{"addresses": [{"ip": "10.244.0.9"}]}]});
-    add(&stage, ("endpoints", "v1", "Endpoints"), "e", "", endpoints);
+    stage.put(object("v1", "Endpoints", "shop/e").with(endpoints));
     stage.back_up().await;
     stage.remove(CLAIMS, "shop", "a");
     stage.remove("endpoints", "shop", "e");

@@ -1,35 +1,21 @@
 //! Rehearsals of a database whose pod an operator has made. The test also plays the controllers.
 
 use super::mishaps::backed_up;
-use super::namespace::add;
-use super::restores::{CLAIMS, VOLUMES, edit};
-use super::stage::{Stage, as_admin};
-use crate::records::{self, Restore};
+use super::namespace::owned_by;
+use super::restores::{CLAIMS, VOLUMES};
+use super::stage::{Stage, as_admin, pod_with};
+use crate::records;
 use crate::rehearsal::Rehearsals;
-use pontoon_state::records::Record as _;
-use pontoon_state::{Key, Leadership};
-use pontoon_wire::internal::node::v1 as node;
+use pontoon_state::{Key, Leadership, View};
 use pontoon_wire::internal::pontoon::v1 as wire;
 use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use serde_json::json;
-use std::path::Path;
 
-async fn shop(directory: &Path) -> Stage {
-    let stage = backed_up(directory).await;
-    let volume = json!({"name": "a", "persistentVolumeClaim": {"claimName": "a"}});
-    let pod = json!({"spec": {"nodeName": "n1", "containers": [{"name": "c", "image": "i"}], "volumes": [volume]}});
-    add(&stage, ("pods", "v1", "Pod"), "db", "operator", pod);
+async fn shop() -> Stage {
+    let stage = backed_up().await;
+    stage.put(owned_by("operator", pod_with("db", &["a"])));
     stage.back_up().await;
     stage
-}
-
-async fn rehearse(stage: &Stage, every_seconds: u64) {
-    let asked = wire::RehearseRequest {
-        namespace: "shop".into(),
-        every_seconds,
-        ..Default::default()
-    };
-    stage.api().rehearse(as_admin(asked)).await.unwrap();
 }
 
 async fn cancel(stage: &Stage, schedule: bool) {
@@ -46,28 +32,17 @@ async fn until<T>(stage: &Stage, look: impl Fn(Rehearsals) -> Option<T>) -> T {
 
 async fn is_deleted(stage: &Stage, resource: &str, name: &str) {
     let key = Key::new(resource, "", name);
-    stage
-        .until(|view| {
-            view.get(&key)
-                .is_none_or(|it| it.meta.deleting)
-                .then_some(())
-        })
-        .await;
+    let is_gone = |view: &View| view.get(&key).is_none_or(|it| it.meta.deleting);
+    stage.until(is_gone).await;
 }
 
 /// Gives the scratch namespace when the leader has seen its pod Ready.
 async fn start_database(stage: &Stage) -> String {
-    let run = until(stage, |it| {
-        it.last.or(it.running.filter(|it| it.scope.is_some()))
-    })
-    .await;
+    let run = stage.rehearsal().await;
     assert_eq!(run.error, "");
     assert_eq!(stage.status().await.claims.len(), 1, "the copy is no fault");
-    let (id, job) = stage.job().await;
-    stage.report(&id, &job, Default::default()).await;
-    stage
-        .until(|view| (Restore::all(view).count() == 0).then_some(()))
-        .await;
+    stage.end(stage.job().await, "").await;
+    stage.restores_ended().await;
     report_pod(stage, &run.scratch, 0);
     until(stage, |it| it.running.filter(|it| it.ready > 0))
         .await
@@ -79,20 +54,17 @@ fn report_pod(stage: &Stage, scratch: &str, restarts: u32) {
         "name": "c", "image": "i", "imageID": "", "ready": true, "restartCount": restarts,
         "lastState": {"terminated": {"exitCode": 7}},
     });
-    edit(stage, ["pods", scratch, "db"], |it| {
+    stage.edit(["pods", scratch, "db"], |it| {
         it["status"] = json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}], "containerStatuses": [container]});
     });
 }
 
 #[tokio::test]
 async fn a_sound_backup_passes_and_only_its_own_volume_goes() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(directory.path()).await;
-    rehearse(&stage, 0).await;
+    let stage = shop().await;
+    stage.rehearse(0).await;
     let scratch = start_database(&stage).await;
-    edit(&stage, [CLAIMS, &scratch, "a"], |it| {
-        it["status"]["phase"] = "Bound".into()
-    });
+    stage.set([CLAIMS, &scratch, "a"], "/status/phase", "Bound");
     assert_eq!(stage.back_up().await.copied, 1);
     stage.skip(30);
     assert_eq!(until(&stage, |it| it.last).await.error, "");
@@ -117,9 +89,8 @@ async fn a_sound_backup_passes_and_only_its_own_volume_goes() {
 
 #[tokio::test]
 async fn the_next_leader_finds_a_crash_loop_that_looks_ready() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(directory.path()).await;
-    rehearse(&stage, 3_600).await;
+    let stage = shop().await;
+    stage.rehearse(3_600).await;
     let scratch = start_database(&stage).await;
     stage.store.set_leadership(Leadership {
         term: pontoon_api::Term(2),
@@ -134,9 +105,7 @@ async fn the_next_leader_finds_a_crash_loop_that_looks_ready() {
         "{problems:?}"
     );
 
-    edit(&stage, ["namespaces", "", "shop"], |it| {
-        it["metadata"]["uid"] = "next".into()
-    });
+    stage.set(["namespaces", "", "shop"], "/metadata/uid", "next");
     assert!(crate::rehearsal::status::summaries(&stage.view(), "shop", 0).is_empty());
     let problems = stage.status().await.rehearsals.remove(0).problems;
     assert_eq!(
@@ -149,9 +118,8 @@ async fn the_next_leader_finds_a_crash_loop_that_looks_ready() {
 
 #[tokio::test]
 async fn a_cancelled_one_is_no_pass_and_a_cleanup_that_hangs_is_reported() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(directory.path()).await;
-    rehearse(&stage, 60).await;
+    let stage = shop().await;
+    stage.rehearse(60).await;
     let scratch = start_database(&stage).await;
     cancel(&stage, false).await;
     is_deleted(&stage, "namespaces", &scratch).await;
@@ -164,17 +132,11 @@ async fn a_cancelled_one_is_no_pass_and_a_cleanup_that_hangs_is_reported() {
 
 #[tokio::test]
 async fn an_earlier_copy_does_not_stand_in_for_one_that_failed() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = shop(directory.path()).await;
+    let stage = shop().await;
     stage.request().await;
-    let (id, job) = stage.job().await;
-    let result = node::BackupJobResult {
-        error: "a bad disk".into(),
-        ..Default::default()
-    };
-    stage.report(&id, &job, result).await;
+    stage.end_job("a", "a bad disk").await;
     stage.finish_backup().await;
-    rehearse(&stage, 0).await;
+    stage.rehearse(0).await;
     let error = until(&stage, |it| it.last).await.error;
     assert!(
         error.contains("copy of pvc/a") && error.contains("a bad disk"),

@@ -1,52 +1,45 @@
 //! Restores of replicated volumes.
 
 use super::mishaps::backed_up;
-use super::restores::{CLAIMS, VOLUMES, ask, edit, end_job, finished, is_noted, request, tells};
+use super::restores::{CLAIMS, VOLUMES, ask, is_noted, request, tells};
 use super::stage::Stage;
 use crate::claims;
 use crate::records::{self, Purpose, Restore, Series};
+use pontoon_fixtures::Store as _;
 use pontoon_objects::internal::replication::{NODE_REPLICATES, ReplicatedVolume};
 use pontoon_replication::internal::{
     Activity, Config, Epoch, Incarnation, REPLICATE, ReplicaState, Report,
 };
-use pontoon_state::Transaction;
-use pontoon_state::records::Record;
 use serde_json::json;
-use std::path::Path;
-
-fn put<R: Record>(stage: &Stage, name: &str, record: &R) {
-    stage.commit(Transaction::default().put(R::key(name), record.encoded(name)));
-}
 
 /// The PVC `a` has replicas on `n1` and `n2`. Neither node has the label.
-async fn replicated(directory: &Path) -> (Stage, ReplicatedVolume) {
-    let stage = backed_up(directory).await;
+async fn replicated() -> (Stage, ReplicatedVolume) {
+    let stage = backed_up().await;
     stage.add_node("n2");
-    edit(&stage, [VOLUMES, "", "pv-a"], |it| {
+    stage.edit([VOLUMES, "", "pv-a"], |it| {
         it["spec"]["csi"]["volumeAttributes"] = json!({"replicas": "2"});
     });
     let mut config = Config::first("n1", 2, Epoch(1));
     config.replicas.insert("n2".into());
     let record = ReplicatedVolume::new("", config);
-    put(&stage, "pv-a", &record);
+    stage.store.put_record("pv-a", &record);
     (stage, record)
 }
 
 fn recover(stage: &Stage, record: &mut ReplicatedVolume) {
     record.protocol.distrust();
-    put(stage, "pv-a", &*record);
+    stage.store.put_record("pv-a", &*record);
     let series: Series = records::get(&stage.view(), "shop/a").unwrap();
     let volume = claims::volume_named(&stage.view(), "pv-a").unwrap();
     let source = claims::source("shop/a", &series, "a", &volume).unwrap();
     let mut restore = Restore::new(Purpose::Recover, source, "n1", "pv-a".into());
     (restore.claim_uid, restore.node) = ("a".into(), Some("n1".into()));
-    put(stage, "shop/a", &restore);
+    stage.store.put_record("shop/a", &restore);
 }
 
 #[tokio::test]
 async fn a_restored_cluster_takes_the_backup_when_all_replicas_are_blank() {
-    let directory = tempfile::tempdir().unwrap();
-    let (stage, mut record) = replicated(directory.path()).await;
+    let (stage, mut record) = replicated().await;
     recover(&stage, &mut record);
     let blank = Report {
         state: ReplicaState::EMPTY.accept(record.config()).unwrap(),
@@ -58,14 +51,14 @@ async fn a_restored_cluster_takes_the_backup_when_all_replicas_are_blank() {
     };
     for (node, words) in [("n1", "replicas on n2 may"), ("n2", "can keep replicas")] {
         record.protocol.take(node, blank.clone());
-        put(&stage, "pv-a", &record);
+        stage.store.put_record("pv-a", &record);
         tells(&stage, words).await;
     }
-    edit(&stage, ["nodes", "", "n2"], |it| {
+    stage.edit(["nodes", "", "n2"], |it| {
         it["metadata"]["labels"][NODE_REPLICATES] = json!("true");
     });
-    let job = end_job(&stage, "a", "").await;
-    finished(&stage).await;
+    let job = stage.end_job("a", "").await;
+    stage.restores_ended().await;
     assert!(stage.get(VOLUMES, "", "pv-a").is_null());
     let volume = stage.get(VOLUMES, "", &job.volume);
     assert_eq!(volume["spec"]["csi"]["volumeAttributes"]["replicas"], "2");
@@ -73,39 +66,36 @@ async fn a_restored_cluster_takes_the_backup_when_all_replicas_are_blank() {
 
 #[tokio::test]
 async fn a_restored_cluster_keeps_replicas_that_have_their_data() {
-    let directory = tempfile::tempdir().unwrap();
-    let (stage, mut record) = replicated(directory.path()).await;
+    let (stage, mut record) = replicated().await;
     stage.remove("nodes", "", "n1");
     recover(&stage, &mut record);
     tells(&stage, "newer data").await;
     record.protocol.is_verified = true;
-    put(&stage, "pv-a", &record);
-    finished(&stage).await;
+    stage.store.put_record("pv-a", &record);
+    stage.restores_ended().await;
     assert_eq!(stage.get(CLAIMS, "shop", "a")["spec"]["volumeName"], "pv-a");
 }
 
 #[tokio::test]
 async fn a_failover_ends_the_restore_of_a_lost_primary() {
-    let directory = tempfile::tempdir().unwrap();
-    let (stage, mut record) = replicated(directory.path()).await;
+    let (stage, mut record) = replicated().await;
     stage.remove("nodes", "", "n1");
     assert_eq!(stage.status().await.claims[0].restorable_node, "");
     is_noted(&stage, &request("a"), "LOSES ITS REPLICAS").await;
     ask(&stage, &request("a")).await.unwrap();
     record.protocol.config.primary = "n2".into();
-    put(&stage, "pv-a", &record);
+    stage.store.put_record("pv-a", &record);
     tells(&stage, "has taken over").await;
 }
 
 #[tokio::test]
 async fn the_restore_of_a_deleted_primary_keeps_the_volume_of_the_other_replica() {
-    let directory = tempfile::tempdir().unwrap();
-    let (stage, _) = replicated(directory.path()).await;
+    let (stage, _) = replicated().await;
     stage.remove("nodes", "", "n1");
     stage.silence("n1");
     ask(&stage, &request("a")).await.unwrap();
-    let job = end_job(&stage, "a", "").await;
-    finished(&stage).await;
+    let job = stage.end_job("a", "").await;
+    stage.restores_ended().await;
     assert_eq!(
         stage.get(CLAIMS, "shop", "a")["spec"]["volumeName"],
         job.volume
@@ -115,22 +105,21 @@ async fn the_restore_of_a_deleted_primary_keeps_the_volume_of_the_other_replica(
 
 #[tokio::test]
 async fn a_converted_directory_keeps_its_replicas_with_a_backup_from_before() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
-    edit(&stage, [VOLUMES, "", "pv-a"], |it| {
+    let stage = backed_up().await;
+    stage.edit([VOLUMES, "", "pv-a"], |it| {
         it["spec"]["csi"]["volumeAttributes"] = json!({"enforceSize": "false"});
     });
     stage.back_up().await;
-    edit(&stage, [VOLUMES, "", "pv-a"], |it| {
+    stage.edit([VOLUMES, "", "pv-a"], |it| {
         it["metadata"]["annotations"][REPLICATE] = json!("2");
     });
     is_noted(&stage, &request("a"), "LOSES ITS REPLICAS").await;
-    edit(&stage, ["nodes", "", "n1"], |it| {
+    stage.edit(["nodes", "", "n1"], |it| {
         it["metadata"]["labels"][NODE_REPLICATES] = json!("true");
     });
     ask(&stage, &request("a")).await.unwrap();
-    let job = end_job(&stage, "a", "").await;
-    finished(&stage).await;
+    let job = stage.end_job("a", "").await;
+    stage.restores_ended().await;
     let volume = stage.get(VOLUMES, "", &job.volume);
     assert_eq!(volume["spec"]["csi"]["volumeAttributes"]["replicas"], "2");
     assert!(job.fill.unwrap().enforce_size);
@@ -138,13 +127,12 @@ async fn a_converted_directory_keeps_its_replicas_with_a_backup_from_before() {
 
 #[tokio::test]
 async fn discarding_needs_the_node_of_each_replica() {
-    let directory = tempfile::tempdir().unwrap();
-    let (stage, _) = replicated(directory.path()).await;
-    edit(&stage, [VOLUMES, "", "pv-a"], |it| {
+    let (stage, _) = replicated().await;
+    stage.edit([VOLUMES, "", "pv-a"], |it| {
         it["metadata"]["finalizers"] = json!(["pontoon/local-data"]);
     });
     let set = |node: &str, space: &str, ready: &str| {
-        edit(&stage, ["nodes", "", node], |it| {
+        stage.edit(["nodes", "", node], |it| {
             it["status"]["capacity"]["pontoon/volume-space"] = json!(space);
             it["status"]["conditions"] = json!([{"type": "Ready", "status": ready}]);
         });

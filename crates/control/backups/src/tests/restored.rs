@@ -1,27 +1,19 @@
 //! The status of a cluster that was restored from a target.
 
 use super::mishaps::backed_up;
-use super::only_last;
 use super::stage::Stage;
 use crate::records::{self, Series};
 use crate::{Recovery, status};
+use pontoon_fixtures::Store as _;
 use pontoon_repository::FileKind;
-use pontoon_state::Replica as _;
-use pontoon_wire::internal::node::v1 as node;
 
 #[tokio::test]
 async fn a_restored_cluster_names_a_pvc_without_a_copy_and_advises_no_backup() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("old", directory.path());
+    let stage = Stage::new("old");
     stage.add_claim("a", "n1");
     stage.add_claim("b", "n2");
     stage.keep_only_last().await;
-    let (id, job) = stage.job_of("a").await;
-    let failure = node::BackupJobResult {
-        error: "the disk fails".into(),
-        ..Default::default()
-    };
-    stage.report(&id, &job, failure).await;
+    stage.end_job("a", "the disk fails").await;
     stage.finish_backup().await;
     stage.stop();
     let claims =
@@ -41,13 +33,7 @@ async fn a_restored_cluster_names_a_pvc_without_a_copy_and_advises_no_backup() {
         ["PVC shop/a has no copy: the disk fails."]
     );
     for transaction in recovery.transactions(&stage.view(), true) {
-        stage
-            .store
-            .propose(transaction)
-            .await
-            .unwrap()
-            .committed()
-            .unwrap();
+        stage.store.commit(transaction);
     }
     assert_eq!(certainty("new"), [Some(true), None]);
     // A machine joins under the old name, and gets a new PVC.
@@ -57,16 +43,12 @@ async fn a_restored_cluster_names_a_pvc_without_a_copy_and_advises_no_backup() {
 
 #[tokio::test]
 async fn the_next_owner_expects_a_lost_copy_but_none_that_retention_has_removed() {
-    let directory = tempfile::tempdir().unwrap();
-    let old = backed_up(directory.path()).await;
+    let old = backed_up().await;
     old.back_up().await;
     old.stop();
     old.lose("volumes/shop/a", FileKind::Snapshot);
-    let mut asked = only_last(&old.location());
-    asked.take_over = true;
-    let new = Stage::new("new", directory.path());
-    new.stop();
-    new.set_target(asked).await.unwrap();
+    let new = old.beside("new");
+    new.inherit_target().await;
     let entries = |it: &Stage| {
         records::get::<Series>(&it.view(), "shop/a")
             .unwrap()

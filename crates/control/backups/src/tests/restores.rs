@@ -1,16 +1,15 @@
 //! Groups, full disks, lost nodes, and what a preview finds.
 
 use super::mishaps::backed_up;
-use super::stage::{Stage, as_admin};
+use super::stage::{Stage, as_admin, pod_with};
 use crate::limits::COLLECT_SECONDS;
 use crate::records::{self, Job, Restore};
+use pontoon_fixtures::{Edit as _, object, owner};
 use pontoon_repository::FileKind;
 use pontoon_state::records::Record as _;
-use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::pontoon::v1 as wire;
 use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use serde_json::{Value, json};
-use std::path::Path;
 use tonic::Status;
 
 pub(super) const CLAIMS: &str = "persistentvolumeclaims";
@@ -20,6 +19,14 @@ pub(super) fn request(claim: &str) -> wire::RestoreRequest {
     wire::RestoreRequest {
         namespace: "shop".into(),
         claim: claim.into(),
+        ..Default::default()
+    }
+}
+
+/// The request for all volumes of `n1`.
+pub(super) fn lost_node() -> wire::RestoreRequest {
+    wire::RestoreRequest {
+        lost_node: "n1".into(),
         ..Default::default()
     }
 }
@@ -60,38 +67,19 @@ async fn cancel(stage: &Stage, claim: &str) -> Result<(), Status> {
     stage.api().cancel_restore(asked).await.map(drop)
 }
 
-pub(super) fn edit(
-    stage: &Stage,
-    [resource, namespace, name]: [&str; 3],
-    change: impl FnOnce(&mut Value),
-) {
-    let mut object = stage.get(resource, namespace, name);
-    change(&mut object);
-    stage.put(resource, object);
-}
-
 pub(super) fn add_pod(stage: &Stage, claims: &[&str]) {
-    let volumes: Value = claims
-        .iter()
-        .map(|it| json!({"name": it, "persistentVolumeClaim": {"claimName": it}}))
-        .collect();
-    let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "s", "uid": "s", "controller": true});
-    let pod = json!({
-        "apiVersion": "v1", "kind": "Pod",
-        "metadata": {"namespace": "shop", "name": "p", "uid": "p", "ownerReferences": [owner]},
-        "spec": {"nodeName": "n1", "containers": [{"name": "c", "image": "i"}], "volumes": volumes},
-    });
-    stage.put("pods", pod);
+    let owners = owner("StatefulSet", "s");
+    stage.put(pod_with("p", claims).set("/metadata/ownerReferences", owners));
 }
 
 fn set_space(stage: &Stage, space: &str) {
-    edit(stage, ["nodes", "", "n1"], |it| {
+    stage.edit(["nodes", "", "n1"], |it| {
         it["status"]["capacity"]["pontoon/volume-space"] = space.into()
     });
 }
 
 fn set_ready(stage: &Stage, status: &str) {
-    edit(stage, ["nodes", "", "n1"], |it| {
+    stage.edit(["nodes", "", "n1"], |it| {
         it["status"]["conditions"] = json!([{"type": "Ready", "status": status}])
     });
 }
@@ -108,27 +96,9 @@ pub(super) async fn tells(stage: &Stage, words: &str) {
         .await;
 }
 
-pub(super) async fn end_job(stage: &Stage, claim: &str, error: &str) -> Job {
-    let (id, job) = stage.job_of(claim).await;
-    let result = node::BackupJobResult {
-        error: error.into(),
-        ..Default::default()
-    };
-    stage.report(&id, &job, result).await;
-    job
-}
-
-pub(super) async fn finished(stage: &Stage) {
-    stage
-        .until(|view| (Restore::all(view).count() == 0).then_some(()))
-        .await;
-}
-
 /// One backup of a pod with the PVCs `a` and `b`.
-async fn pair(directory: &Path) -> Stage {
-    let stage = Stage::new("one", directory);
-    stage.add_claim("a", "n1");
-    stage.add_claim("b", "n1");
+async fn pair() -> Stage {
+    let stage = Stage::with_claims(&[("a", "n1"), ("b", "n1")]);
     add_pod(&stage, &["a", "b"]);
     stage.keep_only_last().await;
     stage.finish_backup().await;
@@ -137,29 +107,25 @@ async fn pair(directory: &Path) -> Stage {
 
 #[tokio::test]
 async fn the_pvcs_of_a_pod_fail_together_and_switch_together_on_one_node() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = pair(directory.path()).await;
+    let stage = pair().await;
     set_space(&stage, "3Mi");
     stage.add_node("n2");
     let plan = ask(&stage, &request("a")).await.unwrap();
     assert!(plan.items[1].notes[0].contains("restored too"), "{plan:?}");
-    end_job(&stage, "a", "").await;
-    end_job(&stage, "b", "broken").await;
+    stage.end_job("a", "").await;
+    stage.end_job("b", "broken").await;
     tells(&stage, "broken").await;
     assert_eq!(volume_of(&stage, "a"), "pv-a");
 
     ask(&stage, &request("b")).await.unwrap();
-    let jobs = [
-        end_job(&stage, "a", "").await,
-        end_job(&stage, "b", "").await,
-    ];
+    let jobs = [stage.end_job("a", "").await, stage.end_job("b", "").await];
     tells(&stage, "must end").await;
     for (claim, job) in ["a", "b"].into_iter().zip(jobs) {
         assert_eq!(job.node, "n2");
         assert_eq!(volume_of(&stage, claim), job.volume);
     }
     stage.remove("pods", "shop", "p");
-    finished(&stage).await;
+    stage.restores_ended().await;
 
     stage.remove(CLAIMS, "shop", "b");
     is_blocked(&stage, "", "restore pvc/a").await;
@@ -167,8 +133,7 @@ async fn the_pvcs_of_a_pod_fail_together_and_switch_together_on_one_node() {
 
 #[tokio::test]
 async fn a_torn_copy_is_taken_only_on_request() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.add_claim("b", "n1");
     stage.request().await;
     let mut torn = Vec::new();
@@ -201,14 +166,11 @@ async fn a_torn_copy_is_taken_only_on_request() {
 
 #[tokio::test]
 async fn a_cancel_gives_all_pvcs_of_a_pod_their_volumes_back_until_the_switch() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = pair(directory.path()).await;
+    let stage = pair().await;
     let is_undone = async || {
         cancel(&stage, "b").await.unwrap();
         cancel(&stage, "a").await.unwrap_err();
-        stage
-            .until(|view| (Job::all(view).count() == 0).then_some(()))
-            .await;
+        stage.jobs_ended().await;
         for claim in ["a", "b"] {
             let restore: Restore = records::get(&stage.view(), &format!("shop/{claim}")).unwrap();
             let is_deleted = |name: &str| {
@@ -222,7 +184,7 @@ async fn a_cancel_gives_all_pvcs_of_a_pod_their_volumes_back_until_the_switch() 
     };
     // Beside the former volumes, with one of two filled.
     ask(&stage, &request("a")).await.unwrap();
-    end_job(&stage, "a", "").await;
+    stage.end_job("a", "").await;
     is_undone().await;
     assert!(stage.get("pods", "shop", "p")["metadata"]["deletionTimestamp"].is_null());
 
@@ -233,23 +195,22 @@ async fn a_cancel_gives_all_pvcs_of_a_pod_their_volumes_back_until_the_switch() 
     is_undone().await;
     stage.remove("pods", "shop", "p");
     ask(&stage, &request("a")).await.unwrap();
-    let job = end_job(&stage, "a", "").await;
+    let job = stage.end_job("a", "").await;
     assert_eq!(volume_of(&stage, "a"), job.volume);
     is_undone().await;
 
     set_space(&stage, "9Mi");
     add_pod(&stage, &["a", "b"]);
     ask(&stage, &request("a")).await.unwrap();
-    end_job(&stage, "a", "").await;
-    end_job(&stage, "b", "").await;
+    stage.end_job("a", "").await;
+    stage.end_job("b", "").await;
     tells(&stage, "must end").await;
     cancel(&stage, "a").await.unwrap_err();
 }
 
 #[tokio::test]
 async fn a_preview_names_a_pvc_of_the_same_pod_that_is_not_restored() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.add_claim("wal", "n1");
     add_pod(&stage, &["a", "wal"]);
     is_noted(&stage, &request("a"), "also use PVC wal").await;
@@ -257,8 +218,7 @@ async fn a_preview_names_a_pvc_of_the_same_pod_that_is_not_restored() {
 
 #[tokio::test]
 async fn a_preview_names_the_follow_up_that_has_a_pending_copy() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.request().await;
     stage.job_of("a").await;
     stage.skip(COLLECT_SECONDS.unsigned_abs());
@@ -272,8 +232,7 @@ async fn a_preview_names_the_follow_up_that_has_a_pending_copy() {
 
 #[tokio::test]
 async fn on_a_tight_disk_the_pods_stop_first_and_a_failure_gives_the_volume_back() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     set_space(&stage, "1500Ki");
     add_pod(&stage, &["a"]);
     ask(&stage, &request("a")).await.unwrap();
@@ -282,7 +241,7 @@ async fn on_a_tight_disk_the_pods_stop_first_and_a_failure_gives_the_volume_back
     assert_ne!(volume_of(&stage, "a"), "pv-a");
     is_blocked(&stage, "a", "is being restored").await;
     stage.remove("pods", "shop", "p");
-    let job = end_job(&stage, "a", "broken").await;
+    let job = stage.end_job("a", "broken").await;
     assert_eq!(job.fill.unwrap().replaces, "pv-a");
     tells(&stage, "broken").await;
     assert_eq!(volume_of(&stage, "a"), "pv-a");
@@ -290,8 +249,8 @@ async fn on_a_tight_disk_the_pods_stop_first_and_a_failure_gives_the_volume_back
 
     for _ in 0..2 {
         ask(&stage, &request("a")).await.unwrap();
-        let job = end_job(&stage, "a", "").await;
-        finished(&stage).await;
+        let job = stage.end_job("a", "").await;
+        stage.restores_ended().await;
         assert_eq!(volume_of(&stage, "a"), job.volume);
     }
     assert!(stage.get(VOLUMES, "", "pv-a")["metadata"]["deletionTimestamp"].is_null());
@@ -299,8 +258,7 @@ async fn on_a_tight_disk_the_pods_stop_first_and_a_failure_gives_the_volume_back
 
 #[tokio::test]
 async fn current_data_is_discarded_only_on_request_and_for_a_copy_that_was_read() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     set_space(&stage, "900Ki");
     is_blocked(&stage, "a", "delete Released volumes").await;
     set_space(&stage, "1Mi");
@@ -329,7 +287,7 @@ async fn current_data_is_discarded_only_on_request_and_for_a_copy_that_was_read(
     }
     assert_eq!(Restore::all(&stage.view()).count(), 0);
 
-    edit(&stage, [VOLUMES, "", "pv-a"], |it| {
+    stage.edit([VOLUMES, "", "pv-a"], |it| {
         it["metadata"]["finalizers"] = json!(["pontoon/local-data"]);
         it["spec"]["persistentVolumeReclaimPolicy"] = "Retain".into();
     });
@@ -342,21 +300,17 @@ async fn current_data_is_discarded_only_on_request_and_for_a_copy_that_was_read(
         "Delete"
     );
     stage.remove(VOLUMES, "", "pv-a");
-    end_job(&stage, "a", "").await;
-    finished(&stage).await;
+    stage.end_job("a", "").await;
+    stage.restores_ended().await;
 }
 
 #[tokio::test]
 async fn one_request_restores_a_lost_node_unless_it_returns() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.add_claim("new", "n1");
     stage.add_node("n2");
     add_pod(&stage, &["a"]);
-    let asked = wire::RestoreRequest {
-        lost_node: "n1".into(),
-        ..Default::default()
-    };
+    let asked = lost_node();
     let refusal = ask(&stage, &asked).await.unwrap_err();
     assert!(refusal.message().contains("is connected"), "{refusal}");
 
@@ -374,7 +328,7 @@ async fn one_request_restores_a_lost_node_unless_it_returns() {
         plan.items[0].notes[0].ends_with("old.") && plan.items[1].lacks_data,
         "{plan:?}"
     );
-    end_job(&stage, "a", "").await;
+    stage.end_job("a", "").await;
     tells(&stage, "must be silent").await;
     set_ready(&stage, "True");
     tells(&stage, "is back").await;
@@ -383,8 +337,8 @@ async fn one_request_restores_a_lost_node_unless_it_returns() {
     stage.remove("nodes", "", "n1");
     stage.silence("n1");
     ask(&stage, &asked).await.unwrap();
-    let job = end_job(&stage, "a", "").await;
-    finished(&stage).await;
+    let job = stage.end_job("a", "").await;
+    stage.restores_ended().await;
     assert_eq!(job.node, "n2");
     assert_eq!(volume_of(&stage, "a"), job.volume);
     assert!(stage.get("pods", "shop", "p").is_null());
@@ -392,40 +346,30 @@ async fn one_request_restores_a_lost_node_unless_it_returns() {
 
 #[tokio::test]
 async fn a_preview_finds_a_missing_class_and_a_quota() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let classes = "storageclasses.storage.k8s.io";
     let class = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "fast"}, "provisioner": "local.pontoon"});
-    stage.put(classes, class.clone());
-    edit(&stage, [CLAIMS, "shop", "a"], |it| {
-        it["spec"]["storageClassName"] = "fast".into()
-    });
+    stage.put(class.clone());
+    stage.set([CLAIMS, "shop", "a"], "/spec/storageClassName", "fast");
     stage.back_up().await;
     stage.remove(CLAIMS, "shop", "a");
     stage.remove(classes, "", "fast");
     is_noted(&stage, &request("a"), "no StorageClass fast").await;
 
-    stage.put(classes, class);
+    stage.put(class);
     let none = json!({"persistentvolumeclaims": "0"});
-    let quota = json!({
-        "apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"namespace": "shop", "name": "q"},
-        "spec": {"hard": none}, "status": {"hard": none, "used": none},
-    });
-    stage.put("resourcequotas", quota);
+    let quota = json!({"spec": {"hard": none}, "status": {"hard": none, "used": none}});
+    stage.put(object("v1", "ResourceQuota", "shop/q").with(quota));
     is_blocked(&stage, "", "exceeded quota").await;
 }
 
 #[tokio::test]
 async fn a_node_whose_machine_answers_is_restored_only_after_its_deletion() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.add_node("n2");
     set_ready(&stage, "Unknown");
     stage.silence("n1");
-    let asked = wire::RestoreRequest {
-        lost_node: "n1".into(),
-        ..Default::default()
-    };
+    let asked = lost_node();
     ask(&stage, &asked).await.unwrap();
     stage.add_witness("n2");
     tells(&stage, "still answers node n2").await;

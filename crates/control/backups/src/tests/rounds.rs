@@ -1,7 +1,7 @@
 //! Slow volumes, retries and cancellation.
 
 use super::mishaps::backed_up;
-use super::stage::{Stage, as_admin, as_node};
+use super::stage::{Stage, as_node};
 use crate::limits::COLLECT_SECONDS;
 use crate::records::{self, Backup, Job, Series};
 use crate::service::ForNodes;
@@ -9,8 +9,6 @@ use pontoon_state::View;
 use pontoon_state::records::Record as _;
 use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::node::v1::backups_server::Backups as _;
-use pontoon_wire::internal::pontoon::v1 as wire;
-use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 
 async fn begin(stage: &Stage, claim: &str) -> (String, Job) {
     let (id, job) = stage.job_of(claim).await;
@@ -20,22 +18,11 @@ async fn begin(stage: &Stage, claim: &str) -> (String, Job) {
     (id, job)
 }
 
-async fn fail(stage: &Stage, claim: &str) {
-    let (id, job) = stage.job_of(claim).await;
-    let result = node::BackupJobResult {
-        error: "the hook failed".into(),
-        ..Default::default()
-    };
-    stage.report(&id, &job, result).await;
-}
-
 /// Copies `a`, and lets the backup's time for the other volumes run out.
 async fn only_a(stage: &Stage) -> Backup {
     let (id, job) = stage.job_of("a").await;
     stage.work(&id, &job).await;
-    stage
-        .until(|view| view.get(&Job::key(&id)).is_none().then_some(()))
-        .await;
+    stage.until(|view| view.get(&Job::key(&id)).is_none()).await;
     stage.skip(COLLECT_SECONDS.unsigned_abs());
     let made = |view: &View| {
         records::get::<Backup>(view, &job.round).filter(|_| !records::state(view).must_thin)
@@ -43,23 +30,9 @@ async fn only_a(stage: &Stage) -> Backup {
     stage.until(made).await
 }
 
-async fn prune(stage: &Stage) {
-    let asked = wire::StartBackupTaskRequest {
-        prune: true,
-        ..Default::default()
-    };
-    stage.api().start(as_admin(asked)).await.unwrap();
-}
-
-async fn cancel(stage: &Stage) -> wire::CancelBackupResponse {
-    let asked = as_admin(wire::CancelBackupRequest {});
-    stage.api().cancel(asked).await.unwrap().into_inner()
-}
-
 #[tokio::test]
 async fn a_slow_volume_holds_up_only_those_who_wait_for_it() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.add_claim("huge", "n1");
     let first = stage.request().await;
     let (id, job) = begin(&stage, "huge").await;
@@ -87,13 +60,10 @@ async fn a_slow_volume_holds_up_only_those_who_wait_for_it() {
 
 #[tokio::test]
 async fn only_a_failed_volume_is_tried_again_and_only_its_success_is_listed() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = Stage::new("one", directory.path());
-    stage.add_claim("a", "n1");
-    stage.add_claim("b", "n1");
+    let stage = Stage::with_claims(&[("a", "n1"), ("b", "n1")]);
     stage.keep_only_last().await;
     for pause in [120, 240] {
-        fail(&stage, "b").await;
+        stage.end_job("b", "the hook failed").await;
         assert_eq!(stage.finish_backup().await.failed, 1);
         assert_eq!(records::backups(&stage.view()).len(), 1);
         let series: Series = records::get(&stage.view(), "shop/b").unwrap();
@@ -110,12 +80,11 @@ async fn only_a_failed_volume_is_tried_again_and_only_its_success_is_listed() {
 
 #[tokio::test]
 async fn a_prune_leaves_a_repository_with_a_job_for_later_and_clears_a_cancelled_copy() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.request().await;
     let (id, job) = begin(&stage, "a").await;
     stage.copy(&id, &job);
-    prune(&stage).await;
+    stage.prune().await;
     let waits = |view: &View| {
         records::state(view)
             .check
@@ -125,16 +94,15 @@ async fn a_prune_leaves_a_repository_with_a_job_for_later_and_clears_a_cancelled
     stage.until(waits).await;
     assert_eq!(stage.snapshots("a"), 2);
 
-    cancel(&stage).await;
+    stage.cancel().await;
     let check = stage.until(|view| records::state(view).check.last).await;
     assert_eq!((&*check.error, stage.snapshots("a")), ("", 1));
 }
 
 #[tokio::test]
 async fn a_backup_that_waits_for_the_target_says_so_and_can_be_cancelled() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
-    assert!(!cancel(&stage).await.is_cancelled);
+    let stage = backed_up().await;
+    assert!(!stage.cancel().await.is_cancelled);
     stage.request().await;
     let (id, job) = begin(&stage, "a").await;
     let report = node::BackupJobReport {
@@ -149,7 +117,7 @@ async fn a_backup_that_waits_for_the_target_says_so_and_can_be_cancelled() {
     assert!(problem.summary.contains("503 SlowDown"), "{problem:?}");
 
     let queued = stage.request().await;
-    assert_eq!(cancel(&stage).await.backup, job.round);
+    assert_eq!(stage.cancel().await.backup, job.round);
     let progress = stage.progress().await;
     assert!(progress.served == queued && progress.error.contains("cancelled"));
     assert_eq!(Job::all(&stage.view()).count(), 0);
@@ -161,21 +129,17 @@ async fn a_backup_that_waits_for_the_target_says_so_and_can_be_cancelled() {
 
 #[tokio::test]
 async fn a_restore_that_was_given_up_does_not_hold_up_retention() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     stage.restore("a", "", false).await.unwrap();
-    fail(&stage, "a").await;
-    stage
-        .until(|view| (Job::all(view).count() == 0).then_some(()))
-        .await;
+    stage.end_job("a", "the hook failed").await;
+    stage.jobs_ended().await;
     stage.back_up().await;
     assert_eq!(stage.snapshots("a"), 1);
 }
 
 #[tokio::test]
 async fn a_backup_into_a_damaged_repository_is_no_success_until_that_is_replaced() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path()).await;
+    let stage = backed_up().await;
     let written = stage.backups.0.write(|draft| {
         records::change(draft, "shop/a", |it: &mut Series| {
             it.damage = "bit rot".into()
@@ -186,7 +150,7 @@ async fn a_backup_into_a_damaged_repository_is_no_success_until_that_is_replaced
     assert_eq!(stage.back_up().await.copied, 1);
     assert!(stage.progress().await.error.contains("volumes/shop/a"));
 
-    std::fs::remove_dir_all(directory.path().join("target/volumes/shop/a")).unwrap();
+    std::fs::remove_dir_all(stage.path("target/volumes/shop/a")).unwrap();
     stage.back_up().await;
     assert_eq!(stage.progress().await.error, "");
 }

@@ -1,20 +1,22 @@
 //! One server's backups, with everything around them played by the test.
 
 use super::cheap_keys::{self, CheapKeys};
+use super::restores::{ask, request};
 use crate::context::run_with;
-use crate::records::{self, Backup, Job};
+use crate::records::{self, Backup, Job, Restore};
+use crate::rehearsal::{Rehearsals, Run};
 use crate::service::{ForClients, ForNodes};
 use crate::{Backups, Right, Server, catalog, target};
-use futures::FutureExt as _;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use pontoon_archive::{Authorities, Authority, Header, Settings};
+use pontoon_fixtures::{Edit as _, Probe, Store as _, object, pod, pvc, pvc_volume};
 use pontoon_identity::Identity;
 use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::{NoWebhooks, Origin, User, VerbError, Writer};
 use pontoon_repository::{FileKind, NewSnapshot, Progress, Target};
 use pontoon_state::records::Record as _;
-use pontoon_state::{Key, Replica as _, Solo, Transaction, View, encode};
+use pontoon_state::{Key, Replica as _, Solo, View};
 use pontoon_wire::internal::node::v1 as node;
 use pontoon_wire::internal::node::v1::backups_server::Backups as _;
 use pontoon_wire::internal::pontoon::v1 as wire;
@@ -22,9 +24,10 @@ use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use pontoon_world::{Clock, SystemClock, SystemEntropy, World};
 use serde_json::{Value, json};
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+use tempfile::TempDir;
 use tonic::transport::Channel;
 use tonic::{Request, Status};
 
@@ -32,7 +35,7 @@ pub(crate) struct Stage {
     pub(crate) store: Arc<Solo>,
     pub(crate) backups: Backups,
     outside: Arc<Outside>,
-    directory: PathBuf,
+    directory: Arc<TempDir>,
     task: tokio::task::JoinHandle<()>,
 }
 
@@ -156,31 +159,46 @@ impl Drop for Stage {
 }
 
 impl Stage {
-    /// A cluster with the namespace `shop`.
-    pub(super) fn new(cluster: &str, directory: &Path) -> Self {
-        let (store, outside) = (
-            Solo::new(),
-            Arc::new(Outside {
-                start: SystemClock::start().now(),
-                skipped: Mutex::default(),
-                silent: Mutex::default(),
-                witness: Mutex::default(),
-            }),
-        );
+    /// A cluster with the namespace `shop`, and a directory for its target.
+    pub(super) fn new(cluster: &str) -> Self {
+        Self::in_directory(cluster, Arc::new(tempfile::tempdir().unwrap()))
+    }
+
+    /// The cluster `one`, with these claims on their nodes.
+    pub(super) fn with_claims(claims: &[(&str, &str)]) -> Self {
+        let stage = Self::new("one");
+        for (name, node) in claims {
+            stage.add_claim(name, node);
+        }
+        stage
+    }
+
+    /// Another cluster, whose target has the same location.
+    pub(super) fn beside(&self, cluster: &str) -> Self {
+        Self::in_directory(cluster, self.directory.clone())
+    }
+
+    fn in_directory(cluster: &str, directory: Arc<TempDir>) -> Self {
+        let store = Solo::new();
+        let outside = Arc::new(Outside {
+            start: SystemClock::start().now(),
+            skipped: Mutex::default(),
+            silent: Mutex::default(),
+            witness: Mutex::default(),
+        });
         let world = World::new(outside.clone(), Arc::new(SystemEntropy));
         let host = Box::new(Host(store.clone(), outside.clone(), world.clone()));
         let writer = Writer::new(store.clone(), Arc::new(NoWebhooks));
         let backups = Backups::new(store.clone(), writer, world, cluster.to_owned(), host);
         let task = tokio::spawn(run_with(backups.clone(), &CheapKeys));
-        let stage = Self {
+        store.put(object("v1", "Namespace", "shop"));
+        Self {
             store,
             backups,
             outside,
-            directory: directory.to_owned(),
+            directory,
             task,
-        };
-        stage.put("namespaces", json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop", "uid": "shop"}}));
-        stage
+        }
     }
 
     /// Leaves the leader's steps to the test.
@@ -196,8 +214,12 @@ impl Stage {
         ForClients(self.backups.0.clone())
     }
 
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
     pub(super) fn location(&self) -> String {
-        self.directory.join("target").display().to_string()
+        self.path("target").display().to_string()
     }
 
     pub(super) fn target(&self) -> Target {
@@ -235,43 +257,38 @@ impl Stage {
         *self.outside.witness.lock() = Some(node.to_owned());
     }
 
-    pub(super) fn commit(&self, transaction: Transaction) {
-        self.store
-            .propose(transaction)
-            .now_or_never()
-            .unwrap()
-            .unwrap()
-            .committed()
-            .unwrap();
+    pub(super) fn put(&self, object: Value) {
+        self.store.put(object);
     }
 
-    pub(super) fn put(&self, resource: &str, object: Value) {
-        let [namespace, name] =
-            ["namespace", "name"].map(|it| object["metadata"][it].as_str().unwrap_or(""));
-        self.commit(Transaction::default().put(
-            Key::new(resource, namespace, name),
-            encode(&object).unwrap(),
-        ));
+    pub(super) fn edit(
+        &self,
+        [resource, namespace, name]: [&str; 3],
+        change: impl FnOnce(&mut Value),
+    ) {
+        self.store
+            .edit(&Key::new(resource, namespace, name), change);
+    }
+
+    /// Sets the field at a JSON pointer of a stored object.
+    pub(super) fn set(&self, object: [&str; 3], pointer: &str, value: impl Into<Value>) {
+        self.edit(object, |it| *it = it.take().set(pointer, value));
     }
 
     pub(super) fn remove(&self, resource: &str, namespace: &str, name: &str) {
-        self.commit(Transaction::default().delete(Key::new(resource, namespace, name)));
+        self.store.remove(Key::new(resource, namespace, name));
     }
 
     /// Null if there is none.
     pub(super) fn get(&self, resource: &str, namespace: &str, name: &str) -> Value {
-        let view = self.view();
-        let found = view.get(&Key::new(resource, namespace, name));
-        found.map(|it| it.value().unwrap()).unwrap_or_default()
+        let key = Key::new(resource, namespace, name);
+        self.store.value(&key).unwrap_or_default()
     }
 
     pub(super) fn add_node(&self, name: &str) {
         let labels = json!({"pontoon/local-volumes": "true"});
         let metadata = json!({"name": name, "labels": labels, "creationTimestamp": self.outside.now().to_string()});
-        self.put(
-            "nodes",
-            json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata}),
-        );
+        self.put(json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata}));
     }
 
     /// A bound claim with a local volume on a node, or without a node on nfs.
@@ -286,30 +303,22 @@ impl Stage {
             self.add_node(node);
         }
         let metadata = json!({"name": volume, "labels": {"pontoon/node": node}, "annotations": {"pontoon/bytes": "1048576"}});
-        self.put("persistentvolumes", json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}));
-        self.put("persistentvolumeclaims", json!({
-            "apiVersion": "v1", "kind": "PersistentVolumeClaim", "status": {"phase": "Bound"},
-            "metadata": {"namespace": "shop", "name": name, "uid": name},
-            "spec": {"volumeName": volume, "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
-        }));
+        self.put(json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}));
+        let spec = json!({"volumeName": volume, "resources": {"requests": {"storage": "1Mi"}}});
+        let bound = json!({"spec": spec, "status": {"phase": "Bound"}});
+        self.put(pvc(&format!("shop/{name}")).with(bound));
     }
 
-    pub(super) async fn until<T>(&self, look: impl Fn(&View) -> Option<T>) -> T {
-        loop {
-            let view = self.view();
-            if let Some(found) = look(&view) {
-                return found;
-            }
-            let next = tokio::time::timeout(
-                Duration::from_secs(60),
-                self.store.reached(view.revision().next()),
-            );
-            assert!(
-                next.await.is_ok(),
-                "nothing happens: {:?}",
-                records::state(&view)
-            );
-        }
+    pub(super) async fn until<P: Probe>(&self, probe: impl FnMut(&View) -> P) -> P::Output {
+        self.store.until("the leader's next step", probe).await
+    }
+
+    pub(super) async fn restores_ended(&self) {
+        self.until(|view| Restore::all(view).count() == 0).await;
+    }
+
+    pub(super) async fn jobs_ended(&self) {
+        self.until(|view| Job::all(view).count() == 0).await;
     }
 
     pub(super) async fn set_target(
@@ -326,6 +335,45 @@ impl Stage {
     pub(super) async fn keep_only_last(&self) {
         let asked = super::only_last(&self.location());
         self.set_target(asked).await.unwrap();
+    }
+
+    /// Takes over the target of another cluster, and leaves the leader's steps to the test.
+    pub(super) async fn inherit_target(&self) {
+        self.stop();
+        let mut asked = super::only_last(&self.location());
+        asked.take_over = true;
+        self.set_target(asked).await.unwrap();
+    }
+
+    pub(super) async fn prune(&self) {
+        let asked = wire::StartBackupTaskRequest {
+            prune: true,
+            ..Default::default()
+        };
+        self.api().start(as_admin(asked)).await.unwrap();
+    }
+
+    pub(super) async fn cancel(&self) -> wire::CancelBackupResponse {
+        let asked = as_admin(wire::CancelBackupRequest {});
+        self.api().cancel(asked).await.unwrap().into_inner()
+    }
+
+    pub(super) async fn rehearse(&self, every_seconds: u64) {
+        let asked = wire::RehearseRequest {
+            namespace: "shop".into(),
+            every_seconds,
+            ..Default::default()
+        };
+        self.api().rehearse(as_admin(asked)).await.unwrap();
+    }
+
+    /// Waits until a rehearsal has made its objects or has ended.
+    pub(super) async fn rehearsal(&self) -> Run {
+        let begun = |view: &View| {
+            let all: Rehearsals = records::get(view, "shop")?;
+            all.last.or(all.running.filter(|it| it.scope.is_some()))
+        };
+        self.until(begun).await
     }
 
     /// Asks for a backup, and gives the ticket.
@@ -353,14 +401,9 @@ impl Stage {
         new_name: &str,
         dry_run: bool,
     ) -> Result<wire::RestorePlan, Status> {
-        let asked = wire::RestoreRequest {
-            namespace: "shop".into(),
-            claim: claim.into(),
-            new_name: new_name.into(),
-            dry_run,
-            ..Default::default()
-        };
-        Ok(self.api().restore(as_admin(asked)).await?.into_inner())
+        let mut asked = request(claim);
+        (asked.new_name, asked.dry_run) = (new_name.into(), dry_run);
+        ask(self, &asked).await
     }
 
     /// Waits for an open job.
@@ -387,6 +430,21 @@ impl Stage {
         front.report(as_node(&job.node, report)).await.unwrap();
     }
 
+    /// Reports the end of a job without a snapshot. An empty error is a success.
+    pub(super) async fn end(&self, (id, job): (String, Job), error: &str) -> Job {
+        let result = node::BackupJobResult {
+            error: error.into(),
+            ..Default::default()
+        };
+        self.report(&id, &job, result).await;
+        job
+    }
+
+    /// Waits for an open job of a claim, and ends it.
+    pub(super) async fn end_job(&self, claim: &str, error: &str) -> Job {
+        self.end(self.job_of(claim).await, error).await
+    }
+
     /// Does a backup job as its node would.
     pub(super) async fn work(&self, id: &str, job: &Job) {
         self.report(id, job, self.copy(id, job)).await;
@@ -395,7 +453,7 @@ impl Stage {
     /// Stores the snapshot of a backup job, and gives the result to report.
     #[allow(deprecated)]
     pub(super) fn copy(&self, id: &str, job: &Job) -> node::BackupJobResult {
-        let data = self.directory.join("data");
+        let data = self.path("data");
         std::fs::create_dir_all(&data).unwrap();
         std::fs::write(data.join("row"), "1").unwrap();
         let name = catalog::repository_of(&job.series);
@@ -431,6 +489,12 @@ impl Stage {
         self.request().await;
         self.finish_backup().await
     }
+}
+
+/// A pod in `shop` on `n1`, with these claims.
+pub(super) fn pod_with(name: &str, claims: &[&str]) -> Value {
+    let volumes: Value = claims.iter().map(|it| pvc_volume(it)).collect();
+    pod(&format!("shop/{name}")).with(json!({"spec": {"nodeName": "n1", "volumes": volumes}}))
 }
 
 fn open_job(view: &View) -> Option<(String, Job)> {

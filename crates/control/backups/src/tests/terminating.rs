@@ -1,40 +1,31 @@
 //! PVCs, volumes and namespaces that were Terminating when they were copied.
 
-use super::restores::{CLAIMS, VOLUMES, add_pod, ask, edit, is_blocked, request};
-use super::stage::{Stage, as_admin};
-use crate::rehearsal::Rehearsals;
+use super::restores::{CLAIMS, VOLUMES, ask, is_blocked, lost_node, request};
+use super::stage::{Stage, pod_with};
 use crate::{Recovery, records};
-use pontoon_state::Replica as _;
+use pontoon_fixtures::{Edit as _, Store as _, object};
 use pontoon_wire::internal::pontoon::v1 as wire;
-use pontoon_wire::internal::pontoon::v1::backups_server::Backups as _;
 use serde_json::json;
-use std::path::Path;
 
 const CLAIM: [&str; 3] = [CLAIMS, "shop", "b"];
 const VOLUME: [&str; 3] = [VOLUMES, "", "pv-a"];
 const NAMESPACE: [&str; 3] = ["namespaces", "", "shop"];
 
 fn delete(stage: &Stage, object: [&str; 3]) {
-    edit(stage, object, |it| {
+    stage.edit(object, |it| {
         it["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
         it["metadata"]["finalizers"] = json!(["example.test/protection"]);
     });
 }
 
 /// A bare pod has the PVCs `a` and `b`. Two backups are kept.
-async fn backed_up(directory: &Path, deleted: &[[&str; 3]]) -> Stage {
-    let stage = Stage::new("one", directory);
-    stage.add_claim("a", "n1");
-    stage.add_claim("b", "n1");
-    edit(&stage, VOLUME, |it| {
+async fn backed_up(deleted: &[[&str; 3]]) -> Stage {
+    let stage = Stage::with_claims(&[("a", "n1"), ("b", "n1")]);
+    stage.edit(VOLUME, |it| {
         it["spec"]["claimRef"] = json!({"namespace": "shop", "name": "a", "uid": "a"});
     });
-    add_pod(&stage, &["a", "b"]);
-    edit(&stage, ["pods", "shop", "p"], |it| {
-        it["metadata"]["ownerReferences"] = json!([])
-    });
-    let account = ("serviceaccounts", "v1", "ServiceAccount");
-    super::namespace::add(&stage, account, "default", "", json!({}));
+    stage.put(pod_with("p", &["a", "b"]).set("/metadata/ownerReferences", json!([])));
+    stage.put(object("v1", "ServiceAccount", "shop/default"));
     let mut target = super::only_last(&stage.location());
     target.keep.as_mut().unwrap().last = Some(2);
     stage.set_target(target).await.unwrap();
@@ -57,8 +48,7 @@ fn filled(plan: &wire::RestorePlan) -> Vec<&str> {
 
 #[tokio::test]
 async fn a_terminating_pvc_gets_its_newest_copy() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path(), &[CLAIM, VOLUME]).await;
+    let stage = backed_up(&[CLAIM, VOLUME]).await;
     let plan = stage.restore("b", "x", true).await.unwrap();
     assert_eq!(plan.backup.unwrap().id, newest(&stage));
     let plan = stage.restore("", "copy", false).await.unwrap();
@@ -68,39 +58,24 @@ async fn a_terminating_pvc_gets_its_newest_copy() {
 
 #[tokio::test]
 async fn a_rehearsal_has_a_terminating_pvc() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path(), &[CLAIM]).await;
-    let asked = wire::RehearseRequest {
-        namespace: "shop".into(),
-        ..Default::default()
-    };
-    stage.api().rehearse(as_admin(asked)).await.unwrap();
-    let run = stage.until(|view| {
-        let all: Rehearsals = records::get(view, "shop")?;
-        all.last.or(all.running.filter(|it| it.scope.is_some()))
-    });
-    assert_eq!(run.await.scope.unwrap().volumes, 2);
+    let stage = backed_up(&[CLAIM]).await;
+    stage.rehearse(0).await;
+    assert_eq!(stage.rehearsal().await.scope.unwrap().volumes, 2);
 }
 
 #[tokio::test]
 async fn a_pvc_that_is_still_terminating_blocks_its_namespace_and_its_node() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path(), &[CLAIM]).await;
+    let stage = backed_up(&[CLAIM]).await;
     is_blocked(&stage, "", "being deleted").await;
     stage.add_node("n2");
     stage.remove("nodes", "", "n1");
-    let asked = wire::RestoreRequest {
-        lost_node: "n1".into(),
-        ..Default::default()
-    };
-    let refusal = ask(&stage, &asked).await.unwrap_err();
+    let refusal = ask(&stage, &lost_node()).await.unwrap_err();
     assert!(refusal.message().contains("being deleted"), "{refusal}");
 }
 
 #[tokio::test]
 async fn the_backup_of_a_terminating_namespace_is_named_and_can_be_chosen() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path(), &[CLAIM, NAMESPACE]).await;
+    let stage = backed_up(&[CLAIM, NAMESPACE]).await;
     let plan = stage.restore("", "copy", true).await.unwrap();
     assert!(plan.items[0].notes.concat().contains(&newest(&stage)));
     let mut asked = request("");
@@ -112,14 +87,12 @@ async fn the_backup_of_a_terminating_namespace_is_named_and_can_be_chosen() {
 
 #[tokio::test]
 async fn a_restored_cluster_keeps_terminating_pvcs_and_volumes() {
-    let directory = tempfile::tempdir().unwrap();
-    let stage = backed_up(directory.path(), &[CLAIM, VOLUME]).await;
+    let stage = backed_up(&[CLAIM, VOLUME]).await;
     stage.stop();
     let recovery = Recovery::read(&stage.location(), None, "words", "").unwrap();
     assert_eq!(recovery.preview_warnings().unwrap().len(), 2);
     for transaction in recovery.transactions(&stage.view(), true) {
-        let outcome = stage.store.propose(transaction).await.unwrap();
-        outcome.committed().unwrap();
+        stage.store.commit(transaction);
     }
     for [resource, namespace, name] in [CLAIM, VOLUME] {
         let object = stage.get(resource, namespace, name);
