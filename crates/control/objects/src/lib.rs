@@ -60,6 +60,8 @@ pub mod sleep;
 pub mod start_order;
 pub mod summaries;
 mod target;
+#[cfg(test)]
+mod tests;
 pub mod traffic;
 mod typed;
 mod unreadable;

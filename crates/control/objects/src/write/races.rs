@@ -2,63 +2,23 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::json::meta_text;
-use crate::{Catalogue, Draft, Drafted, Origin, Request, Stop, Target, User, disruption};
+use crate::disruption;
+use crate::tests::Who::Ann;
+use crate::tests::{Cluster, object, target};
 use futures::executor::block_on;
 use pontoon_api::Part;
-use pontoon_state::records::{Member, Record as _, Wish};
-use pontoon_state::{Key, Replica as _, Solo, Transaction};
-use pontoon_world::World;
+use pontoon_fixtures::{Store as _, key_of, raise_level};
+use pontoon_state::{Replica as _, Transaction};
 use serde_json::{Value, json};
-use std::sync::Arc;
 
-struct Store(Arc<Solo>, World);
-
-impl Store {
-    fn new() -> Self {
-        let store = Self(
-            Solo::new(),
-            pontoon_world::manual::world(jiff::Timestamp::UNIX_EPOCH, 1).0,
-        );
-        store.create(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}));
-        store
-    }
-
-    fn draft(
-        &self,
-        write: impl FnOnce(&mut Draft<'_>) -> Result<Drafted, Stop>,
-    ) -> Result<Transaction, String> {
-        let (view, request) = (
-            self.0.view(),
-            Request::new(User::default(), Origin::Client, &self.1),
-        );
-        let mut draft = Draft::new(&view, &request);
-        draft.step(write).map_err(|error| error.to_string())?;
-        Ok(draft.finish().unwrap())
-    }
-
-    fn target(&self, object: &Value) -> Target {
-        let [version, kind] = ["apiVersion", "kind"].map(|member| object[member].as_str().unwrap());
-        let kind = Catalogue::of(&self.0.view())
-            .by_kind(version, kind)
-            .unwrap();
-        Target::new(
-            kind,
-            meta_text(object, "namespace"),
-            meta_text(object, "name"),
-        )
-    }
-
+impl Cluster {
     fn creation(&self, object: &Value) -> Result<Transaction, String> {
-        self.draft(|draft| draft.create(&self.target(object), object.clone()))
-    }
-
-    fn create(&self, object: &Value) {
-        assert_eq!(self.commit(vec![self.creation(object).unwrap()]), 1);
+        let drafted = self.draft(Ann, |draft| draft.create(&target(object), object.clone()));
+        drafted.map(|(_, transaction)| transaction)
     }
 
     /// How many of the transactions the store takes.
-    fn commit(&self, transactions: Vec<Transaction>) -> usize {
+    fn race(&self, transactions: Vec<Transaction>) -> usize {
         let outcomes = transactions
             .into_iter()
             .map(|one| block_on(self.0.propose(one)).unwrap().committed());
@@ -67,89 +27,60 @@ impl Store {
 }
 
 fn pod(number: usize) -> Value {
-    json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": format!("p{number}"), "namespace": "n"},
-        "spec": {"containers": [{"name": "c", "image": "i", "resources": {"requests": {"cpu": "300m"}}}]},
-    })
+    let container = json!({"name": "c", "image": "i", "resources": {"requests": {"cpu": "300m"}}});
+    let spec = json!({"containers": [container]});
+    object("Pod", &format!("p{number}"), json!({"spec": spec}))
 }
 
 fn quota() -> Value {
-    json!({
-        "apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "q", "namespace": "n"},
-        "spec": {"hard": {"cpu": "10"}},
-    })
+    let spec = json!({"hard": {"cpu": "10"}});
+    object("ResourceQuota", "q", json!({"spec": spec}))
 }
 
 #[test]
 fn a_hundred_creations_at_once_fill_a_quota_exactly() {
-    let store = Store::new();
-    store.create(&quota());
-    let all = (0..100).map(|number| store.creation(&pod(number)).unwrap());
-    assert_eq!(store.commit(all.collect()), 33);
-    let stored = store
-        .0
-        .view()
-        .get(&Key::new("resourcequotas", "n", "q"))
-        .unwrap()
-        .value()
-        .unwrap();
+    let cluster = Cluster::with_namespaces(&["shop"]);
+    cluster.add(Ann, &quota());
+    let all = (0..100).map(|number| cluster.creation(&pod(number)).unwrap());
+    assert_eq!(cluster.race(all.collect()), 33);
+    let stored = cluster.0.value(&key_of(&quota())).unwrap();
     assert_eq!(stored["status"]["used"], json!({"cpu": "9900m"}));
     assert_eq!(
-        store.creation(&pod(99)).unwrap_err(),
+        cluster.creation(&pod(99)).unwrap_err(),
         "pods \"p99\" is forbidden: exceeded quota: q, requested: cpu=300m, used: cpu=9900m, limited: cpu=10"
     );
 }
 
 #[test]
 fn a_cluster_with_an_older_server_gets_no_quota_and_so_no_tally() {
-    let store = Store::new();
-    let old = Member {
-        wish: Wish::Voter,
-        peer_address: String::new(),
-        api_address: String::new(),
-        version: String::new(),
-        level: 3,
-        since: String::new(),
-    };
-    assert_eq!(
-        store.commit(vec![
-            Transaction::default().put(Member::key("1"), old.encoded("1"))
-        ]),
-        1
-    );
-    assert!(
-        store
-            .creation(&quota())
-            .unwrap_err()
-            .ends_with("upgrade all servers first")
-    );
-    store.create(&pod(0));
+    let cluster = Cluster::with_namespaces(&["shop"]);
+    cluster.0.commit(raise_level(3));
+    let refusal = cluster.creation(&quota()).unwrap_err();
+    assert!(refusal.ends_with("upgrade all servers first"), "{refusal}");
+    cluster.add(Ann, &pod(0));
 }
 
 #[test]
 fn evictions_at_once_leave_what_the_budget_asks_for() {
-    let store = Store::new();
-    store.create(&json!({
-        "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
-        "metadata": {"name": "b", "namespace": "n"}, "spec": {"selector": {}, "minAvailable": 7},
-    }));
-    for mut pod in (0..10).map(pod) {
-        store.create(&pod);
-        let target = store.target(&pod).part("status");
-        pod["status"] = json!({"phase": "Running", "qosClass": "Burstable", "conditions": [{"type": "Ready", "status": "True"}]});
-        let ready =
-            store.draft(|draft| draft.update(&target, &draft.current(&target)?, pod, Part::Status));
-        store.commit(vec![ready.unwrap()]);
+    let cluster = Cluster::with_namespaces(&["shop"]);
+    let budget = json!({"spec": {"selector": {}, "minAvailable": 7}});
+    cluster.add(Ann, &object("PodDisruptionBudget", "b", budget));
+    for pod in (0..10).map(pod) {
+        cluster.add(Ann, &pod);
+        let status = json!({"phase": "Running", "qosClass": "Burstable", "conditions": [{"type": "Ready", "status": "True"}]});
+        let ready = cluster.change_part(Ann, &pod, Part::Status, |it| it["status"] = status);
+        ready.unwrap();
     }
     let evict = |number| {
-        store.draft(|draft| {
-            let target = store.target(&pod(number));
+        let target = target(&pod(number));
+        let drafted = cluster.draft(Ann, |draft| {
             let current = draft.current(&target)?;
             disruption::guard(draft, &current)?;
             draft.delete(&target, &current, Default::default(), None)
-        })
+        });
+        drafted.map(|(_, transaction)| transaction)
     };
-    while store.commit((0..10).flat_map(evict).collect()) > 0 {}
-    assert_eq!(store.0.view().count("pods", None), 7);
+    while cluster.race((0..10).flat_map(evict).collect()) > 0 {}
+    assert_eq!(cluster.0.view().count("pods", None), 7);
     assert!(evict(9).unwrap_err().contains("disruption budget"));
 }

@@ -4,11 +4,12 @@
 
 use super::{Current, StoredStatus};
 use crate::json::bind;
-use crate::{Catalogue, Draft, Origin, Request, Stop, Target, User};
-use futures::executor::block_on;
+use crate::tests::{namespace, object, target};
+use crate::{Draft, Origin, Request, Stop, User};
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
-use pontoon_state::{Key, Object, RawJson, Replica as _, Solo, Transaction, Write};
+use pontoon_fixtures::{Edit as _, Store as _, condition};
+use pontoon_state::{Object, RawJson, Replica as _, Solo, Transaction, Write};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -23,7 +24,7 @@ impl Store {
             solo: Solo::new(),
             seconds: 0,
         };
-        store.create(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}));
+        store.create(namespace("n"));
         store
     }
 
@@ -43,24 +44,12 @@ impl Store {
     }
 
     fn commit(&mut self, transaction: Transaction) {
-        block_on(self.solo.propose(transaction))
-            .unwrap()
-            .committed()
-            .unwrap();
+        self.solo.commit(transaction);
         self.seconds += 1;
     }
 
-    fn target(&self, object: &Value) -> Target {
-        let [version, kind] = ["apiVersion", "kind"].map(|it| object[it].as_str().unwrap());
-        let kind = Catalogue::of(&self.solo.view())
-            .by_kind(version, kind)
-            .unwrap();
-        let [namespace, name] = ["namespace", "name"].map(|it| object["metadata"][it].as_str());
-        Target::new(kind, namespace.unwrap_or(""), name.unwrap_or(""))
-    }
-
     fn create(&mut self, object: Value) {
-        let target = self.target(&object);
+        let target = target(&object);
         self.commit(
             self.draft("author", |it| it.create(&target, object).map(drop))
                 .unwrap(),
@@ -68,16 +57,12 @@ impl Store {
     }
 
     fn pod(&self) -> Arc<Object> {
-        self.solo
-            .view()
-            .get(&Key::new("pods", "n", "p"))
-            .unwrap()
-            .clone()
+        self.solo.view().find("pods", "n", "p").unwrap().clone()
     }
 
     fn replicas(&self, count: usize) -> Result<Transaction, Stop> {
         let body = pod(json!({"namespace": "n", "generateName": "web-"}));
-        let target = self.target(&body);
+        let target = target(&body);
         self.draft("author", |it| {
             (0..count).try_for_each(|_| it.create_replica(&target, &body).map(drop))
         })
@@ -85,16 +70,14 @@ impl Store {
 }
 
 fn pod(metadata: Value) -> Value {
-    let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [{"name": "c", "image": "i"}]}});
-    pod["metadata"] = metadata;
-    pod
+    pontoon_fixtures::pod("p").set("/metadata", metadata)
 }
 
 #[test]
 fn a_binding_and_statuses_of_several_managers_are_stored_byte_for_byte_as_amendments() {
     let mut store = Store::new();
     let body = pod(json!({"namespace": "n", "name": "p", "annotations": {"a": "\"é\n"}}));
-    let target = store.target(&body);
+    let target = target(&body);
     store.create(body);
     let same = |store: &Store,
                 manager,
@@ -124,7 +107,6 @@ fn a_binding_and_statuses_of_several_managers_are_stored_byte_for_byte_as_amendm
         short.unwrap(),
     ));
 
-    let condition = |kind: &str, status: &str| json!({"type": kind, "status": status});
     let mut statuses = vec![
         (
             "kubelet",
@@ -195,8 +177,8 @@ fn replicas_differ_only_in_name_and_uid() {
 #[test]
 fn each_replica_is_charged_to_a_quota() {
     let mut store = Store::new();
-    let metadata = json!({"namespace": "n", "name": "q"});
-    store.create(json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": metadata, "spec": {"hard": {"pods": "3"}}}));
+    let quota = json!({"spec": {"hard": {"pods": "3"}}});
+    store.create(object("ResourceQuota", "n/q", quota));
     assert!(store.replicas(3).is_ok());
     assert!(matches!(store.replicas(4), Err(Stop::Refused(_))));
 }
@@ -217,7 +199,7 @@ fn a_policy_judges_each_replica_by_its_own_name() {
             json!({"policyName": "p", "validationActions": ["Deny"]}),
         ),
     ] {
-        store.create(json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": kind, "metadata": {"name": "p"}, "spec": spec}));
+        store.create(object(kind, "p", json!({"spec": spec})));
     }
     assert!(store.replicas(1).is_ok());
     assert!(matches!(store.replicas(2), Err(Stop::Refused(_))));

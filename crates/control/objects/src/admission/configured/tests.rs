@@ -2,17 +2,14 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::json::meta_text;
 use crate::respond::http_code;
 use crate::restore::trial::Trial;
-use crate::{
-    Answer, Catalogue, Drafted, Origin, Question, Request, Start, Target, User, VerbError,
-    Webhooks, Writer,
-};
+use crate::tests::{namespace, object, target};
+use crate::{Answer, Drafted, Origin, Question, Request, Start, User, VerbError, Webhooks, Writer};
 use base64::Engine as _;
 use parking_lot::Mutex;
-use pontoon_state::records::Record as _;
-use pontoon_state::{Solo, Write};
+use pontoon_fixtures::Store as _;
+use pontoon_state::Solo;
 use pontoon_world::World;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -24,6 +21,7 @@ struct Scripted {
 }
 
 struct Cluster {
+    store: Arc<Solo>,
     writer: Writer,
     webhooks: Arc<Scripted>,
     groups: Vec<String>,
@@ -73,16 +71,14 @@ impl Webhooks for Scripted {
 
 impl Cluster {
     fn new() -> Self {
-        let webhooks = Arc::new(Scripted::default());
-        let writer = Writer::new(Solo::new(), webhooks.clone());
+        let (store, webhooks) = (Solo::new(), Arc::new(Scripted::default()));
         let cluster = Self {
-            writer,
+            writer: Writer::new(store.clone(), webhooks.clone()),
+            store,
             webhooks,
             groups: vec!["system:masters".to_owned()],
         };
-        cluster
-            .create(&object("Namespace", "shop", json!({})))
-            .unwrap();
+        cluster.create(&namespace("shop")).unwrap();
         cluster
     }
 
@@ -94,13 +90,7 @@ impl Cluster {
         };
         let request = Request::new(user, Origin::Client, &World::real());
         let written = self.writer.write(request, Start::Newest, |draft| {
-            let kind = Catalogue::of(draft.view)
-                .by_kind(super::text(&body["apiVersion"]), super::text(&body["kind"]));
-            let target = Target::new(
-                kind.unwrap(),
-                meta_text(body, "namespace"),
-                meta_text(body, "name"),
-            );
+            let target = target(body);
             if deletes {
                 draft.delete(&target, &draft.current(&target)?, Default::default(), None)
             } else {
@@ -125,13 +115,8 @@ impl Cluster {
             webhook
         });
         let fields = json!({"webhooks": webhooks.collect::<Value>()});
-        self.create(&object(
-            &format!("{phase}WebhookConfiguration"),
-            "hooks",
-            fields,
-        ))
-        .unwrap()
-        .object
+        let configuration = object(&format!("{phase}WebhookConfiguration"), "hooks", fields);
+        self.create(&configuration).unwrap().object
     }
 
     /// Puts a policy for pods in force.
@@ -143,35 +128,14 @@ impl Cluster {
     ) -> Result<Drafted, VerbError> {
         policy["matchConstraints"] = json!({"resourceRules": rules("pods")});
         binding["policyName"] = "p".into();
-        self.create(&object(
-            &format!("{phase}AdmissionPolicy"),
-            "p",
-            json!({"spec": policy}),
-        ))?;
-        self.create(&object(
-            &format!("{phase}AdmissionPolicyBinding"),
-            "b",
-            json!({"spec": binding}),
-        ))
+        let kind = format!("{phase}AdmissionPolicy");
+        self.create(&object(&kind, "p", json!({"spec": policy})))?;
+        self.create(&object(&(kind + "Binding"), "b", json!({"spec": binding})))
     }
 }
 
 fn rules(resource: &str) -> Value {
     json!([{"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": [resource]}])
-}
-
-fn object(kind: &str, name: &str, mut fields: Value) -> Value {
-    let mut known = pontoon_api::kinds::all()
-        .iter()
-        .map(|kind| kind.descriptor());
-    let descriptor = known.find(|known| known.kind == kind).unwrap();
-    fields["apiVersion"] = descriptor.api_version().into();
-    fields["kind"] = kind.into();
-    fields["metadata"]["name"] = name.into();
-    if descriptor.scope == pontoon_api::Scope::Namespaced {
-        fields["metadata"]["namespace"] = "shop".into();
-    }
-    fields
 }
 
 fn pod() -> Value {
@@ -287,13 +251,12 @@ fn each_mutation_of_a_policy_sees_the_one_before() {
 fn a_policy_runs_for_each_parameter_that_its_author_may_read() {
     let mut cluster = Cluster::new();
     for (name, role) in [("a", "rule"), ("b", "other"), ("c", "rule")] {
-        cluster
-            .create(&object(
-                "ConfigMap",
-                name,
-                json!({"metadata": {"labels": {"role": role}}}),
-            ))
-            .unwrap();
+        let map = object(
+            "ConfigMap",
+            name,
+            json!({"metadata": {"labels": {"role": role}}}),
+        );
+        cluster.create(&map).unwrap();
     }
     let policy = json!({
         "paramKind": {"apiVersion": "v1", "kind": "ConfigMap"},
@@ -349,15 +312,6 @@ fn a_trial_asks_a_webhook_outside_it_for_no_side_effects() {
             .warnings
     };
     assert_eq!(dry_run("a"), ["false"]);
-    let request = Request::new(User::default(), Origin::Server, &World::real());
-    let written = cluster.writer.write(request, Start::Newest, |draft| {
-        let record = Trial::default().encoded(Trial::NAME);
-        draft
-            .transaction
-            .writes
-            .push(Write::Put(Trial::key(Trial::NAME), record));
-        Ok(())
-    });
-    futures::executor::block_on(written).unwrap();
+    cluster.store.put_record(Trial::NAME, &Trial::default());
     assert_eq!(dry_run("b"), ["true"]);
 }

@@ -2,15 +2,15 @@
 
 #![allow(clippy::unwrap_used)]
 
-use crate::admission::cluster_defaults;
-use crate::json::meta_text;
-use crate::{Draft, Drafted, Operation, Origin, Request, Stop, Target, User};
-use futures::executor::block_on;
-use pontoon_api::{Part, kinds};
-use pontoon_state::{Replica as _, Solo};
-use pontoon_world::World;
+use crate::tests::Who::{Administrator, Ann, Controller};
+use crate::tests::{namespace, object, target};
+use crate::{Drafted, Operation};
+use pontoon_api::Part;
+use pontoon_fixtures::Edit as _;
+use pontoon_state::Replica as _;
 use serde_json::{Value, json};
-use std::sync::Arc;
+
+pub(in crate::admission) use crate::tests::{Cluster, Who, refused};
 
 const HOW: &str = "kubectl label namespace shop pontoon/host-image=allowed";
 const KINDS: [&str; 10] = [
@@ -26,100 +26,16 @@ const KINDS: [&str; 10] = [
     "CronJob",
 ];
 
-#[derive(Clone, Copy)]
-pub(in crate::admission) enum Who {
-    Administrator,
-    Ann,
-    Controller,
-}
-
-use Who::{Administrator, Ann, Controller};
-
-pub(in crate::admission) struct Cluster(pub(in crate::admission) Arc<Solo>);
-
 impl Cluster {
-    pub(in crate::admission) fn new() -> Self {
-        Self::with_defaults(&cluster_defaults::first_labels(&Solo::new().view()))
-    }
-
-    fn with_defaults(labels: &Value) -> Self {
-        let cluster = Self(Solo::new());
-        for made in [
-            namespace("kube-system", labels),
-            namespace("shop", &json!({})),
-        ] {
-            cluster.create(Administrator, &made).unwrap();
-        }
-        cluster
-    }
-
-    fn write<T>(
-        &self,
-        who: Who,
-        write: impl FnOnce(&mut Draft<'_>) -> Result<T, Stop>,
-    ) -> Result<T, String> {
-        let person = |name: &str, groups: &[&str]| User {
-            name: name.to_owned(),
-            groups: groups.iter().map(|group| (*group).to_owned()).collect(),
-            ..User::default()
-        };
-        let (user, origin) = match who {
-            Administrator => (person("root", &["system:masters"]), Origin::Client),
-            Ann => (person("ann", &[]), Origin::Client),
-            Controller => (User::controller("some"), Origin::Controller),
-        };
-        let (view, request) = (self.0.view(), Request::new(user, origin, &World::real()));
-        let mut draft = Draft::new(&view, &request);
-        let done = draft.step(write).map_err(|error| error.to_string())?;
-        let transaction = draft.finish().unwrap();
-        if !transaction.writes.is_empty() {
-            block_on(self.0.propose(transaction))
-                .unwrap()
-                .committed()
-                .unwrap();
-        }
-        Ok(done.unwrap())
-    }
-
-    pub(in crate::admission) fn create(&self, who: Who, object: &Value) -> Result<Drafted, String> {
-        self.write(who, |draft| draft.create(&target(object), object.clone()))
-    }
-
-    fn change_part(
-        &self,
-        who: Who,
-        object: &Value,
-        part: Part,
-        edit: impl FnOnce(&mut Value),
-    ) -> Result<Drafted, String> {
-        let target = target(object).part(part.subresource());
-        self.write(who, |draft| {
-            let current = draft.current(&target)?;
-            let mut body = current.value.clone();
-            edit(&mut body);
-            draft.update(&target, &current, body, part)
-        })
-    }
-
-    pub(in crate::admission) fn change(
-        &self,
-        who: Who,
-        object: &Value,
-        edit: impl FnOnce(&mut Value),
-    ) -> Result<Drafted, String> {
-        self.change_part(who, object, Part::Main, edit)
-    }
-
-    fn label(&self, who: Who, name: &str, key: &str, value: &str) -> Result<Drafted, String> {
-        self.change(who, &namespace(name, &json!({})), |stored| {
-            stored["metadata"]["labels"][key] = value.into();
-        })
-    }
-
     fn connect(&self, who: Who, pod: &Value, how: &str) -> Result<Vec<String>, String> {
         self.write(who, |draft| {
             draft.admit(Operation::Connect, &target(pod).part(how), &mut json!({}))
         })
+    }
+
+    /// Sets the label `pontoon/host-image` of `shop`.
+    fn set_host_image(&self, who: Who, value: &str) -> Result<Drafted, String> {
+        self.label(who, "shop", "pontoon/host-image", value)
     }
 
     /// Makes Ann a `cluster-admin` with a binding of this kind.
@@ -128,38 +44,8 @@ impl Cluster {
             "roleRef": {"kind": "ClusterRole", "name": "cluster-admin"},
             "subjects": [{"kind": "User", "name": "ann"}],
         });
-        self.create(Administrator, &object(kind, "ann", binding))
-            .unwrap();
+        self.add(Administrator, &object(kind, "ann", binding));
     }
-}
-
-fn kind(name: &str) -> &'static dyn pontoon_api::Kind {
-    let mut all = kinds::all().iter().copied();
-    all.find(|kind| kind.descriptor().kind == name).unwrap()
-}
-
-fn target(object: &Value) -> Target {
-    let kind = kind(object["kind"].as_str().unwrap());
-    Target::new(
-        kind,
-        meta_text(object, "namespace"),
-        meta_text(object, "name"),
-    )
-}
-
-fn object(of: &str, name: &str, mut fields: Value) -> Value {
-    let descriptor = kind(of).descriptor();
-    fields["apiVersion"] = descriptor.api_version().into();
-    fields["kind"] = of.into();
-    fields["metadata"]["name"] = name.into();
-    if descriptor.scope == pontoon_api::Scope::Namespaced {
-        fields["metadata"]["namespace"] = "shop".into();
-    }
-    fields
-}
-
-fn namespace(name: &str, labels: &Value) -> Value {
-    object("Namespace", name, json!({"metadata": {"labels": labels}}))
 }
 
 pub(in crate::admission) fn running(image: &str) -> Value {
@@ -202,12 +88,6 @@ fn owned(mut object: Value, owner: &Value) -> Value {
     object
 }
 
-#[track_caller]
-pub(in crate::admission) fn refused<T: std::fmt::Debug>(result: Result<T, String>, words: &str) {
-    let error = result.unwrap_err();
-    assert!(error.contains(words), "{error}");
-}
-
 #[test]
 fn only_an_administrator_creates_anything_with_the_image_until_the_namespace_allows_it() {
     let mut as_init = running("app");
@@ -217,18 +97,10 @@ fn only_an_administrator_creates_anything_with_the_image_until_the_namespace_all
         for spec in [running("host"), as_init.clone()] {
             refused(cluster.create(Ann, &holder(kind, "a", spec)), HOW);
         }
-        cluster
-            .create(Ann, &holder(kind, "b", running("app")))
-            .unwrap();
-        cluster
-            .create(Administrator, &holder(kind, "c", running("host")))
-            .unwrap();
-        cluster
-            .label(Administrator, "shop", "pontoon/host-image", "allowed")
-            .unwrap();
-        cluster
-            .create(Ann, &holder(kind, "d", running("host")))
-            .unwrap();
+        cluster.add(Ann, &holder(kind, "b", running("app")));
+        cluster.add(Administrator, &holder(kind, "c", running("host")));
+        cluster.set_host_image(Administrator, "allowed").unwrap();
+        cluster.add(Ann, &holder(kind, "d", running("host")));
     }
 }
 
@@ -242,7 +114,7 @@ fn a_user_cannot_change_to_the_image_or_away_from_it() {
         let cluster = Cluster::new();
         for (from, to) in [("app", "host"), ("host", "app")] {
             let made = holder(kind, from, running(from));
-            cluster.create(Administrator, &made).unwrap();
+            cluster.add(Administrator, &made);
             let edit = |stored: &mut Value| pod_spec(stored)["containers"][0]["image"] = to.into();
             refused(cluster.change(Ann, &made, edit), HOW);
             cluster.change(Administrator, &made, edit).unwrap();
@@ -254,7 +126,7 @@ fn a_user_cannot_change_to_the_image_or_away_from_it() {
 fn a_user_can_label_shrink_and_delete_an_administrators_workload_and_nothing_else() {
     let cluster = Cluster::new();
     let web = holder("Deployment", "web", running("host"));
-    let stored = cluster.create(Administrator, &web).unwrap().object;
+    let stored = cluster.add(Administrator, &web).object;
     let forbidden: [&dyn Fn(&mut Value); 7] = [
         &|web| pod_spec(web)["containers"][0]["command"] = json!(["id"]),
         &|web| pod_spec(web)["containers"][0]["env"] = json!([{"name": "LD_PRELOAD"}]),
@@ -282,7 +154,7 @@ fn a_user_can_label_shrink_and_delete_an_administrators_workload_and_nothing_els
         )
     };
     refused(cluster.create(Ann, &scaler("web")), HOW);
-    cluster.create(Ann, &scaler("other")).unwrap();
+    cluster.add(Ann, &scaler("other"));
     let target = target(&web);
     let deleted = cluster.write(Ann, |draft| {
         draft.delete(&target, &draft.current(&target)?, Default::default(), None)
@@ -300,7 +172,7 @@ fn a_user_cannot_enter_a_pod_with_the_image_or_debug_with_it() {
         })
     };
     for pod in [&host, &app] {
-        cluster.create(Administrator, pod).unwrap();
+        cluster.add(Administrator, pod);
     }
     refused(debug(&app, "host"), HOW);
     refused(debug(&host, "app"), HOW);
@@ -332,10 +204,8 @@ fn a_user_cannot_write_the_data_that_the_image_runs_with() {
     for kind in KINDS {
         let (cluster, code) = (Cluster::new(), data("ConfigMap", "code"));
         // This write finds that nothing runs the image, which must not outlast the next one.
-        cluster.create(Ann, &code).unwrap();
-        cluster
-            .create(Administrator, &holder(kind, "web", spec.clone()))
-            .unwrap();
+        cluster.add(Ann, &code);
+        cluster.add(Administrator, &holder(kind, "web", spec.clone()));
         let edit = |map: &mut Value| map["data"]["k"] = "other".into();
         refused(cluster.change(Ann, &code, edit), "/web runs image: host");
         refused(cluster.create(Ann, &data("Secret", "variables")), HOW);
@@ -344,7 +214,7 @@ fn a_user_cannot_write_the_data_that_the_image_runs_with() {
                 map["metadata"]["labels"]["a"] = "b".into()
             })
             .unwrap();
-        cluster.create(Ann, &data("Secret", "code")).unwrap();
+        cluster.add(Ann, &data("Secret", "code"));
         cluster.change(Administrator, &code, edit).unwrap();
     }
 }
@@ -354,8 +224,7 @@ fn a_controller_starts_the_image_only_for_an_owner_that_has_it() {
     let cluster = Cluster::new();
     let made = |kind: &str, image: &str| {
         cluster
-            .create(Administrator, &holder(kind, image, running(image)))
-            .unwrap()
+            .add(Administrator, &holder(kind, image, running(image)))
             .object
     };
     let pod = |name: &str, owner: &Value| {
@@ -376,7 +245,7 @@ fn a_controller_starts_the_image_only_for_an_owner_that_has_it() {
         holder("ControllerRevision", "earlier", running("host")),
         &set,
     );
-    cluster.create(Administrator, &earlier).unwrap();
+    cluster.add(Administrator, &earlier);
     pod("b", &set).unwrap();
 
     let (host, app) = (made("Deployment", "host"), made("Deployment", "app"));
@@ -404,17 +273,15 @@ fn only_a_right_in_the_whole_cluster_makes_an_administrator() {
     let only = "only a cluster administrator may change the label";
     cluster.bind("RoleBinding");
     refused(cluster.create(Ann, &pod), HOW);
-    refused(
-        cluster.label(Ann, "shop", "pontoon/host-image", "allowed"),
-        only,
-    );
+    refused(cluster.set_host_image(Ann, "allowed"), only);
     refused(
         cluster.label(Ann, "kube-system", "pontoon/default-host-image", "allowed"),
         only,
     );
     let allowing = json!({"pontoon/host-image": "allowed"});
-    refused(cluster.create(Ann, &namespace("own", &allowing)), only);
-    let shop = namespace("shop", &json!({}));
+    let own = namespace("own").set("/metadata/labels", allowing.clone());
+    refused(cluster.create(Ann, &own), only);
+    let shop = namespace("shop");
     let by_status = cluster.change_part(Ann, &shop, Part::Status, |shop| {
         shop["metadata"]["labels"] = allowing
     });
@@ -423,10 +290,8 @@ fn only_a_right_in_the_whole_cluster_makes_an_administrator() {
         "administrator",
     );
     cluster.bind("ClusterRoleBinding");
-    cluster.create(Ann, &pod).unwrap();
-    cluster
-        .label(Ann, "shop", "pontoon/host-image", "allowed")
-        .unwrap();
+    cluster.add(Ann, &pod);
+    cluster.set_host_image(Ann, "allowed").unwrap();
 }
 
 #[test]
@@ -443,7 +308,7 @@ fn a_cluster_without_the_default_is_open_until_it_gets_one_and_then_cannot_lose_
     };
     pod("a").unwrap();
     default("restricted").unwrap();
-    let system = namespace("kube-system", &Value::Null);
+    let system = namespace("kube-system");
     let replaced = cluster.change(Administrator, &system, |stored| {
         stored["metadata"]["labels"] = Value::Null
     });
@@ -451,9 +316,7 @@ fn a_cluster_without_the_default_is_open_until_it_gets_one_and_then_cannot_lose_
     refused(pod("b"), HOW);
     default("allowed").unwrap();
     pod("b").unwrap();
-    cluster
-        .label(Administrator, "shop", "pontoon/host-image", "restricted")
-        .unwrap();
+    cluster.set_host_image(Administrator, "restricted").unwrap();
     refused(pod("c"), HOW);
 }
 
@@ -462,7 +325,7 @@ fn only_an_administrator_switches_encryption_and_no_manifest_does_so_by_omission
     use pontoon_policy::encryption::LABEL;
     let cluster = Cluster::new();
     let set = |who, name, value: Value| {
-        cluster.change(who, &namespace(name, &json!({})), |stored| {
+        cluster.change(who, &namespace(name), |stored| {
             stored["metadata"]["labels"] = value;
         })
     };
@@ -520,9 +383,7 @@ fn the_default_level_holds_where_a_namespace_has_no_label_but_not_in_kube_system
         "pontoon/default-pod-security": "baseline", "pontoon/default-pod-security-warn": "restricted",
     }));
     let mut spec = running("app");
-    let plain = cluster
-        .create(Ann, &holder("Pod", "plain", spec.clone()))
-        .unwrap();
+    let plain = cluster.add(Ann, &holder("Pod", "plain", spec.clone()));
     assert!(plain.warnings[0].contains("would violate PodSecurity \"restricted:latest\""));
     spec["hostPID"] = true.into();
     let mut pod = holder("Pod", "a", spec);
@@ -535,20 +396,14 @@ fn the_default_level_holds_where_a_namespace_has_no_label_but_not_in_kube_system
     cluster
         .label(Administrator, "shop", enforce, "privileged")
         .unwrap();
-    cluster.create(Ann, &pod).unwrap();
-    let unlabelled = cluster.change(Administrator, &namespace("shop", &json!({})), |shop| {
+    cluster.add(Ann, &pod);
+    let unlabelled = cluster.change(Administrator, &namespace("shop"), |shop| {
         shop["metadata"]["labels"] = json!({})
     });
     assert_eq!(unlabelled.unwrap().warnings[1], "a: host namespaces");
 
     pod["metadata"]["namespace"] = "kube-system".into();
-    assert!(
-        cluster
-            .create(Administrator, &pod)
-            .unwrap()
-            .warnings
-            .is_empty()
-    );
+    assert!(cluster.add(Administrator, &pod).warnings.is_empty());
 }
 
 #[test]

@@ -1,5 +1,7 @@
-use super::{BOB, Cluster, ROOT, balancer, object, service, target};
+use super::{balancer, service, two_teams};
 use crate::fields::Mode;
+use crate::tests::Who::{Administrator, Ann};
+use crate::tests::{Cluster, object, target};
 use crate::traffic::external_ips::Grants;
 use pontoon_api::Part;
 use pontoon_state::Replica as _;
@@ -7,8 +9,8 @@ use serde_json::{Value, json};
 
 const OUTSIDE: &str = "203.0.113.9";
 const NODE: &str = "192.0.2.1";
-const ADDRESSES: &[&str] = &["spec", "externalIPs"];
-const PORTS: &[&str] = &["spec", "ports"];
+const ADDRESSES: &str = "/spec/externalIPs";
+const PORTS: &str = "/spec/ports";
 
 fn external(name: &str, address: &str, port: u16) -> Value {
     service(name, json!({"externalIPs": [address]}), port)
@@ -32,18 +34,18 @@ fn granted(cluster: &Cluster) -> Vec<u16> {
 
 #[test]
 fn only_what_an_administrator_adds_is_granted() {
-    let (cluster, web) = (Cluster::new(), external("shop/web", OUTSIDE, 80));
-    let made = cluster.create(BOB, web.clone()).unwrap();
+    let (cluster, web) = (two_teams(), external("shop/web", OUTSIDE, 80));
+    let made = cluster.add(Ann, &web);
     assert!(made.warnings.concat().contains("203.0.113.9 is not served"));
     for (step, (who, path, value, expected)) in [
-        (ROOT, PORTS, ports(&[81]), vec![]),
-        (ROOT, ADDRESSES, json!([]), vec![]),
-        (ROOT, ADDRESSES, json!([OUTSIDE]), vec![81_u16]),
-        (BOB, PORTS, ports(&[81, 443]), vec![81]),
-        (ROOT, PORTS, ports(&[81, 82, 443]), vec![81, 82]),
-        (BOB, ADDRESSES, json!([OUTSIDE, NODE]), vec![81, 82]),
-        (ROOT, ADDRESSES, json!([NODE]), vec![]),
-        (BOB, ADDRESSES, json!([OUTSIDE]), vec![]),
+        (Administrator, PORTS, ports(&[81]), vec![]),
+        (Administrator, ADDRESSES, json!([]), vec![]),
+        (Administrator, ADDRESSES, json!([OUTSIDE]), vec![81_u16]),
+        (Ann, PORTS, ports(&[81, 443]), vec![81]),
+        (Administrator, PORTS, ports(&[81, 82, 443]), vec![81, 82]),
+        (Ann, ADDRESSES, json!([OUTSIDE, NODE]), vec![81, 82]),
+        (Administrator, ADDRESSES, json!([NODE]), vec![]),
+        (Ann, ADDRESSES, json!([OUTSIDE]), vec![]),
     ]
     .into_iter()
     .enumerate()
@@ -55,12 +57,12 @@ fn only_what_an_administrator_adds_is_granted() {
 
 #[test]
 fn an_apply_grants_no_port_that_a_tenant_has_added() {
-    let (cluster, mut web) = (Cluster::new(), service("shop/web", json!({}), 81));
+    let (cluster, mut web) = (two_teams(), service("shop/web", json!({}), 81));
     web["spec"]["ports"] = ports(&[443]);
-    cluster.create(BOB, web.clone()).unwrap();
+    cluster.add(Ann, &web);
     web["spec"] = json!({"externalIPs": [OUTSIDE], "ports": ports(&[81])});
     let target = target(&web);
-    let applied = cluster.write(ROOT, |draft| {
+    let applied = cluster.write(Administrator, |draft| {
         let current = draft.current(&target)?;
         draft.apply(&target, Some(&current), &web, Part::Main, Mode::TakeOver)
     });
@@ -70,18 +72,14 @@ fn an_apply_grants_no_port_that_a_tenant_has_added() {
 
 #[test]
 fn nobody_grants_what_is_in_use() {
-    let cluster = Cluster::new();
+    let cluster = two_teams();
     let node = json!({"spec": {"podCIDR": "10.1.0.0/24"}, "status": {"addresses": [{"type": "InternalIP", "address": NODE}]}});
-    cluster
-        .create(ROOT, object("v1", "Node", "n1", node))
-        .unwrap();
-    cluster
-        .create(ROOT, external("bank/git", OUTSIDE, 22))
-        .unwrap();
-    let db = cluster.create(BOB, balancer("bank/db", 5432)).unwrap();
+    cluster.add(Administrator, &object("Node", "n1", node));
+    cluster.add(Administrator, &external("bank/git", OUTSIDE, 22));
+    let db = cluster.add(Ann, &balancer("bank/db", 5432));
     let given = json!({"ingress": [{"ip": NODE}]});
     cluster
-        .set(ROOT, &db.object, &["status", "loadBalancer"], given)
+        .set(Administrator, &db.object, "/status/loadBalancer", given)
         .unwrap();
     for (at, (address, port, holder)) in [
         (OUTSIDE, 22, "service bank/git"),
@@ -95,34 +93,33 @@ fn nobody_grants_what_is_in_use() {
     .into_iter()
     .enumerate()
     {
-        let made = cluster.create(ROOT, external(&format!("shop/s{at}"), address, port));
+        let made = cluster.create(
+            Administrator,
+            &external(&format!("shop/s{at}"), address, port),
+        );
         let warnings = made.unwrap().warnings.concat();
         assert!(warnings.contains(holder), "{holder}: {warnings}");
     }
-    cluster
-        .create(ROOT, external("shop/web", NODE, 8123))
-        .unwrap();
+    cluster.add(Administrator, &external("shop/web", NODE, 8123));
     assert_eq!(granted(&cluster), [22, 8123]);
 }
 
 #[test]
 fn a_tenants_endpoints_cannot_name_a_granted_address() {
-    let cluster = Cluster::new();
+    let cluster = two_teams();
     let subsets = json!({"subsets": [{"addresses": [{"ip": OUTSIDE}], "ports": [{"port": 80}]}]});
-    let create = |name: &str| cluster.create(BOB, object("v1", "Endpoints", name, subsets.clone()));
+    let create = |name: &str| cluster.create(Ann, &object("Endpoints", name, subsets.clone()));
     assert!(create("shop/before").is_ok());
-    cluster
-        .create(ROOT, external("bank/web", OUTSIDE, 80))
-        .unwrap();
+    cluster.add(Administrator, &external("bank/web", OUTSIDE, 80));
     assert!(create("shop/after").is_err());
 }
 
 #[test]
 fn a_tenant_cannot_bring_back_what_an_earlier_release_removed() {
-    let (cluster, web) = (Cluster::new(), external("shop/web", OUTSIDE, 81));
-    cluster.create(ROOT, web.clone()).unwrap();
+    let (cluster, web) = (two_teams(), external("shop/web", OUTSIDE, 81));
+    cluster.add(Administrator, &web);
     let target = target(&web);
-    let removed = cluster.write(ROOT, |draft| {
+    let removed = cluster.write(Administrator, |draft| {
         let current = draft.current(&target)?;
         let mut without = current.value.clone();
         without["spec"]["externalIPs"] = json!([]);
@@ -130,6 +127,6 @@ fn a_tenant_cannot_bring_back_what_an_earlier_release_removed() {
     });
     removed.unwrap();
     assert_eq!(granted(&cluster), [81]);
-    cluster.set(BOB, &web, ADDRESSES, json!([OUTSIDE])).unwrap();
+    cluster.set(Ann, &web, ADDRESSES, json!([OUTSIDE])).unwrap();
     assert!(granted(&cluster).is_empty());
 }
