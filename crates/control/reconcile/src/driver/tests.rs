@@ -6,8 +6,10 @@ use crate::limits::EVENTS_BYTES;
 use pontoon_api::Revision;
 use pontoon_controllers::{EventType, Plan};
 use pontoon_controllers::{Intent, PlanError};
-use pontoon_state::{Change, Key, Leadership, Precondition, Solo, encode};
+use pontoon_fixtures::{Edit as _, Store as _, key_of, object};
+use pontoon_state::{Change, Key, Leadership, Precondition, Solo};
 use serde_json::{Value, json};
+use std::ops::Deref;
 
 /// Wants a Secret beside every ConfigMap; cannot bear one named `poison`.
 struct Copier;
@@ -61,85 +63,57 @@ struct Fixture {
     task: tokio::task::JoinHandle<()>,
 }
 
+impl Deref for Fixture {
+    type Target = Solo;
+
+    fn deref(&self) -> &Solo {
+        &self.replica
+    }
+}
+
 impl Fixture {
-    async fn start() -> Self {
-        Self::with(vec![Box::new(Copier)]).await
+    fn start() -> Self {
+        Self::with(vec![Box::new(Copier)])
     }
 
-    async fn with(controllers: Vec<Box<dyn Controller>>) -> Self {
+    fn with(controllers: Vec<Box<dyn Controller>>) -> Self {
         let replica = Solo::new();
+        replica.put(object("v1", "Namespace", "default"));
+        Self::running(replica.clone(), reconciler(&replica, controllers))
+    }
+
+    fn running(replica: Arc<Solo>, reconciler: Reconciler) -> Self {
         let (stop, stopped) = watch::channel(false);
-        let reconciler = Reconciler::new(
-            replica.clone(),
-            controllers,
-            Arc::new(Always),
-            World::real(),
-        );
-        let fixture = Self {
+        let task = tokio::spawn(reconciler.run(stopped));
+        Self {
             replica,
             stop,
-            task: tokio::spawn(reconciler.run(stopped)),
-        };
-        fixture
-            .put(
-                "namespaces",
-                "",
-                "default",
-                json!({"apiVersion": "v1", "kind": "Namespace"}),
-            )
-            .await;
-        fixture
-    }
-
-    async fn put(
-        &self,
-        resource: &str,
-        namespace: &str,
-        name: &str,
-        mut object: Value,
-    ) -> Revision {
-        object["metadata"]["name"] = json!(name);
-        object["metadata"]["uid"] = json!(format!("{resource}-{name}"));
-        if !namespace.is_empty() {
-            object["metadata"]["namespace"] = json!(namespace);
+            task,
         }
-        let transaction = Transaction::default().put(
-            Key::new(resource, namespace, name),
-            encode(&object).unwrap(),
-        );
-        self.replica
-            .propose(transaction)
-            .await
-            .unwrap()
-            .committed()
-            .unwrap()
-            .0
     }
 
-    async fn config_map(&self, name: &str) -> Revision {
-        self.put(
-            "configmaps",
-            "default",
-            name,
-            json!({"apiVersion": "v1", "kind": "ConfigMap"}),
-        )
-        .await
+    fn config_map(&self, name: &str) {
+        self.put(object("v1", "ConfigMap", &format!("default/{name}")));
     }
 
-    /// Waits until `found` holds of some view; the test's own deadline ends a wait in vain.
-    async fn until(&self, found: impl Fn(&View) -> bool) {
-        let wait = async {
-            loop {
-                let view = self.replica.view();
-                if found(&view) {
-                    return;
-                }
-                self.replica.reached(view.revision().next()).await;
-            }
+    async fn has_secret(&self, name: &str) {
+        let is_there = |view: &View| view.get(&secret(name)).is_some();
+        self.until("the secret", is_there).await;
+    }
+
+    async fn has_count(&self, resource: &str, count: usize) {
+        let is_reached = |view: &View| view.count(resource, None) == count;
+        self.until(resource, is_reached).await;
+    }
+
+    /// Waits until an object of a resource, or the one of that name, has these words.
+    async fn tells(&self, resource: &str, name: Option<&str>, words: &str) {
+        let has_words = |it: &Arc<Object>| {
+            name.is_none_or(|name| *it.key.name == *name)
+                && String::from_utf8_lossy(&it.json).contains(words)
         };
-        tokio::time::timeout(Duration::from_secs(20), wait)
-            .await
-            .expect("the view never came");
+        self.until(words, |view| view.list(resource, None).any(has_words))
+            .await;
     }
 
     async fn finish(self) {
@@ -152,20 +126,36 @@ impl Fixture {
     }
 }
 
+fn reconciler(replica: &Arc<Solo>, controllers: Vec<Box<dyn Controller>>) -> Reconciler {
+    Reconciler::new(
+        replica.clone(),
+        controllers,
+        Arc::new(Always),
+        World::real(),
+    )
+}
+
 fn secret(name: &str) -> Key {
     Key::new("secrets", "default", name)
 }
 
 fn node(name: &str, pods: &str) -> Value {
-    let amounts = json!({"cpu": "4", "memory": "4Gi", "pods": pods});
-    json!({
-        "apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": {},
-        "status": {"allocatable": amounts, "capacity": amounts, "conditions": [{"type": "Ready", "status": "True"}]},
-    })
+    let status = json!({"allocatable": {"pods": pods}, "capacity": {"pods": pods}});
+    pontoon_fixtures::node(name).with(json!({"spec": {}, "status": status}))
 }
 
-fn pod() -> Value {
-    json!({"apiVersion": "v1", "kind": "Pod", "spec": {"containers": [{"name": "c", "image": "i"}]}, "status": {"phase": "Pending"}})
+fn pod(name: &str) -> Value {
+    pontoon_fixtures::pod(&format!("default/{name}")).set("/status/phase", "Pending")
+}
+
+fn trouble(about: &Arc<Object>, message: &str) -> EventNote {
+    EventNote {
+        about: about.clone(),
+        kind: EventType::Warning,
+        reason: "Trouble".into(),
+        message: message.into(),
+        made: None,
+    }
 }
 
 /// Counts the batches of changes that the loop takes in.
@@ -195,136 +185,101 @@ impl Controller for Turns {
 #[tokio::test(start_paused = true)]
 async fn writes_that_concern_nobody_share_a_turn_and_hardly_delay_the_next_plan() {
     let turns = Arc::new(AtomicUsize::new(0));
-    let fixture = Fixture::with(vec![Box::new(Copier), Box::new(Turns(turns.clone()))]).await;
+    let fixture = Fixture::with(vec![Box::new(Copier), Box::new(Turns(turns.clone()))]);
     for n in 0..300 {
-        let template = json!({"apiVersion": "v1", "kind": "PodTemplate"});
-        let name = format!("t{n}");
-        fixture
-            .put("podtemplates", "default", &name, template)
-            .await;
+        fixture.put(object("v1", "PodTemplate", &format!("default/t{n}")));
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     let turns = turns.load(Ordering::Relaxed);
     assert!((IDLE_TURNS..150).contains(&turns), "{turns} turns");
     let written = Instant::now();
-    fixture.config_map("a").await;
-    fixture.until(|view| view.get(&secret("a")).is_some()).await;
+    fixture.config_map("a");
+    fixture.has_secret("a").await;
     assert!(written.elapsed() <= Duration::from_millis(12));
     fixture.finish().await;
 }
 
 #[tokio::test]
 async fn a_change_is_planned_and_written_and_a_removed_result_is_made_again() {
-    let fixture = Fixture::start().await;
-    fixture.config_map("a").await;
-    fixture.until(|view| view.get(&secret("a")).is_some()).await;
-    fixture
-        .replica
-        .propose(Transaction::default().delete(secret("a")))
-        .await
-        .unwrap();
-    let removed = fixture.replica.view().revision();
-    fixture
-        .until(|view| {
-            view.get(&secret("a"))
-                .is_some_and(|found| found.revision > removed)
-        })
-        .await;
+    let fixture = Fixture::start();
+    fixture.config_map("a");
+    fixture.has_secret("a").await;
+    let removed = fixture.remove(secret("a"));
+    let is_back = |view: &View| {
+        view.get(&secret("a"))
+            .is_some_and(|it| it.revision > removed)
+    };
+    fixture.until("the secret again", is_back).await;
     fixture.finish().await;
 }
 
 #[tokio::test]
 async fn a_panicking_key_is_parked_and_the_others_go_on() {
-    let fixture = Fixture::start().await;
-    fixture.config_map("poison").await;
-    fixture.config_map("b").await;
-    fixture.until(|view| view.get(&secret("b")).is_some()).await;
-    assert!(fixture.replica.view().get(&secret("poison")).is_none());
+    let fixture = Fixture::start();
+    fixture.config_map("poison");
+    fixture.config_map("b");
+    fixture.has_secret("b").await;
+    assert!(fixture.view().get(&secret("poison")).is_none());
     fixture.finish().await;
 }
 
 #[tokio::test]
 async fn nothing_is_planned_while_another_leads_and_all_is_made_good_after() {
-    let fixture = Fixture::start().await;
+    let fixture = Fixture::start();
     let away = Leadership {
         term: Term(2),
         leader: Some(2),
         ready: false,
     };
-    fixture.replica.set_leadership(away);
+    fixture.set_leadership(away);
     // The loop has seen it once it no longer answers in term 1; a write planned in term 1 would be
     // fenced anyway.
     let fenced = Transaction::default()
         .fenced(Term(1))
         .require(Precondition::Absent(secret("x")));
     assert!(matches!(
-        fixture.replica.propose(fenced).await.unwrap(),
+        fixture.propose(fenced).await.unwrap(),
         Outcome::Refused(Refusal::Fenced { .. })
     ));
-    fixture.config_map("c").await;
-    assert!(fixture.replica.view().get(&secret("c")).is_none());
-    fixture.replica.set_leadership(Leadership {
+    fixture.config_map("c");
+    assert!(fixture.view().get(&secret("c")).is_none());
+    fixture.set_leadership(Leadership {
         term: Term(3),
         leader: Some(1),
         ready: true,
     });
-    fixture.until(|view| view.get(&secret("c")).is_some()).await;
+    fixture.has_secret("c").await;
     fixture.finish().await;
 }
 
 #[tokio::test]
 async fn a_pod_is_bound_or_told_why_not_and_bound_when_a_node_comes() {
-    let fixture = Fixture::start().await;
-    let key = Key::new("pods", "default", "p");
-    fixture.put("pods", "default", "p", pod()).await;
-    let says_why = |view: &View| {
-        view.get(&key)
-            .is_some_and(|pod| String::from_utf8_lossy(&pod.json).contains("Unschedulable"))
+    let fixture = Fixture::start();
+    let is_bound = |name: &'static str| {
+        move |view: &View| view.on_node("n1").any(|pod| *pod.key.name == *name)
     };
-    fixture.until(says_why).await;
-    fixture.put("nodes", "", "n1", node("n1", "1")).await;
-    fixture
-        .until(|view| {
-            view.get(&key)
-                .is_some_and(|pod| pod.meta.node.as_deref() == Some("n1"))
-        })
-        .await;
-    fixture.put("pods", "default", "q", pod()).await;
-    let second = Key::new("pods", "default", "q");
-    fixture
-        .until(|view| {
-            view.get(&second)
-                .is_some_and(|pod| String::from_utf8_lossy(&pod.json).contains("Too many pods"))
-        })
-        .await;
-    fixture
-        .replica
-        .propose(Transaction::default().delete(key))
-        .await
-        .unwrap();
-    fixture
-        .until(|view| view.get(&second).is_some_and(|pod| pod.meta.node.is_some()))
-        .await;
-    let told = |view: &View, reason: &str| {
-        view.list("events", Some("default"))
-            .any(|event| String::from_utf8_lossy(&event.json).contains(reason))
-    };
-    fixture
-        .until(|view| told(view, "Scheduled") && told(view, "FailedScheduling"))
-        .await;
+    fixture.put(pod("p"));
+    fixture.tells("pods", Some("p"), "Unschedulable").await;
+    fixture.put(node("n1", "1"));
+    fixture.until("p on n1", is_bound("p")).await;
+    fixture.put(pod("q"));
+    fixture.tells("pods", Some("q"), "Too many pods").await;
+    fixture.remove(key_of(&pod("p")));
+    fixture.until("q on n1", is_bound("q")).await;
+    for reason in ["Scheduled", "FailedScheduling"] {
+        fixture.tells("events", None, reason).await;
+    }
     fixture.finish().await;
 }
 
 /// A store with a node and these pods waiting, made before anything looks at it.
-async fn waiting_pods(count: usize) -> Fixture {
-    let fixture = Fixture::start().await;
+fn waiting_pods(count: usize) -> Fixture {
+    let fixture = Fixture::start();
     fixture.stop.send(true).unwrap();
     for index in 0..count {
-        fixture
-            .put("pods", "default", &format!("p{index}"), pod())
-            .await;
+        fixture.put(pod(&format!("p{index}")));
     }
-    fixture.put("nodes", "", "n", node("n", "1000")).await;
+    fixture.put(node("n", "1000"));
     fixture
 }
 
@@ -337,47 +292,35 @@ fn bound(view: &View) -> Vec<Revision> {
 
 #[tokio::test]
 async fn pods_that_wait_together_are_bound_in_one_transaction() {
-    let fixture = waiting_pods(100).await;
-    let reconciler = Reconciler::new(
-        fixture.replica.clone(),
-        Vec::new(),
-        Arc::new(Always),
-        World::real(),
-    );
-    let (stop, stopped) = watch::channel(false);
-    let task = tokio::spawn(reconciler.run(stopped));
-    fixture.until(|view| bound(view).len() == 100).await;
-    let mut revisions = bound(&fixture.replica.view());
+    let fixture = waiting_pods(100);
+    let reconciler = reconciler(&fixture.replica, Vec::new());
+    let next = Fixture::running(fixture.replica.clone(), reconciler);
+    fixture
+        .until("100 bindings", |view| bound(view).len() == 100)
+        .await;
+    let mut revisions = bound(&fixture.view());
     revisions.dedup();
     assert_eq!(revisions.len(), 1, "{revisions:?}");
-    stop.send(true).unwrap();
-    task.await.unwrap();
+    next.finish().await;
     fixture.finish().await;
 }
 
 #[tokio::test]
 async fn a_pod_that_changed_meanwhile_does_not_keep_the_others_from_their_node() {
-    let fixture = waiting_pods(3).await;
-    let reconciler = Reconciler::new(
-        fixture.replica.clone(),
-        Vec::new(),
-        Arc::new(Always),
-        World::real(),
-    );
+    let fixture = waiting_pods(3);
+    let reconciler = reconciler(&fixture.replica, Vec::new());
     let events = Events::start(fixture.replica.clone(), World::real());
     let mut leading = Leading::new(&reconciler, &events, Term(1));
-    let seen = fixture.replica.view();
-    let mut watch = fixture.replica.watch(seen.revision()).unwrap();
+    let seen = fixture.view();
+    let mut watch = fixture.watch(seen.revision()).unwrap();
     leading.place();
-    let mut changed = pod();
-    changed["metadata"] = json!({"annotations": {"since": "then"}});
-    fixture.put("pods", "default", "p1", changed).await;
+    fixture.put(pod("p1").set("/metadata/annotations/since", "then"));
     leading.propose_placements(&seen);
     let refused = leading.proposals.join_next().await.unwrap();
     leading.ended(refused);
-    assert_eq!(bound(&fixture.replica.view()), []);
+    assert_eq!(bound(&fixture.view()), []);
     leading.absorb(&mut watch).unwrap();
-    while bound(&fixture.replica.view()).len() < 3 {
+    while bound(&fixture.view()).len() < 3 {
         leading.work();
         let proposed = leading.proposals.join_next().await.unwrap();
         leading.ended(proposed);
@@ -387,46 +330,35 @@ async fn a_pod_that_changed_meanwhile_does_not_keep_the_others_from_their_node()
 
 #[tokio::test]
 async fn history_is_forgotten_after_as_long_as_was_said() {
-    let fixture = waiting_pods(3).await;
-    let seen = fixture.replica.view().revision();
-    let reconciler = Reconciler::new(
-        fixture.replica.clone(),
-        Vec::new(),
-        Arc::new(Always),
-        World::real(),
-    );
-    let (stop, stopped) = watch::channel(false);
-    let task = tokio::spawn(reconciler.keeping(Duration::from_millis(40)).run(stopped));
+    let fixture = waiting_pods(3);
+    let seen = fixture.view().revision();
+    let reconciler = reconciler(&fixture.replica, Vec::new());
+    let forgetful = reconciler.keeping(Duration::from_millis(40));
+    let next = Fixture::running(fixture.replica.clone(), forgetful);
     let forgotten = async {
-        while fixture.replica.view().compacted() < seen {
-            fixture.config_map("a").await;
+        while fixture.view().compacted() < seen {
+            fixture.config_map("a");
             // Writes to memory never wait, and the loop is to have its turn.
             tokio::task::yield_now().await;
         }
     };
     let forgotten = tokio::time::timeout(Duration::from_secs(20), forgotten).await;
     forgotten.expect("history is kept for ever");
-    stop.send(true).unwrap();
-    task.await.unwrap();
+    next.finish().await;
     fixture.finish().await;
 }
 
 #[tokio::test]
 async fn a_binding_whose_answer_was_lost_keeps_its_room() {
-    let fixture = Fixture::start().await;
+    let fixture = Fixture::start();
     fixture.stop.send(true).unwrap();
-    fixture.put("nodes", "", "n", node("n", "1")).await;
-    fixture.put("pods", "default", "p", pod()).await;
-    let reconciler = Reconciler::new(
-        fixture.replica.clone(),
-        Vec::new(),
-        Arc::new(Always),
-        World::real(),
-    );
+    fixture.put(node("n", "1"));
+    fixture.put(pod("p"));
+    let reconciler = reconciler(&fixture.replica, Vec::new());
     let events = Events::start(fixture.replica.clone(), World::real());
     let mut leading = Leading::new(&reconciler, &events, Term(1));
-    let seen = fixture.replica.view();
-    let mut watch = fixture.replica.watch(seen.revision()).unwrap();
+    let seen = fixture.view();
+    let mut watch = fixture.watch(seen.revision()).unwrap();
     leading.place();
     let mut batch = Batch::new(Term(1));
     let placement = leading.placements.pop_front().unwrap();
@@ -436,9 +368,7 @@ async fn a_binding_whose_answer_was_lost_keeps_its_room() {
     ));
     let lost = Err(ProposeError::Indeterminate("a connection broke".into()));
     leading.placements_ended(batch.placed, &lost);
-    let mut urgent = pod();
-    urgent["spec"]["priority"] = json!(1_000);
-    fixture.put("pods", "default", "urgent", urgent).await;
+    fixture.put(pod("urgent").set("/spec/priority", 1_000));
     leading.absorb(&mut watch).unwrap();
     leading.place();
     let asked: Vec<&Key> = leading
@@ -453,7 +383,7 @@ async fn a_binding_whose_answer_was_lost_keeps_its_room() {
 #[tokio::test]
 async fn a_leader_without_timers_sleeps_however_long_it_leads() {
     let replica = Solo::new();
-    let reconciler = Reconciler::new(replica.clone(), Vec::new(), Arc::new(Always), World::real());
+    let reconciler = reconciler(&replica, Vec::new());
     let events = Events::start(replica, World::real());
     let leading = Leading::new(&reconciler, &events, Term(1));
     let much_later = Instant::now() + FULL_PASS * 10;
@@ -462,24 +392,21 @@ async fn a_leader_without_timers_sleeps_however_long_it_leads() {
 
 #[tokio::test]
 async fn all_events_together_stay_below_their_ceiling_and_the_oldest_go_first() {
-    let fixture = Fixture::start().await;
-    let event = |name: &str| {
-        let message = format!("{name} {}", "x".repeat(1 << 20));
-        json!({"apiVersion": "v1", "kind": "Event", "message": message})
-    };
+    let fixture = Fixture::start();
+    let event = |name: &str| object("v1", "Event", &format!("default/{name}"));
     let names: Vec<String> = (10..50).map(|number| format!("e{number}")).collect();
     for name in &names {
-        fixture.put("events", "default", name, event(name)).await;
+        fixture.put(event(name).set("/message", format!("{name} {}", "x".repeat(1 << 20))));
     }
     // The oldest happens again, and is the newest then.
-    let again = json!({"apiVersion": "v1", "kind": "Event", "count": 2});
-    fixture.put("events", "default", "e10", again).await;
+    fixture.put(event("e10").set("/count", 2));
     let held = |view: &View| -> usize {
         let events = view.list("events", None);
         events.map(|event| event.weight()).sum()
     };
-    fixture.until(|view| held(view) <= EVENTS_BYTES).await;
-    let view = fixture.replica.view();
+    let fits = |view: &View| held(view) <= EVENTS_BYTES;
+    fixture.until("the ceiling", fits).await;
+    let view = fixture.view();
     let left: Vec<&str> = view
         .list("events", None)
         .map(|event| &*event.key.name)
@@ -493,53 +420,33 @@ async fn all_events_together_stay_below_their_ceiling_and_the_oldest_go_first() 
 
 #[tokio::test]
 async fn an_event_that_a_client_changed_is_not_counted_up() {
-    let fixture = Fixture::start().await;
-    fixture.config_map("noisy").await;
-    let view = fixture.replica.view();
+    let fixture = Fixture::start();
+    fixture.config_map("noisy");
+    let view = fixture.view();
     let about = view.find("configmaps", "default", "noisy").unwrap();
     let events = Events::start(fixture.replica.clone(), World::real());
-    let note = EventNote {
-        about: about.clone(),
-        kind: EventType::Warning,
-        reason: "Trouble".into(),
-        message: "again".into(),
-        made: None,
-    };
+    let note = trouble(about, "again");
     events.note("tester", note.clone());
-    fixture.until(|view| view.count("events", None) == 1).await;
-    let view = fixture.replica.view();
+    fixture.has_count("events", 1).await;
+    let view = fixture.view();
     let first = view.list("events", None).next().unwrap();
-    let mut marked = first.value().unwrap();
-    marked["metadata"] = json!({"annotations": {"pontoon/written-by": "client"}});
-    fixture
-        .put("events", "default", &first.key.name, marked)
-        .await;
+    let marked = json!({"uid": "another", "annotations": {"pontoon/written-by": "client"}});
+    fixture.edit(&first.key, |it| it["metadata"] = marked);
     events.note("tester", note);
-    fixture.until(|view| view.count("events", None) == 2).await;
+    fixture.has_count("events", 2).await;
     fixture.finish().await;
 }
 
 #[tokio::test]
 async fn what_repeats_is_one_event_with_a_count_and_an_object_has_few() {
-    let fixture = Fixture::start().await;
-    fixture.config_map("noisy").await;
-    let view = fixture.replica.view();
-    let about = view.get(&Key::new("configmaps", "default", "noisy"));
+    let fixture = Fixture::start();
+    fixture.config_map("noisy");
+    let view = fixture.view();
+    let about = view.find("configmaps", "default", "noisy").unwrap();
     let events = Events::start(fixture.replica.clone(), World::real());
-    let tell = |message: String| {
-        events.note(
-            "tester",
-            EventNote {
-                about: about.unwrap().clone(),
-                kind: EventType::Warning,
-                reason: "Trouble".into(),
-                message,
-                made: None,
-            },
-        );
-    };
-    (0..5).for_each(|_| tell("again".into()));
-    (0..100).for_each(|number| tell(format!("number {number}")));
+    let tell = |message: &str| events.note("tester", trouble(about, message));
+    (0..5).for_each(|_| tell("again"));
+    (0..100).for_each(|number| tell(&format!("number {number}")));
     let counts = |view: &View| -> Vec<(String, i64)> {
         let told = view
             .list("events", None)
@@ -552,8 +459,8 @@ async fn what_repeats_is_one_event_with_a_count_and_an_object_has_few() {
     };
     // One source tells 25 events of an object: five, then eight of their own, and twelve together.
     let is_told = |view: &View| counts(view).iter().map(|(_, count)| count).sum::<i64>() == 25;
-    fixture.until(is_told).await;
-    let told = counts(&fixture.replica.view());
+    fixture.until("25 events", is_told).await;
+    let told = counts(&fixture.view());
     assert_eq!(told.len(), 10);
     assert!(told.contains(&("again".into(), 5)));
     let combined = ("(combined from similar events): number 19".into(), 12);
@@ -563,18 +470,14 @@ async fn what_repeats_is_one_event_with_a_count_and_an_object_has_few() {
 
 #[tokio::test]
 async fn an_allocation_whose_answer_was_lost_is_proposed_again() {
-    let fixture = Fixture::start().await;
+    let fixture = Fixture::start();
     fixture.stop.send(true).unwrap();
-    fixture.put("nodes", "", "n", node("n", "1")).await;
-    let claim = json!({"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim"});
-    fixture
-        .put("resourceclaims.resource.k8s.io", "default", "c", claim)
-        .await;
-    let mut pod = pod();
-    pod["spec"]["resourceClaims"] = json!([{"name": "c", "resourceClaimName": "c"}]);
-    fixture.put("pods", "default", "p", pod).await;
+    fixture.put(node("n", "1"));
+    fixture.put(object("resource.k8s.io/v1", "ResourceClaim", "default/c"));
+    let claims = json!([{"name": "c", "resourceClaimName": "c"}]);
+    fixture.put(pod("p").set("/spec/resourceClaims", claims));
     let (replica, world) = (&fixture.replica, World::real());
-    let reconciler = Reconciler::new(replica.clone(), Vec::new(), Arc::new(Always), world.clone());
+    let reconciler = reconciler(replica, Vec::new());
     let events = Events::start(replica.clone(), world.clone());
     let (mut leading, view) = (Leading::new(&reconciler, &events, Term(1)), replica.view());
     leading.scheduling.read_claims(&view);
@@ -584,6 +487,6 @@ async fn an_allocation_whose_answer_was_lost_is_proposed_again() {
     let lost = Err(ProposeError::Indeterminate("a connection broke".into()));
     leading.allocation_ended(transaction, notes, &lost);
     assert!(!leading.scheduling.has_work(), "it keeps its room");
-    fixture.until(|view| bound(view).len() == 1).await;
+    fixture.until("p", |view| bound(view).len() == 1).await;
     fixture.finish().await;
 }

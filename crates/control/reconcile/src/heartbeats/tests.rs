@@ -90,81 +90,25 @@ fn a_renewal_by_the_cluster_is_no_sign_of_life() {
 #[test]
 fn a_node_lives_by_its_lease_and_by_its_ready_condition_whatever_its_clock_says() {
     let mut fixture = Fixture::start();
-    let bare = json!({"kind": "Node"});
+    let bare = || Some(json!({"kind": "Node"}));
+    let ready = |beat| Some(node("True", beat));
+    let unknown = |beat| Some(node("Unknown", beat));
+    let own = |renewed| Some(lease(node_leases::NAMESPACE, renewed));
+    let other = |renewed| Some(lease("default", renewed));
     let cases = [
-        ("a new node", None, Some(bare.clone()), true),
-        (
-            "another field",
-            Some(bare.clone()),
-            Some(bare.clone()),
-            false,
-        ),
-        (
-            "the first condition",
-            Some(bare),
-            Some(node("True", "1")),
-            true,
-        ),
-        (
-            "a heartbeat",
-            Some(node("True", "1")),
-            Some(node("True", "2")),
-            true,
-        ),
-        (
-            "a clock set back",
-            Some(node("True", "2")),
-            Some(node("True", "1")),
-            true,
-        ),
-        (
-            "the same heartbeat",
-            Some(node("True", "2")),
-            Some(node("True", "2")),
-            false,
-        ),
-        (
-            "the node controller",
-            Some(node("True", "2")),
-            Some(node("Unknown", "2")),
-            false,
-        ),
-        (
-            "a person",
-            Some(node("Unknown", "2")),
-            Some(node("True", "2")),
-            true,
-        ),
-        (
-            "a first lease",
-            None,
-            Some(lease(node_leases::NAMESPACE, "1")),
-            true,
-        ),
-        (
-            "a renewal",
-            Some(lease(node_leases::NAMESPACE, "1")),
-            Some(lease(node_leases::NAMESPACE, "2")),
-            true,
-        ),
-        (
-            "no renewal",
-            Some(lease(node_leases::NAMESPACE, "2")),
-            Some(lease(node_leases::NAMESPACE, "2")),
-            false,
-        ),
-        (
-            "another's lease",
-            Some(lease("default", "1")),
-            Some(lease("default", "2")),
-            false,
-        ),
-        (
-            "a lease that goes",
-            Some(lease(node_leases::NAMESPACE, "2")),
-            None,
-            false,
-        ),
+        ("a new node", None, bare(), true),
+        ("another field", bare(), bare(), false),
+        ("the first condition", bare(), ready("1"), true),
+        ("a heartbeat", ready("1"), ready("2"), true),
+        ("a clock set back", ready("2"), ready("1"), true),
+        ("the same heartbeat", ready("2"), ready("2"), false),
+        ("the node controller", ready("2"), unknown("2"), false),
+        ("a person", unknown("2"), ready("2"), true),
+        ("a first lease", None, own("1"), true),
+        ("a renewal", own("1"), own("2"), true),
+        ("no renewal", own("2"), own("2"), false),
+        ("another's lease", other("1"), other("2"), false),
+        ("a lease that goes", own("2"), None, false),
     ];
     for (what, before, after, expected) in cases {
         assert_eq!(fixture.is_heard_by(before, after), expected, "{what}");

@@ -2,14 +2,14 @@
 
 use jiff::Timestamp;
 use pontoon_api::kind::Part;
-use pontoon_api::{Revision, deletion, kinds};
+use pontoon_api::{Kind, Revision, deletion, kinds};
 use pontoon_controllers::{Liveness, catalog};
+use pontoon_fixtures::{Edit as _, Store as _, key_of, node, object};
 use pontoon_reconcile::Reconciler;
-use pontoon_state::{
-    Change, Key, Precondition, Replica, Solo, Transaction, View, encode, invariant,
-};
+use pontoon_state::{Change, Key, Replica, Solo, View, invariant};
 use pontoon_world::World;
 use serde_json::{Value, json};
+use std::ops::Deref;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -28,7 +28,7 @@ impl Liveness for Heard {
 }
 
 pub struct Cluster {
-    pub replica: Arc<Solo>,
+    replica: Arc<Solo>,
     stop: watch::Sender<bool>,
     tasks: Vec<JoinHandle<()>>,
     /// What was wrong at some revision.
@@ -37,22 +37,19 @@ pub struct Cluster {
 
 pub type Rule = Box<dyn Fn(&View) -> Option<String> + Send>;
 
+impl Deref for Cluster {
+    type Target = Solo;
+
+    fn deref(&self) -> &Solo {
+        &self.replica
+    }
+}
+
 impl Cluster {
-    pub async fn start(rule: Rule) -> Self {
-        let replica = Solo::new();
+    pub fn start(rule: Rule) -> Self {
+        let replica = with_nodes(&["n1", "n2"], "8");
         let (stop, stopped) = watch::channel(false);
         let violations = Arc::new(Mutex::new(Vec::new()));
-        let cluster = Self {
-            replica: replica.clone(),
-            stop,
-            violations: violations.clone(),
-            tasks: Vec::new(),
-        };
-        cluster
-            .create(
-                json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default"}}),
-            )
-            .await;
         let reconciler = Reconciler::new(
             replica.clone(),
             catalog::all(),
@@ -62,166 +59,118 @@ impl Cluster {
         let tasks = vec![
             tokio::spawn(reconciler.run(stopped)),
             tokio::spawn(nodes(replica.clone())),
-            tokio::spawn(observe(replica, rule, violations)),
+            tokio::spawn(observe(replica.clone(), rule, violations.clone())),
         ];
-        let cluster = Self { tasks, ..cluster };
-        for name in ["n1", "n2"] {
-            let amounts = json!({"cpu": "8", "memory": "8Gi", "pods": "100"});
-            let node = json!({
-                "apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "spec": {},
-                "status": {"allocatable": amounts, "capacity": amounts, "conditions": [{"type": "Ready", "status": "True"}]},
-            });
-            cluster.put(Key::new("nodes", "", name), &node).await;
+        Self {
+            replica,
+            stop,
+            tasks,
+            violations,
         }
-        cluster
-    }
-
-    pub async fn put(&self, key: Key, object: &Value) -> Revision {
-        let transaction = Transaction::default().put(key, encode(object).unwrap());
-        self.replica
-            .propose(transaction)
-            .await
-            .unwrap()
-            .committed()
-            .unwrap()
-            .0
     }
 
     /// Creates an object as the API would.
-    pub async fn create(&self, mut object: Value) -> Key {
-        let kind = kinds::by_kind(
-            object["apiVersion"].as_str().unwrap(),
-            object["kind"].as_str().unwrap(),
-        )
-        .unwrap();
-        let name = object["metadata"]["name"].as_str().unwrap().to_owned();
-        object["metadata"]["uid"] = json!(World::real().entropy().uuid().to_string());
-        object["metadata"]["creationTimestamp"] = json!("2026-01-01T00:00:00Z");
-        let object = kind
-            .create(object)
-            .unwrap_or_else(|refusal| panic!("{name}: {refusal:?}"))
-            .object;
-        let namespace = object["metadata"]["namespace"]
-            .as_str()
-            .unwrap_or_default()
-            .to_owned();
-        let key = Key::new(&kind.descriptor().resource(), &namespace, &name);
-        self.put(key.clone(), &object).await;
-        key
+    pub fn create(&self, object: Value) -> Key {
+        let uid = World::real().entropy().uuid().to_string();
+        let object = created(object, &uid);
+        self.put(object.clone());
+        key_of(&object)
     }
 
-    /// Changes an object as the API would, again if it was overtaken.
-    pub async fn change(&self, key: &Key, change: impl Fn(&mut Value)) {
-        loop {
-            let base = self.replica.view().get(key).unwrap().clone();
-            let current = base.value().unwrap();
-            let kind = kinds::by_kind(
-                current["apiVersion"].as_str().unwrap(),
-                current["kind"].as_str().unwrap(),
-            )
-            .unwrap();
+    /// Changes an object as the API would.
+    pub fn change(&self, key: &Key, change: impl Fn(&mut Value)) {
+        self.edit(key, |current| {
             let mut body = current.clone();
             change(&mut body);
-            let object = kind.update(body, &current, Part::Main).unwrap().object;
-            let transaction = Transaction::default()
-                .require(Precondition::Revision(key.clone(), base.revision))
-                .put(key.clone(), encode(&object).unwrap());
-            if self
-                .replica
-                .propose(transaction)
-                .await
-                .unwrap()
-                .committed()
-                .is_ok()
-            {
-                return;
-            }
-        }
+            let updated = kind_of(current).update(body, current, Part::Main);
+            *current = updated.unwrap().object;
+        });
     }
 
-    pub async fn delete(&self, key: &Key, propagation: deletion::Propagation) {
-        loop {
-            let base = self.replica.view().get(key).unwrap().clone();
-            let object = base.value().unwrap();
-            let options = deletion::Options {
-                grace_seconds: None,
-                propagation: Some(propagation),
-            };
-            let transaction =
-                Transaction::default().require(Precondition::Revision(key.clone(), base.revision));
-            let transaction = match deletion::decide(
-                object["kind"].as_str().unwrap(),
-                &object,
-                options,
-                Timestamp::now(),
-            ) {
-                deletion::Deletion::Remove => transaction.delete(key.clone()),
-                deletion::Deletion::Mark(marked) => {
-                    transaction.put(key.clone(), encode(&marked).unwrap())
-                }
-                deletion::Deletion::Unchanged => return,
-            };
-            if self
-                .replica
-                .propose(transaction)
-                .await
-                .unwrap()
-                .committed()
-                .is_ok()
-            {
-                return;
-            }
-        }
+    pub fn set_image(&self, key: &Key, image: &str) {
+        self.change(key, |object| set_image(object, image));
     }
 
-    pub async fn until(&self, what: &str, found: impl Fn(&View) -> bool) {
-        let wait = async {
-            loop {
-                let view = self.replica.view();
-                if found(&view) {
-                    return;
-                }
-                self.replica.reached(view.revision().next()).await;
-            }
+    pub fn scale(&self, key: &Key, replicas: i64) {
+        self.change(key, |object| object["spec"]["replicas"] = json!(replicas));
+    }
+
+    pub fn delete(&self, key: &Key, propagation: deletion::Propagation) {
+        let object = self.value(key).unwrap();
+        let options = deletion::Options {
+            grace_seconds: None,
+            propagation: Some(propagation),
         };
-        if tokio::time::timeout(Duration::from_secs(30), wait)
-            .await
-            .is_err()
-        {
-            let view = self.replica.view();
-            let objects: Vec<String> = view
-                .iter()
-                .filter(|object| &*object.key.resource != "events")
-                .map(|object| format!("{} {}", object.key, String::from_utf8_lossy(&object.json)))
-                .collect();
-            panic!("never came: {what}\n{}", objects.join("\n"));
+        let kind = object["kind"].as_str().unwrap();
+        match deletion::decide(kind, &object, options, Timestamp::now()) {
+            deletion::Deletion::Remove => _ = self.remove(key.clone()),
+            deletion::Deletion::Mark(marked) => _ = self.put(marked),
+            deletion::Deletion::Unchanged => {}
         }
+    }
+
+    pub async fn is_gone(&self, key: &Key) {
+        let what = format!("the end of {key}");
+        self.until(&what, |view| view.get(key).is_none()).await;
+    }
+
+    /// Waits until `web` has only ready pods of this image, and says so.
+    pub async fn rolled_out(&self, image: &str, replicas: usize) {
+        let is_done = |view: &View| is_rolled_out(view, image, replicas);
+        self.until(&format!("{replicas} of {image}"), is_done).await;
+    }
+
+    /// Waits until the condition `Progressing` of `web` has this reason.
+    pub async fn progress_is(&self, reason: &str) {
+        let has_reason = |view: &View| {
+            condition(&web(view), "Progressing").is_some_and(|found| found["reason"] == reason)
+        };
+        self.until(reason, has_reason).await;
     }
 
     /// Waits until nothing is written any more: a world as it should be is left alone.
     pub async fn settled(&self) {
-        let mut revision = self.replica.view().revision();
-        while tokio::time::timeout(
-            Duration::from_millis(300),
-            self.replica.reached(revision.next()),
-        )
-        .await
-        .is_ok()
+        let mut revision = self.view().revision();
+        while tokio::time::timeout(Duration::from_millis(300), self.reached(revision.next()))
+            .await
+            .is_ok()
         {
-            revision = self.replica.view().revision();
+            revision = self.view().revision();
         }
     }
 
     pub async fn finish(self) {
         self.settled().await;
         assert_eq!(self.violations.lock().unwrap().as_slice(), &[] as &[String]);
-        assert_eq!(
-            invariant::violations(&self.replica.view()),
-            Vec::<String>::new()
-        );
+        assert_eq!(invariant::violations(&self.view()), Vec::<String>::new());
         self.stop.send(true).unwrap();
         self.tasks.into_iter().for_each(|task| task.abort());
     }
+}
+
+/// A store with the namespace `default`, and nodes of so many processors.
+pub fn with_nodes(nodes: &[&str], cpu: &str) -> Arc<Solo> {
+    let store = Solo::new();
+    store.put(created(object("v1", "Namespace", "default"), "default"));
+    let amounts = json!({"cpu": cpu, "pods": "100"});
+    let size = json!({"spec": {}, "status": {"allocatable": amounts, "capacity": amounts}});
+    for name in nodes {
+        store.put(node(name).with(size.clone()));
+    }
+    store
+}
+
+/// An object as the API stores it at its creation.
+pub fn created(object: Value, uid: &str) -> Value {
+    let metadata = json!({"uid": uid, "creationTimestamp": "2026-01-01T00:00:00Z"});
+    let (kind, key) = (kind_of(&object), key_of(&object));
+    let made = kind.create(object.with(json!({"metadata": metadata})));
+    made.unwrap_or_else(|why| panic!("{key}: {why:?}")).object
+}
+
+fn kind_of(object: &Value) -> &'static dyn Kind {
+    let [version, kind] = ["apiVersion", "kind"].map(|it| object[it].as_str().unwrap());
+    kinds::by_kind(version, kind).unwrap()
 }
 
 /// Looks at every revision in turn.
@@ -245,12 +194,12 @@ async fn nodes(replica: Arc<Solo>) {
     let mut next_address = 1;
     while let Ok(sets) = watch.next().await {
         for change in sets.iter().flat_map(|set| &set.changes) {
-            act(&replica, change, &mut next_address).await;
+            act(&replica, change, &mut next_address);
         }
     }
 }
 
-async fn act(replica: &Solo, change: &Change, next_address: &mut u32) {
+fn act(replica: &Solo, change: &Change, next_address: &mut u32) {
     let Some(object) = change
         .after
         .as_ref()
@@ -261,54 +210,38 @@ async fn act(replica: &Solo, change: &Change, next_address: &mut u32) {
     let Some(present) = replica.view().get(&object.key).cloned() else {
         return;
     };
-    let transaction = Transaction::default().require(Precondition::Revision(
-        present.key.clone(),
-        present.revision,
-    ));
     let mut pod = present.value().unwrap();
-    let transaction = if present.meta.deleting && !present.meta.finalizers.is_empty() {
-        // Something holds it.
-        return;
-    } else if present.meta.deleting {
-        transaction.delete(present.key.clone())
+    if present.meta.deleting {
+        // A finalizer holds it.
+        if present.meta.finalizers.is_empty() {
+            replica.remove(present.key.clone());
+        }
     } else if pod["status"]["phase"] == "Pending" {
-        let image = pod["spec"]["containers"][0]["image"]
-            .as_str()
-            .unwrap()
-            .to_owned();
         pod["status"]["phase"] = json!("Running");
         pod["status"]["podIP"] = json!(format!("10.244.0.{next_address}"));
         pod["status"]["podIPs"] = json!([{"ip": format!("10.244.0.{next_address}")}]);
         *next_address += 1;
-        if image != "never-ready" {
+        if image(&pod) != "never-ready" {
             let ready = json!({"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00:00:00Z"});
             match pod["status"]["conditions"].as_array_mut() {
                 Some(conditions) => conditions.push(ready),
                 None => pod["status"]["conditions"] = json!([ready]),
             }
         }
-        transaction.put(present.key.clone(), encode(&pod).unwrap())
-    } else {
-        return;
-    };
-    replica.propose(transaction).await.unwrap();
+        replica.put(pod);
+    }
 }
 
 pub fn deployment(replicas: i64, strategy: Value) -> Value {
-    json!({
-        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": "default"},
-        "spec": {
-            "replicas": replicas, "strategy": strategy, "selector": {"matchLabels": {"app": "web"}},
-            "template": {
-                "metadata": {"labels": {"app": "web"}},
-                "spec": {"containers": [{"name": "c", "image": "v1", "ports": [{"name": "http", "containerPort": 80}]}]},
-            },
-        },
-    })
+    let container =
+        json!({"name": "c", "image": "v1", "ports": [{"name": "http", "containerPort": 80}]});
+    pontoon_fixtures::deployment("default/web", replicas)
+        .set("/spec/strategy", strategy)
+        .set("/spec/template/spec/containers/0", container)
 }
 
-pub fn rolling(surge: Value, unavailable: Value) -> Value {
-    json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": surge, "maxUnavailable": unavailable}})
+pub fn rolling(surge: impl Into<Value>, unavailable: impl Into<Value>) -> Value {
+    json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": surge.into(), "maxUnavailable": unavailable.into()}})
 }
 
 pub fn pods(view: &View) -> Vec<Value> {
@@ -322,12 +255,8 @@ pub fn image(pod: &Value) -> &str {
 }
 
 pub fn is_ready(pod: &Value) -> bool {
-    let conditions = pod["status"]["conditions"].as_array();
-    conditions.is_some_and(|conditions| {
-        conditions
-            .iter()
-            .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
-    }) && pod["metadata"]["deletionTimestamp"].is_null()
+    condition(pod, "Ready").is_some_and(|ready| ready["status"] == "True")
+        && pod["metadata"]["deletionTimestamp"].is_null()
 }
 
 pub fn ready_with(view: &View, wanted: &str) -> usize {
@@ -338,13 +267,11 @@ pub fn ready_with(view: &View, wanted: &str) -> usize {
 }
 
 pub fn web(view: &View) -> Value {
-    view.get(&Key::new("deployments.apps", "default", "web"))
-        .unwrap()
-        .value()
-        .unwrap()
+    let web = view.find("deployments.apps", "default", "web");
+    web.unwrap().value().unwrap()
 }
 
-pub fn rolled_out(view: &View, image: &str, replicas: usize) -> bool {
+fn is_rolled_out(view: &View, image: &str, replicas: usize) -> bool {
     let status = &web(view)["status"];
     ready_with(view, image) == replicas
         && pods(view).len() == replicas
@@ -353,7 +280,7 @@ pub fn rolled_out(view: &View, image: &str, replicas: usize) -> bool {
         && status["observedGeneration"] == web(view)["metadata"]["generation"]
 }
 
-pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
+fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
     object["status"]["conditions"]
         .as_array()?
         .iter()

@@ -1,55 +1,34 @@
-use crate::cluster::{Cluster, Rule, deployment, is_ready, nothing, rolled_out, rolling};
+use crate::cluster::{Cluster, Rule, deployment, is_ready, nothing, rolling};
 use pontoon_api::deletion;
-use pontoon_state::{Key, Object, Replica as _, View};
+use pontoon_fixtures::{Edit as _, Store as _, object, pod, service};
+use pontoon_state::{Key, Replica as _, View};
 use serde_json::{Value, json};
-use std::sync::Arc;
 
 #[tokio::test]
 async fn pods_are_adopted_and_released_by_their_labels() {
-    let cluster = Cluster::start(nothing()).await;
-    let pod = json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "stray", "namespace": "default", "labels": {"app": "x"}},
-        "spec": {"containers": [{"name": "c", "image": "v1"}]},
-    });
-    let stray = cluster.create(pod).await;
-    let set = json!({
-        "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": {"name": "x", "namespace": "default"},
-        "spec": {
-            "replicas": 2, "selector": {"matchLabels": {"app": "x"}},
-            "template": {"metadata": {"labels": {"app": "x"}}, "spec": {"containers": [{"name": "c", "image": "v1"}]}},
-        },
-    });
-    cluster.create(set).await;
+    let cluster = Cluster::start(nothing());
+    let stray = cluster.create(pod("default/stray").set("/metadata/labels/app", "x"));
+    cluster.create(pontoon_fixtures::deployment("default/x", 2).set("/kind", "ReplicaSet"));
+    let has = |view: &View, count: usize, is_owned: bool| {
+        let stray = view.get(&stray);
+        view.count("pods", Some("default")) == count
+            && stray.is_some_and(|pod| pod.controller().is_some() == is_owned)
+    };
     cluster
-        .until("one adopted, one made", |view| {
-            view.count("pods", Some("default")) == 2
-                && view
-                    .get(&stray)
-                    .is_some_and(|pod| pod.controller().is_some())
-        })
+        .until("one adopted, one made", |view| has(view, 2, true))
         .await;
+    cluster.change(&stray, |pod| pod["metadata"]["labels"]["app"] = json!("y"));
     cluster
-        .change(&stray, |pod| pod["metadata"]["labels"]["app"] = json!("y"))
-        .await;
-    cluster
-        .until("released and replaced", |view| {
-            view.count("pods", Some("default")) == 3
-                && view
-                    .get(&stray)
-                    .is_some_and(|pod| pod.controller().is_none())
-        })
+        .until("released and replaced", |view| has(view, 3, false))
         .await;
     cluster.finish().await;
 }
 
 #[tokio::test]
 async fn endpoints_follow_the_pods_and_go_with_their_service() {
-    let cluster = Cluster::start(nothing()).await;
-    let service = json!({
-        "apiVersion": "v1", "kind": "Service", "metadata": {"name": "web", "namespace": "default"},
-        "spec": {"clusterIP": "10.96.0.9", "clusterIPs": ["10.96.0.9"], "selector": {"app": "web"}, "ports": [{"name": "h", "port": 80, "targetPort": "http"}]},
-    });
-    let service = cluster.create(service).await;
+    let cluster = Cluster::start(nothing());
+    let spec = json!({"clusterIP": "10.96.0.9", "clusterIPs": ["10.96.0.9"], "ports": [{"name": "h", "port": 80, "targetPort": "http"}]});
+    let service = cluster.create(service("default/web").with(json!({"spec": spec})));
     let slices = |view: &View| -> Vec<Value> {
         view.list("endpointslices.discovery.k8s.io", Some("default"))
             .map(|slice| slice.value().unwrap())
@@ -58,9 +37,7 @@ async fn endpoints_follow_the_pods_and_go_with_their_service() {
     cluster
         .until("an empty slice", |view| slices(view).len() == 1)
         .await;
-    let key = cluster
-        .create(deployment(3, rolling(json!(1), json!(0))))
-        .await;
+    let key = cluster.create(deployment(3, rolling(1, 0)));
     let ready = |slice: &Value| {
         slice["endpoints"]
             .as_array()
@@ -85,23 +62,19 @@ async fn endpoints_follow_the_pods_and_go_with_their_service() {
         })
         .await;
     cluster.settled().await;
-    let all = slices(&cluster.replica.view());
+    let all = slices(&cluster.view());
     let named = all.iter().find(|slice| ready(slice) == 3).unwrap();
     assert_eq!(
         named["ports"],
         json!([{"name": "h", "port": 80, "protocol": "TCP"}])
     );
-    cluster
-        .change(&key, |object| object["spec"]["replicas"] = json!(0))
-        .await;
+    cluster.scale(&key, 0);
     cluster
         .until("none", |view| {
             slices(view).iter().all(|slice| ready(slice) == 0)
         })
         .await;
-    cluster
-        .delete(&service, deletion::Propagation::Background)
-        .await;
+    cluster.delete(&service, deletion::Propagation::Background);
     cluster
         .until("gone", |view| {
             slices(view).is_empty() && view.get(&endpoints).is_none()
@@ -128,20 +101,14 @@ async fn what_a_deployment_owned_goes_with_it_or_stays_as_asked() {
             (foreground && gone && view.count("nodes", None) > 1)
                 .then(|| "the owner went before its dependents".to_owned())
         });
-        let cluster = Cluster::start(rule).await;
-        let key = cluster
-            .create(deployment(2, rolling(json!(1), json!(0))))
-            .await;
-        cluster
-            .until("running", |view| rolled_out(view, "v1", 2))
-            .await;
-        cluster.delete(&key, propagation).await;
-        cluster
-            .until("the deployment gone", |view| view.get(&key).is_none())
-            .await;
+        let cluster = Cluster::start(rule);
+        let key = cluster.create(deployment(2, rolling(1, 0)));
+        cluster.rolled_out("v1", 2).await;
+        cluster.delete(&key, propagation);
+        cluster.is_gone(&key).await;
         if propagation == deletion::Propagation::Orphan {
             cluster.settled().await;
-            let view = cluster.replica.view();
+            let view = cluster.view();
             assert_eq!(owned(&view), 3);
             assert!(
                 view.list("replicasets.apps", None)
@@ -158,16 +125,12 @@ async fn what_a_deployment_owned_goes_with_it_or_stays_as_asked() {
 
 #[tokio::test]
 async fn a_namespace_takes_everything_in_it_and_nothing_else() {
-    let cluster = Cluster::start(nothing()).await;
-    let namespace = cluster
-        .create(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}}))
-        .await;
-    let mut other = deployment(2, rolling(json!(1), json!(0)));
+    let cluster = Cluster::start(nothing());
+    let namespace = cluster.create(object("v1", "Namespace", "other"));
+    let mut other = deployment(2, rolling(1, 0));
     other["metadata"]["namespace"] = json!("other");
-    cluster.create(other).await;
-    cluster
-        .create(deployment(1, rolling(json!(1), json!(0))))
-        .await;
+    cluster.create(other);
+    cluster.create(deployment(1, rolling(1, 0)));
     cluster
         .until("both run", |view| {
             let running = |namespace| {
@@ -184,13 +147,9 @@ async fn a_namespace_takes_everything_in_it_and_nothing_else() {
                 .is_some()
         })
         .await;
-    cluster
-        .delete(&namespace, deletion::Propagation::Background)
-        .await;
-    cluster
-        .until("gone", |view| view.get(&namespace).is_none())
-        .await;
-    let view = cluster.replica.view();
+    cluster.delete(&namespace, deletion::Propagation::Background);
+    cluster.is_gone(&namespace).await;
+    let view = cluster.view();
     assert_eq!(view.resources_in("other").len(), 0);
     assert_eq!(view.count("pods", Some("default")), 1);
     cluster.finish().await;
@@ -198,35 +157,20 @@ async fn a_namespace_takes_everything_in_it_and_nothing_else() {
 
 #[tokio::test]
 async fn a_pod_whose_owner_was_made_again_under_its_name_is_collected() {
-    let cluster = Cluster::start(nothing()).await;
-    let owner = cluster.create(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "owner", "namespace": "default"}})).await;
-    let uid = cluster
-        .replica
-        .view()
-        .get(&owner)
-        .unwrap()
-        .meta
-        .uid
-        .to_string();
-    let dependent = |uid: &str, name: &str| {
-        json!({
-            "apiVersion": "v1", "kind": "ConfigMap",
-            "metadata": {"name": name, "namespace": "default", "ownerReferences": [{"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": uid}]},
-        })
+    let cluster = Cluster::start(nothing());
+    let owner = cluster.create(object("v1", "ConfigMap", "default/owner"));
+    let uid = cluster.view().get(&owner).unwrap().meta.uid.to_string();
+    let dependent = |name: &str, version: &str, kind: &str, uid: &str| {
+        let owner = json!({"apiVersion": version, "kind": kind, "name": "owner", "uid": uid});
+        let map = object("v1", "ConfigMap", &format!("default/{name}"));
+        cluster.create(map.set("/metadata/ownerReferences", [owner]))
     };
-    let kept = cluster.create(dependent(&uid, "kept")).await;
-    let stale = cluster.create(dependent("another-uid", "stale")).await;
-    cluster
-        .until("the stale one gone", |view| view.get(&stale).is_none())
-        .await;
-    let unknown = json!({
-        "apiVersion": "v1", "kind": "ConfigMap",
-        "metadata": {"name": "unknown", "namespace": "default", "ownerReferences": [{"apiVersion": "example.com/v1", "kind": "Widget", "name": "w", "uid": "u"}]},
-    });
-    let unknown = cluster.create(unknown).await;
+    let kept = dependent("kept", "v1", "ConfigMap", &uid);
+    let stale = dependent("stale", "v1", "ConfigMap", "another-uid");
+    cluster.is_gone(&stale).await;
+    let unknown = dependent("unknown", "example.com/v1", "Widget", "u");
     cluster.settled().await;
-    let view = cluster.replica.view();
-    let there = |key: &Key| view.get(key).map(|object: &Arc<Object>| object.key.clone());
-    assert!(there(&kept).is_some() && there(&unknown).is_some());
+    let view = cluster.view();
+    assert!(view.get(&kept).is_some() && view.get(&unknown).is_some());
     cluster.finish().await;
 }
