@@ -1,16 +1,14 @@
 //! Built-in and aggregated roles.
 
 use crate::world::World;
-use pontoon_api::Term;
 use pontoon_controllers::Intent;
 use pontoon_controllers::access::{BuiltInRoles, RoleAggregation};
+use pontoon_fixtures::raise_level;
 use pontoon_objects::User;
 use pontoon_objects::access::built_in::{AUTOUPDATE, objects};
 use pontoon_objects::access::{Access, CLUSTER_ROLES, Request};
-use pontoon_state::records::{Member, Record as _, Wish};
-use pontoon_state::{Command, Entry, Machine, MemKv, Transaction, level};
+use pontoon_state::level;
 use serde_json::{Value, json};
-use std::sync::Arc;
 
 const CLUSTER: &str = "namespaces//";
 
@@ -28,22 +26,7 @@ fn built_in_roles_come_with_the_upgrade_of_the_last_server() {
         (level::ANY_KIND - 1, 0),
         (level::ANY_KIND, of_cluster.count()),
     ] {
-        let member = Member {
-            wish: Wish::Voter,
-            peer_address: String::new(),
-            api_address: String::new(),
-            version: String::new(),
-            level,
-            since: String::new(),
-        };
-        let put = Transaction::default().put(Member::key("1"), member.encoded("1"));
-        let entry = Entry {
-            term: Term(1),
-            command: Some(Command::Transact(put)),
-        };
-        let mut machine = Machine::open(Arc::new(MemKv::default())).unwrap();
-        let mut world = World::default();
-        world.view = machine.apply(&[entry], bytes::Bytes::new()).unwrap().view;
+        let world = World::with_records(raise_level(level), []);
         assert_eq!(world.writes(&BuiltInRoles, CLUSTER).len(), writes);
     }
 }

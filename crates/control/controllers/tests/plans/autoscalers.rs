@@ -1,9 +1,10 @@
 //! How many replicas an autoscaler asks for.
 
-use crate::world::{World, ago, now, object, told, written};
+use crate::world::{World, ago, named, now, object, told, with_spec, written};
 use pontoon_api::usage::{Query, Report, Reports, Usage, Values};
 use pontoon_controllers::Plan;
 use pontoon_controllers::autoscaler::Autoscaler;
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -68,23 +69,13 @@ fn look_with(
     setting: &str,
     change: impl Fn(&mut Value, &mut Vec<Value>),
 ) -> Plan {
-    let mut deployment = object("apps/v1", "Deployment", "web", json!({}));
-    deployment["spec"] =
-        json!({"replicas": used.len(), "selector": {"matchLabels": {"app": "web"}}});
-    let mut scaler = object(
-        "autoscaling/v2",
-        "HorizontalPodAutoscaler",
-        "web",
-        json!({}),
-    );
+    let spec = json!({"replicas": used.len(), "selector": {"matchLabels": {"app": "web"}}});
+    let deployment = with_spec("apps/v1", "Deployment", "web", spec);
     let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"});
-    scaler["spec"] = json!({"scaleTargetRef": target, "maxReplicas": 20, "metrics": [cpu()]});
-    scaler["spec"]
-        .as_object_mut()
-        .unwrap()
-        .extend(more.as_object().unwrap().clone());
-    let metadata = json!({"name": "kube-system", "labels": {"pontoon/state-annotations": setting}});
-    let system = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
+    let spec = json!({"scaleTargetRef": target, "maxReplicas": 20, "metrics": [cpu()]}).with(more);
+    let mut scaler = with_spec("autoscaling/v2", "HorizontalPodAutoscaler", "web", spec);
+    let labels = json!({"pontoon/state-annotations": setting});
+    let system = named("Namespace", "kube-system").set("/metadata/labels", labels);
     let (mut objects, mut report) = (vec![deployment, system], Report::default());
     change(&mut scaler, &mut objects);
     objects.push(scaler);
@@ -97,17 +88,13 @@ fn look_with(
         pod["status"] = json!({"phase": "Running", "startTime": ago(900), "conditions": [ready]});
         objects.push(pod);
         if let Ok(nanocores) = u64::try_from(used * 1_000_000) {
-            report.pods.insert(
-                name,
-                [(
-                    "main".to_owned(),
-                    Usage {
-                        nanocores,
-                        bytes: 0,
-                    },
-                )]
-                .into(),
-            );
+            let usage = Usage {
+                nanocores,
+                bytes: 0,
+            };
+            report
+                .pods
+                .insert(name, [("main".to_owned(), usage)].into());
         }
     }
     let controller = Autoscaler::new(Arc::new(Fixed(Arc::new(report))));

@@ -1,5 +1,6 @@
-use crate::world::{World, ago, object, owner};
+use crate::world::{World, ago, named, object, owner};
 use pontoon_controllers::garbage_collector::GarbageCollector;
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 fn map(name: &str, owners: &[Value]) -> Value {
@@ -13,13 +14,16 @@ fn leaving(mut object: Value) -> Value {
     object
 }
 
+fn of(name: &str) -> Value {
+    owner("ConfigMap", name, true)
+}
+
 fn writes(world: &World, name: &str) -> Vec<String> {
     world.writes(&GarbageCollector, &format!("configmaps/default/{name}"))
 }
 
 #[test]
 fn what_another_owner_still_has_stays_when_one_is_deleted_in_the_foreground() {
-    let of = |name: &str| owner("ConfigMap", name, true);
     let world = World::of([
         leaving(map("a", &[])),
         map("b", &[]),
@@ -34,7 +38,6 @@ fn what_another_owner_still_has_stays_when_one_is_deleted_in_the_foreground() {
 
 #[test]
 fn an_owner_that_leaves_too_keeps_nothing() {
-    let of = |name: &str| owner("ConfigMap", name, true);
     let world = World::of([
         leaving(map("a", &[])),
         leaving(map("b", &[])),
@@ -45,7 +48,6 @@ fn an_owner_that_leaves_too_keeps_nothing() {
 
 #[test]
 fn those_who_wait_for_each_other_in_a_circle_go() {
-    let of = |name: &str| owner("ConfigMap", name, true);
     let world = World::of([
         leaving(map("a", &[of("c")])),
         leaving(map("b", &[of("a")])),
@@ -60,16 +62,10 @@ fn those_who_wait_for_each_other_in_a_circle_go() {
 
 #[test]
 fn an_object_of_the_cluster_is_not_judged_by_an_owner_in_some_namespace() {
-    let mut node = object(
-        "v1",
-        "Node",
-        "n",
-        json!({"ownerReferences": [owner("ConfigMap", "a", false)]}),
+    let node = named("Node", "n").set(
+        "/metadata/ownerReferences",
+        [owner("ConfigMap", "a", false)],
     );
-    node["metadata"]
-        .as_object_mut()
-        .unwrap()
-        .remove("namespace");
     assert!(
         World::of([node])
             .writes(&GarbageCollector, "nodes//n")

@@ -1,8 +1,8 @@
-use crate::world::{World, ago, ask, looks_again, now, object, told, workload, written};
+use crate::world::{World, ago, ask, looks_again, named, now, object, told, workload, written};
+use pontoon_controllers::Controller as _;
 use pontoon_controllers::cron_job::CronJobController;
 use pontoon_controllers::job::JobController;
-use pontoon_controllers::node_health::Survey;
-use pontoon_controllers::{Context, Controller};
+use pontoon_fixtures::{Edit as _, condition};
 use serde_json::{Value, json};
 
 const JOB: &str = "jobs.batch/default/w";
@@ -102,18 +102,7 @@ fn the_largest_numbers_cost_nothing() {
 #[test]
 fn a_job_whose_next_pod_is_refused_still_counts() {
     let world = ended(&started(json!({"completions": 2})), &[], 0, 1);
-    let context = Context {
-        now: now(),
-        successes: 0,
-        liveness: &world,
-        survey: &Survey::default(),
-    };
-    let plan = JobController.refused(
-        &world.view,
-        &JobController.keys(&world.view)[0],
-        &context,
-        "exceeded quota",
-    );
+    let plan = world.refused(&JobController, "exceeded quota");
     assert_eq!(written(&plan, 1)["status"]["succeeded"], 1);
     assert_eq!(plan.events[0].message, "Error creating: exceeded quota");
 }
@@ -138,6 +127,12 @@ fn the_pod_of_a_custom_kind_called_job_is_left_alone() {
             .len()
     };
     assert_eq!((keys("batch/v1"), keys("batch.example.com/v1")), (1, 0));
+}
+
+/// A CronJob that has started the run of a schedule, and whose next run is due.
+fn overtaken(spec: Value) -> World {
+    let running = scheduled(spec, 3_600).settled(&CronJobController, CRON_JOB);
+    running.changed("cronjobs.batch", ask(json!({"schedule": "@hourly"})))
 }
 
 /// A CronJob that last ran so many seconds ago.
@@ -201,11 +196,7 @@ fn a_run_from_a_clock_that_was_ahead_is_older_than_those_since() {
 
 #[test]
 fn a_run_that_may_not_start_says_why() {
-    let running = scheduled(
-        json!({"schedule": "30 * * * *", "concurrencyPolicy": "Forbid"}),
-        3_600,
-    )
-    .settled(&CronJobController, CRON_JOB);
+    let running = overtaken(json!({"schedule": "30 * * * *", "concurrencyPolicy": "Forbid"}));
     for (world, reason) in [
         (
             scheduled(json!({"schedule": "@hourly"}), -7_200),
@@ -218,10 +209,7 @@ fn a_run_that_may_not_start_says_why() {
             ),
             "MissSchedule",
         ),
-        (
-            running.changed("cronjobs.batch", ask(json!({"schedule": "@hourly"}))),
-            "JobAlreadyActive",
-        ),
+        (running, "JobAlreadyActive"),
     ] {
         let plan = world.plan(&CronJobController, CRON_JOB);
         assert!(plan.writes.is_empty(), "{reason}");
@@ -236,10 +224,8 @@ fn a_new_run_replaces_the_oldest_of_three_that_never_started() {
         objects[0]["status"]["lastScheduleTime"] = ago(3_600).into();
         let owners = |kind: &str, name: &str| json!([{"apiVersion": "batch/v1", "kind": kind, "name": name, "uid": name, "controller": true}]);
         for (name, ready) in [("up", "True"), ("lost", "Unknown")] {
-            objects.push(json!({
-                "apiVersion": "v1", "kind": "Node", "metadata": {"name": name},
-                "status": {"conditions": [{"type": "Ready", "status": ready}]},
-            }));
+            objects
+                .push(named("Node", name).set("/status/conditions", [condition("Ready", ready)]));
         }
         for hours in 1..=3 {
             let (name, time) = (format!("w-{hours}"), ago(hours * 3_600));
@@ -281,12 +267,8 @@ fn a_new_run_replaces_the_oldest_of_three_that_never_started() {
 
 #[test]
 fn only_the_newest_finished_jobs_are_kept() {
-    let mut world =
-        scheduled(json!({"schedule": "10 * * * *"}), 3_600).settled(&CronJobController, CRON_JOB);
-    world = world
-        .changed("cronjobs.batch", ask(json!({"schedule": "@hourly"})))
-        .settled(&CronJobController, CRON_JOB);
-    world = world.changed("jobs.batch", |job| {
+    let world = overtaken(json!({"schedule": "10 * * * *"})).settled(&CronJobController, CRON_JOB);
+    let world = world.changed("jobs.batch", |job| {
         job["status"] = json!({"conditions": [{"type": "Failed", "status": "True"}]})
     });
     assert_eq!(
@@ -300,10 +282,7 @@ fn only_the_newest_finished_jobs_are_kept() {
 #[test]
 fn a_run_is_active_in_the_status_that_has_its_time() {
     let spec = json!({"schedule": "30 * * * *", "concurrencyPolicy": "Replace"});
-    let plan = scheduled(spec, 3_600)
-        .settled(&CronJobController, CRON_JOB)
-        .changed("cronjobs.batch", ask(json!({"schedule": "@hourly"})))
-        .plan(&CronJobController, CRON_JOB);
+    let plan = overtaken(spec).plan(&CronJobController, CRON_JOB);
     let (job, status) = (written(&plan, 1), &written(&plan, 2)["status"]);
     assert_eq!(status["lastScheduleTime"], ago(0));
     assert_eq!(

@@ -1,7 +1,10 @@
 //! Which LoadBalancer service gets which addresses.
 
-use crate::world::{World, ago, object, written};
+use crate::world::{World, ago, object, with_spec, written};
 use pontoon_controllers::{Plan, load_balancers::LoadBalancers, traffic::TrafficController};
+use pontoon_fixtures::Edit as _;
+use pontoon_objects::internal::external_ips::{self, Grant};
+use pontoon_state::Transaction;
 use serde_json::{Value, json};
 
 fn node(number: u8, ready: &str) -> Value {
@@ -12,14 +15,8 @@ fn node(number: u8, ready: &str) -> Value {
 }
 
 fn service(name: &str, port: u16, age: i64) -> Value {
-    let mut service = object(
-        "v1",
-        "Service",
-        name,
-        json!({"creationTimestamp": ago(age)}),
-    );
-    service["spec"] = json!({"type": "LoadBalancer", "ports": [{"port": port, "protocol": "TCP"}]});
-    service
+    let spec = json!({"type": "LoadBalancer", "ports": [{"port": port, "protocol": "TCP"}]});
+    with_spec("v1", "Service", name, spec).set("/metadata/creationTimestamp", ago(age))
 }
 
 fn plan(objects: impl IntoIterator<Item = Value>) -> Plan {
@@ -29,6 +26,15 @@ fn plan(objects: impl IntoIterator<Item = Value>) -> Plan {
 fn addresses(plan: &Plan) -> Vec<&Value> {
     let ingress = written(plan, 0)["status"]["loadBalancer"]["ingress"].as_array();
     ingress.unwrap().iter().map(|entry| &entry["ip"]).collect()
+}
+
+/// The record that grants a TCP port of an address to a service: its namespace, name and uid.
+fn grant(service: [&str; 3], address: &str, port: u16) -> Transaction {
+    let ports = [pontoon_routes::Port::Tcp(port)];
+    let grant = Grant::from([(address.parse().unwrap(), ports.into())]);
+    let record = external_ips::record(service, &grant).object();
+    let record = pontoon_objects::json::encoded(&record).unwrap();
+    Transaction::default().put(external_ips::key(service[2]), record)
 }
 
 #[test]
@@ -64,18 +70,13 @@ fn a_service_that_cannot_be_served_is_told_once_why() {
 
 #[test]
 fn a_load_balancer_does_not_take_the_port_of_an_external_ip() {
-    use pontoon_objects::internal::external_ips::{self, Grant};
-    let ports = [pontoon_routes::Port::Tcp(81)];
     // The second address is no node's, and the third grant is of a deleted service.
     for (address, uid, count) in [
         ("192.0.2.1", "db", 0),
         ("192.0.2.7", "db", 1),
         ("192.0.2.1", "gone", 1),
     ] {
-        let grant = Grant::from([(address.parse().unwrap(), ports.into())]);
-        let record = external_ips::record(["default", "db", uid], &grant).object();
-        let record = pontoon_objects::json::encoded(&record).unwrap();
-        let records = pontoon_state::Transaction::default().put(external_ips::key(uid), record);
+        let records = grant(["default", "db", uid], address, 81);
         let db = object("v1", "Service", "db", json!({}));
         let world = World::with_records(records, [node(1, "True"), db, service("web", 81, 1)]);
         let plan = world.plan(&LoadBalancers, "services//load-balancers");
@@ -97,9 +98,7 @@ fn pools(data: Value) -> Value {
 }
 
 fn asking(name: &str, address: &str) -> Value {
-    let mut service = service(name, 80, 0);
-    service["spec"]["loadBalancerIP"] = address.into();
-    service
+    service(name, 80, 0).set("/spec/loadBalancerIP", address)
 }
 
 /// Plans until nothing changes. Gives the addresses of each service, or why it has none.
@@ -243,13 +242,8 @@ fn a_load_balancer_may_have_the_ports_of_kube_proxy() {
 
 #[test]
 fn a_condition_names_an_external_ip_until_it_is_granted() {
-    use pontoon_objects::internal::external_ips::{self, Grant};
     let with_grant = |port: u16, web: &Value| {
-        let ports = [pontoon_routes::Port::Tcp(port)];
-        let grant = Grant::from([("192.0.2.7".parse().unwrap(), ports.into())]);
-        let record = external_ips::record(["default", "web", "web"], &grant).object();
-        let record = pontoon_objects::json::encoded(&record).unwrap();
-        let records = pontoon_state::Transaction::default().put(external_ips::key("web"), record);
+        let records = grant(["default", "web", "web"], "192.0.2.7", port);
         World::with_records(records, [web.clone()]).plan(&TrafficController, "services/default/web")
     };
     let mut web = service("web", 81, 1);

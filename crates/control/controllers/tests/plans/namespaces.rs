@@ -1,6 +1,7 @@
 use crate::world::{World, ago, looks_again, object, written};
 use pontoon_controllers::namespaces::NamespaceController;
 use pontoon_controllers::root_ca::RootCaPublisher;
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 const KEY: &str = "namespaces//going";
@@ -13,9 +14,7 @@ fn going(since: i64) -> Value {
 }
 
 fn inside(kind: &str, name: &str, metadata: Value) -> Value {
-    let mut object = object("v1", kind, name, metadata);
-    object["metadata"]["namespace"] = json!("going");
-    object
+    object("v1", kind, name, metadata).set("/metadata/namespace", "going")
 }
 
 #[test]
@@ -62,9 +61,8 @@ fn a_deletion_that_takes_long_says_what_it_waits_for() {
     let world = World::of([going(9)].into_iter().chain(content.clone()));
     let plan = world.plan(&NamespaceController, KEY);
     let mut told = written(&plan, 0).clone();
-    let messages: Vec<&str> = told["status"]["conditions"]
-        .as_array()
-        .unwrap()
+    let conditions = told["status"]["conditions"].as_array().unwrap();
+    let messages: Vec<&str> = conditions
         .iter()
         .filter(|condition| condition["status"] == "True")
         .map(|condition| condition["message"].as_str().unwrap())
@@ -76,9 +74,7 @@ fn a_deletion_that_takes_long_says_what_it_waits_for() {
             "Some content in the namespace has finalizers remaining: example.com/held in 2 resource instances",
         ]
     );
-    let types: Vec<&str> = told["status"]["conditions"]
-        .as_array()
-        .unwrap()
+    let types: Vec<&str> = conditions
         .iter()
         .map(|condition| condition["type"].as_str().unwrap())
         .collect();

@@ -1,14 +1,12 @@
 //! Which Leases of nodes are written, and for how long.
 
-use crate::world::{World, ago, looks_again, told, written};
+use crate::world::{World, ago, looks_again, named, told, written};
 use pontoon_controllers::{Plan, catalog};
 use serde_json::{Value, json};
 
 fn world(nodes: usize, leases: impl IntoIterator<Item = Value>) -> World {
-    let named =
-        |kind, name: String| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}});
-    let nodes = (0..nodes).map(|at| named("Node", format!("n{at}")));
-    let namespace = named("Namespace", "kube-node-lease".to_owned());
+    let nodes = (0..nodes).map(|at| named("Node", &format!("n{at}")));
+    let namespace = named("Namespace", "kube-node-lease");
     World::of(nodes.chain([namespace]).chain(leases))
 }
 

@@ -1,6 +1,7 @@
-use crate::world::{World, ago, looks_again, object, written};
+use crate::world::{World, ago, looks_again, with_spec, written};
 use pontoon_controllers::Plan;
 use pontoon_controllers::node_health::NodeHealthController;
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 fn node(name: &str, ready: &str, taints: &[&str]) -> Value {
@@ -13,14 +14,9 @@ fn node(name: &str, ready: &str, taints: &[&str]) -> Value {
 }
 
 fn pod(name: &str, node: &str) -> Value {
-    let mut pod = object("v1", "Pod", name, json!({}));
-    pod["spec"] = json!({
-        "nodeName": node, "containers": [],
-        "tolerations": [{"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300}],
-    });
-    pod["status"] =
-        json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]});
-    pod
+    let toleration = json!({"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 300});
+    let spec = json!({"containers": [], "tolerations": [toleration]});
+    with_spec("v1", "Pod", name, spec).running_on(node)
 }
 
 fn plan(world: &World, node: &str) -> Plan {
@@ -31,10 +27,15 @@ fn writes(world: &World, node: &str) -> Vec<String> {
     world.writes(&NodeHealthController, &format!("nodes//{node}"))
 }
 
-fn effects(plan: &Plan) -> Vec<String> {
+/// One member of each taint that a plan leaves.
+fn of_taints(plan: &Plan, member: &str) -> Vec<String> {
     let taints = written(plan, 0)["spec"]["taints"].as_array();
-    let effect = |taint: &Value| taint["effect"].as_str().unwrap().to_owned();
-    taints.into_iter().flatten().map(effect).collect()
+    let text = |taint: &Value| taint[member].as_str().unwrap().to_owned();
+    taints.into_iter().flatten().map(text).collect()
+}
+
+fn effects(plan: &Plan) -> Vec<String> {
+    of_taints(plan, "effect")
 }
 
 #[test]
@@ -110,11 +111,7 @@ fn taints_follow_the_conditions_of_a_node() {
     conditions.unwrap().push(pressure);
     troubled["spec"]["unschedulable"] = json!(true);
     let tainted = plan(&World::of([troubled]), "a");
-    let keys = |plan: &Plan| -> Vec<String> {
-        let taints = written(plan, 0)["spec"]["taints"].as_array().cloned();
-        let key = |taint: Value| taint["key"].as_str().unwrap().to_owned();
-        taints.into_iter().flatten().map(key).collect()
-    };
+    let keys = |plan: &Plan| of_taints(plan, "key");
     assert_eq!(
         keys(&tainted),
         [

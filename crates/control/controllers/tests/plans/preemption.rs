@@ -3,6 +3,7 @@
 use crate::world::{World, ago, now, object};
 use pontoon_controllers::Intent;
 use pontoon_controllers::scheduling::Scheduling;
+use pontoon_fixtures::{Edit as _, pvc_volume};
 use pontoon_state::{Change, Key};
 use serde_json::{Value, json};
 
@@ -51,6 +52,13 @@ fn round(scheduling: &mut Scheduling, world: &World) -> Vec<String> {
     bound.chain(evicted).collect()
 }
 
+/// The round after a pod has ended.
+fn end(scheduling: &mut Scheduling, world: &World, pod: &str) -> Vec<String> {
+    let (before, after) = (world.stored(&format!("pods/default/{pod}")), None);
+    scheduling.observe(&Change { before, after });
+    round(scheduling, world)
+}
+
 fn first_round(objects: Vec<Value>) -> Vec<String> {
     let world = World::of(objects);
     round(&mut Scheduling::new(&world.view, 0), &world)
@@ -61,16 +69,8 @@ fn the_least_important_pods_go_and_nobody_else_takes_their_room() {
     let world = World::of(full().into_iter().chain([pod("small", 0, "1", "")]));
     let mut scheduling = Scheduling::new(&world.view, 0);
     assert_eq!(round(&mut scheduling, &world), ["evict two", "evict one"]);
-    let mut end = |name: &str| {
-        let before = world.view.get(&Key::new("pods", "default", name)).cloned();
-        scheduling.observe(&Change {
-            before,
-            after: None,
-        });
-        round(&mut scheduling, &world)
-    };
-    assert_eq!(end("one"), [""; 0]);
-    assert_eq!(end("two"), ["bind urgent a"]);
+    assert_eq!(end(&mut scheduling, &world, "one"), [""; 0]);
+    assert_eq!(end(&mut scheduling, &world, "two"), ["bind urgent a"]);
 }
 
 #[test]
@@ -111,10 +111,8 @@ fn with_exclusive_claim(pods: impl IntoIterator<Item = Value>) -> Vec<Value> {
         "spec": {"claimRef": {"namespace": "default", "name": "data", "uid": "data"}},
     });
     let mut objects = vec![node("a"), claim, volume, pod("other", 0, "1", "a")];
-    for mut user in pods {
-        user["spec"]["volumes"] =
-            json!([{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]);
-        objects.push(user);
+    for user in pods {
+        objects.push(user.set("/spec/volumes", [pvc_volume("data")]));
     }
     objects
 }
@@ -131,15 +129,7 @@ fn the_holder_of_an_exclusive_claim_is_preempted_and_ends_before_the_next_pod_is
     assert_eq!(round(&mut scheduling, &world), ["evict holder"]);
     scheduling.retry_all();
     assert_eq!(round(&mut scheduling, &world), [""; 0]);
-    let before = world
-        .view
-        .get(&Key::new("pods", "default", "holder"))
-        .cloned();
-    scheduling.observe(&Change {
-        before,
-        after: None,
-    });
-    assert_eq!(round(&mut scheduling, &world), ["bind urgent a"]);
+    assert_eq!(end(&mut scheduling, &world, "holder"), ["bind urgent a"]);
 }
 
 #[test]

@@ -1,12 +1,11 @@
 use crate::world::{World, object, written};
 use pontoon_controllers::endpoints::{EndpointSliceController, MirrorController};
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 fn service(uid: &str, selector: Value) -> Value {
-    let mut service = object("v1", "Service", "web", json!({"uid": uid}));
-    service["spec"] =
-        json!({"clusterIP": "10.96.0.9", "selector": selector, "ports": [{"port": 80}]});
-    service
+    let spec = json!({"clusterIP": "10.96.0.9", "selector": selector, "ports": [{"port": 80}]});
+    object("v1", "Service", "web", json!({"uid": uid})).set("/spec", spec)
 }
 
 fn pod() -> Value {

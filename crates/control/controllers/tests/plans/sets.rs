@@ -1,4 +1,4 @@
-use crate::world::{World, ago, ask, object, workload};
+use crate::world::{World, ago, ask, named, workload};
 use pontoon_controllers::daemon_set::DaemonSetController;
 use pontoon_controllers::stateful_set::StatefulSetController;
 use serde_json::{Value, json};
@@ -12,28 +12,24 @@ fn ready(pod: &mut Value) {
         json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]});
 }
 
-fn new_image(set: &mut Value) {
-    set["spec"]["template"]["spec"]["containers"][0]["image"] = "next".into();
-}
-
 fn claims(size: &str) -> Value {
     let spec = json!({"accessModes": ["ReadWriteOnce"], "storageClassName": "c", "resources": {"requests": {"storage": size}}});
     json!({"volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": spec}]})
 }
 
 fn stateful(spec: Value) -> World {
-    let class = object(
-        "storage.k8s.io/v1",
-        "StorageClass",
-        "c",
-        json!({"namespace": null}),
-    );
+    let class = pontoon_fixtures::object("storage.k8s.io/v1", "StorageClass", "c");
     World::of([class, workload("StatefulSet", spec)]).settled(&StatefulSetController, STATEFUL)
 }
 
+/// After the StatefulSet has got these members in its spec.
+fn with_spec(world: &World, spec: Value) -> World {
+    let world = world.changed("statefulsets.apps", ask(spec));
+    world.settled(&StatefulSetController, STATEFUL)
+}
+
 fn daemon(nodes: usize, spec: Value) -> World {
-    let nodes =
-        (0..nodes).map(|at| object("v1", "Node", &format!("n{at}"), json!({"namespace": null})));
+    let nodes = (0..nodes).map(|at| named("Node", &format!("n{at}")));
     let world = World::of(nodes.chain([workload("DaemonSet", spec)]));
     world
         .settled(&DaemonSetController, DAEMON)
@@ -83,21 +79,10 @@ fn a_change_to_retain_saves_the_claims_that_have_no_pod() {
     let policy = |when: &str| json!({"replicas": 0, "persistentVolumeClaimRetentionPolicy": {"whenDeleted": when}});
     let mut world = stateful(claims("1Gi"));
     for (when, owners) in [("Delete", 1), ("Retain", 0)] {
-        world = world
-            .changed("statefulsets.apps", ask(policy(when)))
-            .settled(&StatefulSetController, STATEFUL);
+        world = with_spec(&world, policy(when));
         assert_eq!(world.view.count("pods", None), 0);
-        assert_eq!(
-            world
-                .view
-                .list(CLAIMS, None)
-                .next()
-                .unwrap()
-                .meta
-                .owners
-                .len(),
-            owners
-        );
+        let claim = world.view.list(CLAIMS, None).next().unwrap();
+        assert_eq!(claim.meta.owners.len(), owners);
     }
 }
 
@@ -106,9 +91,7 @@ fn a_new_pod_does_not_get_a_claim_that_is_about_to_be_collected() {
     let mut world = stateful(claims("1Gi"));
     for replicas in [0, 1] {
         let spec = json!({"replicas": replicas, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}});
-        world = world
-            .changed("statefulsets.apps", ask(spec))
-            .settled(&StatefulSetController, STATEFUL);
+        world = with_spec(&world, spec);
     }
     assert_eq!(world.view.count("pods", None), 0);
     assert_eq!(
@@ -124,18 +107,15 @@ fn a_stateful_set_updates_as_many_at_once_as_may_be_unavailable() {
     );
     let world = world
         .changed("pods", ready)
-        .changed("statefulsets.apps", new_image)
+        .changed("statefulsets.apps", image("next"))
         .settled(&StatefulSetController, STATEFUL);
-    let images = [0, 1, 2, 3, 4].map(|at| {
-        world.get(&format!("pods/default/w-{at}"))["spec"]["containers"][0]["image"].take()
-    });
-    assert_eq!(images, ["first", "first", "first", "next", "next"]);
+    assert_eq!(images(&world), ["first", "first", "first", "next", "next"]);
 }
 
 #[test]
 fn with_a_surge_every_node_keeps_a_ready_pod() {
     let spec = json!({"updateStrategy": {"rollingUpdate": {"maxSurge": 2, "maxUnavailable": 0}}});
-    let mut world = daemon(3, spec).changed("daemonsets.apps", new_image);
+    let mut world = daemon(3, spec).changed("daemonsets.apps", image("next"));
     for pods in [5, 4, 3] {
         world = world.settled(&DaemonSetController, DAEMON);
         assert_eq!(world.view.count("pods", None), pods);
@@ -235,9 +215,7 @@ fn a_stuck_pod_stays_below_the_partition_and_with_on_delete() {
 #[test]
 fn a_set_becomes_the_controller_of_its_claim_again() {
     let policy = json!({"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}});
-    let claim = stateful(claims("1Gi"))
-        .changed("statefulsets.apps", ask(policy))
-        .settled(&StatefulSetController, STATEFUL)
+    let claim = with_spec(&stateful(claims("1Gi")), policy)
         .changed(CLAIMS, |claim| {
             claim["metadata"]["ownerReferences"][0]["controller"] = false.into()
         })

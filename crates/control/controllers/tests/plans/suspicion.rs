@@ -7,6 +7,7 @@ use pontoon_controllers::node_health::{
 };
 use pontoon_controllers::replica_set::ReplicaSetController;
 use pontoon_controllers::{Controller, deployment::DeploymentController};
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -184,30 +185,18 @@ fn with_silent_agent(name: &str) -> Value {
 #[test]
 fn an_agent_is_called_silent_until_it_is_heard_or_its_node_is_unknown() {
     let (marked, clear) = ("AgentSilent PodsUnreachable Ready", "PodsUnreachable Ready");
-    let with = |mut node: Value, at: usize, field: &str, value: &str| {
-        node["status"]["conditions"][at][field] = value.into();
-        node
-    };
-    let alone = || with(node("a"), 0, "reason", "NoOtherNodes");
-    let unknown = with(with_silent_agent("a"), 2, "status", "Unknown");
+    let alone = || node("a").set("/status/conditions/0/reason", "NoOtherNodes");
+    let kubelet = node("a").set("/status/conditions/0/type", "Other");
+    let unready = node("a").set("/status/conditions/1/status", "Unknown");
+    let unknown = with_silent_agent("a").set("/status/conditions/2/status", "Unknown");
     for (case, node, silent, expected) in [
         ("it restarts", node("a"), 4, None),
         ("it is gone", node("a"), 5, Some(marked)),
         ("it sends seldom", alone(), 9, None),
         ("it is alone and gone", alone(), 10, Some(marked)),
-        (
-            "it is a kubelet",
-            with(node("a"), 0, "type", "Other"),
-            40,
-            None,
-        ),
+        ("it is a kubelet", kubelet, 40, None),
         ("it is suspected", a("True", "NotReached", 3), 5, None),
-        (
-            "it is unknown",
-            with(node("a"), 1, "status", "Unknown"),
-            60,
-            None,
-        ),
+        ("it is unknown", unready, 60, None),
         ("it stays away", with_silent_agent("a"), 30, None),
         ("it is back", with_silent_agent("a"), 0, Some(clear)),
         ("it has become unknown", unknown, 50, Some(clear)),
@@ -243,12 +232,8 @@ fn pod(name: &str, node: &str, spec: &Value) -> Value {
     let mut pod = object("v1", "Pod", name, metadata);
     pod["spec"] = json!({"containers": []});
     ask(spec.clone())(&mut pod);
-    pod["spec"]["nodeName"] = node.into();
-    pod["status"] = json!({
-        "phase": "Running", "podIP": format!("10.1.0.{}", name.as_bytes()[0]),
-        "conditions": [{"type": "Ready", "status": "True"}],
-    });
-    pod
+    let address = format!("10.1.0.{}", name.as_bytes()[0]);
+    pod.running_on(node).set("/status/podIP", address)
 }
 
 /// A set of two with these members in its pods' spec. Its pod `p` is on node `a`.
@@ -257,6 +242,15 @@ fn set(spec: Value) -> Vec<Value> {
     ask(spec.clone())(&mut set["spec"]["template"]);
     let account = object("v1", "ServiceAccount", "default", json!({}));
     vec![set, pod("p", "a", &spec), pod("q", "b", &spec), account]
+}
+
+/// The set, and last its Deployment, whose spec has these members.
+fn deployed(spec: Value) -> Vec<Value> {
+    let mut objects = set(json!({}));
+    objects[0]["metadata"]["ownerReferences"] =
+        json!([owner("Deployment", "w", true).set("/uid", "d")]);
+    objects.push(workload("Deployment", spec).set("/metadata/uid", "d"));
+    objects
 }
 
 fn with_spare() -> Vec<Value> {
@@ -274,11 +268,8 @@ fn changes(world: &World) -> (usize, usize) {
 
 #[test]
 fn pods_have_spares_while_their_node_cannot_write() {
-    let disk = |status| {
-        let mut node = a(status, "WriteFailed", 6);
-        node["status"]["conditions"][0]["type"] = json!("DiskUnwritable");
-        node
-    };
+    let disk =
+        |status| a(status, "WriteFailed", 6).set("/status/conditions/0/type", "DiskUnwritable");
     assert_eq!(changes(&cluster(disk("True"), set(json!({})))), (1, 0));
     assert_eq!(changes(&cluster(disk("True"), with_spare())), (0, 0));
     assert_eq!(changes(&cluster(disk("False"), with_spare())), (0, 1));
@@ -388,13 +379,8 @@ fn what_must_be_one_gets_no_spare() {
         ("Deployment", json!({"rollingUpdate": {"maxSurge": 0}}), 0),
         ("Rollout", json!({}), 0),
     ] {
-        let mut objects = set(json!({}));
-        let mut reference = owner("Deployment", "w", true);
-        (reference["kind"], reference["uid"]) = (kind.into(), "d".into());
-        objects[0]["metadata"]["ownerReferences"] = json!([reference]);
-        let mut deployment = workload("Deployment", json!({"strategy": strategy}));
-        deployment["metadata"]["uid"] = "d".into();
-        objects.push(deployment);
+        let mut objects = deployed(json!({"strategy": strategy}));
+        objects[0]["metadata"]["ownerReferences"][0]["kind"] = kind.into();
         assert_eq!(suspected(objects), spares, "{kind} {strategy}");
     }
 }
@@ -402,15 +388,10 @@ fn what_must_be_one_gets_no_spare() {
 #[test]
 fn recreate_may_ask_for_spares_but_gets_none_for_an_exited_container() {
     for (reason, spares) in [("ContainersNotReady", 1), ("ContainersCompleted", 0)] {
-        let mut objects = set(json!({}));
-        objects[0]["metadata"]["ownerReferences"] = json!([owner("Deployment", "w", true)]);
-        objects[0]["metadata"]["ownerReferences"][0]["uid"] = "d".into();
+        let mut objects = deployed(json!({"strategy": {"type": "Recreate"}}));
         objects[1]["status"]["conditions"] =
             json!([{"type": "Ready", "status": "False", "reason": reason}]);
-        let mut deployment = workload("Deployment", json!({"strategy": {"type": "Recreate"}}));
-        deployment["metadata"]["uid"] = "d".into();
-        deployment["metadata"]["annotations"]["pontoon/spares"] = "true".into();
-        objects.push(deployment);
+        objects.last_mut().unwrap()["metadata"]["annotations"]["pontoon/spares"] = "true".into();
         let world = cluster(a("True", "NotReached", 30), objects);
         assert_eq!(changes(&world).0, spares, "{reason}");
     }
@@ -425,15 +406,10 @@ fn recreate_replaces_a_deleted_pod_only_when_it_has_stopped_or_its_node_is_lost(
         ("Recreate", "Running", "Unknown", 1),
         ("RollingUpdate", "Running", "True", 1),
     ] {
-        let (mut objects, mut node) = (set(json!({})), node("a"));
-        node["status"]["conditions"][1]["status"] = ready.into();
-        objects[0]["metadata"]["ownerReferences"] = json!([owner("Deployment", "w", true)]);
-        objects[0]["metadata"]["ownerReferences"][0]["uid"] = "d".into();
+        let mut objects = deployed(json!({"strategy": {"type": strategy}}));
+        let node = node("a").set("/status/conditions/1/status", ready);
         objects[1]["metadata"]["deletionTimestamp"] = json!(ago(0));
         objects[1]["status"]["phase"] = phase.into();
-        let mut deployment = workload("Deployment", json!({"strategy": {"type": strategy}}));
-        deployment["metadata"]["uid"] = "d".into();
-        objects.push(deployment);
         assert_eq!(
             changes(&cluster(node, objects)),
             (created, 0),
@@ -466,17 +442,12 @@ fn a_node_that_shuts_down_gets_spares_at_once_where_two_may_run() {
 #[test]
 fn a_rollout_does_not_count_on_the_pod_of_a_suspected_node() {
     let strategy = json!({"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}});
-    let mut deployment = workload("Deployment", json!({"replicas": 2, "strategy": strategy}));
-    deployment["metadata"]["uid"] = "d".into();
+    let mut objects = deployed(json!({"replicas": 2, "strategy": strategy}));
+    let deployment = objects.last_mut().unwrap();
     deployment["spec"]["template"]["spec"]["containers"][0]["image"] = "second".into();
-    let mut objects = set(json!({}));
-    let mut reference = owner("Deployment", "w", true);
-    reference["uid"] = "d".into();
-    objects[0]["metadata"]["ownerReferences"] = json!([reference]);
     objects[0]["metadata"]["labels"] = json!({"app": "w"});
     // Of equal pods the first by name would go.
     (objects[1], objects[2]) = (pod("p", "b", &json!({})), pod("q", "a", &json!({})));
-    objects.push(deployment);
     let world = cluster(a("True", "NotReached", 1), objects);
     let world = world.settled(&DeploymentController, "deployments.apps/default/w");
     assert_eq!(world.names("pods"), ["p"]);

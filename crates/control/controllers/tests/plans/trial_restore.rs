@@ -1,7 +1,8 @@
 //! What controllers hold back in a trial restore, and what they tell of it.
 
-use crate::world::{World, ago, object};
+use crate::world::{World, ago, named, object, with_spec};
 use pontoon_controllers::catalog;
+use pontoon_fixtures::{Edit as _, pvc_volume};
 use pontoon_objects::internal::trial::Trial;
 use pontoon_state::Transaction;
 use pontoon_state::records::Record as _;
@@ -21,14 +22,10 @@ fn writes(controller: &str, key: &str, objects: &[Value]) -> [String; 2] {
 
 #[test]
 fn a_cron_job_starts_nothing() {
-    let mut cron = object(
-        "batch/v1",
-        "CronJob",
-        "mail",
-        json!({"creationTimestamp": ago(90)}),
-    );
     let template = json!({"spec": {"template": {"spec": {"containers": []}}}});
-    cron["spec"] = json!({"schedule": "* * * * *", "jobTemplate": template});
+    let spec = json!({"schedule": "* * * * *", "jobTemplate": template});
+    let cron =
+        with_spec("batch/v1", "CronJob", "mail", spec).set("/metadata/creationTimestamp", ago(90));
     let [real, trial] = writes("cronjob-controller", "cronjobs.batch/default/mail", &[cron]);
     assert!(real.contains("create Job"), "{real}");
     assert_eq!(trial, "");
@@ -50,7 +47,6 @@ fn a_held_pod_says_so_and_goes_without_its_node() {
 
 #[test]
 fn no_disk_is_attached() {
-    let named = |kind: &str, name: &str| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}});
     let mut volume = named("PersistentVolume", "disk");
     volume["spec"] = json!({
         "csi": {"driver": "san", "volumeHandle": "1"}, "accessModes": ["ReadWriteOnce"],
@@ -59,9 +55,8 @@ fn no_disk_is_attached() {
     let mut claim = object("v1", "PersistentVolumeClaim", "data", json!({}));
     claim["spec"] = json!({"volumeName": "disk"});
     claim["status"] = json!({"phase": "Bound"});
-    let mut pod = object("v1", "Pod", "db", json!({}));
-    let used = json!({"name": "v", "persistentVolumeClaim": {"claimName": "data"}});
-    pod["spec"] = json!({"nodeName": "a", "containers": [], "volumes": [used]});
+    let spec = json!({"nodeName": "a", "containers": [], "volumes": [pvc_volume("data")]});
+    let pod = with_spec("v1", "Pod", "db", spec);
     let all = [named("Node", "a"), volume, claim, pod];
     let [real, trial] = writes("attachdetach-controller", "persistentvolumes//disk", &all);
     assert!(real.contains("create VolumeAttachment"), "{real}");

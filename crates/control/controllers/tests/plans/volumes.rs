@@ -1,9 +1,10 @@
 //! Claims, volumes, and pods that need them.
 
-use crate::world::{World, ago, looks_again, object, told, written};
+use crate::world::{World, ago, looks_again, object, told, with_spec, written};
 use pontoon_controllers::Controller as _;
 use pontoon_controllers::scheduling::Scheduling;
 use pontoon_controllers::volumes::{AttachController, ClaimController, VolumeController};
+use pontoon_fixtures::{Edit as _, pvc_volume};
 use pontoon_state::Change;
 use serde_json::{Value, json};
 
@@ -42,10 +43,9 @@ fn bound(policy: &str) -> [Value; 2] {
 }
 
 fn pod(name: &str, claims: &[&str]) -> Value {
-    let mut pod = object("v1", "Pod", name, json!({}));
-    let volume = |name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}});
-    pod["spec"] = json!({"containers": [], "volumes": Vec::from_iter(claims.iter().map(volume))});
-    pod
+    let volumes: Value = claims.iter().map(|it| pvc_volume(it)).collect();
+    let spec = json!({"containers": [], "volumes": volumes});
+    with_spec("v1", "Pod", name, spec)
 }
 
 fn with_nodes(objects: impl IntoIterator<Item = Value>) -> World {
@@ -322,10 +322,7 @@ fn a_pod_waits_during_the_last_pass_of_a_move() {
 
 #[test]
 fn a_pod_with_two_open_claims_reserves_two_volumes_of_one_node_before_it_is_bound() {
-    let class = json!({
-        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "disk"},
-        "provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer",
-    });
+    let class = late_class("kubernetes.io/no-provisioner");
     let volumes = ["a1", "b1", "c1", "c2"].map(|name| volume(name, "1Gi", &name[..1]));
     let rest = [class, claim("x"), claim("y"), pod("web", &["x", "y"])];
     let world = with_nodes(volumes.into_iter().chain(rest));
@@ -356,6 +353,12 @@ fn disk(name: &str, handle: &str, mode: &str, node: Option<&str>) -> [Value; 3] 
 
 fn storage_object(kind: &str, name: &str, spec: Value) -> Value {
     json!({"apiVersion": "storage.k8s.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec})
+}
+
+/// The class `disk`, whose claims wait for their first pod.
+fn late_class(provisioner: &str) -> Value {
+    let fields = json!({"provisioner": provisioner, "volumeBindingMode": "WaitForFirstConsumer"});
+    pontoon_fixtures::object("storage.k8s.io/v1", "StorageClass", "disk").with(fields)
 }
 
 fn attachment_on_a() -> Value {
@@ -430,9 +433,7 @@ fn a_node_gets_no_more_volumes_than_its_driver_allows() {
 
 #[test]
 fn a_new_volume_is_planned_where_its_driver_has_room() {
-    let mut class = storage_object("StorageClass", "disk", Value::Null);
-    class["provisioner"] = json!("disks");
-    class["volumeBindingMode"] = json!("WaitForFirstConsumer");
+    let class = late_class("disks");
     let driver = storage_object("CSIDriver", "disks", json!({"storageCapacity": true}));
     for roomy in ["a", "b"] {
         let capacities = ["a", "b"].map(|zone| {
@@ -474,14 +475,8 @@ fn labels_that_read_like_a_status_neither_hide_a_volume_nor_a_claim() {
     let world = World::of([claim, volume]);
     let plan = world.plan(&ClaimController, DATA);
     assert_eq!(written(&plan, 0)["spec"]["volumeName"], "v");
-    let after = world.view.find("persistentvolumes", "", "v").cloned();
-    let (change, mut woken) = (
-        Change {
-            before: None,
-            after,
-        },
-        Vec::new(),
-    );
+    let (before, after) = (None, world.stored(V));
+    let (change, mut woken) = (Change { before, after }, Vec::new());
     ClaimController.wakes(&change, &world.view, &mut |key| woken.push(key.to_string()));
     assert_eq!(woken, [DATA]);
 }
@@ -516,9 +511,7 @@ fn a_reserved_volume_keeps_its_phase_and_is_looked_at_again() {
 
 /// A volume as the API creates it.
 fn new_volume() -> Value {
-    let mut volume = volume("v", "1Gi", "b");
-    volume["status"]["phase"] = json!("Pending");
-    volume
+    volume("v", "1Gi", "b").set("/status/phase", "Pending")
 }
 
 #[test]
@@ -531,8 +524,8 @@ fn a_claim_waits_for_a_pending_volume_until_that_is_available_or_taken() {
     for (changed, chosen) in [(available, "v"), (taken, "large")] {
         let later = World::of([claim("data"), changed, volume("large", "9Gi", "a")]);
         let change = Change {
-            before: world().view.find("persistentvolumes", "", "v").cloned(),
-            after: later.view.find("persistentvolumes", "", "v").cloned(),
+            before: world().stored(V),
+            after: later.stored(V),
         };
         let mut is_woken = false;
         ClaimController.wakes(&change, &later.view, &mut |key| {

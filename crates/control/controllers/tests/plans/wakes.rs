@@ -1,7 +1,8 @@
 //! Which changes the loop may pass over.
 
-use crate::world::{World, ago, key_of, object};
+use crate::world::{World, ago, object};
 use pontoon_controllers::scheduling::Scheduling;
+use pontoon_fixtures::key_of;
 use pontoon_state::Change;
 use serde_json::{Value, json};
 

@@ -1,8 +1,7 @@
-use crate::world::{World, ago, looks_again, now, object, owner, written};
+use crate::world::{World, ago, looks_again, object, owner, with_spec, written};
 use pontoon_controllers::deployment::DeploymentController;
-use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::replica_set::ReplicaSetController;
-use pontoon_controllers::{Context, Controller as _};
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 const SET: &str = "replicasets.apps/default/web-1";
@@ -102,10 +101,7 @@ fn pods_on_their_way_out_are_counted_apart() {
 #[test]
 fn old_pods_go_first_from_where_new_ones_are() {
     let owners = |set: &str| json!({"ownerReferences": [owner("ReplicaSet", set, true)]});
-    let on = |mut pod: Value, node: &str| {
-        pod["spec"]["nodeName"] = json!(node);
-        pod
-    };
+    let on = |pod: Value, node: &str| pod.set("/spec/nodeName", node);
     let mut sets = [set(1, plain()), set(1, plain())];
     sets[1]["metadata"]["name"] = json!("web-2");
     for set in &mut sets {
@@ -134,8 +130,12 @@ fn every_step_of_a_rollout_is_void_once_something_else_is_asked_for() {
 /// A Deployment of three replicas that none may be missing of, gone back to `web-1`, which is asked
 /// for three again, while `web-2` has one pod still.
 fn gone_back(ready_of_the_first: usize) -> World {
-    let mut deployment = object("apps/v1", "Deployment", "web", json!({}));
-    deployment["spec"] = set(3, plain())["spec"].clone();
+    let mut deployment = with_spec(
+        "apps/v1",
+        "Deployment",
+        "web",
+        set(3, plain())["spec"].take(),
+    );
     deployment["spec"]["strategy"] =
         json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}});
     let mut objects = vec![deployment];
@@ -183,8 +183,12 @@ fn recreate_does_not_grow_an_old_set_that_has_a_host_name() {
     old["metadata"]["labels"] = json!({"app": "web"});
     old["metadata"]["annotations"] = json!({"deployment.kubernetes.io/desired-replicas": "1"});
     for (template, size) in [(plain(), 0), (named, 2)] {
-        let mut deployment = object("apps/v1", "Deployment", "web", json!({}));
-        deployment["spec"] = set(2, template)["spec"].clone();
+        let mut deployment = with_spec(
+            "apps/v1",
+            "Deployment",
+            "web",
+            set(2, template)["spec"].take(),
+        );
         deployment["spec"]["strategy"] = json!({"type": "Recreate"});
         let world = World::of([deployment, old.clone()]);
         let plan = world.plan(&DeploymentController, "deployments.apps/default/web");
@@ -194,17 +198,8 @@ fn recreate_does_not_grow_an_old_set_that_has_a_host_name() {
 
 #[test]
 fn a_refusal_that_differs_only_in_the_name_of_the_pod_is_not_written_again() {
-    let refused = |set: &Value, message| {
-        let world = World::of([set.clone()]);
-        let context = Context {
-            now: now(),
-            successes: 0,
-            liveness: &world,
-            survey: &Survey::default(),
-        };
-        let key = &ReplicaSetController.keys(&world.view)[0];
-        ReplicaSetController.refused(&world.view, key, &context, message)
-    };
+    let refused =
+        |set: &Value, message| World::of([set.clone()]).refused(&ReplicaSetController, message);
     let first = refused(&set(2, plain()), "no label on default/web-1-bcdfg");
     let writes = |message| refused(written(&first, 0), message).writes.len();
     assert_eq!(writes("no label on default/web-1-hjklm"), 0);

@@ -6,9 +6,10 @@ pub use steps::{ask, workload};
 
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
-use pontoon_api::{Term, kinds};
+use pontoon_api::Term;
 use pontoon_controllers::node_health::{Reach, Survey};
 use pontoon_controllers::{Context, Controller, Intent, Liveness, Plan, Requeue};
+use pontoon_fixtures::{Edit as _, key_of};
 use pontoon_state::{
     Command, Entry, Key, Machine, MemKv, Object, Outcome, Transaction, View, encode,
 };
@@ -60,20 +61,6 @@ impl Liveness for World {
     }
 }
 
-/// Where an object is stored.
-pub fn key_of(object: &Value) -> Key {
-    let text = |pointer: &str| {
-        let found = object.pointer(pointer).and_then(Value::as_str);
-        found.unwrap_or_default().to_owned()
-    };
-    let kind = kinds::by_kind(&text("/apiVersion"), &text("/kind")).unwrap();
-    Key::new(
-        &kind.descriptor().resource(),
-        &text("/metadata/namespace"),
-        &text("/metadata/name"),
-    )
-}
-
 impl World {
     /// These objects, in the namespace `default`. Each has its name as its uid, if it has none.
     pub fn of(objects: impl IntoIterator<Item = Value>) -> Self {
@@ -85,8 +72,7 @@ impl World {
         mut transaction: Transaction,
         objects: impl IntoIterator<Item = Value>,
     ) -> Self {
-        let namespace =
-            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default"}});
+        let namespace = named("Namespace", "default");
         for mut object in std::iter::once(namespace).chain(objects) {
             if object["metadata"]["uid"].is_null() {
                 object["metadata"]["uid"] = object["metadata"]["name"].clone();
@@ -141,13 +127,28 @@ impl World {
     }
 
     pub fn plan(&self, controller: &dyn Controller, key: &str) -> Plan {
-        let context = Context {
+        let plan = self.in_context(0, |it| controller.plan(&self.view, &key_at(key), it));
+        plan.unwrap()
+    }
+
+    /// What a controller plans for its first key when its write was refused with this message.
+    pub fn refused(&self, controller: &dyn Controller, message: &str) -> Plan {
+        let key = &controller.keys(&self.view)[0];
+        self.in_context(0, |it| controller.refused(&self.view, key, it, message))
+    }
+
+    fn in_context<T>(&self, successes: u32, plan: impl FnOnce(&Context<'_>) -> T) -> T {
+        plan(&Context {
             now: now(),
-            successes: 0,
+            successes,
             liveness: self,
             survey: &Survey::default(),
-        };
-        controller.plan(&self.view, &key_at(key), &context).unwrap()
+        })
+    }
+
+    /// What is stored at `resource/namespace/name`.
+    pub fn stored(&self, key: &str) -> Option<Arc<Object>> {
+        self.view.get(&key_at(key)).cloned()
     }
 
     /// What a controller writes about `resource/namespace/name`, a line for each write.
@@ -212,6 +213,16 @@ pub fn object(api_version: &str, kind: &str, name: &str, metadata: Value) -> Val
     let members = object["metadata"].as_object_mut().unwrap();
     members.extend(metadata.as_object().unwrap().clone());
     object
+}
+
+/// An object of the cluster, of `v1`.
+pub fn named(kind: &str, name: &str) -> Value {
+    pontoon_fixtures::object("v1", kind, name)
+}
+
+/// An object in `default` with this spec.
+pub fn with_spec(api_version: &str, kind: &str, name: &str, spec: Value) -> Value {
+    object(api_version, kind, name, json!({})).set("/spec", spec)
 }
 
 /// A reference to an owner whose uid is its name.

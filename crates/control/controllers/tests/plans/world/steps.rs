@@ -1,9 +1,8 @@
 //! Worlds that follow from others: by a change, or by the plans of one controller.
 
-use super::{World, key_at, key_of, now, object};
+use super::{World, key_at, key_of, object};
 use pontoon_api::kinds;
-use pontoon_controllers::node_health::Survey;
-use pontoon_controllers::{Context, Controller, Intent};
+use pontoon_controllers::{Controller, Intent};
 use pontoon_state::Key;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -40,7 +39,7 @@ pub fn ask(spec: Value) -> impl Fn(&mut Value) {
 
 impl World {
     pub fn get(&self, key: &str) -> Value {
-        self.view.get(&key_at(key)).unwrap().value().unwrap()
+        self.stored(key).unwrap().value().unwrap()
     }
 
     pub fn names(&self, resource: &str) -> Vec<String> {
@@ -63,16 +62,8 @@ impl World {
     /// After a controller has done all that it wants about a key. What it deletes is gone at once.
     pub fn settled(mut self, controller: &dyn Controller, key: &str) -> Self {
         for _ in 0..20 {
-            let context = Context {
-                now: now(),
-                successes: 16,
-                liveness: &self,
-                survey: &Survey::default(),
-            };
-            let writes = controller
-                .plan(&self.view, &key_at(key), &context)
-                .unwrap()
-                .writes;
+            let plan = self.in_context(16, |it| controller.plan(&self.view, &key_at(key), it));
+            let writes = plan.unwrap().writes;
             if writes.is_empty() {
                 return self;
             }
