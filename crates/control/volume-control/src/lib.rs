@@ -9,6 +9,8 @@ mod moves;
 mod nodes;
 mod orders;
 mod replicas;
+#[cfg(test)]
+mod tests;
 
 #[doc(hidden)]
 pub mod internal {

@@ -35,6 +35,13 @@ impl Fleet for Nodes {
 }
 
 impl Nodes {
+    fn without(lost: &'static str) -> Self {
+        Self {
+            lost,
+            ..Self::default()
+        }
+    }
+
     /// The digest that a node is told in an outage, and the number of its holders.
     fn outage(&self, record: &mut PulledName, node: &str) -> String {
         let found = record.locate(self, node, &query(None, "ann"), 0);
@@ -96,18 +103,10 @@ fn one_node_downloads_until_it_offers_the_image_or_falls_silent() {
 fn a_grant_opens_only_its_own_copy_and_a_ticket_only_one_pair_of_nodes() {
     let (nodes, mut record) = (Nodes::default(), PulledName::default());
     nodes.offer(&mut record, &[["a", "1", "ann"], ["b", "1", "bob"]]);
-    assert!(
-        record
-            .locate(&nodes, "b", &query(Some("1"), "bob"), 0)
-            .holders
-            .is_empty()
-    );
-    assert!(
-        record
-            .locate(&nodes, "c", &query(None, "anonymous"), 0)
-            .holders
-            .is_empty()
-    );
+    for (node, digest, grant) in [("b", Some("1"), "bob"), ("c", None, "anonymous")] {
+        let found = record.locate(&nodes, node, &query(digest, grant), 0);
+        assert!(found.holders.is_empty(), "{node} {grant}");
+    }
     let mut found = record.locate(&nodes, "c", &query(None, "bob"), 0);
     let ticket = found.holders.remove(0).ticket.unwrap();
     assert!(record.honours(&ticket, "c", "b"));
@@ -230,20 +229,9 @@ fn a_lost_copy_is_repaired_and_a_removed_image_is_not() {
         serde_json::from_value(json!({"versions": [{"digest": "1", "nodes": ["a", "b"]}]}))
             .unwrap();
     let repairs = |record: &LoadedName, lost: &'static str| {
-        let (mut repairs, names) = (
-            Repairs::default(),
-            ["a", "b", "c", "d"].map(Arc::<str>::from),
-        );
-        repairs.add(
-            &Nodes {
-                lost,
-                ..Nodes::default()
-            },
-            &names,
-            NAME,
-            record,
-            &inventory,
-        );
+        let mut repairs = Repairs::default();
+        let names = ["a", "b", "c", "d"].map(Arc::<str>::from);
+        repairs.add(&Nodes::without(lost), &names, NAME, record, &inventory);
         repairs
     };
     let mut record = LoadedName::default();
@@ -274,13 +262,7 @@ fn a_node_that_missed_a_load_replaces_its_image_but_never_a_later_one() {
     let mut record = LoadedName::default();
     record.load(&inventory("1"), "amd64".to_owned(), "2");
     for (of_b, lost, outdated) in [("1", "", 1), ("1", "a", 0), ("3", "", 0)] {
-        let (mut repairs, nodes) = (
-            Repairs::default(),
-            Nodes {
-                lost,
-                ..Nodes::default()
-            },
-        );
+        let (mut repairs, nodes) = (Repairs::default(), Nodes::without(lost));
         repairs.add(&nodes, &[], NAME, &record, &inventory(of_b));
         assert_eq!(repairs.outdated_on("b").len(), outdated, "{of_b} {lost}");
         assert!(repairs.outdated_on("a").is_empty());

@@ -2,6 +2,7 @@
 //! binds when a feasible node exists, and explains every refusal by as many nodes as there are.
 
 use k8s_openapi::api::core::v1::{Node, Pod};
+use pontoon_fixtures::typed;
 use pontoon_scheduler::{Cluster, Decision, Wake, invariant, schedule};
 use proptest::prelude::*;
 use serde_json::json;
@@ -152,7 +153,7 @@ fn node_object(at: usize, node: &ModelNode) -> Node {
     } else {
         json!([{"name": "plain"}])
     };
-    serde_json::from_value(json!({
+    typed(json!({
         "metadata": {"name": node_name(at), "labels": labels},
         "spec": {"taints": taints, "unschedulable": node.cordoned},
         "status": {
@@ -164,7 +165,6 @@ fn node_object(at: usize, node: &ModelNode) -> Node {
             },
         },
     }))
-    .unwrap()
 }
 
 fn pod_object(name: &str, pod: &ModelPod, node: Option<&str>, phase: &str) -> Pod {
@@ -207,13 +207,12 @@ fn pod_object(name: &str, pod: &ModelPod, node: Option<&str>, phase: &str) -> Po
     if let Some(node) = node {
         spec["nodeName"] = json!(node);
     }
-    serde_json::from_value(json!({
+    typed(json!({
         "metadata": {"namespace": "ns", "name": name, "uid": format!("u-{name}"),
             "ownerReferences": [{"apiVersion": "v1", "kind": "K", "name": "o", "uid": format!("o{}", pod.app), "controller": true}], "labels": {"app": format!("a{}", pod.app)}},
         "spec": spec,
         "status": {"phase": phase},
     }))
-    .unwrap()
 }
 
 #[derive(Debug)]
@@ -233,7 +232,7 @@ impl Model {
     fn new(seed: u64) -> Self {
         let mut cluster = Cluster::new(seed);
         let class = json!({"metadata": {"name": "special"}, "handler": "special"});
-        cluster.set_runtime_class(&serde_json::from_value(class).unwrap());
+        cluster.set_runtime_class(&typed(class));
         let (nodes, pods, placed) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         Self {
             cluster,
@@ -265,14 +264,14 @@ impl Model {
         self.placed.iter().filter(same).count()
     }
 
+    fn pods_on(&self, at: usize) -> Vec<&ModelPod> {
+        let here = self.placed.iter().filter(|(_, place)| **place == at);
+        here.map(|(name, _)| &self.pods[name]).collect()
+    }
+
     fn fits(&self, pod: &ModelPod, at: usize) -> bool {
         let node = &self.nodes[&at];
-        let here: Vec<_> = self
-            .placed
-            .iter()
-            .filter(|(_, place)| **place == at)
-            .map(|(name, _)| &self.pods[name])
-            .collect();
+        let here = self.pods_on(at);
         let sum = |read: fn(&ModelPod) -> i64| here.iter().map(|pod| read(pod)).sum::<i64>();
         let room = |want: i64, used: i64, has: i64| want == 0 || used + want <= has;
         (node.ready && !node.cordoned)
@@ -453,13 +452,7 @@ impl Model {
             Step::Schedule(arrivals) => self.schedule(arrivals),
             Step::Confirm(at) => {
                 if let Some(name) = self.nth_placed(at) {
-                    let node = node_name(self.placed[&name]);
-                    self.cluster.set_pod(&pod_object(
-                        &name,
-                        &self.pods[&name],
-                        Some(&node),
-                        "Running",
-                    ));
+                    self.report(&name, "Running");
                     self.confirmed.insert(name, true);
                 }
             }
@@ -476,13 +469,7 @@ impl Model {
             }
             Step::End(at) => {
                 if let Some(name) = self.nth_placed(at) {
-                    let node = node_name(self.placed[&name]);
-                    let events = self.cluster.set_pod(&pod_object(
-                        &name,
-                        &self.pods[&name],
-                        Some(&node),
-                        "Succeeded",
-                    ));
+                    let events = self.report(&name, "Succeeded");
                     self.happened(events);
                     self.drop_pod(&name);
                 }
@@ -501,6 +488,13 @@ impl Model {
         self.check_over_commitments();
     }
 
+    /// Shows the cluster a placed pod in this phase.
+    fn report(&mut self, name: &str, phase: &str) -> Wake {
+        let node = node_name(self.placed[name]);
+        let pod = pod_object(name, &self.pods[name], Some(&node), phase);
+        self.cluster.set_pod(&pod)
+    }
+
     fn drop_pod(&mut self, name: &str) {
         self.placed.remove(name);
         self.confirmed.remove(name);
@@ -511,12 +505,7 @@ impl Model {
     fn check_over_commitments(&self) {
         let mut expected = Vec::new();
         for (at, node) in &self.nodes {
-            let here: Vec<_> = self
-                .placed
-                .iter()
-                .filter(|(_, place)| *place == at)
-                .map(|(name, _)| &self.pods[name])
-                .collect();
+            let here = self.pods_on(*at);
             let over = here.len() > node.pods
                 || here.iter().map(|pod| pod.cpu).sum::<i64>() > node.cpu
                 || here.iter().map(|pod| pod.memory).sum::<i64>() > node.memory

@@ -1,19 +1,15 @@
 //! The choice of moves, for pods that lie unevenly on nodes.
 
 use k8s_openapi::api::core::v1::{Node, Pod};
+use pontoon_fixtures::{Edit as _, condition, owner, pod, typed};
 use pontoon_scheduler::{Cluster, rebalance};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
 fn node(number: usize) -> Value {
     let name = format!("n{number}");
-    json!({
-        "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
-        "status": {
-            "allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"},
-            "conditions": [{"type": "Ready", "status": "True"}],
-        },
-    })
+    let labels = json!({"kubernetes.io/hostname": name});
+    pontoon_fixtures::node(&name).set("/metadata/labels", labels)
 }
 
 fn nodes(count: usize) -> Vec<Value> {
@@ -25,14 +21,10 @@ fn set(name: &str, counts: &[usize], spec: &Value) -> Vec<Pod> {
     let places = counts.iter().enumerate();
     let places = places.flat_map(|(node, count)| std::iter::repeat_n(node, *count));
     let pod = |(number, node): (usize, usize)| {
-        let mut own = json!({"nodeName": format!("n{node}"), "containers": [{"name": "c"}]});
-        own.as_object_mut()
-            .unwrap()
-            .extend(spec.as_object().unwrap().clone());
-        let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": name, "uid": name, "controller": true});
-        let pod = format!("{name}-{number}");
-        let metadata = json!({"namespace": "ns", "name": pod, "uid": pod, "labels": {"app": name}, "ownerReferences": [owner]});
-        serde_json::from_value(json!({"metadata": metadata, "spec": own})).unwrap()
+        let own = json!({"nodeName": format!("n{node}")}).with(spec.clone());
+        let metadata =
+            json!({"labels": {"app": name}, "ownerReferences": owner("ReplicaSet", name)});
+        typed(pod(&format!("ns/{name}-{number}")).with(json!({"metadata": metadata, "spec": own})))
     };
     places.enumerate().map(pod).collect()
 }
@@ -43,7 +35,7 @@ fn plain(name: &str, counts: &[usize]) -> Vec<Pod> {
 
 /// Makes the moves, and says how many they were.
 fn rebalance(nodes: &[Value], fixed: &[Pod], movable: &mut [Pod]) -> usize {
-    let nodes: Vec<Node> = serde_json::from_value(json!(nodes)).unwrap();
+    let nodes: Vec<Node> = typed(json!(nodes));
     let moves = rebalance::moves(Cluster::new(0), &nodes, &[fixed, movable].concat(), movable);
     for step in &moves {
         let node = &mut movable[step.pod].spec.as_mut().unwrap().node_name;
@@ -93,36 +85,17 @@ fn nodes_of_almost_the_same_size_trade_no_pods() {
 #[test]
 fn no_pod_goes_to_a_node_that_is_closed_ill_or_full() {
     let ready = json!({"type": "Ready", "status": "True"});
-    for (member, field, value) in [
-        ("spec", "unschedulable", json!(true)),
-        (
-            "spec",
-            "taints",
-            json!([{"key": "k", "effect": "NoSchedule"}]),
-        ),
-        (
-            "spec",
-            "taints",
-            json!([{"key": "k", "effect": "PreferNoSchedule"}]),
-        ),
-        (
-            "status",
-            "conditions",
-            json!([{"type": "Ready", "status": "Unknown"}]),
-        ),
-        (
-            "status",
-            "conditions",
-            json!([ready, {"type": "Suspected", "status": "True"}]),
-        ),
-        (
-            "status",
-            "allocatable",
-            json!({"cpu": "4", "memory": "8Gi", "pods": "0"}),
-        ),
+    let taints = |effect| json!([{"key": "k", "effect": effect}]);
+    let suspected = condition("Suspected", "True");
+    for (field, value) in [
+        ("/spec/unschedulable", json!(true)),
+        ("/spec/taints", taints("NoSchedule")),
+        ("/spec/taints", taints("PreferNoSchedule")),
+        ("/status/conditions/0/status", json!("Unknown")),
+        ("/status/conditions", json!([ready, suspected])),
+        ("/status/allocatable/pods", json!("0")),
     ] {
-        let mut nodes = nodes(2);
-        nodes[1][member][field] = value.clone();
+        let nodes = [node(0), node(1).set(field, value.clone())];
         assert_eq!(after(&nodes, plain("web", &[4, 0])), [4, 0], "{value}");
     }
 }

@@ -1,12 +1,16 @@
 //! What a pod asks of a node, by Kubernetes' rule.
 
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_fixtures::typed;
 use pontoon_scheduler::requests::{Amounts, Requests};
 use serde_json::{Value, json};
 
 fn requests(spec: Value) -> Requests {
-    let pod: Pod = serde_json::from_value(json!({"spec": spec})).unwrap();
-    Requests::of(&pod, None)
+    Requests::of(&typed(json!({"spec": spec})), None)
+}
+
+fn cpu_and_memory(sum: &Requests) -> (i64, i64) {
+    (sum.amounts.get("cpu"), sum.amounts.get("memory"))
 }
 
 fn container(requests: Value) -> Value {
@@ -46,10 +50,7 @@ fn init_containers_count_by_the_largest_beside_the_sidecars_started_before() {
         "containers": [container(json!({"cpu": "1", "memory": "20"}))],
     }));
     // cpu: max(5, 1+3, 1+2+1); memory: max(10+100, 10+20).
-    assert_eq!(
-        (sum.amounts.get("cpu"), sum.amounts.get("memory")),
-        (5000, 110)
-    );
+    assert_eq!(cpu_and_memory(&sum), (5000, 110));
 }
 
 #[test]
@@ -68,16 +69,13 @@ fn the_pods_own_requests_stand_in_place_of_its_containers_and_overhead_comes_on_
         "resources": {"requests": {"cpu": "3"}},
         "overhead": {"cpu": "250m", "memory": "1"},
     }));
-    assert_eq!(
-        (sum.amounts.get("cpu"), sum.amounts.get("memory")),
-        (3250, 8)
-    );
+    assert_eq!(cpu_and_memory(&sum), (3250, 8));
 }
 
 #[test]
 fn overhead_that_the_pod_states_goes_before_that_of_its_class() {
     let class = Amounts([("cpu".to_owned(), 900)].into());
-    let pod = |spec: Value| -> Pod { serde_json::from_value(json!({"spec": spec})).unwrap() };
+    let pod = |spec: Value| -> Pod { typed(json!({"spec": spec})) };
     let stated = pod(json!({"containers": [], "overhead": {"cpu": "1m"}}));
     let silent = pod(json!({"containers": []}));
     assert_eq!(Requests::of(&stated, Some(&class)).amounts.get("cpu"), 1);
@@ -93,10 +91,7 @@ fn scoring_assumes_something_of_containers_that_ask_for_nothing() {
         (sum.scored_cpu, sum.scored_memory),
         (1100, 200 * 1024 * 1024)
     );
-    assert_eq!(
-        (sum.amounts.get("cpu"), sum.amounts.get("memory")),
-        (1000, 0)
-    );
+    assert_eq!(cpu_and_memory(&sum), (1000, 0));
 }
 
 #[test]
@@ -122,13 +117,13 @@ fn a_pod_keeps_its_room_until_its_resize_is_done() {
             "containerStatuses": containers("2"),
             "conditions": [{"type": "PodResizePending", "reason": reason}],
         }});
-        let requests = Requests::of(&serde_json::from_value(pod).unwrap(), None);
+        let requests = Requests::of(&typed(pod), None);
         assert_eq!(requests.amounts.get("cpu"), counted);
         let whole = json!({"spec": {"containers": [], "resources": {"requests": {"cpu": asked}}}, "status": {
             "resources": {"requests": {"cpu": "2"}},
             "conditions": [{"type": "PodResizePending", "reason": reason}],
         }});
-        let requests = Requests::of(&serde_json::from_value(whole).unwrap(), None);
+        let requests = Requests::of(&typed(whole), None);
         assert_eq!(requests.amounts.get("cpu"), counted);
     }
 }

@@ -7,8 +7,8 @@
 //! `cpu= memory= pods= EXTENDED=` amounts; `labels=k:v,k:v`; `taints=k=v:EFFECT,...`; `spec={json}`
 //! and `status={json}` are merged in and end the line.
 
-use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
-use k8s_openapi::api::node::v1::RuntimeClass;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use pontoon_fixtures::{owner, typed};
 use pontoon_scheduler::{Cluster, Decision, Wake, invariant, schedule};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -80,9 +80,7 @@ fn node(name: &str, line: &str) -> Node {
     }
     labels["kubernetes.io/hostname"] = json!(name);
     status["allocatable"] = allocatable;
-    let node =
-        json!({"metadata": {"name": name, "labels": labels}, "spec": spec, "status": status});
-    serde_json::from_value(node).unwrap()
+    typed(json!({"metadata": {"name": name, "labels": labels}, "spec": spec, "status": status}))
 }
 
 fn pod(name: &str, line: &str) -> Pod {
@@ -93,10 +91,7 @@ fn pod(name: &str, line: &str) -> Pod {
         match key.as_str() {
             "labels" => metadata["labels"] = pairs(&value),
             "namespace" => metadata["namespace"] = json!(value),
-            "owner" => {
-                let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": value, "uid": value, "controller": true});
-                metadata["ownerReferences"] = json!([owner]);
-            }
+            "owner" => metadata["ownerReferences"] = owner("ReplicaSet", &value),
             "priority" => spec["priority"] = json!(value.parse::<i32>().unwrap()),
             "class" => spec["runtimeClassName"] = json!(value),
             "selector" => spec["nodeSelector"] = pairs(&value),
@@ -113,7 +108,7 @@ fn pod(name: &str, line: &str) -> Pod {
     if requests != json!({}) {
         spec["containers"][0]["resources"] = json!({"requests": requests});
     }
-    serde_json::from_value(json!({"metadata": metadata, "spec": spec})).unwrap()
+    typed(json!({"metadata": metadata, "spec": spec}))
 }
 
 fn woke(wake: Wake) -> String {
@@ -138,18 +133,15 @@ impl Script {
             "class" => {
                 let mut class = json!({"metadata": {"name": name}});
                 merge(&mut class, rest);
-                let class: RuntimeClass = serde_json::from_value(class).unwrap();
-                woke(self.cluster.set_runtime_class(&class))
+                woke(self.cluster.set_runtime_class(&typed(class)))
             }
             "namespace" => {
                 let namespace = json!({"metadata": {"name": name, "labels": pairs(rest)}});
-                let namespace: Namespace = serde_json::from_value(namespace).unwrap();
-                woke(self.cluster.set_namespace(&namespace))
+                woke(self.cluster.set_namespace(&typed(namespace)))
             }
             "service" => {
                 let service = json!({"metadata": {"namespace": "default", "name": name}, "spec": {"selector": pairs(rest)}});
-                let service: Service = serde_json::from_value(service).unwrap();
-                woke(self.cluster.set_service(&service))
+                woke(self.cluster.set_service(&typed(service)))
             }
             "pod" => {
                 self.waiting.push(pod(name, rest));

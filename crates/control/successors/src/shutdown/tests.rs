@@ -1,20 +1,13 @@
 #![allow(clippy::unwrap_used)]
 
 use super::{replaceable, spares};
-use futures::FutureExt as _;
-use pontoon_api::kinds;
-use pontoon_state::{Key, Replica as _, Solo, Transaction};
+use pontoon_fixtures::{Edit as _, Store as _, owner, pvc_volume};
+use pontoon_state::{Replica as _, Solo};
 use serde_json::{Value, json};
 
 fn object(version: &str, kind: &str, name: &str, spec: Value) -> Value {
-    let mut metadata = json!({"name": name, "uid": name, "labels": {"app": "w"}});
-    if !matches!(
-        kind,
-        "Node" | "PersistentVolume" | "ValidatingWebhookConfiguration"
-    ) {
-        metadata["namespace"] = "n".into();
-    }
-    json!({"apiVersion": version, "kind": kind, "metadata": metadata, "spec": spec})
+    let labelled = pontoon_fixtures::object(version, kind, name).set("/metadata/labels/app", "w");
+    labelled.set("/spec", spec)
 }
 
 fn node(name: &str, ready: &str) -> Value {
@@ -24,17 +17,13 @@ fn node(name: &str, ready: &str) -> Value {
 }
 
 fn set(spec: Value) -> Value {
-    object(
-        "apps/v1",
-        "ReplicaSet",
-        "w",
-        json!({"replicas": 1, "selector": {}, "template": {"spec": spec}}),
-    )
+    let spec = json!({"replicas": 1, "selector": {}, "template": {"spec": spec}});
+    object("apps/v1", "ReplicaSet", "n/w", spec)
 }
 
 fn pod(name: &str, spec: Value, ready: &str) -> Value {
-    let mut pod = object("v1", "Pod", name, spec);
-    pod["metadata"]["ownerReferences"] = json!([{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "w", "uid": "w", "controller": true}]);
+    let mut pod = object("v1", "Pod", &format!("n/{name}"), spec);
+    pod["metadata"]["ownerReferences"] = owner("ReplicaSet", "w");
     pod["status"] = json!({"phase": "Running", "conditions": [{"type": "Ready", "status": ready}]});
     pod
 }
@@ -49,13 +38,7 @@ fn answers(changes: Vec<Value>) -> String {
         pod("p", json!({"nodeName": "a"}), "True"),
     ];
     for object in base.into_iter().chain(changes) {
-        let text = |at: &str| object.pointer(at).and_then(Value::as_str).unwrap_or("");
-        let kind = kinds::by_kind(text("/apiVersion"), text("/kind")).unwrap();
-        let (namespace, name) = (text("/metadata/namespace"), text("/metadata/name"));
-        let key = Key::new(&kind.descriptor().resource(), namespace, name);
-        let put = Transaction::default().put(key, pontoon_state::encode(&object).unwrap());
-        let outcome = store.propose(put).now_or_never().unwrap().unwrap();
-        assert!(outcome.committed().is_ok());
+        store.put(object);
     }
     let progress = spares(&store.view(), "a");
     let fails = replaceable(&store.view(), "a") == ["p"];
@@ -98,25 +81,22 @@ fn a_pod_without_a_spare_fails_only_if_its_replacement_can_run() {
         vec![set(json!({"nodeName": "a"}))],
         vec![with("nodeSelector", json!({"disk": "ssd"}))],
         vec![
-            with(
-                "volumes",
-                json!([{"name": "v", "persistentVolumeClaim": {"claimName": "c"}}]),
-            ),
+            with("volumes", json!([pvc_volume("c")])),
             object(
                 "v1",
                 "PersistentVolumeClaim",
-                "c",
+                "n/c",
                 json!({"volumeName": "v"}),
             ),
             object("v1", "PersistentVolume", "v", here),
         ],
         vec![
             webhook,
-            object("v1", "Service", "s", json!({"selector": {"app": "w"}})),
+            object("v1", "Service", "n/s", json!({"selector": {"app": "w"}})),
         ],
     ] {
         assert_eq!(answers(changes.clone()), "missing stays", "{changes:?}");
     }
-    let bare = object("v1", "Pod", "p", json!({"nodeName": "a"}));
+    let bare = object("v1", "Pod", "n/p", json!({"nodeName": "a"}));
     assert_eq!(answers(vec![bare]), "stays");
 }

@@ -3,9 +3,10 @@
 use super::steps;
 use super::steps::Verified;
 use super::*;
+use crate::tests::{bound, get, store_with};
 use futures::FutureExt as _;
-use pontoon_api::kinds;
 use pontoon_api::volume::{CLAIMS, VOLUMES};
+use pontoon_fixtures::{Edit as _, Store as _, object, owner, pvc_volume};
 use pontoon_objects::{Draft, Origin, Request, Stop, User};
 use pontoon_state::{Replica as _, Solo, Transaction};
 use pontoon_world::World;
@@ -17,29 +18,10 @@ struct Stage(Arc<Solo>);
 
 impl Stage {
     fn new() -> Self {
-        let stage = Self(Solo::new());
-        stage.put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}));
-        for name in ["a", "b", "c"] {
-            stage.put(json!({
-                "apiVersion": "v1", "kind": "Node", "spec": {"unschedulable": name == "a"},
-                "metadata": {"name": name, "labels": {"pontoon/local-volumes": "true", "name": name}},
-                "status": {
-                    "allocatable": {"pods": "9", "cpu": "1"},
-                    "conditions": [{"type": "Ready", "status": "True"}],
-                },
-            }));
-        }
-        stage
-    }
-
-    fn put(&self, mut object: Value) {
-        object["metadata"]["uid"] = object["metadata"]["name"].clone();
-        let text = |at: &str| object.pointer(at).and_then(Value::as_str).unwrap_or("");
-        let kind = kinds::by_kind(text("/apiVersion"), text("/kind")).unwrap();
-        let (namespace, name) = (text("/metadata/namespace"), text("/metadata/name"));
-        let key = Key::new(&kind.descriptor().resource(), namespace, name);
-        let put = Transaction::default().put(key, pontoon_state::encode(&object).unwrap());
-        assert!(self.commits(put));
+        Self(store_with("abc", |name| {
+            let labels = json!({"pontoon/local-volumes": "true", "name": name});
+            json!({"metadata": {"labels": labels}, "spec": {"unschedulable": name == "a"}})
+        }))
     }
 
     fn commits(&self, transaction: Transaction) -> bool {
@@ -48,47 +30,26 @@ impl Stage {
     }
 
     fn get(&self, resource: &str, name: &str) -> Value {
-        let view = self.0.view();
-        let found = ["n", ""].map(|namespace| view.get(&Key::new(resource, namespace, name)));
-        let found = found.into_iter().flatten().next();
-        found.map_or(Value::Null, |it| it.value().unwrap())
+        get(&self.0, resource, name)
     }
 
-    fn edit(&self, resource: &str, name: &str, change: impl FnOnce(&mut Value)) {
-        let mut object = self.get(resource, name);
-        change(&mut object);
-        self.put(object);
+    /// Sets the field at a JSON pointer of a stored object.
+    fn set(&self, resource: &str, name: &str, field: &str, value: impl Into<Value>) {
+        self.0.put(self.get(resource, name).set(field, value));
     }
 
     /// A claim with the volume `NAME-volume` on node `a`.
     fn claim(&self, name: &str) {
-        let volume = format!("{name}-volume");
-        self.put(json!({
-            "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-            "metadata": {"name": name, "namespace": "n"},
-            "spec": {"volumeName": volume}, "status": {"phase": "Bound"},
-        }));
-        self.put(json!({
-            "apiVersion": "v1", "kind": "PersistentVolume",
-            "metadata": {"name": volume, "labels": {"pontoon/node": "a"}},
-            "spec": {
-                "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"},
-                "claimRef": {"namespace": "n", "name": name, "uid": name},
-                "csi": {"driver": "local.pontoon", "volumeHandle": volume},
-                "persistentVolumeReclaimPolicy": "Delete",
-            },
-        }));
+        let [claim, volume] = bound(name, &format!("{name}-volume"));
+        self.0.put(claim.set("/status/phase", "Bound"));
+        let volume = volume.set("/spec/accessModes", ["ReadWriteOnce"]);
+        self.0.put(volume);
     }
 
     fn pod(&self, name: &str, claims: &[&str], mut spec: Value) {
-        let volume = |it| json!({"name": it, "persistentVolumeClaim": {"claimName": it}});
-        spec["volumes"] = claims.iter().map(volume).collect();
-        spec["nodeName"] = json!("a");
-        self.put(json!({
-            "apiVersion": "v1", "kind": "Pod", "spec": spec,
-            "metadata": {"name": name, "namespace": "n", "labels": {"app": "db"}},
-            "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
-        }));
+        spec["volumes"] = claims.iter().map(|it| pvc_volume(it)).collect();
+        let pod = object("v1", "Pod", &format!("n/{name}")).set("/metadata/labels/app", "db");
+        self.0.put(pod.set("/spec", spec).running_on("a"));
     }
 
     fn draft<T>(
@@ -136,6 +97,18 @@ impl Stage {
         moving.parts.into_iter().map(verified).collect()
     }
 
+    fn stop(&self) -> Result<(), String> {
+        self.run(|draft| steps::stop(draft, X))
+    }
+
+    fn hand_over(&self, copies: &[Verified]) -> Result<Move, String> {
+        self.run(|draft| steps::hand_over(draft, X, copies))
+    }
+
+    fn cordon(&self, node: &str, is_cordoned: bool) {
+        self.set("nodes", node, "/spec/unschedulable", is_cordoned);
+    }
+
     fn is_evicted(&self, pod: &str) -> bool {
         let pod = self.get("pods", pod);
         pod.is_null() || pod["metadata"]["deletionTimestamp"].is_string()
@@ -156,6 +129,12 @@ const X: &str = "x-volume";
 
 fn on(node: &str) -> Value {
     json!({"nodeSelector": {"name": node}})
+}
+
+/// The spec of a pod that takes most of a node, and needs time to stop.
+fn heavy() -> Value {
+    let main = json!({"name": "db", "resources": {"requests": {"cpu": "700m"}}});
+    json!({"containers": [main], "terminationGracePeriodSeconds": 30})
 }
 
 #[test]
@@ -186,7 +165,7 @@ fn a_selected_pod_without_a_node_takes_its_volume_along() {
     for name in ["x", "y"] {
         stage.claim(name);
         stage.pod(name, &[name], on("b"));
-        stage.edit("pods", name, |it| it["spec"]["nodeName"] = Value::Null);
+        stage.set("pods", name, "/spec/nodeName", Value::Null);
     }
     let order = StartMovesRequest {
         node: "a".into(),
@@ -221,7 +200,7 @@ fn the_moves_of_one_order_share_the_room_of_their_destination() {
     }
     let begin = |space: &str| {
         let capacity = json!({"pontoon/volume-space": space});
-        stage.edit("nodes", "b", |it| it["status"]["capacity"] = capacity);
+        stage.set("nodes", "b", "/status/capacity", capacity);
         stage.begin(&["x", "y"])
     };
     let refused = begin("1500Mi").unwrap_err();
@@ -233,10 +212,10 @@ fn the_moves_of_one_order_share_the_room_of_their_destination() {
 fn all_claims_get_their_copies_in_one_transaction_after_the_stop() {
     let stage = Stage::moving();
     let copies = stage.attempt();
-    let hand_over = || stage.run(|draft| steps::hand_over(draft, X, &copies));
+    let hand_over = || stage.hand_over(&copies);
     assert!(hand_over().is_err(), "its pod runs");
     assert!(!stage.is_evicted("db"));
-    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    stage.stop().unwrap();
     assert!(stage.is_evicted("db"));
     assert_eq!(
         stage.get(CLAIMS, "y")["status"]["conditions"][0]["reason"],
@@ -259,27 +238,23 @@ fn the_copies_of_an_attempt_that_was_cut_at_any_step_are_never_used() {
         let stage = Stage::moving();
         let cut = stage.attempt();
         if is_stopped {
-            stage.run(|draft| steps::stop(draft, X)).unwrap();
+            stage.stop().unwrap();
         }
         let fresh = stage.attempt();
         assert!(stage.get(VOLUMES, &cut[0].name).is_null());
-        stage.run(|draft| steps::stop(draft, X)).unwrap();
-        assert!(stage.run(|draft| steps::hand_over(draft, X, &cut)).is_err());
-        stage
-            .run(|draft| steps::hand_over(draft, X, &fresh))
-            .unwrap();
+        stage.stop().unwrap();
+        assert!(stage.hand_over(&cut).is_err());
+        stage.hand_over(&fresh).unwrap();
     }
 }
 
 #[test]
 fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
     let stage = Stage::moving();
-    let cordon =
-        |node, is: bool| stage.edit("nodes", node, |it| it["spec"]["unschedulable"] = json!(is));
     let node_of = |copies: &[Verified]| {
         stage.get(VOLUMES, &copies[0].name)["metadata"]["labels"]["pontoon/node"].take()
     };
-    cordon("b", true);
+    stage.cordon("b", true);
     let first = stage.attempt();
     assert_eq!(node_of(&first), "b", "the pod selects it");
     stage.pod(
@@ -289,16 +264,12 @@ fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
     );
     assert_eq!(node_of(&stage.attempt()), "c");
     assert!(node_of(&first).is_null());
-    stage.run(|draft| steps::stop(draft, X)).unwrap();
-    assert!(
-        stage
-            .run(|draft| steps::hand_over(draft, X, &first))
-            .is_err()
-    );
+    stage.stop().unwrap();
+    assert!(stage.hand_over(&first).is_err());
     let second = stage.attempt();
     let hand_over = || stage.draft(|draft| steps::hand_over(draft, X, &second));
     let (_, late) = hand_over().unwrap();
-    cordon("c", true);
+    stage.cordon("c", true);
     assert!(!stage.commits(late));
     assert!(hand_over().is_ok(), "no other node is open");
     let order = StartMovesRequest {
@@ -311,7 +282,7 @@ fn a_move_leaves_a_cordoned_destination_if_another_node_suits() {
             .unwrap_err()
             .contains("moving from node a to node c")
     );
-    cordon("b", false);
+    stage.cordon("b", false);
     assert_eq!(drain().unwrap(), []);
     assert!(hand_over().unwrap_err().contains("node c was cordoned"));
     assert_eq!(node_of(&stage.attempt()), "b");
@@ -326,20 +297,14 @@ fn stopped_pods_that_no_longer_fit_their_destination_go_elsewhere_or_the_move_sa
         ("/status/allocatable/cpu", json!("500m"), "Insufficient cpu"),
     ] {
         let stage = Stage::moving();
-        let main = json!({"name": "db", "resources": {"requests": {"cpu": "700m"}}});
-        let spec = json!({"containers": [main], "terminationGracePeriodSeconds": 30});
-        stage.pod("db", &["x", "y"], spec);
-        let close = |node| {
-            stage.edit("nodes", node, |it| {
-                *it.pointer_mut(field).unwrap() = value.clone();
-            });
-        };
+        stage.pod("db", &["x", "y"], heavy());
+        let close = |node| stage.set("nodes", node, field, value.clone());
         let hand_over = |copies: &[Verified]| {
             let drafted = stage.draft(|draft| steps::hand_over(draft, X, copies));
             drafted.map(|(done, _)| (done.to, done.problem))
         };
         let first = stage.attempt();
-        stage.run(|draft| steps::stop(draft, X)).unwrap();
+        stage.stop().unwrap();
         close("b");
         assert!(hand_over(&first).is_err(), "{why}");
         let second = stage.attempt();
@@ -356,15 +321,10 @@ fn a_move_counts_the_pods_that_another_brings_at_each_of_its_stages() {
     let stage = Stage::new();
     for name in ["x", "y"] {
         stage.claim(name);
-        let main = json!({"name": "db", "resources": {"requests": {"cpu": "700m"}}});
-        stage.pod(
-            name,
-            &[name],
-            json!({"containers": [main], "terminationGracePeriodSeconds": 30}),
-        );
+        stage.pod(name, &[name], heavy());
     }
     stage.begin(&["x", "y"]).unwrap();
-    stage.edit("nodes", "c", |it| it["spec"]["unschedulable"] = json!(true));
+    stage.cordon("c", true);
     stage.run(|draft| steps::attempt(draft, X, "b")).unwrap();
     let y_waits = || {
         let y = stage.run(|draft| steps::attempt(draft, Y, "c")).unwrap();
@@ -376,11 +336,9 @@ fn a_move_counts_the_pods_that_another_brings_at_each_of_its_stages() {
     };
     y_waits();
     let copies = stage.attempt();
-    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    stage.stop().unwrap();
     y_waits();
-    stage
-        .run(|draft| steps::hand_over(draft, X, &copies))
-        .unwrap();
+    stage.hand_over(&copies).unwrap();
     y_waits();
 }
 
@@ -403,7 +361,7 @@ fn waiting_moves_do_not_hold_up_those_of_another_node() {
 fn a_hand_over_that_is_on_its_way_loses_against_an_abandonment() {
     let stage = Stage::moving();
     let copies = stage.attempt();
-    stage.run(|draft| steps::stop(draft, X)).unwrap();
+    stage.stop().unwrap();
     let late = stage.draft(|draft| steps::hand_over(draft, X, &copies));
     stage.run(|draft| steps::abandon(draft, X, "why")).unwrap();
     assert!(!stage.commits(late.unwrap().1));
@@ -425,9 +383,9 @@ fn nothing_is_handed_over_after_a_change_that_could_have_let_a_pod_in() {
     for (resource, name, field, value) in changes {
         let stage = Stage::moving();
         let copies = stage.attempt();
-        stage.run(|draft| steps::stop(draft, X)).unwrap();
-        stage.edit(resource, name, |it| *it.pointer_mut(field).unwrap() = value);
-        let handed = stage.run(|draft| steps::hand_over(draft, X, &copies));
+        stage.stop().unwrap();
+        stage.set(resource, name, field, value);
+        let handed = stage.hand_over(&copies);
         assert!(handed.is_err(), "{field}");
     }
 }
@@ -437,21 +395,17 @@ fn pods_stop_together_and_only_within_their_budget_and_with_room_at_the_destinat
     let stage = Stage::moving();
     stage.pod("sharer", &["y"], json!({}));
     let stop = |least: u8| {
-        stage.put(json!({
-            "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
-            "metadata": {"name": "db", "namespace": "n"},
-            "spec": {"minAvailable": least, "selector": {"matchLabels": {"app": "db"}}},
-        }));
-        stage.run(|draft| steps::stop(draft, X))
+        let spec = json!({"minAvailable": least, "selector": {"matchLabels": {"app": "db"}}});
+        let budget = object("policy/v1", "PodDisruptionBudget", "n/db");
+        stage.0.put(budget.set("/spec", spec));
+        stage.stop()
     };
     assert!(stop(2).unwrap_err().contains("needs 2 healthy pods"));
     assert!(stop(1).unwrap_err().contains("2 pods must stop together"));
-    stage.edit("nodes", "b", |it| it["spec"]["unschedulable"] = json!(true));
+    stage.cordon("b", true);
     assert!(stop(0).unwrap_err().contains("unschedulable"));
     assert!(!stage.is_evicted("db") && !stage.is_evicted("sharer"));
-    stage.edit("nodes", "b", |it| {
-        it["spec"]["unschedulable"] = json!(false)
-    });
+    stage.cordon("b", false);
     stop(0).unwrap();
     assert!(stage.is_evicted("db") && stage.is_evicted("sharer"));
 }
@@ -461,21 +415,18 @@ fn a_move_evicts_no_pod_until_its_destination_has_the_images_or_that_is_waived()
     use pontoon_objects::internal::prefetch::{Prefetch, State};
     for last in [State::Done(vec!["b".into()]), State::Waived] {
         let stage = Stage::moving();
-        stage.edit("nodes", "b", |it| {
-            it["status"]["declaredFeatures"] = json!(["ImagePrefetch"]);
-        });
-        stage.edit("pods", "db", |it| {
-            it["spec"]["containers"] = json!([{"name": "db", "image": "db"}]);
-            it["metadata"]["ownerReferences"] = json!([
-                {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "s", "uid": "s", "controller": true},
-            ]);
-        });
+        stage.set("nodes", "b", "/status/declaredFeatures", ["ImagePrefetch"]);
+        let (containers, owners) = (
+            json!([{"name": "db", "image": "db"}]),
+            owner("StatefulSet", "s"),
+        );
+        stage.set("pods", "db", "/spec/containers", containers);
+        stage.set("pods", "db", "/metadata/ownerReferences", owners);
         stage.attempt();
         let stop_at = |state| {
             let (record, _) = Prefetch::find(&stage.0.view(), "db").unwrap();
-            let form = Prefetch { state, ..record }.encoded("db");
-            assert!(stage.commits(Transaction::default().put(Prefetch::key("db"), form)));
-            stage.run(|draft| steps::stop(draft, X))
+            stage.0.put_record("db", &Prefetch { state, ..record });
+            stage.stop()
         };
         assert!(
             stop_at(State::Pulling)

@@ -33,9 +33,7 @@ fn a_healthy_volume_and_the_notes_of_strangers_cause_no_write() {
 fn two_nodes_make_a_healthy_volume_and_one_makes_none() {
     let summary = Stage::serving("ab").summary();
     assert_eq!((summary.copies, summary.degraded_since), (2, None));
-    let stage = Stage::new("a");
-    stage.local_volume("x");
-    stage.annotate("x", REPLICATE, "2");
+    let stage = Stage::converting("a");
     assert!(stage.summary().refusal.unwrap().contains("needs two nodes"));
 }
 
@@ -78,9 +76,7 @@ fn a_failover_moves_the_volume_and_removes_its_pod_before_the_node_is_suspected(
 #[test]
 fn the_best_candidate_has_a_few_seconds_to_report() {
     let stage = Stage::serving("abc");
-    stage.edit("nodes", "b", |it| {
-        it["status"]["allocatable"]["pods"] = json!("0")
-    });
+    stage.set("nodes", "b", "/status/allocatable/pods", "0");
     stage.report("x", "bb", Expired);
     assert_eq!(stage.summary().primary, None);
     stage.wait(3);
@@ -104,7 +100,7 @@ fn only_force_takes_a_pod_from_its_local_volume() {
 #[test]
 fn a_lost_replica_is_replaced_late_and_retired_after_the_rebuild() {
     let stage = Stage::serving("abcd");
-    stage.edit("nodes", "c", |it| it["status"]["conditions"] = json!([]));
+    stage.set("nodes", "c", "/status/conditions", json!([]));
     stage.sync("x", "ab");
     stage.wait(599);
     assert_eq!(stage.replicas("x"), "abc");
@@ -149,7 +145,7 @@ fn a_switchover_evicts_gracefully_and_the_other_volume_of_the_pod_follows() {
 #[test]
 fn a_cordon_switches_over_once_the_pod_has_left() {
     let stage = Stage::serving("abc");
-    stage.edit("nodes", "a", |it| it["spec"]["unschedulable"] = json!(true));
+    stage.set("nodes", "a", "/spec/unschedulable", true);
     assert_eq!(stage.config("x").phase, Phase::Serving);
     stage.delete("pods", "n", "db");
     assert_eq!(stage.config("x").phase, Phase::Stopping);
@@ -182,10 +178,7 @@ fn the_primary_is_deleted_after_the_secondaries() {
     let is_ordered = || crate::orders::order(&stage.store.view(), "a", &key).is_some();
     stage.delete(CLAIMS, "n", "x");
     assert!(!stage.is_retired("b"), "undo can bring the PVC back");
-    stage.edit(VOLUMES, "x", |it| {
-        it["metadata"]["deletionTimestamp"] = json!("2027-01-01T00:00:00Z");
-        it["status"]["phase"] = json!("Released");
-    });
+    stage.release();
     assert!(stage.is_retired("b") && !stage.is_retired("a"));
     stage.tell("x", "b", ReplicaNote::Deleted);
     assert!(!is_ordered());
@@ -221,10 +214,7 @@ fn a_restored_cluster_deletes_nothing_before_all_replicas_report() {
     let stage = Stage::serving("abc");
     stage.restore();
     stage.delete(CLAIMS, "n", "x");
-    stage.edit(VOLUMES, "x", |it| {
-        it["metadata"]["deletionTimestamp"] = json!("2027-01-01T00:00:00Z");
-        it["status"]["phase"] = json!("Released");
-    });
+    stage.release();
     stage.report("x", "bc", Connected);
     assert!(!stage.is_retired("b"));
     stage.report("x", "a", Primary(None));
@@ -283,9 +273,7 @@ fn a_directory_is_replicated_once_its_node_reports_an_image() {
 
 #[test]
 fn a_source_that_is_in_use_is_no_primary() {
-    let stage = Stage::new("ab");
-    stage.local_volume("x");
-    stage.annotate("x", REPLICATE, "2");
+    let stage = Stage::converting("ab");
     stage.tell("x", "a", ReplicaNote::InUse);
     assert!(stage.summary().primary.is_none() && stage.summary().replicas["a"].error.is_some());
 }
@@ -315,9 +303,7 @@ fn a_local_volume_needs_no_plan() {
 
 #[test]
 fn a_third_replica_waits_for_a_switchover_and_the_summary_says_so() {
-    let stage = Stage::new("abc");
-    stage.local_volume("x");
-    stage.annotate("x", REPLICATE, "2");
+    let stage = Stage::converting("abc");
     stage.report("x", "a", Stopped);
     stage.report("x", "a", Primary(None));
     stage.sync("x", "ab");
@@ -399,9 +385,7 @@ fn pods_that_need_each_other_switch_over_to_a_node_that_takes_both() {
 #[test]
 fn a_finalizer_keeps_a_former_pod_as_failed() {
     let stage = Stage::serving("abc");
-    stage.edit("pods", "db", |it| {
-        it["metadata"]["finalizers"] = json!(["example.com/hold"]);
-    });
+    stage.set("pods", "db", "/metadata/finalizers", ["example.com/hold"]);
     stage.report("x", "bb", Expired);
     stage.wait(60);
     assert_eq!(stage.get("pods", "db")["status"]["phase"], "Failed");
@@ -410,7 +394,7 @@ fn a_finalizer_keeps_a_former_pod_as_failed() {
 #[test]
 fn a_drain_waits_for_the_end_of_a_pod_and_not_for_its_finalizer() {
     let stage = Stage::serving("abc");
-    stage.edit("nodes", "a", |it| it["spec"]["unschedulable"] = json!(true));
+    stage.set("nodes", "a", "/spec/unschedulable", true);
     for (phase, expected) in [("Running", Phase::Serving), ("Succeeded", Phase::Stopping)] {
         stage.edit("pods", "db", |it| {
             it["metadata"]["finalizers"] = json!(["example.com/hold"]);
@@ -431,9 +415,7 @@ fn only_a_conversion_without_an_image_can_be_withdrawn() {
         ReplicatedVolume::get(&stage.store.view(), "x").is_none()
     };
     assert!(!withdraws(&Stage::serving("ab"), ReplicaNote::NoImage));
-    let stage = Stage::new("ab");
-    stage.local_volume("x");
-    stage.annotate("x", REPLICATE, "2");
+    let stage = Stage::converting("ab");
     assert!(!withdraws(&stage, ReplicaNote::Failed("no answer".into())));
     assert!(withdraws(&stage, ReplicaNote::NoImage));
     for resource in [VOLUMES, CLAIMS] {

@@ -3,17 +3,17 @@
 use crate::replicas::images::PullResults;
 use crate::replicas::workload::Capacity;
 use crate::replicas::{assignment, notes, plan, request};
-use futures::FutureExt as _;
-use pontoon_api::kinds;
+use crate::tests::{bound, get, store_with};
 use pontoon_api::volume::VOLUMES;
+use pontoon_fixtures::{Edit as _, Store as _, object, owner, pvc_volume};
 use pontoon_objects::internal::replication::{ReplicatedVolume, distrust};
 use pontoon_objects::internal::restored::batches;
 use pontoon_objects::{Draft, Stop};
 use pontoon_replication::internal::{
-    Activity, Config, Incarnation, NODE_REPLICATES, Note, Position, Progress, Proposal,
+    Activity, Config, Incarnation, NODE_REPLICATES, Note, Position, Progress, Proposal, REPLICATE,
     ReplicaNote, ReplicaState, Report, SUMMARY, Summary,
 };
-use pontoon_state::{Key, Replica as _, Solo, Transaction};
+use pontoon_state::{Key, Replica as _, Solo};
 use pontoon_world::World;
 use serde_json::{Value, json};
 use std::cell::Cell;
@@ -27,23 +27,11 @@ pub(super) struct Stage {
 
 impl Stage {
     pub(super) fn new(nodes: &str) -> Self {
-        let stage = Self {
-            store: Solo::new(),
+        let more = json!({"metadata": {"labels": {NODE_REPLICATES: "true"}}, "status": {"capacity": {"pontoon/volume-space": "3Gi"}}});
+        Self {
+            store: store_with(nodes, |_| more.clone()),
             now: Cell::new(1_800_000_000),
-        };
-        stage.put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}}));
-        for name in nodes.chars() {
-            stage.put(json!({
-                "apiVersion": "v1", "kind": "Node",
-                "metadata": {"name": name, "labels": {NODE_REPLICATES: "true"}},
-                "status": {
-                    "allocatable": {"pods": "9", "cpu": "1"},
-                    "capacity": {"pontoon/volume-space": "3Gi"},
-                    "conditions": [{"type": "Ready", "status": "True"}],
-                },
-            }));
         }
-        stage
     }
 
     /// With the healthy volume `x` and its pod on node `a`.
@@ -54,23 +42,19 @@ impl Stage {
         stage
     }
 
+    /// With the local volume `x`, for which two replicas were just asked.
+    pub(super) fn converting(nodes: &str) -> Self {
+        let stage = Self::new(nodes);
+        stage.local_volume("x");
+        stage.annotate("x", REPLICATE, "2");
+        stage
+    }
+
     pub(super) fn local_volume(&self, name: &str) {
-        self.put(json!({
-            "apiVersion": "v1", "kind": "PersistentVolumeClaim",
-            "metadata": {"name": name, "namespace": "n"}, "spec": {"volumeName": name},
-        }));
-        self.put(json!({
-            "apiVersion": "v1", "kind": "PersistentVolume",
-            "metadata": {
-                "name": name, "labels": {"pontoon/node": "a"}, "finalizers": ["pontoon/local-data"],
-                "annotations": {"pontoon/bytes": "1073741824"},
-            },
-            "spec": {
-                "capacity": {"storage": "1Gi"}, "persistentVolumeReclaimPolicy": "Delete",
-                "claimRef": {"namespace": "n", "name": name, "uid": name},
-                "csi": {"driver": "local.pontoon", "volumeHandle": name},
-            },
-        }));
+        let [claim, volume] = bound(name, name);
+        let made = json!({"finalizers": ["pontoon/local-data"], "annotations": {"pontoon/bytes": "1073741824"}});
+        self.put(claim);
+        self.put(volume.with(json!({"metadata": made})));
     }
 
     pub(super) fn replicate(&self, name: &str) {
@@ -82,36 +66,25 @@ impl Stage {
     }
 
     pub(super) fn pod(&self, claims: &str, node: Option<&str>) {
-        let volume = |it: char| json!({"name": it, "persistentVolumeClaim": {"claimName": it}});
-        let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "uid": "set", "controller": true});
-        let mut spec = json!({"containers": [], "terminationGracePeriodSeconds": 30});
-        spec["volumes"] = claims.chars().map(volume).collect();
-        if let Some(node) = node {
-            spec["nodeName"] = json!(node);
-        }
-        self.put(json!({
-            "apiVersion": "v1", "kind": "Pod", "spec": spec, "status": {"phase": "Pending"},
-            "metadata": {"name": "db", "namespace": "n", "ownerReferences": [owner]},
-        }));
+        let volumes: Value = claims
+            .chars()
+            .map(|it| pvc_volume(&it.to_string()))
+            .collect();
+        let owners = owner("StatefulSet", "db").set("/0/uid", "set");
+        self.put(object("v1", "Pod", "n/db").with(json!({
+    "metadata": {"ownerReferences": owners}, "status": {"phase": "Pending"},
+    "spec": {"containers": [], "terminationGracePeriodSeconds": 30, "volumes": volumes, "nodeName": node},
+})));
     }
 
     pub(super) fn restore(&self) {
         for transaction in batches(distrust(&self.store.view())) {
-            self.commit(transaction);
+            self.store.commit(transaction);
         }
     }
 
-    pub(super) fn commit(&self, transaction: Transaction) {
-        let outcome = self.store.propose(transaction).now_or_never();
-        outcome.unwrap().unwrap().committed().unwrap();
-    }
-
     pub(super) fn get(&self, resource: &str, name: &str) -> Value {
-        let view = self.store.view();
-        let found = view
-            .find(resource, "n", name)
-            .or(view.find(resource, "", name));
-        found.map_or(Value::Null, |it| it.value().unwrap())
+        get(&self.store, resource, name)
     }
 
     pub(super) fn edit(&self, resource: &str, name: &str, change: impl FnOnce(&mut Value)) {
@@ -121,14 +94,27 @@ impl Stage {
         self.wait(0);
     }
 
+    /// Sets the field at a JSON pointer of a stored object.
+    pub(super) fn set(&self, resource: &str, name: &str, field: &str, value: impl Into<Value>) {
+        self.edit(resource, name, |it| *it = it.take().set(field, value));
+    }
+
     pub(super) fn annotate(&self, volume: &str, name: &str, value: &str) {
         self.edit(VOLUMES, volume, |it| {
             it["metadata"]["annotations"][name] = json!(value)
         });
     }
 
+    /// Marks the volume `x` as deleted and released.
+    pub(super) fn release(&self) {
+        self.edit(VOLUMES, "x", |it| {
+            it["metadata"]["deletionTimestamp"] = json!("2027-01-01T00:00:00Z");
+            it["status"]["phase"] = json!("Released");
+        });
+    }
+
     pub(super) fn delete(&self, resource: &str, namespace: &str, name: &str) {
-        self.commit(Transaction::default().delete(Key::new(resource, namespace, name)));
+        self.store.remove(Key::new(resource, namespace, name));
         self.wait(0);
     }
 
@@ -139,7 +125,7 @@ impl Stage {
         let result = step(&mut draft).unwrap();
         let transaction = draft.finish().unwrap();
         if !transaction.writes.is_empty() {
-            self.commit(transaction);
+            self.store.commit(transaction);
         }
         result
     }
@@ -217,11 +203,7 @@ impl Stage {
 
     pub(super) fn put(&self, mut object: Value) {
         object["metadata"]["uid"] = object["metadata"]["name"].clone();
-        let text = |at: &str| object.pointer(at).and_then(Value::as_str).unwrap_or("");
-        let kind = kinds::by_kind(text("/apiVersion"), text("/kind")).unwrap();
-        let (namespace, name) = (text("/metadata/namespace"), text("/metadata/name"));
-        let key = Key::new(&kind.descriptor().resource(), namespace, name);
-        self.commit(Transaction::default().put(key, pontoon_state::encode(&object).unwrap()));
+        self.store.put(object);
     }
 }
 
