@@ -149,13 +149,11 @@ fn endpoints(slice: &EndpointSlice, publish_all: bool) -> impl Iterator<Item = E
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use pontoon_fixtures::typed;
     use serde_json::json;
 
     fn service(spec: serde_json::Value) -> Service {
-        serde_json::from_value(
-            json!({ "metadata": { "name": "web", "namespace": "shop" }, "spec": spec }),
-        )
-        .unwrap()
+        typed(json!({ "metadata": { "name": "web", "namespace": "shop" }, "spec": spec }))
     }
 
     #[test]
@@ -168,7 +166,7 @@ mod tests {
 
     #[test]
     fn an_endpoint_that_is_not_ready_is_left_out_unless_the_service_publishes_all() {
-        let slice: EndpointSlice = serde_json::from_value(json!({
+        let slice: EndpointSlice = typed(json!({
             "addressType": "IPv4",
             "metadata": { "name": "web-1" },
             "ports": [{ "name": "http", "port": 8080 }, { "port": 9 }],
@@ -177,8 +175,7 @@ mod tests {
                 { "addresses": ["10.244.0.3"], "conditions": { "ready": false } },
                 { "addresses": ["10.244.0.4"] },
             ],
-        }))
-        .unwrap();
+        }));
         let entry = Entry::read(&service(json!({ "clusterIP": "None" })), [&slice]).unwrap();
         assert_eq!(entry.address, Address::Headless);
         assert_eq!(entry.endpoints.len(), 2);
@@ -199,7 +196,7 @@ mod tests {
         let spec = json!({ "clusterIP": "10.96.0.20", "clusterIPs": ["10.96.0.20"],
             "ports": [{ "port": 80 }, { "name": "dns", "port": 53, "protocol": "UDP" }] });
         let slice = json!({"addressType": "IPv4", "endpoints": [{"addresses": ["10.244.0.2"]}]});
-        let (service, slice) = (service(spec), serde_json::from_value(slice).unwrap());
+        let (service, slice) = (service(spec), typed(slice));
         let entry = Entry::read(&service, [&slice]).unwrap();
         assert_eq!(
             entry.address,

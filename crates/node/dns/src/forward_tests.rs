@@ -7,6 +7,10 @@ fn name() -> Name {
     Name::from_ascii("www.example.com.").unwrap()
 }
 
+async fn ask(forwarder: &Forwarder) -> Result<Answer, ForwardError> {
+    forwarder.resolve(&name(), RecordType::A).await
+}
+
 /// An upstream server on a port of its own that answers with what `make` makes of each question,
 /// and counts them.
 async fn upstream(
@@ -48,7 +52,7 @@ fn reply(question: &Message, ttl: u32) -> Message {
 async fn an_answer_is_remembered_and_grows_old() {
     let (server, count) = upstream(|question| vec![reply(question, 300)]).await;
     let forwarder = Forwarder::new(vec![server]);
-    let first = forwarder.resolve(&name(), RecordType::A).await.unwrap();
+    let first = ask(&forwarder).await.unwrap();
     assert_eq!(first.answers[0].data, RData::A(A::new(192, 0, 2, 7)));
     let upper = Name::from_ascii("WWW.example.COM.").unwrap();
     let again = forwarder.resolve(&upper, RecordType::A).await.unwrap();
@@ -61,7 +65,7 @@ async fn an_answer_of_no_lifetime_is_not_remembered() {
     let (server, count) = upstream(|question| vec![reply(question, 0)]).await;
     let forwarder = Forwarder::new(vec![server]);
     for _ in 0..2 {
-        forwarder.resolve(&name(), RecordType::A).await.unwrap();
+        ask(&forwarder).await.unwrap();
     }
     assert_eq!(count.load(Ordering::Relaxed), 2);
 }
@@ -82,10 +86,7 @@ async fn a_forged_answer_is_passed_over_for_the_true_one() {
         vec![wrong_id, wrong_name, truth]
     })
     .await;
-    let answer = Forwarder::new(vec![server])
-        .resolve(&name(), RecordType::A)
-        .await
-        .unwrap();
+    let answer = ask(&Forwarder::new(vec![server])).await.unwrap();
     assert_eq!(answer.answers[0].data, RData::A(A::new(192, 0, 2, 9)));
 }
 
@@ -97,10 +98,7 @@ async fn the_second_server_is_asked_when_the_first_is_not_there() {
         .local_addr()
         .unwrap();
     let (server, _) = upstream(|question| vec![reply(question, 60)]).await;
-    Forwarder::new(vec![closed, server])
-        .resolve(&name(), RecordType::A)
-        .await
-        .unwrap();
+    ask(&Forwarder::new(vec![closed, server])).await.unwrap();
 }
 
 #[tokio::test]
@@ -120,18 +118,15 @@ async fn too_many_questions_fail_at_once() {
         .acquire_many(u32::try_from(FORWARDS_COUNT).unwrap())
         .await
         .unwrap();
-    let error = forwarder.resolve(&name(), RecordType::A).await.unwrap_err();
+    let error = ask(&forwarder).await.unwrap_err();
     assert!(matches!(error, ForwardError::Busy { .. }), "{error}");
 }
 
-#[test]
-fn the_memory_is_bounded_and_forgets_the_oldest() {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .build()
-        .unwrap();
-    let _inside = runtime.enter();
+#[tokio::test]
+async fn the_memory_is_bounded_and_forgets_the_oldest() {
     let mut memory = Memory::default();
     let owner = |index: usize| Name::from_ascii(format!("n{index}.example.")).unwrap();
+    let key = |index| (LowerName::new(&owner(index)), RecordType::A);
     for index in 0..CACHE_COUNT + 10 {
         let record = Record::from_rdata(owner(index), 60, RData::A(A::new(192, 0, 2, 7)));
         let answer = Answer {
@@ -140,19 +135,11 @@ fn the_memory_is_bounded_and_forgets_the_oldest() {
             authorities: vec![],
             additionals: vec![],
         };
-        memory.remember((LowerName::new(&owner(index)), RecordType::A), &answer);
+        memory.remember(key(index), &answer);
     }
     assert_eq!(memory.answers.len(), CACHE_COUNT);
-    assert!(
-        memory
-            .recall(&(LowerName::new(&owner(3)), RecordType::A))
-            .is_none()
-    );
-    assert!(
-        memory
-            .recall(&(LowerName::new(&owner(CACHE_COUNT)), RecordType::A))
-            .is_some()
-    );
+    assert!(memory.recall(&key(3)).is_none());
+    assert!(memory.recall(&key(CACHE_COUNT)).is_some());
 }
 
 #[test]
@@ -177,11 +164,11 @@ async fn other_servers_are_asked_as_soon_as_the_node_has_them() {
     let (second, count) = upstream(|question| vec![reply(question, 300)]).await;
     let source = Arc::new(Changing(Mutex::new(Vec::new())));
     let forwarder = Forwarder::following(source.clone());
-    let error = forwarder.resolve(&name(), RecordType::A).await.unwrap_err();
+    let error = ask(&forwarder).await.unwrap_err();
     assert!(matches!(error, ForwardError::NoUpstream), "{error}");
     for servers in [vec![first], vec![second]] {
         *source.0.lock() = servers;
-        forwarder.resolve(&name(), RecordType::A).await.unwrap();
+        ask(&forwarder).await.unwrap();
     }
     assert_eq!(count.load(Ordering::Relaxed), 1);
 }
@@ -204,13 +191,13 @@ async fn silent_servers_are_left_out_until_they_answer_again() {
     servers.push(upstream(|question| vec![reply(question, 0)]).await.0);
     let forwarder = Forwarder::new(servers);
     for _ in 0..5 {
-        forwarder.resolve(&name(), RecordType::A).await.unwrap();
+        ask(&forwarder).await.unwrap();
         assert_eq!(questions.load(Ordering::Relaxed), 2);
     }
     awake.store(true, Ordering::Relaxed);
     let returns = async {
         while questions.load(Ordering::Relaxed) == 2 {
-            forwarder.resolve(&name(), RecordType::A).await.unwrap();
+            ask(&forwarder).await.unwrap();
         }
     };
     timeout(Duration::from_secs(60), returns).await.unwrap();

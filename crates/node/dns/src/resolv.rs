@@ -260,11 +260,12 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    fn cluster() -> ClusterDns {
-        ClusterDns {
+    fn for_shop(policy: Policy, node: &ResolvConf, pod: &PodDnsConfig) -> ResolvConf {
+        let cluster = ClusterDns {
             server: "10.96.0.10".parse().unwrap(),
             domain: "cluster.local".to_owned(),
-        }
+        };
+        ResolvConf::for_pod(policy, "shop", &cluster, node, pod)
     }
 
     fn node() -> ResolvConf {
@@ -275,13 +276,7 @@ mod tests {
 
     #[test]
     fn a_pod_of_cluster_first_searches_the_cluster_and_then_the_nodes_domains() {
-        let conf = ResolvConf::for_pod(
-            Policy::ClusterFirst,
-            "shop",
-            &cluster(),
-            &node(),
-            &PodDnsConfig::default(),
-        );
+        let conf = for_shop(Policy::ClusterFirst, &node(), &PodDnsConfig::default());
         assert_eq!(
             conf.render(),
             "search shop.svc.cluster.local svc.cluster.local cluster.local corp.example lab.example\n\
@@ -301,13 +296,7 @@ mod tests {
 
     #[test]
     fn a_pod_of_default_has_what_the_node_has() {
-        let conf = ResolvConf::for_pod(
-            Policy::Default,
-            "shop",
-            &cluster(),
-            &node(),
-            &PodDnsConfig::default(),
-        );
+        let conf = for_shop(Policy::Default, &node(), &PodDnsConfig::default());
         assert_eq!(
             conf.render(),
             "search corp.example lab.example\nnameserver 192.0.2.53\noptions edns0\n"
@@ -348,15 +337,9 @@ mod tests {
                 ("rotate".to_owned(), None),
             ],
         };
-        let none = ResolvConf::for_pod(Policy::None, "shop", &cluster(), &node(), &pod);
+        let none = for_shop(Policy::None, &node(), &pod);
         assert_eq!(none.nameservers.len(), 2);
-        let conf = ResolvConf::for_pod(
-            Policy::ClusterFirst,
-            "shop",
-            &cluster(),
-            &ResolvConf::default(),
-            &pod,
-        );
+        let conf = for_shop(Policy::ClusterFirst, &ResolvConf::default(), &pod);
         assert_eq!(
             conf.render(),
             "search shop.svc.cluster.local svc.cluster.local cluster.local mine.example\n\
@@ -384,7 +367,7 @@ mod tests {
                 .collect(),
             options: Vec::new(),
         };
-        let conf = ResolvConf::for_pod(Policy::None, "shop", &cluster(), &node(), &pod);
+        let conf = for_shop(Policy::None, &node(), &pod);
         assert_eq!(conf.nameservers.len(), UPSTREAMS_COUNT);
         assert!(conf.searches.len() < SEARCHES_COUNT);
         assert!(conf.render().lines().next().unwrap().len() <= "search ".len() + SEARCH_LIST_BYTES);

@@ -496,4 +496,4 @@ fn reverse_address(name: &LowerName) -> Option<IpAddr> {
 
 #[cfg(test)]
 #[path = "zone_tests.rs"]
-mod tests;
+pub(crate) mod tests;

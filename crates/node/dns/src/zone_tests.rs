@@ -1,19 +1,29 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
 use crate::entry::{Address, Endpoint, Port};
+use hickory_proto::rr::RecordType::{A, AAAA, CNAME, NS, PTR, SOA, SRV, TXT};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-fn zone() -> Zone {
-    Zone::new(&Origin {
+/// The zone of `cluster.local`, which has the reverse names of these networks.
+pub(crate) fn zone_of(networks: &[(&str, u8)]) -> Zone {
+    let network = |(ip, bits): &(&str, u8)| (ip.parse().unwrap(), *bits);
+    let origin = Origin {
         domain: "cluster.local".to_owned(),
         server: "10.96.0.10".parse().unwrap(),
-        networks: vec![
-            ("10.96.0.0".parse().unwrap(), 16),
-            ("10.244.0.0".parse().unwrap(), 16),
-        ],
-    })
-    .unwrap()
+        networks: networks.iter().map(network).collect(),
+    };
+    Zone::new(&origin).unwrap()
+}
+
+fn zone() -> Zone {
+    zone_of(&[("10.96.0.0", 16), ("10.244.0.0", 16)])
+}
+
+fn zone_with(entry: &Entry) -> Zone {
+    let mut zone = zone();
+    zone.upsert(entry).unwrap();
+    zone
 }
 
 fn port(name: &str, protocol: &str, number: u16) -> Port {
@@ -54,17 +64,12 @@ fn find(zone: &Zone, name: &str, kind: RecordType) -> String {
     let name = LowerName::new(&Name::from_ascii(name).unwrap());
     match zone.find(&name, kind) {
         Found::Records(set) => {
-            assert!(set.records.iter().all(|record| record.ttl == TTL_SECONDS));
-            assert!(
-                set.records
-                    .iter()
-                    .all(|record| LowerName::new(&record.name) == name)
-            );
-            let mut texts: Vec<_> = set
-                .records
-                .iter()
-                .map(|record| record.data.to_string())
-                .collect();
+            let mut texts = Vec::new();
+            for record in &set.records {
+                assert_eq!(record.ttl, TTL_SECONDS);
+                assert_eq!(LowerName::new(&record.name), name);
+                texts.push(record.data.to_string());
+            }
             texts.sort();
             texts.join(" | ")
         }
@@ -75,109 +80,78 @@ fn find(zone: &Zone, name: &str, kind: RecordType) -> String {
     }
 }
 
+#[track_caller]
+fn assert_finds(zone: &Zone, name: &str, kind: RecordType, wanted: &str) {
+    assert_eq!(find(zone, name, kind), wanted, "{name} {kind}");
+}
+
 #[test]
 fn an_underscore_stands_for_a_dash_in_the_name_of_a_service() {
-    let mut zone = zone();
-    zone.upsert(&cluster("my-db", "10.96.0.20")).unwrap();
-    let ask = |name: &str| {
-        find(
-            &zone,
-            &format!("{name}.shop.svc.cluster.local."),
-            RecordType::A,
-        )
-    };
+    let zone = zone_with(&cluster("my-db", "10.96.0.20"));
+    let ask = |name: &str| find(&zone, &format!("{name}.shop.svc.cluster.local."), A);
     assert_eq!(ask("my_db"), "alias my-db.shop.svc.cluster.local.");
     assert_eq!(ask("no_db"), "no name");
 }
 
 #[test]
 fn a_service_with_an_address_has_a_srv_and_ptr_records() {
-    let mut zone = zone();
-    zone.upsert(&cluster("web", "10.96.0.20")).unwrap();
+    let zone = zone_with(&cluster("web", "10.96.0.20"));
     let name = "web.shop.svc.cluster.local.";
-    assert_eq!(find(&zone, name, RecordType::A), "10.96.0.20");
-    assert_eq!(find(&zone, name, RecordType::AAAA), "no data");
+    assert_finds(&zone, name, A, "10.96.0.20");
+    assert_finds(&zone, name, AAAA, "no data");
     assert_eq!(
-        find(&zone, &format!("_http._tcp.{name}"), RecordType::SRV),
+        find(&zone, &format!("_http._tcp.{name}"), SRV),
         format!("0 100 80 {name}")
     );
     assert_eq!(
-        find(&zone, &format!("_dns._udp.{name}"), RecordType::SRV),
+        find(&zone, &format!("_dns._udp.{name}"), SRV),
         format!("0 100 53 {name}")
     );
-    assert_eq!(
-        find(&zone, &format!("_http._udp.{name}"), RecordType::SRV),
-        "no name"
-    );
-    assert_eq!(
-        find(&zone, &format!("_tcp.{name}"), RecordType::SRV),
-        "no data"
-    );
-    assert_eq!(
-        find(&zone, "20.0.96.10.in-addr.arpa.", RecordType::PTR),
-        name
-    );
-    assert_eq!(
-        find(&zone, "20.0.96.10.in-addr.arpa.", RecordType::A),
-        "no data"
-    );
+    assert_finds(&zone, &format!("_http._udp.{name}"), SRV, "no name");
+    assert_finds(&zone, &format!("_tcp.{name}"), SRV, "no data");
+    assert_finds(&zone, "20.0.96.10.in-addr.arpa.", PTR, name);
+    assert_finds(&zone, "20.0.96.10.in-addr.arpa.", A, "no data");
 }
 
 #[test]
 fn names_are_compared_without_regard_to_case() {
-    let mut zone = zone();
-    zone.upsert(&cluster("web", "10.96.0.20")).unwrap();
-    assert_eq!(
-        find(&zone, "WEB.Shop.SVC.cluster.LOCAL.", RecordType::A),
-        "10.96.0.20"
-    );
+    let zone = zone_with(&cluster("web", "10.96.0.20"));
+    assert_finds(&zone, "WEB.Shop.SVC.cluster.LOCAL.", A, "10.96.0.20");
 }
 
 #[test]
 fn a_headless_service_stands_for_its_ready_endpoints() {
-    let mut zone = zone();
-    zone.upsert(&headless(&[
+    let zone = zone_with(&headless(&[
         ("10.244.0.2", Some("db-0")),
         ("10.244.0.3", None),
-    ]))
-    .unwrap();
+    ]));
     let name = "db.shop.svc.cluster.local.";
-    assert_eq!(find(&zone, name, RecordType::A), "10.244.0.2 | 10.244.0.3");
+    assert_finds(&zone, name, A, "10.244.0.2 | 10.244.0.3");
+    assert_finds(&zone, &format!("db-0.{name}"), A, "10.244.0.2");
+    assert_finds(&zone, &format!("10-244-0-3.{name}"), A, "10.244.0.3");
+    assert_finds(&zone, &format!("db-1.{name}"), A, "no name");
     assert_eq!(
-        find(&zone, &format!("db-0.{name}"), RecordType::A),
-        "10.244.0.2"
-    );
-    assert_eq!(
-        find(&zone, &format!("10-244-0-3.{name}"), RecordType::A),
-        "10.244.0.3"
-    );
-    assert_eq!(
-        find(&zone, &format!("db-1.{name}"), RecordType::A),
-        "no name"
-    );
-    assert_eq!(
-        find(&zone, &format!("_http._tcp.{name}"), RecordType::SRV),
+        find(&zone, &format!("_http._tcp.{name}"), SRV),
         format!("0 100 8080 10-244-0-3.{name} | 0 100 8080 db-0.{name}")
     );
     assert_eq!(
-        find(&zone, "2.0.244.10.in-addr.arpa.", RecordType::PTR),
+        find(&zone, "2.0.244.10.in-addr.arpa.", PTR),
         format!("db-0.{name}")
     );
 }
 
 #[test]
 fn a_services_own_name_has_the_srv_records_of_all_its_ports() {
-    let mut zone = zone();
     let mut web = cluster("web", "10.96.0.20");
     web.ports
         .extend([port("", "tcp", 81), port("d", "tcp", 53)]);
-    zone.upsert(&web).unwrap();
+    let mut zone = zone_with(&web);
     let name = "web.shop.svc.cluster.local.";
     assert_eq!(
-        find(&zone, name, RecordType::SRV),
+        find(&zone, name, SRV),
         format!("0 100 53 {name} | 0 100 80 {name} | 0 100 81 {name}")
     );
-    let of_port = |port: &str| find(&zone, &format!("{port}.{name}"), RecordType::A);
+    let of_port = |port: &str| find(&zone, &format!("{port}.{name}"), A);
     assert_eq!(of_port("_http._tcp"), "10.96.0.20");
     assert_eq!(of_port("_._tcp"), "no name");
 
@@ -185,58 +159,50 @@ fn a_services_own_name_has_the_srv_records_of_all_its_ports() {
     zone.upsert(&db).unwrap();
     let name = "db.shop.svc.cluster.local.";
     assert_eq!(
-        find(&zone, name, RecordType::SRV),
+        find(&zone, name, SRV),
         format!("0 100 8080 db-0.{name} | 0 100 8080 db-1.{name}")
     );
     assert_eq!(
-        find(&zone, &format!("db-1.{name}"), RecordType::SRV),
+        find(&zone, &format!("db-1.{name}"), SRV),
         format!("0 100 8080 db-1.{name}")
     );
     db.endpoints.iter_mut().for_each(|it| it.ports.clear());
     zone.upsert(&db).unwrap();
     for name in [name, &format!("db-1.{name}")] {
-        assert_eq!(find(&zone, name, RecordType::SRV), "no data");
-        assert!(find(&zone, name, RecordType::A).ends_with("10.244.0.3"));
+        assert_finds(&zone, name, SRV, "no data");
+        assert!(find(&zone, name, A).ends_with("10.244.0.3"));
     }
 }
 
 #[test]
 fn a_pod_behind_a_service_with_an_address_has_a_name_and_a_reverse_name() {
-    let mut zone = zone();
     let mut web = cluster("web", "10.96.0.20");
     web.endpoints = headless(&[("10.244.1.2", None), ("10.96.0.20", None)]).endpoints;
-    zone.upsert(&web).unwrap();
+    let mut zone = zone_with(&web);
     let (name, reverse) = ("web.shop.svc.cluster.local.", "2.1.244.10.in-addr.arpa.");
     let pod = format!("10-244-1-2.{name}");
-    assert_eq!(find(&zone, name, RecordType::A), "10.96.0.20");
-    assert_eq!(
-        find(&zone, &pod.to_uppercase(), RecordType::A),
-        "10.244.1.2"
-    );
-    assert_eq!(find(&zone, &pod, RecordType::AAAA), "no data");
-    assert_eq!(find(&zone, reverse, RecordType::PTR), pod);
-    assert_eq!(
-        find(&zone, "20.0.96.10.in-addr.arpa.", RecordType::PTR),
-        name
-    );
+    assert_finds(&zone, name, A, "10.96.0.20");
+    assert_finds(&zone, &pod.to_uppercase(), A, "10.244.1.2");
+    assert_finds(&zone, &pod, AAAA, "no data");
+    assert_finds(&zone, reverse, PTR, &pod);
+    assert_finds(&zone, "20.0.96.10.in-addr.arpa.", PTR, name);
     for absent in [format!("10-244-1-3.{name}"), format!("x.{pod}")] {
-        assert_eq!(find(&zone, &absent, RecordType::A), "no name");
+        assert_finds(&zone, &absent, A, "no name");
     }
     zone.upsert(&cluster("web", "10.96.0.20")).unwrap();
-    assert_eq!(find(&zone, &pod, RecordType::A), "no name");
-    assert_eq!(find(&zone, reverse, RecordType::PTR), "no name");
+    assert_finds(&zone, &pod, A, "no name");
+    assert_finds(&zone, reverse, PTR, "no name");
 }
 
 #[test]
 fn the_hostname_is_the_first_reverse_name_of_a_pod() {
-    let mut zone = zone();
     let mut all = cluster("all", "10.96.0.20");
     all.endpoints = headless(&[("10.244.0.2", None)]).endpoints;
-    zone.upsert(&all).unwrap();
+    let mut zone = zone_with(&all);
     zone.upsert(&headless(&[("10.244.0.2", Some("db-0"))]))
         .unwrap();
     let name = Name::from_ascii("2.0.244.10.in-addr.arpa.").unwrap();
-    let Found::Records(set) = zone.find(&LowerName::new(&name), RecordType::PTR) else {
+    let Found::Records(set) = zone.find(&LowerName::new(&name), PTR) else {
         panic!("no records")
     };
     assert_eq!(
@@ -252,9 +218,7 @@ fn the_hostname_is_the_first_reverse_name_of_a_pod() {
 fn addresses_with_one_reverse_key_keep_their_own_names() {
     let six: IpAddr = "fd00::7".parse().unwrap();
     let four = IpAddr::V4(Ipv4Addr::from_bits(reverse_key(six)));
-    let names = |zone: &Zone| {
-        [four, six].map(|ip| find(zone, &Name::from(ip).to_string(), RecordType::PTR))
-    };
+    let names = |zone: &Zone| [four, six].map(|ip| find(zone, &Name::from(ip).to_string(), PTR));
     let (web, db) = ("web.shop.svc.cluster.local.", "db.shop.svc.cluster.local.");
     let mut zone = zone();
     zone.upsert(&cluster("web", &four.to_string())).unwrap();
@@ -266,11 +230,9 @@ fn addresses_with_one_reverse_key_keep_their_own_names() {
 
 #[test]
 fn srv_answers_carry_their_targets_addresses() {
-    let mut zone = zone();
-    zone.upsert(&headless(&[("10.244.0.2", Some("db-0"))]))
-        .unwrap();
+    let zone = zone_with(&headless(&[("10.244.0.2", Some("db-0"))]));
     let name = Name::from_ascii("_http._tcp.db.shop.svc.cluster.local.").unwrap();
-    let Found::Records(set) = zone.find(&LowerName::new(&name), RecordType::SRV) else {
+    let Found::Records(set) = zone.find(&LowerName::new(&name), SRV) else {
         panic!("no records")
     };
     assert_eq!(
@@ -282,63 +244,47 @@ fn srv_answers_carry_their_targets_addresses() {
 
 #[test]
 fn a_headless_service_without_ready_endpoints_does_not_exist() {
-    let mut zone = zone();
-    zone.upsert(&headless(&[("10.244.0.2", None)])).unwrap();
+    let mut zone = zone_with(&headless(&[("10.244.0.2", None)]));
     zone.upsert(&headless(&[])).unwrap();
-    assert_eq!(
-        find(&zone, "db.shop.svc.cluster.local.", RecordType::A),
-        "no name"
-    );
-    assert_eq!(
-        find(&zone, "2.0.244.10.in-addr.arpa.", RecordType::PTR),
-        "no name"
-    );
-    assert_eq!(
-        find(&zone, "shop.svc.cluster.local.", RecordType::A),
-        "no name"
-    );
+    assert_finds(&zone, "db.shop.svc.cluster.local.", A, "no name");
+    assert_finds(&zone, "2.0.244.10.in-addr.arpa.", PTR, "no name");
+    assert_finds(&zone, "shop.svc.cluster.local.", A, "no name");
 }
 
 #[test]
 fn two_endpoints_of_one_host_name_share_it() {
-    let mut zone = zone();
-    zone.upsert(&headless(&[
+    let zone = zone_with(&headless(&[
         ("10.244.0.2", Some("db")),
         ("10.244.0.3", Some("db")),
-    ]))
-    .unwrap();
-    assert_eq!(
-        find(&zone, "db.db.shop.svc.cluster.local.", RecordType::A),
-        "10.244.0.2 | 10.244.0.3"
-    );
+    ]));
+    let found = find(&zone, "db.db.shop.svc.cluster.local.", A);
+    assert_eq!(found, "10.244.0.2 | 10.244.0.3");
 }
 
 #[test]
 fn an_external_name_is_an_alias_for_every_type() {
-    let mut zone = zone();
     let mut entry = cluster("out", "10.96.0.20");
     entry.address = Address::External("Www.Example.com".to_owned());
-    zone.upsert(&entry).unwrap();
+    let mut zone = zone_with(&entry);
     let name = "out.shop.svc.cluster.local.";
-    assert_eq!(find(&zone, name, RecordType::A), "alias Www.Example.com.");
-    assert_eq!(find(&zone, name, RecordType::SRV), "alias Www.Example.com.");
-    assert_eq!(find(&zone, name, RecordType::CNAME), "Www.Example.com.");
+    assert_finds(&zone, name, A, "alias Www.Example.com.");
+    assert_finds(&zone, name, SRV, "alias Www.Example.com.");
+    assert_finds(&zone, name, CNAME, "Www.Example.com.");
     entry.address = Address::External("not a..name".to_owned());
     assert!(zone.upsert(&entry).is_err());
-    assert_eq!(find(&zone, name, RecordType::A), "no name");
+    assert_finds(&zone, name, A, "no name");
 }
 
 #[test]
 fn names_between_existing_ones_exist() {
-    let mut zone = zone();
-    zone.upsert(&cluster("web", "10.96.0.20")).unwrap();
+    let mut zone = zone_with(&cluster("web", "10.96.0.20"));
     for name in [
         "cluster.local.",
         "svc.cluster.local.",
         "shop.svc.cluster.local.",
         "pod.cluster.local.",
     ] {
-        assert_eq!(find(&zone, name, RecordType::A), "no data", "{name}");
+        assert_finds(&zone, name, A, "no data");
     }
     for name in [
         "x.cluster.local.",
@@ -346,82 +292,39 @@ fn names_between_existing_ones_exist() {
         "x.shop.svc.cluster.local.",
         "a.b.c.d.svc.cluster.local.",
     ] {
-        assert_eq!(find(&zone, name, RecordType::A), "no name", "{name}");
+        assert_finds(&zone, name, A, "no name");
     }
     zone.remove("shop", "web");
-    assert_eq!(
-        find(&zone, "shop.svc.cluster.local.", RecordType::A),
-        "no name"
-    );
+    assert_finds(&zone, "shop.svc.cluster.local.", A, "no name");
 }
 
 #[test]
 fn the_zone_says_which_schema_it_follows_and_who_serves_it() {
     let zone = zone();
-    assert_eq!(
-        find(&zone, "dns-version.cluster.local.", RecordType::TXT),
-        "1.1.0"
-    );
-    assert_eq!(
-        find(&zone, "cluster.local.", RecordType::NS),
-        "ns.dns.cluster.local."
-    );
-    assert_eq!(
-        find(&zone, "ns.dns.cluster.local.", RecordType::A),
-        "10.96.0.10"
-    );
-    assert!(
-        find(&zone, "cluster.local.", RecordType::SOA)
-            .starts_with("ns.dns.cluster.local. hostmaster.")
-    );
+    assert_finds(&zone, "dns-version.cluster.local.", TXT, "1.1.0");
+    assert_finds(&zone, "cluster.local.", NS, "ns.dns.cluster.local.");
+    assert_finds(&zone, "ns.dns.cluster.local.", A, "10.96.0.10");
+    assert!(find(&zone, "cluster.local.", SOA).starts_with("ns.dns.cluster.local. hostmaster."));
 }
 
 #[test]
 fn a_pods_name_spells_its_address() {
     let zone = zone();
-    assert_eq!(
-        find(&zone, "10-244-0-7.shop.pod.cluster.local.", RecordType::A),
-        "10.244.0.7"
-    );
-    assert_eq!(
-        find(
-            &zone,
-            "10-244-0-7.shop.pod.cluster.local.",
-            RecordType::AAAA
-        ),
-        "no data"
-    );
-    assert_eq!(
-        find(&zone, "fd00--7.shop.pod.cluster.local.", RecordType::AAAA),
-        "fd00::7"
-    );
-    assert_eq!(
-        find(&zone, "shop.pod.cluster.local.", RecordType::A),
-        "no data"
-    );
-    assert_eq!(
-        find(&zone, "10-244-0-700.shop.pod.cluster.local.", RecordType::A),
-        "no name"
-    );
-    assert_eq!(
-        find(&zone, "x.10-244-0-7.shop.pod.cluster.local.", RecordType::A),
-        "no name"
-    );
+    assert_finds(&zone, "10-244-0-7.shop.pod.cluster.local.", A, "10.244.0.7");
+    assert_finds(&zone, "10-244-0-7.shop.pod.cluster.local.", AAAA, "no data");
+    assert_finds(&zone, "fd00--7.shop.pod.cluster.local.", AAAA, "fd00::7");
+    assert_finds(&zone, "shop.pod.cluster.local.", A, "no data");
+    assert_finds(&zone, "10-244-0-700.shop.pod.cluster.local.", A, "no name");
+    assert_finds(&zone, "x.10-244-0-7.shop.pod.cluster.local.", A, "no name");
 }
 
 #[test]
 fn names_of_others_are_elsewhere_and_our_own_addresses_are_not() {
     let zone = zone();
-    assert_eq!(find(&zone, "example.com.", RecordType::A), "elsewhere");
-    assert_eq!(find(&zone, "notcluster.local.", RecordType::A), "elsewhere");
-    assert_eq!(
-        find(&zone, "8.8.8.8.in-addr.arpa.", RecordType::PTR),
-        "elsewhere"
-    );
-    assert_eq!(
-        find(&zone, "9.9.96.10.in-addr.arpa.", RecordType::PTR),
-        "no name"
-    );
+    assert_finds(&zone, "example.com.", A, "elsewhere");
+    assert_finds(&zone, "notcluster.local.", A, "elsewhere");
+    assert_finds(&zone, "8.8.8.8.in-addr.arpa.", PTR, "elsewhere");
+    assert_finds(&zone, "9.9.96.10.in-addr.arpa.", PTR, "no name");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The name server over real sockets.
 #![allow(clippy::unwrap_used)]
 
+use hickory_proto::op::ResponseCode::NXDomain;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +20,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UdpSocket};
 
 const PATIENCE: Duration = Duration::from_secs(10);
+const WEB: &str = "web.shop.svc.cluster.local.";
+const DB: &str = "db.shop.svc.cluster.local.";
 
 struct Fixture {
     dns: Arc<Dns>,
@@ -32,23 +35,23 @@ async fn serve(upstreams: Vec<SocketAddr>) -> Fixture {
         networks: vec![("10.96.0.0".parse().unwrap(), 16)],
     });
     let dns = Arc::new(Dns::new(zone.unwrap(), Forwarder::new(upstreams)));
-    dns.upsert(&entry(
-        "web",
-        Address::Cluster(vec!["10.96.0.20".parse().unwrap()]),
-        0,
-    ))
-    .unwrap();
     let server = DnsServer::start(Arc::clone(&dns), "127.0.0.1:0".parse().unwrap())
         .await
         .unwrap();
-    Fixture { dns, server }
+    let fixture = Fixture { dns, server };
+    fixture.put(
+        "web",
+        Address::Cluster(vec!["10.96.0.20".parse().unwrap()]),
+        0,
+    );
+    fixture
 }
 
 #[tokio::test]
 async fn a_probe_gets_the_addresses_of_a_name() {
     let fixture = serve(Vec::new()).await;
     let probe = |name| pontoon_dns::probe::addresses(fixture.server.local_addr(), name);
-    let found = probe("web.shop.svc.cluster.local.").await.unwrap();
+    let found = probe(WEB).await.unwrap();
     assert_eq!(found, [IpAddr::from([10, 96, 0, 20])]);
     let missing = probe("none.shop.svc.cluster.local.").await.unwrap();
     assert!(missing.is_empty());
@@ -115,6 +118,20 @@ impl Fixture {
     async fn ask(&self, name: &str, kind: RecordType) -> Message {
         self.udp(&query(name, kind)).await
     }
+
+    /// The answers to a question for the addresses of a name, with the aliases on the way.
+    async fn addresses(&self, name: &str) -> Vec<String> {
+        texts(&self.ask(name, RecordType::A).await)
+    }
+
+    /// How a question for the addresses of a name ends.
+    async fn code(&self, name: &str) -> ResponseCode {
+        self.ask(name, RecordType::A).await.metadata.response_code
+    }
+
+    fn put(&self, name: &str, address: Address, endpoints: u8) {
+        self.dns.upsert(&entry(name, address, endpoints)).unwrap();
+    }
 }
 
 fn texts(message: &Message) -> Vec<String> {
@@ -147,7 +164,7 @@ async fn upstream() -> SocketAddr {
                     answer.add_answer(Record::from_rdata(asked.name().clone(), 60, data));
                 }
             } else if !asked.name().to_string().ends_with(".signed.test.") {
-                answer.metadata.response_code = ResponseCode::NXDomain;
+                answer.metadata.response_code = NXDomain;
             }
             socket
                 .send_to(&answer.to_vec().unwrap(), peer)
@@ -161,7 +178,7 @@ async fn upstream() -> SocketAddr {
 #[tokio::test]
 async fn a_service_answers_over_udp_and_tcp() {
     let fixture = serve(Vec::new()).await;
-    let question = query("web.shop.svc.cluster.local.", RecordType::A);
+    let question = query(WEB, RecordType::A);
     for answer in [fixture.udp(&question).await, fixture.tcp(&question).await] {
         assert_eq!(texts(&answer), ["10.96.0.20"]);
         assert_eq!(answer.metadata.id, 7);
@@ -188,16 +205,8 @@ async fn the_question_comes_back_in_the_case_it_was_asked() {
 async fn what_is_not_there_comes_with_the_zones_soa() {
     let fixture = serve(Vec::new()).await;
     for (name, kind, code) in [
-        (
-            "web.shop.svc.cluster.local.",
-            RecordType::AAAA,
-            ResponseCode::NoError,
-        ),
-        (
-            "none.shop.svc.cluster.local.",
-            RecordType::A,
-            ResponseCode::NXDomain,
-        ),
+        (WEB, RecordType::AAAA, ResponseCode::NoError),
+        ("none.shop.svc.cluster.local.", RecordType::A, NXDomain),
     ] {
         let answer = fixture.ask(name, kind).await;
         assert_eq!(answer.metadata.response_code, code);
@@ -210,51 +219,24 @@ async fn what_is_not_there_comes_with_the_zones_soa() {
 #[tokio::test]
 async fn the_next_query_sees_a_change() {
     let fixture = serve(Vec::new()).await;
-    let name = "db.shop.svc.cluster.local.";
-    fixture
-        .dns
-        .upsert(&entry("db", Address::Headless, 2))
-        .unwrap();
-    let mut found = texts(&fixture.ask(name, RecordType::A).await);
+    fixture.put("db", Address::Headless, 2);
+    let mut found = fixture.addresses(DB).await;
     found.sort();
     assert_eq!(found, ["10.244.0.0", "10.244.0.1"]);
     fixture.dns.replace(&[entry("db", Address::Headless, 1)]);
-    assert_eq!(
-        texts(&fixture.ask(name, RecordType::A).await),
-        ["10.244.0.0"]
-    );
-    let web = fixture
-        .ask("web.shop.svc.cluster.local.", RecordType::A)
-        .await;
-    assert_eq!(web.metadata.response_code, ResponseCode::NXDomain);
+    assert_eq!(fixture.addresses(DB).await, ["10.244.0.0"]);
+    assert_eq!(fixture.code(WEB).await, NXDomain);
     fixture.dns.remove("shop", "db");
-    assert_eq!(
-        fixture
-            .ask(name, RecordType::A)
-            .await
-            .metadata
-            .response_code,
-        ResponseCode::NXDomain
-    );
+    assert_eq!(fixture.code(DB).await, NXDomain);
 }
 
 #[tokio::test]
 async fn endpoints_take_turns_in_being_the_first() {
     let fixture = serve(Vec::new()).await;
-    fixture
-        .dns
-        .upsert(&entry("db", Address::Headless, 3))
-        .unwrap();
+    fixture.put("db", Address::Headless, 3);
     let mut firsts = Vec::new();
     for _ in 0..3 {
-        firsts.push(
-            texts(
-                &fixture
-                    .ask("db.shop.svc.cluster.local.", RecordType::A)
-                    .await,
-            )[0]
-            .clone(),
-        );
+        firsts.push(fixture.addresses(DB).await[0].clone());
     }
     firsts.sort();
     assert_eq!(firsts, ["10.244.0.0", "10.244.0.1", "10.244.0.2"]);
@@ -263,11 +245,8 @@ async fn endpoints_take_turns_in_being_the_first() {
 #[tokio::test]
 async fn an_answer_that_does_not_fit_is_cut_and_whole_over_tcp() {
     let fixture = serve(Vec::new()).await;
-    fixture
-        .dns
-        .upsert(&entry("db", Address::Headless, 200))
-        .unwrap();
-    let mut question = query("db.shop.svc.cluster.local.", RecordType::A);
+    fixture.put("db", Address::Headless, 200);
+    let mut question = query(DB, RecordType::A);
     let plain = question.to_vec().unwrap();
     let bytes = fixture.udp_bytes(&plain).await;
     assert!(bytes.len() <= 512 && Message::from_vec(&bytes).unwrap().metadata.truncation);
@@ -292,61 +271,29 @@ async fn other_names_are_forwarded_and_without_an_upstream_fail() {
     let answer = fixture.ask("www.example.com.", RecordType::A).await;
     assert_eq!(texts(&answer), ["192.0.2.7"]);
     assert!(!answer.metadata.authoritative);
-    assert_eq!(
-        fixture
-            .ask("no.example.com.", RecordType::A)
-            .await
-            .metadata
-            .response_code,
-        ResponseCode::NXDomain
-    );
+    assert_eq!(fixture.code("no.example.com.").await, NXDomain);
     let alone = serve(Vec::new()).await;
-    let answer = alone.ask("www.example.com.", RecordType::A).await;
-    assert_eq!(answer.metadata.response_code, ResponseCode::ServFail);
+    assert_eq!(alone.code("www.example.com.").await, ResponseCode::ServFail);
 }
 
 #[tokio::test]
 async fn an_external_name_leads_to_what_it_names() {
     let fixture = serve(vec![upstream().await]).await;
-    fixture
-        .dns
-        .upsert(&entry(
-            "out",
-            Address::External("www.example.com".to_owned()),
-            0,
-        ))
-        .unwrap();
-    fixture
-        .dns
-        .upsert(&entry(
-            "in",
-            Address::External("web.shop.svc.cluster.local".to_owned()),
-            0,
-        ))
-        .unwrap();
-    fixture
-        .dns
-        .upsert(&entry(
-            "loop",
-            Address::External("loop.shop.svc.cluster.local".to_owned()),
-            0,
-        ))
-        .unwrap();
-    let out = fixture
-        .ask("out.shop.svc.cluster.local.", RecordType::A)
-        .await;
-    assert_eq!(texts(&out), ["www.example.com.", "192.0.2.7"]);
-    let inside = fixture
-        .ask("in.shop.svc.cluster.local.", RecordType::A)
-        .await;
+    for (name, target) in [
+        ("out", "www.example.com"),
+        ("in", "web.shop.svc.cluster.local"),
+        ("loop", "loop.shop.svc.cluster.local"),
+    ] {
+        fixture.put(name, Address::External(target.to_owned()), 0);
+    }
+    let out = fixture.addresses("out.shop.svc.cluster.local.").await;
+    assert_eq!(out, ["www.example.com.", "192.0.2.7"]);
+    let inside = fixture.addresses("in.shop.svc.cluster.local.").await;
+    assert_eq!(inside, [WEB, "10.96.0.20"]);
     assert_eq!(
-        texts(&inside),
-        ["web.shop.svc.cluster.local.", "10.96.0.20"]
+        fixture.code("loop.shop.svc.cluster.local.").await,
+        ResponseCode::ServFail
     );
-    let round = fixture
-        .ask("loop.shop.svc.cluster.local.", RecordType::A)
-        .await;
-    assert_eq!(round.metadata.response_code, ResponseCode::ServFail);
 }
 
 #[tokio::test]
@@ -361,8 +308,7 @@ async fn a_known_pods_search_list_is_walked_in_one_round_trip() {
     .map(str::to_owned);
     let first = |name: &str| format!("{name}.shop.svc.cluster.local.");
     // A stranger has to walk by itself.
-    let stranger = fixture.ask(&first("www.example.com"), RecordType::A).await;
-    assert_eq!(stranger.metadata.response_code, ResponseCode::NXDomain);
+    assert_eq!(fixture.code(&first("www.example.com")).await, NXDomain);
     fixture
         .dns
         .set_client("127.0.0.1".parse().unwrap(), &searches);
@@ -379,22 +325,13 @@ async fn a_known_pods_search_list_is_walked_in_one_round_trip() {
         (empty.metadata.response_code, texts(&empty)),
         (ResponseCode::NoError, vec!["www.example.com.".to_owned()])
     );
-    let inside = fixture.ask(&first("web.shop"), RecordType::A).await;
-    assert_eq!(
-        texts(&inside),
-        ["web.shop.svc.cluster.local.", "10.96.0.20"]
-    );
+    let inside = fixture.addresses(&first("web.shop")).await;
+    assert_eq!(inside, [WEB, "10.96.0.20"]);
     for none in ["nowhere", "no.example.com"] {
-        let answer = fixture.ask(&first(none), RecordType::A).await;
-        assert_eq!(
-            answer.metadata.response_code,
-            ResponseCode::NXDomain,
-            "{none}"
-        );
+        assert_eq!(fixture.code(&first(none)).await, NXDomain, "{none}");
     }
     fixture.dns.remove_client("127.0.0.1".parse().unwrap());
-    let stranger = fixture.ask(&first("www.example.com"), RecordType::A).await;
-    assert_eq!(stranger.metadata.response_code, ResponseCode::NXDomain);
+    assert_eq!(fixture.code(&first("www.example.com")).await, NXDomain);
 }
 
 #[tokio::test]
@@ -406,15 +343,11 @@ async fn a_pod_of_a_rehearsal_gets_no_outside_name_and_finds_copies_by_their_ori
         original: "live".into(),
     };
     fixture.dns.confine("uid".into(), Some(pod));
-    let outside = fixture.ask("www.example.com.", RecordType::A).await;
-    assert_eq!(outside.metadata.response_code, ResponseCode::NXDomain);
-    let copy = fixture
-        .ask("web.live.svc.cluster.local.", RecordType::A)
-        .await;
-    assert_eq!(texts(&copy), ["web.shop.svc.cluster.local.", "10.96.0.20"]);
+    assert_eq!(fixture.code("www.example.com.").await, NXDomain);
+    let copy = fixture.addresses("web.live.svc.cluster.local.").await;
+    assert_eq!(copy, [WEB, "10.96.0.20"]);
     fixture.dns.confine("uid".into(), None);
-    let outside = fixture.ask("www.example.com.", RecordType::A).await;
-    assert_eq!(texts(&outside), ["192.0.2.7"]);
+    assert_eq!(fixture.addresses("www.example.com.").await, ["192.0.2.7"]);
 }
 
 #[tokio::test]
@@ -429,12 +362,12 @@ async fn a_search_that_meets_a_name_without_an_address_is_left_to_the_pod() {
             let first = format!("{name}.shop.svc.cluster.local.");
             let answer = fixture.ask(&first, kind).await;
             let said = (answer.metadata.response_code, texts(&answer));
-            assert_eq!(said, (ResponseCode::NXDomain, vec![]), "{name} {kind}");
+            assert_eq!(said, (NXDomain, vec![]), "{name} {kind}");
         }
     }
     let service = "web.shop.shop.svc.cluster.local.";
     let answer = fixture.ask(service, RecordType::AAAA).await;
-    assert_eq!(texts(&answer), ["web.shop.svc.cluster.local."]);
+    assert_eq!(texts(&answer), [WEB]);
 }
 
 #[tokio::test]
@@ -445,10 +378,10 @@ async fn a_name_that_is_not_there_is_told_soon_though_no_upstream_answers() {
     fixture
         .dns
         .set_client("127.0.0.1".parse().unwrap(), &searches);
-    let absent = fixture
-        .ask("web-0.peers.shop.svc.cluster.local.", RecordType::A)
-        .await;
-    assert_eq!(absent.metadata.response_code, ResponseCode::NXDomain);
+    assert_eq!(
+        fixture.code("web-0.peers.shop.svc.cluster.local.").await,
+        NXDomain
+    );
     // The search ends before the first server's time-out. After a stall both are due at once, and
     // the second server is asked.
     const { assert!(WALK_TIMEOUT.as_millis() < UPSTREAM_TIMEOUT.as_millis()) };
@@ -459,43 +392,29 @@ async fn a_name_that_is_not_there_is_told_soon_though_no_upstream_answers() {
 #[tokio::test]
 async fn what_is_not_a_plain_question_is_refused() {
     let fixture = serve(Vec::new()).await;
-    let name = "web.shop.svc.cluster.local.";
-    for (kind, code) in [
-        (RecordType::AXFR, ResponseCode::Refused),
-        (RecordType::ANY, ResponseCode::NotImp),
-    ] {
-        assert_eq!(fixture.ask(name, kind).await.metadata.response_code, code);
-    }
-    let mut chaos = query(name, RecordType::TXT);
+    let asking = |kind| query(WEB, kind);
+    let mut chaos = asking(RecordType::TXT);
     chaos.queries[0].set_query_class(DNSClass::CH);
-    assert_eq!(
-        fixture.udp(&chaos).await.metadata.response_code,
-        ResponseCode::Refused
-    );
-    let mut update = query(name, RecordType::A);
+    let mut update = asking(RecordType::A);
     update.metadata.op_code = OpCode::Notify;
-    assert_eq!(
-        fixture.udp(&update).await.metadata.response_code,
-        ResponseCode::NotImp
-    );
-    let mut later = query(name, RecordType::A);
+    let mut later = asking(RecordType::A);
     let mut edns = Edns::new();
     edns.set_max_payload(1_232).set_version(1);
     later.set_edns(edns);
-    // BADVERS and BADSIG share the number 16.
-    assert_eq!(
-        u16::from(fixture.udp(&later).await.metadata.response_code),
-        u16::from(ResponseCode::BADVERS)
-    );
-    let mut two = query(name, RecordType::A);
-    two.add_query(Query::query(
-        Name::from_ascii(name).unwrap(),
-        RecordType::AAAA,
-    ));
-    assert_eq!(
-        fixture.udp(&two).await.metadata.response_code,
-        ResponseCode::FormErr
-    );
+    let mut two = asking(RecordType::A);
+    two.queries.extend(asking(RecordType::AAAA).queries);
+    for (question, code) in [
+        (asking(RecordType::AXFR), ResponseCode::Refused),
+        (asking(RecordType::ANY), ResponseCode::NotImp),
+        (chaos, ResponseCode::Refused),
+        (update, ResponseCode::NotImp),
+        (later, ResponseCode::BADVERS),
+        (two, ResponseCode::FormErr),
+    ] {
+        let found = fixture.udp(&question).await.metadata.response_code;
+        // BADVERS and BADSIG share the number 16.
+        assert_eq!(u16::from(found), u16::from(code), "{question:?}");
+    }
 }
 
 #[tokio::test]
@@ -509,9 +428,7 @@ async fn an_address_in_use_is_an_error() {
 
 /// A question with some of its bytes changed, or bytes of no sense at all.
 fn packet() -> impl Strategy<Value = Vec<u8>> {
-    let question = query("web.shop.svc.cluster.local.", RecordType::A)
-        .to_vec()
-        .unwrap();
+    let question = query(WEB, RecordType::A).to_vec().unwrap();
     let changed = proptest::collection::vec((0..question.len(), any::<u8>()), 1..6).prop_map(
         move |changes| {
             let mut bytes = question.clone();
@@ -537,7 +454,7 @@ proptest! {
             }
             let mut stream = TcpStream::connect(fixture.server.local_addr()).await.unwrap();
             let _ = stream.write_all(&packets.concat()).await;
-            let answer = fixture.ask("web.shop.svc.cluster.local.", RecordType::A).await;
+            let answer = fixture.ask(WEB, RecordType::A).await;
             assert_eq!(texts(&answer), ["10.96.0.20"]);
         });
     }

@@ -3,7 +3,7 @@
 
 use super::Feed;
 use crate::entry::Entry;
-use crate::zone::{Found, Origin, Zone};
+use crate::zone::{Found, tests::zone_of};
 use hickory_proto::rr::RecordType;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
@@ -58,12 +58,7 @@ fn the_feed_stays_within_its_bytes_for_an_endpoint() {
 
 #[test]
 fn the_zone_stays_within_its_bytes_for_an_endpoint() {
-    let origin = Origin {
-        domain: "cluster.local".into(),
-        server: [10, 96, 0, 10].into(),
-        networks: Vec::new(),
-    };
-    let mut zone = Zone::new(&origin).unwrap();
+    let mut zone = zone_of(&[]);
     let idle = bytes_per_endpoint("zone", |number| {
         let (service, slices) = service(number);
         zone.upsert(&Entry::read(&service, &slices).unwrap())

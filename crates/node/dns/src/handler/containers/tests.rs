@@ -2,18 +2,16 @@
 
 use super::*;
 use crate::process::Feed;
-use crate::zone::Origin;
+use crate::zone::tests::zone_of;
+use pontoon_fixtures::typed;
 use serde_json::{Value, json};
 
 const CLIENT: [u8; 4] = [10, 244, 0, 9];
 
-fn zone() -> Zone {
-    let origin = Origin {
-        domain: "cluster.local".into(),
-        server: [10, 96, 0, 10].into(),
-        networks: vec![([10, 0, 0, 0].into(), 8)],
-    };
-    Zone::new(&origin).unwrap()
+/// A server without an upstream one, and its feed.
+fn server() -> (Dns, Feed) {
+    let dns = Dns::new(zone_of(&[("10.0.0.0", 8)]), Forwarder::new(Vec::new()));
+    (dns, Feed::default())
 }
 
 fn pod(annotations: &Value) -> NetworkPod {
@@ -22,7 +20,7 @@ fn pod(annotations: &Value) -> NetworkPod {
         "network.compose.pontoon/front": "shop",
         "network.compose.pontoon/proxy": "all.projects",
     }});
-    NetworkPod::read(&serde_json::from_value(metadata).unwrap(), CLIENT.into()).unwrap()
+    NetworkPod::read(&typed(metadata), CLIENT.into()).unwrap()
 }
 
 async fn ask(dns: &Dns, name: &str, kind: RecordType) -> Option<String> {
@@ -35,10 +33,7 @@ async fn ask(dns: &Dns, name: &str, kind: RecordType) -> Option<String> {
 
 #[tokio::test]
 async fn a_pod_sees_the_names_of_its_networks_and_no_others() {
-    let (dns, feed) = (
-        Dns::new(zone(), Forwarder::new(Vec::new())),
-        Feed::default(),
-    );
+    let (dns, feed) = server();
     for (number, namespace, home, network, scope, names) in [
         (
             1,
@@ -61,7 +56,7 @@ async fn a_pod_sees_the_names_of_its_networks_and_no_others() {
         });
         let service =
             json!({"metadata": metadata, "spec": {"clusterIP": format!("10.96.0.{number}")}});
-        feed.observe(&serde_json::from_value(service).unwrap(), &[]);
+        feed.observe(&typed(service), &[]);
     }
     let annotations = json!({"pontoon/dns-names": "web", "pontoon/dns-links": "old=app"});
     feed.set_container("new", Some(pod(&annotations)));
@@ -98,8 +93,7 @@ async fn a_pod_sees_the_names_of_its_networks_and_no_others() {
 
 #[tokio::test]
 async fn a_shared_name_leads_to_a_stopped_service_only_if_none_runs() {
-    let dns = Dns::new(zone(), Forwarder::new(Vec::new()));
-    let feed = Feed::default();
+    let (dns, feed) = server();
     feed.set_container("new", Some(pod(&json!({"pontoon/dns-names": "web"}))));
     for (number, runs, expected) in [
         (1, false, "10.96.0.1"),
@@ -118,10 +112,7 @@ async fn a_shared_name_leads_to_a_stopped_service_only_if_none_runs() {
         let endpoints =
             Vec::from_iter(runs.then(|| json!({"addresses": [format!("10.244.0.{number}")]})));
         let slice = json!({"metadata": {}, "addressType": "IPv4", "endpoints": endpoints});
-        feed.observe(
-            &serde_json::from_value(service).unwrap(),
-            &[serde_json::from_value(slice).unwrap()],
-        );
+        feed.observe(&typed(service), &[typed(slice)]);
         feed.take(false).apply(&dns);
         assert_eq!(ask(&dns, "app.", RecordType::A).await.unwrap(), expected);
     }

@@ -5,7 +5,7 @@ use crate::entry::{Address, Entry};
 use crate::forward::Forwarder;
 use crate::limits::POD_FAILED_NAMES_COUNT;
 use crate::process::Feed;
-use crate::zone::{Origin, Zone};
+use crate::zone::tests::zone_of;
 use pontoon_types::internal::signals::PodRef;
 
 const SEARCHES: [&str; 4] = [
@@ -17,12 +17,7 @@ const SEARCHES: [&str; 4] = [
 
 /// It has no upstream server.
 fn server() -> Dns {
-    let zone = Zone::new(&Origin {
-        domain: "cluster.local".into(),
-        server: [10, 96, 0, 10].into(),
-        networks: Vec::new(),
-    });
-    let dns = Dns::new(zone.unwrap(), Forwarder::new(Vec::new()));
+    let dns = Dns::new(zone_of(&[]), Forwarder::new(Vec::new()));
     add_service(&dns, "shop", "web");
     add_service(&dns, "data", "db");
     add_pod(&dns, "first", 1);
