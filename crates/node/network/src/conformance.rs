@@ -164,7 +164,7 @@ async fn limits(plane: &dyn Dataplane) {
     );
 }
 
-fn pod(name: &str) -> PodAttachment {
+pub(crate) fn pod(name: &str) -> PodAttachment {
     PodAttachment {
         uid: PodUid::new(name),
         namespace: "default".to_owned(),
@@ -174,7 +174,7 @@ fn pod(name: &str) -> PodAttachment {
     }
 }
 
-fn service(number: u8, endpoints: &[SocketAddr]) -> ServiceRule {
+pub(crate) fn service(number: u8, endpoints: &[SocketAddr]) -> ServiceRule {
     let endpoints = endpoints
         .iter()
         .map(|address| Endpoint {

@@ -127,17 +127,7 @@ impl Dataplane for FakeDataplane {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::conformance::{Addresses, conforms};
-
-    fn pod(uid: &str) -> PodAttachment {
-        PodAttachment {
-            uid: PodUid::new(uid),
-            namespace: "default".to_owned(),
-            name: uid.to_owned(),
-            hostname: uid.to_owned(),
-            host_ports: Vec::new(),
-        }
-    }
+    use crate::conformance::{Addresses, conforms, pod};
 
     #[tokio::test]
     async fn it_conforms() {

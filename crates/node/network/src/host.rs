@@ -127,39 +127,29 @@ impl Dataplane for HostDataplane {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::conformance::{Addresses, conforms};
+    use crate::conformance::{Addresses, conforms, pod};
+
+    const LOCAL: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+
+    fn start(dir: &std::path::Path) -> HostDataplane {
+        HostDataplane::start(dir.to_owned(), LOCAL, LOCAL, "Because.".to_owned()).unwrap()
+    }
 
     #[tokio::test]
     async fn it_conforms() {
         let dir = tempfile::tempdir().unwrap();
-        let local: IpAddr = "127.0.0.1".parse().unwrap();
-        let plane =
-            HostDataplane::start(dir.path().to_owned(), local, local, "Because.".to_owned())
-                .unwrap();
-        conforms(&plane, Addresses::Shared).await;
+        conforms(&start(dir.path()), Addresses::Shared).await;
     }
 
     #[tokio::test]
     async fn pods_have_the_nodes_address_and_are_found_again() {
         let dir = tempfile::tempdir().unwrap();
-        let local: IpAddr = "127.0.0.1".parse().unwrap();
-        let start = || {
-            HostDataplane::start(dir.path().to_owned(), local, local, "Because.".to_owned())
-                .unwrap()
-        };
-        let pod = PodAttachment {
-            uid: PodUid::new("a"),
-            namespace: "default".to_owned(),
-            name: "web".to_owned(),
-            hostname: "web".to_owned(),
-            host_ports: Vec::new(),
-        };
-        let attached = start().attach(&pod).await.unwrap();
-        assert_eq!((attached.ip, attached.netns_path.clone()), (local, None));
-        let plane = start();
+        let attached = start(dir.path()).attach(&pod("web")).await.unwrap();
+        assert_eq!((attached.ip, attached.netns_path.clone()), (LOCAL, None));
+        let plane = start(dir.path());
         assert_eq!(plane.attached(), [attached]);
         assert_eq!(plane.describe().lacks[0], "Because.");
         plane.teardown().await.unwrap();
-        assert!(start().attached().is_empty());
+        assert!(start(dir.path()).attached().is_empty());
     }
 }

@@ -412,6 +412,9 @@ mod tests {
     #[test]
     fn a_record_of_another_process_with_the_same_id_is_not_taken_for_the_holder() {
         let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join(RECORD);
+        let write =
+            |record: &Record| fs::write(&file, serde_json::to_vec(record).unwrap()).unwrap();
         let pid = i32::try_from(std::process::id()).unwrap();
         let mut record = Record {
             pid,
@@ -419,18 +422,10 @@ mod tests {
             uid: 0,
             gid: 0,
         };
-        fs::write(
-            dir.path().join(RECORD),
-            serde_json::to_vec(&record).unwrap(),
-        )
-        .unwrap();
+        write(&record);
         assert_eq!(alive(dir.path()), Some(record.clone()));
         record.started -= 1;
-        fs::write(
-            dir.path().join(RECORD),
-            serde_json::to_vec(&record).unwrap(),
-        )
-        .unwrap();
+        write(&record);
         assert_eq!(alive(dir.path()), None);
     }
 

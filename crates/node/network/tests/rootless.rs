@@ -6,6 +6,10 @@
 #![allow(deprecated)]
 #![allow(clippy::unwrap_used)]
 
+#[allow(unused, reason = "the other test programs use the rest")]
+#[path = "linux/isolation.rs"]
+mod isolation;
+
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -16,14 +20,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
+use isolation::{attach, config, put_tcp};
 use nix::sched::{CloneFlags, setns};
-use pontoon_network::dataplane::{
-    Dataplane, Endpoint, InternalTraffic, PodAttachment, Protocol, ServiceDelta, ServiceKey,
-    ServicePort, ServiceRule,
-};
+use pontoon_fixtures::eventually_within;
+use pontoon_network::dataplane::Dataplane;
 use pontoon_network::linux::{Config, LinuxDataplane};
 use pontoon_network::rootless::{Entered, Options, Outbound, dissolve, enter, holder_main};
-use pontoon_types::name::PodUid;
 
 const NOBODY: u32 = 65_534;
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -91,7 +93,7 @@ fn direct() {
 fn all(dir: &Path) {
     let state = dir.join("state");
     let first = Node::start(&state, "first");
-    assert!(!first.entered_found());
+    assert!(!first.found);
     assert_eq!(first.ask(), "server");
     println!(
         "ok: a service of a pod answers, and a listener bound before entering is reached from outside"
@@ -101,7 +103,7 @@ fn all(dir: &Path) {
     assert!(alive(holder), "the holder outlives a killed node");
 
     let second = Node::start(&state, "second");
-    assert!(second.entered_found());
+    assert!(second.found);
     assert_eq!(second.holder, holder);
     assert_eq!(second.ask(), "server");
     println!("ok: a killed node's pod answers, and the next node finds it");
@@ -171,10 +173,6 @@ impl Node {
         }
     }
 
-    fn entered_found(&self) -> bool {
-        self.found
-    }
-
     /// Asks the node through its outside listener what the service inside answers.
     fn ask(&self) -> String {
         read(TcpStream::connect_timeout(&self.outside, PATIENCE).unwrap())
@@ -223,16 +221,14 @@ fn node(state: &Path, part: &str) {
 }
 
 async fn run(state: &Path, entered: &Entered, outside: TcpListener) {
-    let plane = LinuxDataplane::start(config(state, entered)).await.unwrap();
-    let pod = PodAttachment {
-        uid: PodUid::new("uid-1"),
-        namespace: "default".to_owned(),
-        name: "pod".to_owned(),
-        hostname: "pod".to_owned(),
-        host_ports: Vec::new(),
+    let config = Config {
+        instance: "rootless".to_owned(),
+        lacks: entered.lacks(),
+        ..config(&state.join("network"))
     };
+    let plane = LinuxDataplane::start(config).await.unwrap();
     let known = plane.attached();
-    let attached = plane.attach(&pod).await.unwrap();
+    let attached = attach(&plane, "pod").await;
     assert_eq!(known.first(), entered.found.then_some(&attached));
     let endpoint = SocketAddr::new(attached.ip, 8_080);
     let netns = attached.netns_path.unwrap();
@@ -240,13 +236,7 @@ async fn run(state: &Path, entered: &Entered, outside: TcpListener) {
     if !entered.found {
         start_server(&netns, endpoint, &pid_file);
     }
-    plane
-        .apply_services(ServiceDelta {
-            upsert: vec![service(endpoint)],
-            remove: Vec::new(),
-        })
-        .await
-        .unwrap();
+    put_tcp(&plane, "web", SERVICE, &[endpoint]).await;
     let _dns = UdpSocket::bind((plane.dns_address(), 53)).unwrap();
     way_out(&entered.outbound, &netns);
 
@@ -275,43 +265,6 @@ async fn run(state: &Path, entered: &Entered, outside: TcpListener) {
     dissolve(state).unwrap();
 }
 
-fn config(state: &Path, entered: &Entered) -> Config {
-    Config {
-        instance: "rootless".to_owned(),
-        state_dir: state.join("network"),
-        pods: "10.244.0.0/24".parse().unwrap(),
-        cluster: "10.244.0.0/16".parse().unwrap(),
-        services: "10.96.0.0/16".parse().unwrap(),
-        dns_address: "10.96.0.10".parse().unwrap(),
-        node_address: None,
-        mtu: Some(1_500),
-        lacks: entered.lacks(),
-    }
-}
-
-fn service(endpoint: SocketAddr) -> ServiceRule {
-    let address: SocketAddr = SERVICE.parse().unwrap();
-    ServiceRule {
-        key: ServiceKey {
-            namespace: "default".to_owned(),
-            name: "web".to_owned(),
-        },
-        cluster_ips: vec![address.ip()],
-        ports: vec![ServicePort {
-            name: String::new(),
-            protocol: Protocol::Tcp,
-            port: address.port(),
-            node_port: None,
-            endpoints: vec![Endpoint {
-                address: endpoint,
-                local: true,
-            }],
-        }],
-        affinity: None,
-        internal_traffic: InternalTraffic::Cluster,
-    }
-}
-
 /// Starts a process of the pod, which outlives the node that started it.
 #[expect(
     clippy::zombie_processes,
@@ -330,11 +283,8 @@ fn start_server(netns: &Path, at: SocketAddr, pid_file: &Path) {
         .spawn()
         .unwrap();
     fs::write(pid_file, child.id().to_string()).unwrap();
-    let started = Instant::now();
-    while TcpStream::connect_timeout(&at, PATIENCE).is_err() {
-        assert!(started.elapsed() < PATIENCE, "the pod's server comes up");
-        std::thread::yield_now();
-    }
+    let listens = || TcpStream::connect_timeout(&at, PATIENCE).is_ok();
+    eventually_within(PATIENCE, "the pod's server comes up", listens);
 }
 
 /// The part of a pod's process.

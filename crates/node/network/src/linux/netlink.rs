@@ -94,6 +94,28 @@ const LOCAL_TABLE: u8 = 255;
 const REPLACE: u16 = NLM_F_CREATE | NLM_F_REPLACE;
 const CREATE: u16 = NLM_F_CREATE | NLM_F_EXCL;
 
+impl Request {
+    /// Makes something, in place of what is there.
+    fn replace(what: &'static str, message: RouteNetlinkMessage) -> Self {
+        Self {
+            what,
+            message,
+            flags: REPLACE,
+            already: None,
+        }
+    }
+
+    /// Removes something. The error number `absent` means that it is gone already.
+    fn delete(what: &'static str, message: RouteNetlinkMessage, absent: i32) -> Self {
+        Self {
+            what,
+            message,
+            flags: 0,
+            already: Some(absent),
+        }
+    }
+}
+
 impl Netlink {
     /// Opens a socket in the calling thread's network namespace, where it stays wherever it is used
     /// from.
@@ -340,27 +362,16 @@ pub(crate) fn add_veth(
 
 /// Removes an interface by name, and with it its routes and its peer.
 pub(crate) fn delete_link(name: &str) -> Request {
-    Request {
-        what: "remove an interface",
-        message: RouteNetlinkMessage::DelLink(LinkUnspec::new_with_name(name).build()),
-        flags: 0,
-        already: Some(nix::libc::ENODEV),
-    }
+    let message = RouteNetlinkMessage::DelLink(LinkUnspec::new_with_name(name).build());
+    Request::delete("remove an interface", message, nix::libc::ENODEV)
 }
 
 /// Removes all interfaces of a group at once: the kernel waits once for packets under way, not once
 /// for each interface.
 pub(crate) fn delete_group(group: u32) -> Request {
-    Request {
-        what: "remove a group of interfaces",
-        message: RouteNetlinkMessage::DelLink(
-            LinkMessageBuilder::<LinkUnspec>::new()
-                .link_group(group)
-                .build(),
-        ),
-        flags: 0,
-        already: Some(nix::libc::ENODEV),
-    }
+    let links = LinkMessageBuilder::<LinkUnspec>::new().link_group(group);
+    let message = RouteNetlinkMessage::DelLink(links.build());
+    Request::delete("remove a group of interfaces", message, nix::libc::ENODEV)
 }
 
 fn address(index: u32, ip: Ipv4Addr) -> AddressMessage {
@@ -382,12 +393,8 @@ pub(crate) fn add_address(index: u32, ip: Ipv4Addr) -> Request {
 
 /// Takes an address from an interface.
 pub(crate) fn delete_address(index: u32, ip: Ipv4Addr) -> Request {
-    Request {
-        what: "remove an address",
-        message: RouteNetlinkMessage::DelAddress(address(index, ip)),
-        flags: 0,
-        already: Some(nix::libc::EADDRNOTAVAIL),
-    }
+    let message = RouteNetlinkMessage::DelAddress(address(index, ip));
+    Request::delete("remove an address", message, nix::libc::EADDRNOTAVAIL)
 }
 
 /// Makes `gateway` reachable at once: its hardware address never has to be asked for and never goes
@@ -403,12 +410,8 @@ pub(crate) fn add_neighbour(index: u32, ip: Ipv4Addr, mac: [u8; 6]) -> Request {
     message
         .attributes
         .push(NeighbourAttribute::LinkLayerAddress(mac.to_vec()));
-    Request {
-        what: "add a neighbour",
-        message: RouteNetlinkMessage::NewNeighbour(message),
-        flags: REPLACE,
-        already: None,
-    }
+    let message = RouteNetlinkMessage::NewNeighbour(message);
+    Request::replace("add a neighbour", message)
 }
 
 /// Routes `network` by way of `gateway`, which is on the link itself whatever its address. `source`
@@ -427,12 +430,8 @@ pub(crate) fn add_route(
     if let Some(source) = source {
         route = route.pref_source(source);
     }
-    Request {
-        what: "add a route",
-        message: RouteNetlinkMessage::NewRoute(route.build()),
-        flags: REPLACE,
-        already: None,
-    }
+    let message = RouteNetlinkMessage::NewRoute(route.build());
+    Request::replace("add a route", message)
 }
 
 /// Says that an address is on a link.
@@ -441,12 +440,8 @@ pub(crate) fn add_link_route(address: Ipv4Addr, index: u32) -> Request {
         .destination_prefix(address, 32)
         .output_interface(index)
         .scope(RouteScope::Link);
-    Request {
-        what: "add a route",
-        message: RouteNetlinkMessage::NewRoute(route.build()),
-        flags: REPLACE,
-        already: None,
-    }
+    let message = RouteNetlinkMessage::NewRoute(route.build());
+    Request::replace("add a route", message)
 }
 
 fn local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> RouteMessage {
@@ -467,20 +462,15 @@ fn local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> RouteMessage {
 /// Makes every address of `network` one of the node's own.
 pub(crate) fn add_local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> Request {
     let message = RouteNetlinkMessage::NewRoute(local_route(network, index, source));
-    Request {
-        what: "add the route of the service network",
-        message,
-        flags: REPLACE,
-        already: None,
-    }
+    Request::replace("add the route of the service network", message)
 }
 
 /// Takes the route that [`add_local_route`] made away.
 pub(crate) fn delete_local_route(network: Ipv4Net, index: u32, source: Ipv4Addr) -> Request {
-    Request {
-        what: "remove the route of the service network",
-        message: RouteNetlinkMessage::DelRoute(local_route(network, index, source)),
-        flags: 0,
-        already: Some(nix::libc::ESRCH),
-    }
+    let message = RouteNetlinkMessage::DelRoute(local_route(network, index, source));
+    Request::delete(
+        "remove the route of the service network",
+        message,
+        nix::libc::ESRCH,
+    )
 }

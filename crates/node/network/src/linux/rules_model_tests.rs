@@ -2,6 +2,7 @@
 //! A model of the kernel's table that takes our scripts, and strictly: what `nft` would refuse, it
 //! refuses.
 
+use super::tests::layout;
 use super::*;
 use crate::dataplane::{Endpoint, HostPort, InternalTraffic, Protocol, ServicePort, ServiceRule};
 use crate::exposure::Exposure;
@@ -89,18 +90,6 @@ fn element(text: &str) -> (String, String) {
     let inner = text.trim_start_matches("{ ").trim_end_matches(" }");
     let (key, value) = inner.split_once(" : ").unwrap_or((inner, ""));
     (key.to_owned(), value.to_owned())
-}
-
-fn layout() -> Layout {
-    Layout {
-        table: "pontoon_t".to_owned(),
-        pods: "10.244.0.0/24".parse().unwrap(),
-        cluster: "10.244.0.0/16".parse().unwrap(),
-        services: "10.96.0.0/16".parse().unwrap(),
-        dns_address: "10.96.0.10".parse().unwrap(),
-        dns_port: Some(61_053),
-        neighbours: BTreeSet::new(),
-    }
 }
 
 prop_compose! {

@@ -1,10 +1,11 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
-use crate::dataplane::{Endpoint, InternalTraffic, Protocol, ServicePort, ServiceRule};
+use crate::conformance;
+use crate::dataplane::{Endpoint, InternalTraffic, Protocol, ServiceRule};
 use crate::exposure::Exposure;
 use std::time::Duration;
 
-fn layout() -> Layout {
+pub(super) fn layout() -> Layout {
     Layout {
         table: "pontoon_t".to_owned(),
         pods: "10.244.0.0/24".parse().unwrap(),
@@ -24,31 +25,35 @@ fn key(name: &str) -> ServiceKey {
 }
 
 fn service(name: &str, ip: &str, endpoints: &[&str]) -> ServiceRule {
-    let endpoint = |text: &&str| Endpoint {
-        address: text.parse().unwrap(),
-        local: true,
-    };
+    let endpoints = Vec::from_iter(endpoints.iter().map(|it| it.parse().unwrap()));
     ServiceRule {
         key: key(name),
         cluster_ips: vec![ip.parse().unwrap()],
-        ports: vec![ServicePort {
-            name: "http".to_owned(),
-            protocol: Protocol::Tcp,
-            port: 80,
-            node_port: None,
-            endpoints: endpoints.iter().map(endpoint).collect(),
-        }],
-        affinity: None,
-        internal_traffic: InternalTraffic::Cluster,
+        ..conformance::service(0, &endpoints)
     }
 }
 
-fn upsert(book: &mut Book, service: &ServiceRule) -> String {
+fn wanted(service: &ServiceRule) -> (Owner, Option<Fragment>) {
     let fragment = Fragment::of_service(&layout(), service, &Exposure::default());
-    apply(
-        book,
-        vec![(Owner::Service(service.key.clone()), Some(fragment))],
-    )
+    (Owner::Service(service.key.clone()), Some(fragment))
+}
+
+fn upsert(book: &mut Book, service: &ServiceRule) -> String {
+    apply(book, vec![wanted(service)])
+}
+
+fn put(book: &mut Book, name: &str, ip: &str, endpoints: &[&str]) -> String {
+    upsert(book, &service(name, ip, endpoints))
+}
+
+#[track_caller]
+fn assert_has(script: &str, part: &str) {
+    assert!(script.contains(part), "{script}");
+}
+
+#[track_caller]
+fn assert_lacks(script: &str, part: &str) {
+    assert!(!script.contains(part), "{script}");
 }
 
 fn remove(book: &mut Book, name: &str) -> String {
@@ -65,15 +70,14 @@ fn apply(book: &mut Book, wanted: Vec<(Owner, Option<Fragment>)>) -> String {
 #[test]
 fn a_change_of_endpoints_touches_one_chain_and_no_element_of_the_service_map() {
     let mut book = Book::default();
-    upsert(
+    put(
         &mut book,
-        &service("web", "10.96.0.20", &["10.244.0.2:80", "10.244.0.3:80"]),
+        "web",
+        "10.96.0.20",
+        &["10.244.0.2:80", "10.244.0.3:80"],
     );
-    upsert(
-        &mut book,
-        &service("other", "10.96.0.21", &["10.244.0.3:80"]),
-    );
-    let script = upsert(&mut book, &service("web", "10.96.0.20", &["10.244.0.3:80"]));
+    put(&mut book, "other", "10.96.0.21", &["10.244.0.3:80"]);
+    let script = put(&mut book, "web", "10.96.0.20", &["10.244.0.3:80"]);
     let lines: Vec<_> = script.lines().collect();
     assert_eq!(lines.len(), 3, "{script}");
     assert!(
@@ -90,14 +94,14 @@ fn a_change_of_endpoints_touches_one_chain_and_no_element_of_the_service_map() {
 #[test]
 fn a_service_that_loses_its_last_endpoint_has_no_rule_left() {
     let mut book = Book::default();
-    upsert(&mut book, &service("web", "10.96.0.20", &["10.244.0.2:80"]));
-    let script = upsert(&mut book, &service("web", "10.96.0.20", &[]));
-    assert!(
-        script.contains("delete element ip pontoon_t services { 10.96.0.20 . tcp . 80 }"),
-        "{script}"
+    put(&mut book, "web", "10.96.0.20", &["10.244.0.2:80"]);
+    let script = put(&mut book, "web", "10.96.0.20", &[]);
+    assert_has(
+        &script,
+        "delete element ip pontoon_t services { 10.96.0.20 . tcp . 80 }",
     );
-    assert!(script.contains("delete chain ip pontoon_t s_"), "{script}");
-    assert!(!script.contains("add "), "{script}");
+    assert_has(&script, "delete chain ip pontoon_t s_");
+    assert_lacks(&script, "add ");
 }
 
 #[test]
@@ -114,21 +118,11 @@ fn the_same_again_is_an_empty_change() {
 #[test]
 fn an_address_that_moves_between_services_in_one_change_is_not_lost() {
     let mut book = Book::default();
-    upsert(&mut book, &service("old", "10.96.0.20", &["10.244.0.2:80"]));
+    put(&mut book, "old", "10.96.0.20", &["10.244.0.2:80"]);
     let fresh = service("new", "10.96.0.20", &["10.244.0.3:80"]);
     let script = apply(
         &mut book,
-        vec![
-            (Owner::Service(key("old")), None),
-            (
-                Owner::Service(key("new")),
-                Some(Fragment::of_service(
-                    &layout(),
-                    &fresh,
-                    &Exposure::default(),
-                )),
-            ),
-        ],
+        vec![(Owner::Service(key("old")), None), wanted(&fresh)],
     );
     let deleted = script.find("delete element ip pontoon_t services").unwrap();
     let added = script.find("add element ip pontoon_t services").unwrap();
@@ -138,17 +132,11 @@ fn an_address_that_moves_between_services_in_one_change_is_not_lost() {
 #[test]
 fn a_second_claim_to_an_address_is_passed_over_and_does_not_remove_the_first() {
     let mut book = Book::default();
-    upsert(
-        &mut book,
-        &service("first", "10.96.0.20", &["10.244.0.2:80"]),
-    );
-    let script = upsert(
-        &mut book,
-        &service("second", "10.96.0.20", &["10.244.0.3:80"]),
-    );
-    assert!(!script.contains("services {"), "{script}");
+    put(&mut book, "first", "10.96.0.20", &["10.244.0.2:80"]);
+    let script = put(&mut book, "second", "10.96.0.20", &["10.244.0.3:80"]);
+    assert_lacks(&script, "services {");
     let script = remove(&mut book, "second");
-    assert!(!script.contains("services {"), "{script}");
+    assert_lacks(&script, "services {");
 }
 
 #[test]
@@ -160,7 +148,7 @@ fn affinity_keeps_the_memory_of_endpoints_that_stay() {
     web.ports[0].endpoints.remove(0);
     let script = upsert(&mut book, &web);
     assert_eq!(script.matches("delete set").count(), 1, "{script}");
-    assert!(!script.contains("add set"), "{script}");
+    assert_lacks(&script, "add set");
     assert!(
         !script.contains("flush chain ip pontoon_t e_")
             || script.contains("delete chain ip pontoon_t e_")
@@ -173,8 +161,8 @@ fn local_traffic_policy_sees_only_endpoints_of_this_node() {
     web.ports[0].endpoints[1].local = false;
     web.internal_traffic = InternalTraffic::Local;
     let script = upsert(&mut Book::default(), &web);
-    assert!(script.contains("dnat to 10.244.0.2:80"), "{script}");
-    assert!(!script.contains("10.244.1.3"), "{script}");
+    assert_has(&script, "dnat to 10.244.0.2:80");
+    assert_lacks(&script, "10.244.1.3");
 }
 
 #[test]
@@ -202,13 +190,13 @@ fn the_dns_address_is_left_to_the_node() {
     let mut dns = service("kube-dns", "10.96.0.10", &["10.244.0.2:53"]);
     dns.ports[0].port = 53;
     let script = upsert(&mut Book::default(), &dns);
-    assert!(!script.contains("services {"), "{script}");
+    assert_lacks(&script, "services {");
 }
 
 #[test]
 fn a_resync_deletes_what_nobody_owns() {
     let mut book = Book::default();
-    upsert(&mut book, &service("web", "10.96.0.20", &["10.244.0.2:80"]));
+    put(&mut book, "web", "10.96.0.20", &["10.244.0.2:80"]);
     let present = Present {
         chains: ["refuse", "s_0123456789abcdef"].map(str::to_owned).into(),
         sets: ["services", "a_0123456789abcdef_0af40002_60"]
@@ -216,21 +204,15 @@ fn a_resync_deletes_what_nobody_owns() {
             .into(),
     };
     let script = book.resync(&layout(), &present);
-    assert!(
-        script.contains("delete chain ip pontoon_t s_0123456789abcdef"),
-        "{script}"
+    assert_has(&script, "delete chain ip pontoon_t s_0123456789abcdef");
+    assert_has(
+        &script,
+        "delete set ip pontoon_t a_0123456789abcdef_0af40002_60",
     );
-    assert!(
-        script.contains("delete set ip pontoon_t a_0123456789abcdef_0af40002_60"),
-        "{script}"
-    );
-    assert!(
-        !script.contains("delete chain ip pontoon_t refuse"),
-        "{script}"
-    );
-    assert!(
-        script.contains("add element ip pontoon_t services { 10.96.0.20 . tcp . 80 : goto s_"),
-        "{script}"
+    assert_lacks(&script, "delete chain ip pontoon_t refuse");
+    assert_has(
+        &script,
+        "add element ip pontoon_t services { 10.96.0.20 . tcp . 80 : goto s_",
     );
 }
 
@@ -239,10 +221,7 @@ fn a_name_cannot_end_the_comment() {
     let mut web = service("web", "10.96.0.20", &["10.244.0.2:80"]);
     web.ports[0].name = "x\"; flush ruleset".to_owned();
     let script = upsert(&mut Book::default(), &web);
-    assert!(
-        script.contains("comment \"default/web:xflushruleset\""),
-        "{script}"
-    );
+    assert_has(&script, "comment \"default/web:xflushruleset\"");
 }
 
 #[test]

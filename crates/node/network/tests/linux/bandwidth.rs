@@ -1,6 +1,6 @@
 //! Limits on what pods send and receive.
 
-use super::isolation::{attach, inside, isolated, output_of, start, test_name};
+use super::isolation::{attach, inside, output_of, test_name, with_plane};
 use pontoon_network::dataplane::{Attached, Bandwidth, Dataplane};
 use std::io::{self, Write};
 use std::net::{TcpListener, TcpStream};
@@ -20,8 +20,7 @@ fn seconds(from: &Attached, to: &Attached) -> f64 {
 
 #[test]
 fn each_direction_of_a_pod_has_its_own_limit() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
         for (ingress, egress) in [(1_000, 10_u64.pow(15)), (8_000_000, 4_000_000)] {
             let bandwidth = Bandwidth {

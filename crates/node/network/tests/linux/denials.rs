@@ -1,9 +1,10 @@
 //! What machines outside the cluster reach. The test's own namespace is the switch and the clients.
 
-use super::isolation::{call, inside, isolated, output_of, serve_tcp, service, test_name};
+use super::isolation::{
+    call, inside, isolated, lasting_faults, output_of, serve_tcp, service, test_name,
+};
 use super::nodes::{Node, ip};
 use pontoon_network::dataplane::{Dataplane, Protocol};
-use pontoon_network::limits::FAILED_ROUNDS_COUNT;
 use socket2::{Domain, Socket, Type};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -40,17 +41,11 @@ fn publish(node: &Node, pod: SocketAddr) {
         rule.ports[0].node_port = Some(port);
         rule
     });
-    node.on(move |runtime, plane| runtime.block_on(plane.replace_services(services.into())))
-        .unwrap();
+    node.replace_services(services.into());
 }
 
 fn drift(node: &Node) -> Option<String> {
-    node.on(|runtime, plane| {
-        for _ in 0..FAILED_ROUNDS_COUNT {
-            runtime.block_on(plane.keep());
-        }
-        plane.faults().unwrap().drifted
-    })
+    node.on(|runtime, plane| runtime.block_on(lasting_faults(plane)).drifted)
 }
 
 #[test]

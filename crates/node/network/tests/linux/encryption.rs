@@ -39,11 +39,7 @@ fn a_node_without_a_peer_s_key_sends_and_takes_nothing_in_the_clear() {
         assert!(leaks());
         let other = Member::new([192, 168, 77, 2].into(), "10.244.2.0/24".parse().unwrap());
         let mesh = Mesh::new(None, [("two".to_owned(), other)].into(), 0);
-        let encrypt = |mesh| {
-            one.on(|runtime, plane| runtime.block_on(plane.encrypt(mesh)))
-                .unwrap()
-        };
-        encrypt(Some(mesh));
+        one.encrypt(Some(mesh));
         let file = dir.join("1/wireguard.json");
         assert_eq!(file.metadata().unwrap().permissions().mode() & 0o777, 0o600);
         // The queues of ARP may hold markers of before.
@@ -67,7 +63,7 @@ fn a_node_without_a_peer_s_key_sends_and_takes_nothing_in_the_clear() {
         let fault = faults.and_then(|it| it.unavailable).unwrap_or_default();
         assert_eq!(fault.contains("has no WireGuard"), !has_wireguard);
         assert_eq!([attached.is_ok(), announced.is_some()], [has_wireguard; 2]);
-        encrypt(None);
+        one.encrypt(None);
         one.pod("new");
         let served = serve_tcp(&b);
         assert_eq!(inside(&a, || call(served)).unwrap().1, a.ip);

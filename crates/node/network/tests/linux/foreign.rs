@@ -1,22 +1,20 @@
 //! Rules and routes of other programs that keep pods apart are told, and those that do not are not.
 
-use super::isolation::{attach, call, inside, isolated, output_of, serve_tcp, start, test_name};
+use super::isolation::{
+    attach, call, inside, isolated, lasting_faults, output_of, serve_tcp, start, test_name,
+    with_plane,
+};
 use super::nodes::{Node, ip};
 use pontoon_network::dataplane::{Bandwidth, Dataplane};
-use pontoon_network::limits::FAILED_ROUNDS_COUNT;
 use pontoon_network::linux::LinuxDataplane;
 
 async fn drift(plane: &LinuxDataplane) -> String {
-    for _ in 0..FAILED_ROUNDS_COUNT {
-        plane.keep().await;
-    }
-    plane.faults().unwrap().drifted.unwrap_or_default()
+    lasting_faults(plane).await.drifted.unwrap_or_default()
 }
 
 #[test]
 fn a_rule_that_drops_packets_between_pods_is_named() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
         let server = serve_tcp(&b);
         let load = |rules: &str| {

@@ -46,9 +46,7 @@ fn vxlan_takes_packets_only_from_nodes() {
     isolated(test_name!(), |dir| async move {
         ip("link add switch up type bridge");
         ip("address add 192.168.77.254/24 dev switch");
-        let (one, two) = (Node::start(1, &dir), Node::start(2, &dir));
-        one.connect(&[2]);
-        two.connect(&[1]);
+        let [one, two] = Node::start_pair(&dir);
         one.run("ip", "address add 192.168.77.11/24 dev uplink");
         let (target, near, far) = (one.pod("a"), one.pod("b"), two.pod("c"));
         let sink = sink(&target);
@@ -56,8 +54,7 @@ fn vxlan_takes_packets_only_from_nodes() {
             let port: SocketAddr = VXLAN_OF_ONE.parse().unwrap();
             let mut relay = service("relay", "10.96.0.20:1", Protocol::Udp, &[port]);
             relay.ports[0].node_port = Some(30_000);
-            node.on(|runtime, plane| runtime.block_on(plane.replace_services(vec![relay])))
-                .unwrap();
+            node.replace_services(vec![relay]);
         }
         let node = two.on(|_, _| socket());
         let from_node = |word| node.send_to(&frame(target.ip, word), VXLAN_OF_ONE).unwrap();

@@ -10,11 +10,15 @@ use std::time::Duration;
 
 use nix::sched::{CloneFlags, setns};
 use pontoon_network::dataplane::{
-    Attached, Dataplane, Endpoint, InternalTraffic, PodAttachment, Protocol, ServiceKey,
-    ServicePort, ServiceRule,
+    Attached, Dataplane, Endpoint, HostPort, InternalTraffic, PodAttachment, Protocol,
+    ServiceDelta, ServiceKey, ServicePort, ServiceRule,
 };
+use pontoon_network::exposure::{Exposure, ServiceChange};
+use pontoon_network::limits::FAILED_ROUNDS_COUNT;
 use pontoon_network::linux::{Config, LinuxDataplane};
+use pontoon_network::upkeep::Faults;
 use pontoon_types::name::PodUid;
+use tokio::runtime::{Builder, Runtime};
 
 /// Set for the copy in the namespaces, to its directory.
 const INSIDE: &str = "PONTOON_NETWORK_TEST_IS_INSIDE";
@@ -26,11 +30,7 @@ pub const PATIENCE: Duration = Duration::from_secs(5);
 pub fn isolated<F: Future<Output = ()>>(name: &str, body: impl FnOnce(PathBuf) -> F) {
     let name = name.split_once("::").map_or(name, |(_program, name)| name);
     if let Some(dir) = std::env::var_os(INSIDE) {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .unwrap();
-        runtime.block_on(body(dir.into()));
+        runtime().block_on(body(dir.into()));
         return;
     }
     // Inside, the pods' namespaces are mounted in it, so only this process can remove it.
@@ -55,6 +55,15 @@ pub fn isolated<F: Future<Output = ()>>(name: &str, body: impl FnOnce(PathBuf) -
         output.status.success() && out.contains("1 passed"),
         "in namespaces of its own:\n{out}\n{err}"
     );
+}
+
+/// As [`isolated`], for a test that needs only one data plane.
+pub fn with_plane(name: &str, body: impl AsyncFnOnce(LinuxDataplane)) {
+    isolated(name, |dir| async move { body(start(&dir).await).await });
+}
+
+pub fn runtime() -> Runtime {
+    Builder::new_current_thread().enable_all().build().unwrap()
 }
 
 /// The name of the test that calls it, as the test runner knows it.
@@ -99,6 +108,34 @@ pub async fn attach(plane: &LinuxDataplane, name: &str) -> Attached {
     plane.attach(&attachment(name)).await.unwrap()
 }
 
+pub async fn attach_all<const N: usize>(plane: &LinuxDataplane, names: [&str; N]) -> [Attached; N] {
+    let mut pods = Vec::new();
+    for name in names {
+        pods.push(attach(plane, name).await);
+    }
+    pods.try_into().unwrap()
+}
+
+pub fn host_port(protocol: Protocol, host_port: u16, container_port: u16) -> HostPort {
+    HostPort {
+        protocol,
+        host_port,
+        container_port,
+    }
+}
+
+/// The faults after as many rounds of repair as make a failure one.
+pub async fn lasting_faults(plane: &LinuxDataplane) -> Faults {
+    for _ in 0..FAILED_ROUNDS_COUNT {
+        plane.keep().await.unwrap();
+    }
+    plane.faults().unwrap()
+}
+
+pub fn at(text: &str) -> SocketAddr {
+    text.parse().unwrap()
+}
+
 /// Does something in a pod's network. A socket made there stays there.
 pub fn inside<T: Send>(pod: &Attached, work: impl FnOnce() -> T + Send) -> T {
     let netns = File::open(pod.netns_path.as_ref().unwrap()).unwrap();
@@ -139,14 +176,23 @@ pub fn serve_udp(pod: &Attached) -> SocketAddr {
     let ip = pod.ip;
     let socket = inside(pod, move || UdpSocket::bind((ip, 0)).unwrap());
     let address = socket.local_addr().unwrap();
-    let name = pod.name.clone();
+    answer_udp(socket, &pod.name);
+    address
+}
+
+/// Answers each datagram with `name`.
+pub fn answer_udp(socket: UdpSocket, name: &str) {
+    let name = name.to_owned();
     std::thread::spawn(move || {
-        let mut bytes = [0; 64];
-        while let Ok((_, peer)) = socket.recv_from(&mut bytes) {
+        while let Ok((_, peer)) = socket.recv_from(&mut [0; 64]) {
             let _ = socket.send_to(name.as_bytes(), peer);
         }
     });
-    address
+}
+
+#[track_caller]
+pub fn connect(address: SocketAddr) -> TcpStream {
+    TcpStream::connect_timeout(&address, PATIENCE).unwrap()
 }
 
 /// The greeting of a server: who answered, and whom it saw.
@@ -213,6 +259,35 @@ pub fn service(
         affinity: None,
         internal_traffic: InternalTraffic::Cluster,
     }
+}
+
+/// The services `web-0` to `web-999`, from 10.96.1.1 to 10.96.4.250.
+pub fn thousand_services(endpoints: &[SocketAddr]) -> Vec<ServiceRule> {
+    let numbered = |index| {
+        let address = format!("10.96.{}.{}:80", 1 + index / 250, 1 + index % 250);
+        service(&format!("web-{index}"), &address, Protocol::Tcp, endpoints)
+    };
+    (0..1_000).map(numbered).collect()
+}
+
+pub fn exposing(rule: ServiceRule, exposure: Exposure) -> ServiceChange {
+    ServiceChange {
+        upsert: vec![(rule, exposure)],
+        remove: None,
+    }
+}
+
+pub async fn upsert(plane: &LinuxDataplane, service: ServiceRule) {
+    let delta = ServiceDelta {
+        upsert: vec![service],
+        remove: Vec::new(),
+    };
+    plane.apply_services(delta).await.unwrap();
+}
+
+/// Adds or changes a service with one TCP port.
+pub async fn put_tcp(plane: &LinuxDataplane, name: &str, address: &str, endpoints: &[SocketAddr]) {
+    upsert(plane, service(name, address, Protocol::Tcp, endpoints)).await;
 }
 
 /// What a program of the system prints.

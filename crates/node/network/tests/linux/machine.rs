@@ -1,8 +1,9 @@
 //! A node of a test: a thread in a network namespace of its own.
 
-use super::isolation::{attach, config, output_of};
+use super::isolation::{attach, config, output_of, runtime};
 use nix::sched::{CloneFlags, unshare};
-use pontoon_network::dataplane::{Attached, Dataplane, RemoteNode};
+use pontoon_network::dataplane::{Attached, Dataplane, RemoteNode, ServiceRule};
+use pontoon_network::encryption::Mesh;
 use pontoon_network::internal::PeerNode;
 use pontoon_network::linux::{Config, LinuxDataplane};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -44,6 +45,14 @@ impl Node {
         Self::start_with(number, ipv6_of(number), state_dir)
     }
 
+    /// Nodes 1 and 2, which know each other.
+    pub fn start_pair(state_dir: &Path) -> [Self; 2] {
+        let nodes = [1, 2].map(|number| Self::start(number, state_dir));
+        nodes[0].connect(&[2]);
+        nodes[1].connect(&[1]);
+        nodes
+    }
+
     fn start_with(number: u8, address: IpAddr, state_dir: &Path) -> Self {
         let (node_address, ipv6, suffix) = match address {
             IpAddr::V4(it) => (Some(it), None, "24"),
@@ -60,10 +69,7 @@ impl Node {
             ip("link set lo up");
             ip(&format!("address add {address}/{suffix} dev uplink"));
             ip("link set uplink up");
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-                .unwrap();
+            let runtime = runtime();
             let config = Config {
                 instance: format!("node{number}"),
                 pods: format!("10.244.{number}.0/24").parse().unwrap(),
@@ -133,6 +139,18 @@ impl Node {
         let nodes = others.iter().map(peer).collect();
         self.on(|runtime, plane| runtime.block_on(plane.connect_peers(nodes)))
             .unwrap();
+    }
+
+    pub fn replace_services(&self, services: Vec<ServiceRule>) {
+        self.on(|runtime, plane| runtime.block_on(plane.replace_services(services)).unwrap());
+    }
+
+    pub fn encrypt(&self, mesh: Option<Mesh>) {
+        self.on(|runtime, plane| runtime.block_on(plane.encrypt(mesh)).unwrap());
+    }
+
+    pub fn teardown(&self) {
+        self.on(|runtime, plane| runtime.block_on(plane.teardown()).unwrap());
     }
 
     pub fn tend(&self) {

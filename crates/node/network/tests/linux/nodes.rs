@@ -1,12 +1,16 @@
 //! Pods of several nodes that share a link. Each node is a thread in a network namespace of its
 //! own.
 
-use super::isolation::{call, greeting, inside, isolated, serve_tcp, serve_udp, test_name, udp_to};
+use super::isolation::{
+    call, connect, greeting, inside, isolated, serve_tcp, serve_udp, test_name, udp_to,
+};
 pub use super::machine::{Node, ip};
 use pontoon_network::dataplane::{Attached, Dataplane};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
+
+const DROP_PODS: &str = "add rule ip cloud in iifname uplink ip saddr 10.244.0.0/16 drop";
 
 fn is_open(stream: &mut TcpStream) -> bool {
     let mut echo = [0; 1];
@@ -14,9 +18,7 @@ fn is_open(stream: &mut TcpStream) -> bool {
 }
 
 fn connected(from: &Attached, to: SocketAddr) -> TcpStream {
-    let mut stream = inside(from, || {
-        TcpStream::connect_timeout(&to, Duration::from_secs(5)).unwrap()
-    });
+    let mut stream = inside(from, || connect(to));
     assert_eq!(greeting(&mut stream).unwrap().1, from.ip);
     stream
 }
@@ -25,11 +27,8 @@ fn connected(from: &Attached, to: SocketAddr) -> TcpStream {
 fn pods_of_different_nodes_reach_each_other_whichever_way_is_open() {
     isolated(test_name!(), |dir| async move {
         ip("link set lo up");
-        ip("link add switch type bridge");
-        ip("link set switch up");
-        let (one, two) = (Node::start(1, &dir), Node::start(2, &dir));
-        one.connect(&[2]);
-        two.connect(&[1]);
+        ip("link add switch up type bridge");
+        let [one, two] = Node::start_pair(&dir);
         let (a, b) = (one.pod("a"), two.pod("b"));
         let (at_a, at_b) = (serve_tcp(&a), serve_tcp(&b));
         // Through the tunnel, at once, and nobody's address is translated.
@@ -46,23 +45,16 @@ fn pods_of_different_nodes_reach_each_other_whichever_way_is_open() {
         let node = one.on(|_, plane| plane.node_address());
         let listener = one.on(move |_, _| TcpListener::bind((node, 0)).unwrap());
         let at_node = listener.local_addr().unwrap();
-        drop(
-            inside(&b, || {
-                TcpStream::connect_timeout(&at_node, Duration::from_secs(5))
-            })
-            .unwrap(),
-        );
+        drop(inside(&b, || connect(at_node)));
         assert_eq!(listener.accept().unwrap().1.ip(), b.ip);
         // A cloud that drops addresses which it did not give out.
-        two.run("nft", "add table ip cloud");
-        two.run(
-            "nft",
+        for words in [
+            "add table ip cloud",
             "add chain ip cloud in { type filter hook prerouting priority -300 ; }",
-        );
-        two.run(
-            "nft",
-            "add rule ip cloud in iifname uplink ip saddr 10.244.0.0/16 drop",
-        );
+            DROP_PODS,
+        ] {
+            two.run("nft", words);
+        }
         one.tend();
         two.tend();
         assert!(one.way_to("10.244.2.9").starts_with("vx"));
@@ -97,8 +89,7 @@ fn nothing_of_the_way_to_other_nodes_is_left_at_the_end() {
         one.connect(&[2, 3]);
         assert_ne!(traces(&one), before);
         one.connect(&[]);
-        one.on(|runtime, plane| runtime.block_on(plane.teardown()))
-            .unwrap();
+        one.teardown();
         let after = traces(&one).concat();
         for trace in ["vx", "10.244."] {
             assert!(!after.contains(trace), "{after}");
@@ -109,11 +100,8 @@ fn nothing_of_the_way_to_other_nodes_is_left_at_the_end() {
 #[test]
 fn large_packets_pass_a_network_that_drops_them_silently() {
     isolated(test_name!(), |dir| async move {
-        ip("link add switch type bridge");
-        ip("link set switch up");
-        let (one, two) = (Node::start(1, &dir), Node::start(2, &dir));
-        one.connect(&[2]);
-        two.connect(&[1]);
+        ip("link add switch up type bridge");
+        let [one, two] = Node::start_pair(&dir);
         let (a, b) = (one.pod("a"), two.pod("b"));
         let (at_b, tcp) = (serve_udp(&b), serve_tcp(&b));
         inside(&a, || call(tcp)).unwrap();
@@ -129,7 +117,7 @@ fn large_packets_pass_a_network_that_drops_them_silently() {
         for words in [
             "add table ip cloud",
             "add chain ip cloud in { type filter hook prerouting priority -500 ; }",
-            "add rule ip cloud in iifname uplink ip saddr 10.244.0.0/16 drop",
+            DROP_PODS,
             "add rule ip cloud in iifname uplink ip length > 1300 drop",
         ] {
             two.run("nft", words);
@@ -140,10 +128,7 @@ fn large_packets_pass_a_network_that_drops_them_silently() {
         // The node refuses the first packet and tells the pod why.
         assert!((0..10).any(|_| passes()));
         two.run("nft", "flush chain ip cloud in");
-        two.run(
-            "nft",
-            "add rule ip cloud in iifname uplink ip saddr 10.244.0.0/16 drop",
-        );
+        two.run("nft", DROP_PODS);
         let wide = route();
         assert!(wide.contains("dev vx") && !wide.contains("mtu"), "{wide}");
     });

@@ -2,7 +2,9 @@
 
 use pontoon_network::dataplane::Dataplane;
 
-use super::isolation::{attach, call, inside, isolated, output_of, serve_tcp, start, test_name};
+use super::isolation::{
+    attach, call, inside, isolated, output_of, serve_tcp, start, test_name, with_plane,
+};
 
 /// The rules of Docker, as far as they matter here.
 const DOCKER: &str = "table ip filter {
@@ -79,8 +81,7 @@ fn a_killed_instances_rules_are_found_again_and_not_doubled() {
 
 #[test]
 fn a_firewall_that_comes_or_is_reloaded_later_is_opened_too() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
         let at_b = serve_tcp(&b);
         inside(&a, || call(at_b)).unwrap();

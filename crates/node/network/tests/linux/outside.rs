@@ -1,16 +1,19 @@
 //! Clients from outside the cluster. The test's own namespace is the switch and the client.
 
 use super::isolation::{
-    attach, call, inside, isolated, output_of, serve_tcp, service, start, test_name,
+    at, attach, call, exposing, host_port, inside, isolated, output_of, serve_tcp, service, start,
+    test_name, with_plane,
 };
 use super::nodes::{Node, ip};
-use pontoon_network::dataplane::{Dataplane, HostPort, InternalTraffic, Protocol};
-use pontoon_network::exposure::{BoundPort, Exposure, ServiceChange};
+use pontoon_fixtures::eventually;
+use pontoon_network::dataplane::{Attached, Dataplane, InternalTraffic, Protocol};
+use pontoon_network::exposure::{BoundPort, Exposure};
 use pontoon_network::floating::Claims;
+use pontoon_network::linux::LinuxDataplane;
 use std::io::ErrorKind::{self, ConnectionRefused, TimedOut};
-use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 fn two_nodes(dir: &Path) -> [Node; 2] {
     ip("link set lo up");
@@ -20,23 +23,17 @@ fn two_nodes(dir: &Path) -> [Node; 2] {
     [1, 2].map(|number| Node::start(number, dir))
 }
 
-fn at(text: &str) -> SocketAddr {
-    text.parse().unwrap()
+/// Starts a server in the pod, and leads a port of the node to it.
+async fn bind(plane: &LinuxDataplane, pod: &Attached, address: Ipv4Addr, port: u16) {
+    let port = host_port(Protocol::Tcp, port, serve_tcp(pod).port());
+    let ports = [BoundPort { address, port }];
+    plane.bind_ports(&pod.uid, &ports).await.unwrap();
 }
 
 fn failure(address: SocketAddr) -> Option<ErrorKind> {
     TcpStream::connect_timeout(&address, Duration::from_millis(300))
         .err()
         .map(|error| error.kind())
-}
-
-#[track_caller]
-fn eventually(mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < Duration::from_secs(30));
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 #[test]
@@ -64,10 +61,7 @@ fn traffic_policies_and_source_ranges_hold() {
                     .map(|all| all.iter().map(|range| range.parse().unwrap()).collect()),
                 local: local.then(|| [((Protocol::Tcp, 80), port.endpoints.clone())].into()),
             };
-            let change = ServiceChange {
-                upsert: vec![(rule, exposure)],
-                remove: None,
-            };
+            let change = exposing(rule, exposure);
             one.on(|runtime, plane| runtime.block_on(plane.change_services(change)))
                 .unwrap();
         };
@@ -110,7 +104,7 @@ fn one_node_has_an_address_of_either_family_and_none_takes_that_of_a_stranger() 
         nodes[0].run("ip", "address add fd77::1/64 dev uplink nodad");
         nodes[1].run("ip", "address add fd77::2/64 dev uplink nodad");
         let reaches = |address: &str| {
-            eventually(|| {
+            eventually(address, || {
                 failure((address.parse::<IpAddr>().unwrap(), 9).into()) == Some(ConnectionRefused)
             })
         };
@@ -134,7 +128,7 @@ fn one_node_has_an_address_of_either_family_and_none_takes_that_of_a_stranger() 
             })
         };
         let settles_at = |wanted: [bool; 2]| {
-            eventually(|| free.map(holders) == [wanted; 2]);
+            eventually("the holders settle", || free.map(holders) == [wanted; 2]);
             free.into_iter().for_each(reaches);
         };
         claim(0, &[free, taken].concat());
@@ -147,12 +141,13 @@ fn one_node_has_an_address_of_either_family_and_none_takes_that_of_a_stranger() 
         ip("link set port1 arp off");
         settles_at([true, true]);
         ip("link set port1 master switch");
-        eventually(|| free.map(holders).iter().all(|[one, two]| one != two));
+        let has_one_holder = |address| matches!(holders(address), [one, two] if one != two);
+        eventually("one holder", || free.into_iter().all(has_one_holder));
         free.into_iter().for_each(reaches);
         claim(1, &[]);
         settles_at([true, false]);
         ip("link set port1 down");
-        eventually(|| free.map(holders) == [[false; 2]; 2]);
+        eventually("no holder", || free.map(holders) == [[false; 2]; 2]);
     });
 }
 
@@ -163,16 +158,7 @@ fn a_host_port_with_an_address_answers_only_there() {
         let mut pods = Vec::new();
         for (name, address) in [("a", "127.0.0.1"), ("b", "10.244.0.1"), ("c", "10.96.0.1")] {
             let pod = attach(&plane, name).await;
-            let port = HostPort {
-                protocol: Protocol::Tcp,
-                host_port: 8_080,
-                container_port: serve_tcp(&pod).port(),
-            };
-            let address = address.parse().unwrap();
-            plane
-                .bind_ports(&pod.uid, &[BoundPort { address, port }])
-                .await
-                .unwrap();
+            bind(&plane, &pod, address.parse().unwrap(), 8_080).await;
             pods.push(pod);
         }
         drop(plane);
@@ -204,30 +190,18 @@ fn a_host_port_with_an_address_answers_only_there() {
 
 #[test]
 fn a_host_port_gets_nothing_at_an_address_of_the_gateway() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         ip("address add 192.168.77.200/32 dev lo");
         let (address, front) = ([192, 168, 77, 200].into(), at("192.168.77.200:6380"));
         let pod = attach(&plane, "other").await;
-        let port = HostPort {
-            protocol: Protocol::Tcp,
-            host_port: front.port(),
-            container_port: serve_tcp(&pod).port(),
-        };
-        plane
-            .bind_ports(&pod.uid, &[BoundPort { address, port }])
-            .await
-            .unwrap();
+        bind(&plane, &pod, address, front.port()).await;
         assert_eq!(call(front).unwrap().0, "other");
         let rule = service("own", "10.96.0.20:80", Protocol::Tcp, &[]);
         let exposure = Exposure {
             exclusive: vec![address],
             ..Exposure::default()
         };
-        let change = ServiceChange {
-            upsert: vec![(rule, exposure)],
-            remove: None,
-        };
+        let change = exposing(rule, exposure);
         plane.change_services(change).await.unwrap();
         assert_eq!(call(front).unwrap_err().kind(), ConnectionRefused);
         let _gateway = TcpListener::bind(front).unwrap();

@@ -8,12 +8,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use pontoon_network::conformance::{Addresses, conforms};
-use pontoon_network::dataplane::{Dataplane, DataplaneError, HostPort, Protocol, ServiceDelta};
+use pontoon_network::dataplane::{Dataplane, DataplaneError, Protocol};
 use pontoon_network::linux::{Config, LinuxDataplane};
 
 use super::isolation::{
-    attach, attachment, call, config, greeting, inside, isolated, output_of, serve_tcp, service,
-    start, test_name,
+    attach, attachment, call, config, connect, greeting, host_port, inside, isolated, output_of,
+    put_tcp, serve_tcp, service, start, test_name, upsert, with_plane,
 };
 
 /// Everything of the kernel's that a data plane could leave behind.
@@ -47,8 +47,7 @@ fn it_conforms() {
 
 #[test]
 fn pods_reach_each_other_and_the_node_and_keep_their_addresses() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
         assert_ne!(a.ip, b.ip);
         assert_eq!(attach(&plane, "a").await, a);
@@ -58,18 +57,14 @@ fn pods_reach_each_other_and_the_node_and_keep_their_addresses() {
         assert_eq!(call(at_a).unwrap(), ("a".to_owned(), plane.node_address()));
         let on_node = std::net::TcpListener::bind((plane.node_address(), 0)).unwrap();
         let address = on_node.local_addr().unwrap();
-        inside(&a, || {
-            TcpStream::connect_timeout(&address, Duration::from_secs(5))
-        })
-        .unwrap();
+        inside(&a, || connect(address));
         assert_eq!(on_node.accept().unwrap().1.ip(), a.ip);
     });
 }
 
 #[test]
 fn a_pod_may_listen_on_port_80_and_its_loopback_is_its_own() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
         let _a = inside(&a, || std::net::TcpListener::bind("127.0.0.1:80")).unwrap();
         let _b = inside(&b, || std::net::TcpListener::bind("127.0.0.1:80")).unwrap();
@@ -79,8 +74,7 @@ fn a_pod_may_listen_on_port_80_and_its_loopback_is_its_own() {
 #[test]
 fn a_pod_may_open_a_ping_socket() {
     use socket2::{Domain, Protocol, Socket, Type};
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         // No capability opens such a socket: only the group counts.
         let open = || Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::ICMPV4));
         inside(&attach(&plane, "a").await, open).unwrap();
@@ -93,30 +87,18 @@ fn a_new_start_finds_pods_and_their_connections_and_rules_as_they_were() {
         let plane = start(&dir).await;
         let pod = attach(&plane, "a").await;
         let at_pod = serve_tcp(&pod);
-        let delta = ServiceDelta {
-            upsert: vec![
-                service("web", "10.96.0.20:80", Protocol::Tcp, &[at_pod]),
-                service("old", "10.96.0.21:80", Protocol::Tcp, &[at_pod]),
-            ],
-            remove: Vec::new(),
-        };
-        plane.apply_services(delta).await.unwrap();
+        put_tcp(&plane, "web", "10.96.0.20:80", &[at_pod]).await;
+        put_tcp(&plane, "old", "10.96.0.21:80", &[at_pod]).await;
         let mut open = TcpStream::connect("10.96.0.20:80").unwrap();
         greeting(&mut open).unwrap();
-        let inode = std::fs::metadata(pod.netns_path.as_ref().unwrap())
-            .unwrap()
-            .ino();
+        let inode = || pod.netns_path.as_ref().unwrap().metadata().unwrap().ino();
+        let before = inode();
         drop(plane);
 
         let plane = start(&dir).await;
         assert_eq!(plane.attached(), vec![pod.clone()]);
         assert_eq!(attach(&plane, "a").await, pod);
-        assert_eq!(
-            std::fs::metadata(pod.netns_path.as_ref().unwrap())
-                .unwrap()
-                .ino(),
-            inode
-        );
+        assert_eq!(inode(), before);
         // The rules of the earlier process serve until the first full set is known.
         call("10.96.0.21:80".parse().unwrap()).unwrap();
         let wanted = vec![service("web", "10.96.0.20:80", Protocol::Tcp, &[at_pod])];
@@ -154,21 +136,11 @@ fn after_teardown_nothing_is_left() {
         let plane = start(&dir).await;
         let pod = attach(&plane, "a").await;
         let mut hosted = attachment("hosted");
-        hosted.host_ports = vec![HostPort {
-            protocol: Protocol::Tcp,
-            host_port: 8_080,
-            container_port: 80,
-        }];
+        hosted.host_ports = vec![host_port(Protocol::Tcp, 8_080, 80)];
         plane.attach(&hosted).await.unwrap();
         let mut web = service("web", "10.96.0.20:80", Protocol::Tcp, &[serve_tcp(&pod)]);
         web.affinity = Some(Duration::from_secs(60));
-        plane
-            .apply_services(ServiceDelta {
-                upsert: vec![web],
-                remove: Vec::new(),
-            })
-            .await
-            .unwrap();
+        upsert(&plane, web).await;
         assert_ne!(traces(&dir), before);
         plane.teardown().await.unwrap();
         assert_eq!(traces(&dir), before);
@@ -229,29 +201,21 @@ fn a_detached_pod_leaves_no_trace_and_its_address_is_given_to_another_at_once() 
 
 #[test]
 fn a_port_of_the_node_leads_to_the_pod_that_asked_for_it() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let other = attach(&plane, "other").await;
         let pod = attach(&plane, "pod").await;
         let port = serve_tcp(&pod).port();
         plane.detach(&pod.uid).await.unwrap();
         let mut wish = attachment("pod");
-        wish.host_ports = vec![HostPort {
-            protocol: Protocol::Tcp,
-            host_port: 9_090,
-            container_port: port,
-        }];
+        wish.host_ports = vec![host_port(Protocol::Tcp, 9_090, port)];
         let pod = plane.attach(&wish).await.unwrap();
         let server = inside(&pod, || {
             std::net::TcpListener::bind(("0.0.0.0", port)).unwrap()
         });
         let front = (plane.node_address(), 9_090).into();
-        inside(&other, || {
-            TcpStream::connect_timeout(&front, Duration::from_secs(5))
-        })
-        .unwrap();
+        inside(&other, || connect(front));
         assert_eq!(server.accept().unwrap().1.ip(), other.ip);
-        TcpStream::connect_timeout(&front, Duration::from_secs(5)).unwrap();
+        connect(front);
     });
 }
 
@@ -271,18 +235,8 @@ fn two_instances_in_one_network_do_not_meet() {
         let first = start(&dir.join("first")).await;
         let second = LinuxDataplane::start(second).await.unwrap();
         let (a, b) = (attach(&first, "pod").await, attach(&second, "pod").await);
-        let upsert = |name, address, pod| ServiceDelta {
-            upsert: vec![service(name, address, Protocol::Tcp, &[serve_tcp(pod)])],
-            remove: Vec::new(),
-        };
-        first
-            .apply_services(upsert("web", "10.96.0.20:80", &a))
-            .await
-            .unwrap();
-        second
-            .apply_services(upsert("web", "10.97.0.20:80", &b))
-            .await
-            .unwrap();
+        put_tcp(&first, "web", "10.96.0.20:80", &[serve_tcp(&a)]).await;
+        put_tcp(&second, "web", "10.97.0.20:80", &[serve_tcp(&b)]).await;
         first.teardown().await.unwrap();
         // The second instance relies on forwarding, which the first had turned on.
         let address = "10.97.0.20:80".parse().unwrap();
@@ -301,8 +255,7 @@ fn two_instances_in_one_network_do_not_meet() {
 
 #[test]
 fn many_pods_are_attached_and_detached_side_by_side() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let many: Vec<_> = (0..30)
             .map(|index| attachment(&format!("many-{index}")))
             .collect();

@@ -271,8 +271,7 @@ fn the_kernel_lets_through_exactly_what_the_model_allows() {
                 )
             });
             let services = services.collect();
-            node.on(|runtime, plane| runtime.block_on(plane.replace_services(services)))
-                .unwrap();
+            node.replace_services(services);
         }
         for case in include_str!("../../testdata/policies.txt").split("\n\n") {
             let (title, policies) = case.split_once('\n').unwrap_or((case, ""));
@@ -295,10 +294,7 @@ fn the_kernel_lets_through_exactly_what_the_model_allows() {
             .run("nft", "delete table inet pontoon_node1-policy-0");
         stage.nodes.iter().for_each(|(node, ..)| node.tend());
         stage.compare("after the table was lost, on plain routes");
-        stage.nodes[0]
-            .0
-            .on(|runtime, plane| runtime.block_on(plane.teardown()))
-            .unwrap();
+        stage.nodes[0].0.teardown();
         assert_eq!(stage.tables(), "");
     });
 }

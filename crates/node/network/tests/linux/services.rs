@@ -1,18 +1,21 @@
 //! Service addresses: spread, refusal, affinity, hairpin, UDP, node ports, DNS.
 
+use pontoon_fixtures::eventually_within;
 use std::collections::BTreeSet;
 use std::io::{ErrorKind, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
-use pontoon_network::dataplane::{Dataplane, Protocol, ServiceDelta, ServiceRule};
-use pontoon_network::exposure::{Exposure, ServiceChange};
-use pontoon_network::linux::LinuxDataplane;
+use pontoon_network::dataplane::{Dataplane, Protocol, ServiceDelta};
+use pontoon_network::exposure::Exposure;
 
 use super::isolation::{
-    PATIENCE, ask, attach, call, greeting, inside, isolated, key, output_of, serve_tcp, serve_udp,
-    service, start, test_name, udp_to,
+    answer_udp, ask, at, attach, attach_all, call, connect, exposing, greeting, inside, key,
+    output_of, put_tcp, serve_tcp, serve_udp, service, test_name, thousand_services, udp_to,
+    upsert, with_plane,
 };
+
+const WEB: &str = "10.96.0.20:80";
 
 /// How many SYNs were sent again in this thread's network namespace.
 fn repeated_syns() -> u64 {
@@ -40,69 +43,29 @@ fn handles() -> BTreeSet<(u64, u64)> {
     all
 }
 
-async fn upsert(plane: &LinuxDataplane, services: &[ServiceRule]) {
-    plane
-        .apply_services(ServiceDelta {
-            upsert: services.to_vec(),
-            remove: Vec::new(),
-        })
-        .await
-        .unwrap();
-}
-
-fn at(text: &str) -> SocketAddr {
-    text.parse().unwrap()
-}
-
 #[test]
 fn a_service_spreads_over_its_endpoints_from_pods_and_from_the_node() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
-        let (a, b, c) = (
-            attach(&plane, "a").await,
-            attach(&plane, "b").await,
-            attach(&plane, "c").await,
-        );
+    with_plane(test_name!(), async |plane| {
+        let [a, b, c] = attach_all(&plane, ["a", "b", "c"]).await;
         let endpoints = [serve_tcp(&a), serve_tcp(&b), serve_tcp(&c)];
-        upsert(
-            &plane,
-            &[service("web", "10.96.0.20:80", Protocol::Tcp, &endpoints)],
-        )
-        .await;
+        put_tcp(&plane, "web", WEB, &endpoints).await;
         let all = BTreeSet::from(["a", "b", "c"].map(str::to_owned));
         // Three endpoints, each as likely: that one is missed by 60 calls has a chance under 10^-10.
-        let from_node: BTreeSet<_> = (0..60)
-            .map(|_| call(at("10.96.0.20:80")).unwrap().0)
-            .collect();
-        assert_eq!(from_node, all);
-        let from_pod: BTreeSet<_> = inside(&a, || {
-            (0..60)
-                .map(|_| call(at("10.96.0.20:80")).unwrap().0)
-                .collect()
-        });
-        assert_eq!(from_pod, all);
+        let answerers = || BTreeSet::from_iter((0..60).map(|_| call(at(WEB)).unwrap().0));
+        assert_eq!(answerers(), all);
+        assert_eq!(inside(&a, answerers), all);
     });
 }
 
 #[test]
 fn a_pod_reaches_itself_through_its_service_and_others_see_its_own_address() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
-        upsert(
-            &plane,
-            &[service(
-                "web",
-                "10.96.0.20:80",
-                Protocol::Tcp,
-                &[serve_tcp(&a)],
-            )],
-        )
-        .await;
-        let (name, seen) = inside(&a, || call(at("10.96.0.20:80"))).unwrap();
+        put_tcp(&plane, "web", WEB, &[serve_tcp(&a)]).await;
+        let (name, seen) = inside(&a, || call(at(WEB))).unwrap();
         assert_eq!((name.as_str(), seen), ("a", plane.node_address()));
         assert_eq!(
-            inside(&b, || call(at("10.96.0.20:80"))).unwrap(),
+            inside(&b, || call(at(WEB))).unwrap(),
             ("a".to_owned(), b.ip)
         );
     });
@@ -110,52 +73,28 @@ fn a_pod_reaches_itself_through_its_service_and_others_see_its_own_address() {
 
 #[test]
 fn a_service_may_stand_for_something_on_the_node_itself() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let pod = attach(&plane, "a").await;
         let listener = std::net::TcpListener::bind((plane.node_address(), 0)).unwrap();
         let server = listener.local_addr().unwrap();
-        upsert(
-            &plane,
-            &[service(
-                "kubernetes",
-                "10.96.0.1:443",
-                Protocol::Tcp,
-                &[server],
-            )],
-        )
-        .await;
-        let connect = || TcpStream::connect_timeout(&at("10.96.0.1:443"), PATIENCE).unwrap();
-        let _held = inside(&pod, connect);
+        put_tcp(&plane, "kubernetes", "10.96.0.1:443", &[server]).await;
+        let open = || connect(at("10.96.0.1:443"));
+        let _held = inside(&pod, open);
         assert_eq!(listener.accept().unwrap().1.ip(), pod.ip);
-        let _held = connect();
+        let _held = open();
         assert_eq!(listener.accept().unwrap().1.ip(), plane.node_address());
     });
 }
 
 #[test]
 fn a_service_without_endpoints_refuses_at_once_on_tcp_and_udp() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let pod = attach(&plane, "a").await;
-        let web = at("10.96.0.20:80");
-        upsert(
-            &plane,
-            &[service(
-                "web",
-                "10.96.0.20:80",
-                Protocol::Tcp,
-                &[serve_tcp(&pod)],
-            )],
-        )
-        .await;
+        let web = at(WEB);
+        put_tcp(&plane, "web", WEB, &[serve_tcp(&pod)]).await;
         // A hairpin first: an ICMP redirect would use up the budget of refusals.
         inside(&pod, || call(web)).unwrap();
-        upsert(
-            &plane,
-            &[service("web", "10.96.0.20:80", Protocol::Tcp, &[])],
-        )
-        .await;
+        put_tcp(&plane, "web", WEB, &[]).await;
         // A listener on all of the node's addresses must not be taken for the service.
         let _bystander = std::net::TcpListener::bind("0.0.0.0:80");
         let refused = || {
@@ -176,25 +115,20 @@ fn a_service_without_endpoints_refuses_at_once_on_tcp_and_udp() {
 
 #[test]
 fn a_client_with_affinity_stays_with_its_endpoint_while_others_come_and_go() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
-        let pods = [
-            attach(&plane, "a").await,
-            attach(&plane, "b").await,
-            attach(&plane, "c").await,
-        ];
+    with_plane(test_name!(), async |plane| {
+        let pods = attach_all(&plane, ["a", "b", "c"]).await;
         let endpoints = pods.each_ref().map(serve_tcp);
-        let mut web = service("web", "10.96.0.20:80", Protocol::Tcp, &endpoints);
+        let mut web = service("web", WEB, Protocol::Tcp, &endpoints);
         web.affinity = Some(Duration::from_secs(10_800));
-        upsert(&plane, &[web.clone()]).await;
-        let address = at("10.96.0.20:80");
+        upsert(&plane, web.clone()).await;
+        let address = at(WEB);
         let (mine, _) = call(address).unwrap();
         for _ in 0..20 {
             assert_eq!(call(address).unwrap().0, mine);
         }
         let other = pods.iter().position(|pod| pod.name != mine).unwrap();
         web.ports[0].endpoints.remove(other);
-        upsert(&plane, &[web.clone()]).await;
+        upsert(&plane, web.clone()).await;
         for _ in 0..20 {
             assert_eq!(call(address).unwrap().0, mine);
         }
@@ -202,36 +136,24 @@ fn a_client_with_affinity_stays_with_its_endpoint_while_others_come_and_go() {
         web.ports[0]
             .endpoints
             .retain(|endpoint| endpoint.address != place);
-        upsert(&plane, &[web]).await;
+        upsert(&plane, web).await;
         assert_ne!(call(address).unwrap().0, mine);
     });
 }
 
 #[test]
 fn affinity_ends_after_its_timeout() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let pods = [attach(&plane, "a").await, attach(&plane, "b").await];
-        let mut web = service(
-            "web",
-            "10.96.0.20:80",
-            Protocol::Tcp,
-            &pods.each_ref().map(serve_tcp),
-        );
+        let mut web = service("web", WEB, Protocol::Tcp, &pods.each_ref().map(serve_tcp));
         web.affinity = Some(Duration::from_secs(1));
-        upsert(&plane, &[web]).await;
-        let (first, _) = call(at("10.96.0.20:80")).unwrap();
+        upsert(&plane, web).await;
+        let (first, _) = call(at(WEB)).unwrap();
         // Each call waits until the kernel has forgotten the client; with two endpoints, 20 in a row are the same once in 10^6.
         let forgotten = || !output_of("nft", &["list", "ruleset"]).contains("expires");
         let moved = (0..20).any(|_| {
-            let started = Instant::now();
-            while !forgotten() {
-                assert!(
-                    started.elapsed() < Duration::from_secs(20),
-                    "the kernel forgets after its timeout"
-                );
-            }
-            call(at("10.96.0.20:80")).unwrap().0 != first
+            eventually_within(Duration::from_secs(20), "the kernel forgets", forgotten);
+            call(at(WEB)).unwrap().0 != first
         });
         assert!(moved);
     });
@@ -239,11 +161,10 @@ fn affinity_ends_after_its_timeout() {
 
 #[test]
 fn only_an_unanswered_tcp_connection_moves_on_when_its_endpoint_goes() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
         let (at_a, at_b, front) = (serve_tcp(&a), serve_tcp(&b), "10.96.0.30:80");
-        upsert(&plane, &[service("web", front, Protocol::Tcp, &[at_a])]).await;
+        put_tcp(&plane, "web", front, &[at_a]).await;
         let mut answered = TcpStream::connect(front).unwrap();
         assert_eq!(greeting(&mut answered).unwrap().0, "a");
         let deaf = "add table ip deaf; add chain ip deaf in { type filter hook input priority 0; }; \
@@ -253,7 +174,7 @@ fn only_an_unanswered_tcp_connection_moves_on_when_its_endpoint_goes() {
         let mut attempt = std::pin::pin!(tokio::net::TcpStream::connect(front));
         assert!(futures::poll!(&mut attempt).is_pending());
 
-        upsert(&plane, &[service("web", front, Protocol::Tcp, &[at_b])]).await;
+        put_tcp(&plane, "web", front, &[at_b]).await;
         let moved = tokio::time::timeout(Duration::from_secs(20), attempt).await;
         let mut moved = moved.expect("it stays with a").unwrap().into_std().unwrap();
         moved.set_nonblocking(false).unwrap();
@@ -267,60 +188,31 @@ fn only_an_unanswered_tcp_connection_moves_on_when_its_endpoint_goes() {
 
 #[test]
 fn a_udp_client_moves_on_when_its_endpoint_goes() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
-        let (a, b, client) = (
-            attach(&plane, "a").await,
-            attach(&plane, "b").await,
-            attach(&plane, "client").await,
-        );
-        let (at_a, at_b) = (serve_udp(&a), serve_udp(&b));
-        upsert(
-            &plane,
-            &[service("dns", "10.96.0.30:53", Protocol::Udp, &[at_a])],
-        )
-        .await;
-        let from_pod = inside(&client, || udp_to(at("10.96.0.30:53")));
-        let from_node = udp_to(at("10.96.0.30:53"));
-        assert_eq!(
-            (ask(&from_pod).unwrap(), ask(&from_node).unwrap()),
-            ("a".to_owned(), "a".to_owned())
-        );
-        upsert(
-            &plane,
-            &[service("dns", "10.96.0.30:53", Protocol::Udp, &[at_b])],
-        )
-        .await;
-        assert_eq!(
-            (ask(&from_pod).unwrap(), ask(&from_node).unwrap()),
-            ("b".to_owned(), "b".to_owned())
-        );
+    with_plane(test_name!(), async |plane| {
+        let [a, b, client] = attach_all(&plane, ["a", "b", "client"]).await;
+        let (at_a, at_b, front) = (serve_udp(&a), serve_udp(&b), "10.96.0.30:53");
+        upsert(&plane, service("dns", front, Protocol::Udp, &[at_a])).await;
+        let clients = [inside(&client, || udp_to(at(front))), udp_to(at(front))];
+        let answers = || clients.each_ref().map(|it| ask(it).unwrap());
+        assert_eq!(answers(), ["a"; 2]);
+        upsert(&plane, service("dns", front, Protocol::Udp, &[at_b])).await;
+        assert_eq!(answers(), ["b"; 2]);
     });
 }
 
 #[test]
 fn the_dns_address_belongs_to_the_node_whatever_the_services_say() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let pod = attach(&plane, "a").await;
         let dns = (plane.dns_address(), 53).into();
-        upsert(
-            &plane,
-            &[service(
-                "kube-dns",
-                "10.96.0.10:53",
-                Protocol::Udp,
-                &[serve_udp(&pod)],
-            )],
-        )
-        .await;
-        let server = UdpSocket::bind(dns).unwrap();
-        std::thread::spawn(move || {
-            let mut bytes = [0; 16];
-            while let Ok((_, peer)) = server.recv_from(&mut bytes) {
-                let _ = server.send_to(b"node", peer);
-            }
-        });
+        let rule = service(
+            "kube-dns",
+            "10.96.0.10:53",
+            Protocol::Udp,
+            &[serve_udp(&pod)],
+        );
+        upsert(&plane, rule).await;
+        answer_udp(UdpSocket::bind(dns).unwrap(), "node");
         assert_eq!(inside(&pod, || ask(&udp_to(dns))).unwrap(), "node");
         assert_eq!(ask(&udp_to(dns)).unwrap(), "node");
     });
@@ -328,12 +220,11 @@ fn the_dns_address_belongs_to_the_node_whatever_the_services_say() {
 
 #[test]
 fn a_node_port_is_reached_from_a_pod_by_the_nodes_address() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
-        let mut web = service("web", "10.96.0.20:80", Protocol::Tcp, &[serve_tcp(&a)]);
+        let mut web = service("web", WEB, Protocol::Tcp, &[serve_tcp(&a)]);
         web.ports[0].node_port = Some(30_080);
-        upsert(&plane, &[web]).await;
+        upsert(&plane, web).await;
         let front = (plane.node_address(), 30_080).into();
         assert_eq!(
             inside(&b, || call(front)).unwrap(),
@@ -345,43 +236,28 @@ fn a_node_port_is_reached_from_a_pod_by_the_nodes_address() {
 
 #[test]
 fn rules_that_somebody_flushed_are_written_anew_by_the_next_change() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let pod = attach(&plane, "a").await;
         let server = serve_tcp(&pod);
-        upsert(
-            &plane,
-            &[service("web", "10.96.0.20:80", Protocol::Tcp, &[server])],
-        )
-        .await;
+        put_tcp(&plane, "web", WEB, &[server]).await;
         output_of("nft", &["flush", "ruleset"]);
-        upsert(
-            &plane,
-            &[service("more", "10.96.0.21:80", Protocol::Tcp, &[server])],
-        )
-        .await;
-        call(at("10.96.0.20:80")).unwrap();
+        put_tcp(&plane, "more", "10.96.0.21:80", &[server]).await;
+        call(at(WEB)).unwrap();
         call(at("10.96.0.21:80")).unwrap();
     });
 }
 
 #[test]
 fn an_endpoint_leaves_one_of_a_thousand_services_and_the_others_rules_stay() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let pods = [attach(&plane, "a").await, attach(&plane, "b").await];
         let endpoints = pods.each_ref().map(serve_tcp);
-        let many: Vec<_> = (0..1_000)
-            .map(|index| {
-                let address = format!("10.96.{}.{}:80", 1 + index / 250, 1 + index % 250);
-                service(&format!("web-{index}"), &address, Protocol::Tcp, &endpoints)
-            })
-            .collect();
+        let many = thousand_services(&endpoints);
         let mut one = many[500].clone();
         plane.replace_services(many).await.unwrap();
         let before = handles();
         one.ports[0].endpoints.remove(0);
-        upsert(&plane, &[one]).await;
+        upsert(&plane, one).await;
         let replaced = before.difference(&handles()).count();
         assert!(
             (1..10).contains(&replaced),
@@ -404,8 +280,7 @@ fn an_endpoint_leaves_one_of_a_thousand_services_and_the_others_rules_stay() {
 
 #[test]
 fn an_address_with_all_ports_follows_its_pod_on_tcp_and_udp() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let client = attach(&plane, "client").await;
         let front = |pod: SocketAddr| SocketAddr::from(([10, 96, 0, 20], pod.port()));
         let mut steady = None;
@@ -413,11 +288,7 @@ fn an_address_with_all_ports_follows_its_pod_on_tcp_and_udp() {
             let pod = attach(&plane, name).await;
             let (tcp, udp) = (front(serve_tcp(&pod)), front(serve_udp(&pod)));
             let endpoints = [SocketAddr::new(pod.ip, 0)];
-            upsert(
-                &plane,
-                &[service("app", "10.96.0.20:0", Protocol::Tcp, &endpoints)],
-            )
-            .await;
+            put_tcp(&plane, "app", "10.96.0.20:0", &endpoints).await;
             assert_eq!(
                 inside(&client, || call(tcp)).unwrap(),
                 (name.to_owned(), client.ip)
@@ -435,8 +306,7 @@ fn an_address_with_all_ports_follows_its_pod_on_tcp_and_udp() {
 
 #[test]
 fn a_load_balancer_answers_at_localhost_also_on_the_gateways_port() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let endpoints = [serve_tcp(&attach(&plane, "a").await)];
         let _gateway = std::net::TcpListener::bind("0.0.0.0:80").unwrap();
         for port in [80, 8080] {
@@ -450,10 +320,7 @@ fn a_load_balancer_answers_at_localhost_also_on_the_gateways_port() {
                 addresses: vec![[127, 0, 0, 1].into()],
                 ..Exposure::default()
             };
-            let change = ServiceChange {
-                upsert: vec![(rule, exposure)],
-                remove: None,
-            };
+            let change = exposing(rule, exposure);
             plane.change_services(change).await.unwrap();
             let deadline = Instant::now() + Duration::from_secs(30);
             let local = move || call(SocketAddr::from(([127, 0, 0, 1], port)));

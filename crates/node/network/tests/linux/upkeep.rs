@@ -1,12 +1,11 @@
 //! What another program changes is repaired by the next round, and nothing else counts as a change.
 
-use std::net::{SocketAddr, UdpSocket};
+use pontoon_fixtures::KillOnDrop;
+use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Command, Stdio};
 
-use pontoon_network::dataplane::{
-    Attached, Dataplane, HostPort, PolicyDelta, Protocol, ServiceDelta, ServiceRule,
-};
+use pontoon_network::dataplane::{Dataplane, PolicyDelta, Protocol};
 use pontoon_network::limits::{FAILED_ROUNDS_COUNT, LEGACY_ROUNDS_COUNT};
 use pontoon_network::linux::{Config, LinuxDataplane};
 use pontoon_network::unavailable::UnavailableDataplane;
@@ -14,8 +13,9 @@ use pontoon_network::upkeep::{Faults, Upkeep};
 use pontoon_policy::Fact;
 
 use super::isolation::{
-    ask, attach, attachment, call, config, inside, isolated, output_of, serve_tcp, serve_udp,
-    service, start, test_name, udp_to,
+    answer_udp, ask, at, attach, attachment, call, config, host_port, inside, isolated,
+    lasting_faults, output_of, put_tcp, serve_tcp, serve_udp, service, start, test_name,
+    thousand_services, udp_to, upsert, with_plane,
 };
 use super::nodes::{Node, ip};
 
@@ -28,20 +28,8 @@ fn sh(script: &str) -> String {
     output_of("sh", &["-ec", script])
 }
 
-fn at(text: &str) -> SocketAddr {
-    text.parse().unwrap()
-}
-
 async fn keep(plane: &LinuxDataplane) -> Upkeep {
     plane.keep().await.unwrap()
-}
-
-async fn upsert(plane: &LinuxDataplane, service: ServiceRule) {
-    let delta = ServiceDelta {
-        upsert: vec![service],
-        remove: Vec::new(),
-    };
-    plane.apply_services(delta).await.unwrap();
 }
 
 async fn enforce(plane: &LinuxDataplane) {
@@ -52,41 +40,24 @@ async fn enforce(plane: &LinuxDataplane) {
     plane.enforce(delta).await.unwrap();
 }
 
-/// A program that ends with the test.
-struct Running(std::process::Child);
-
-impl Running {
-    /// Returns when it has answered `input` with a line.
-    fn start(command: &mut Command, input: &str) -> Self {
-        use std::io::{BufRead as _, Write as _};
-        let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut child = command.spawn().unwrap();
-        writeln!(child.stdin.as_mut().unwrap(), "{input}").unwrap();
-        let mut output = std::io::BufReader::new(child.stdout.as_mut().unwrap());
-        assert_ne!(output.read_line(&mut String::new()).unwrap(), 0);
-        Self(child)
-    }
-
-    fn in_pod(pod: &Attached) -> Self {
-        inside(pod, || Self::start(&mut Command::new("cat"), "there?"))
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// Starts a program that ends with the test. Returns when it has answered `input` with a line.
+fn spawn(command: &mut Command, input: &str) -> KillOnDrop {
+    use std::io::{BufRead as _, Write as _};
+    let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut child = KillOnDrop(command.spawn().unwrap());
+    writeln!(child.0.stdin.as_mut().unwrap(), "{input}").unwrap();
+    let mut output = std::io::BufReader::new(child.0.stdout.as_mut().unwrap());
+    assert_ne!(output.read_line(&mut String::new()).unwrap(), 0);
+    child
 }
 
 #[test]
 fn each_change_of_the_machine_is_repaired_and_told_once() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         enforce(&plane).await;
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
-        let _process = Running::in_pod(&a);
-        upsert(&plane, service("web", WEB, Protocol::Tcp, &[serve_tcp(&b)])).await;
+        let _process = inside(&a, || spawn(&mut Command::new("cat"), "there?"));
+        put_tcp(&plane, "web", WEB, &[serve_tcp(&b)]).await;
         assert_eq!(plane.faults(), None, "nothing was looked at yet");
         assert_eq!(keep(&plane).await, Upkeep::default());
         let path = a.netns_path.as_ref().unwrap().display();
@@ -176,21 +147,17 @@ fn the_agent_is_told_of_pods_with_a_new_link_or_without_a_namespace() {
 
 #[test]
 fn own_changes_and_other_tables_cause_no_rewrite_and_a_large_flush_is_seen() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         enforce(&plane).await;
         let pod = attach(&plane, "a").await;
         let endpoints = [serve_tcp(&pod)];
         // So many that their announcements overflow the socket.
-        let many = (0..1_000).map(|n| {
-            let address = format!("10.96.{}.{}:80", 1 + n / 250, 1 + n % 250);
-            service(&format!("web-{n}"), &address, Protocol::Tcp, &endpoints)
-        });
-        plane.replace_services(many.collect()).await.unwrap();
+        let many = thousand_services(&endpoints);
+        plane.replace_services(many).await.unwrap();
         let handles = || sh("nft -a list chain ip pontoon_test refuse; nft list chains inet");
         let before = handles();
         sh("nft add table ip other; nft add chain ip other chain_of_others");
-        upsert(&plane, service("web", WEB, Protocol::Tcp, &endpoints)).await;
+        put_tcp(&plane, "web", WEB, &endpoints).await;
         plane.detach(&attach(&plane, "b").await.uid).await.unwrap();
         assert_eq!(keep(&plane).await, Upkeep::default());
         plane.tend().await;
@@ -209,9 +176,7 @@ fn own_changes_and_other_tables_cause_no_rewrite_and_a_large_flush_is_seen() {
 fn the_way_to_other_nodes_is_repaired() {
     isolated(test_name!(), |dir| async move {
         ip("link add switch up type bridge");
-        let (one, two) = (Node::start(1, &dir), Node::start(2, &dir));
-        one.connect(&[2]);
-        two.connect(&[1]);
+        let [one, two] = Node::start_pair(&dir);
         let (a, b) = (one.pod("a"), two.pod("b"));
         let (at_b, tunnel) = (serve_tcp(&b), one.way_to("10.244.2.9"));
         let repaired = || one.on(|runtime, plane| runtime.block_on(keep(plane)).repaired);
@@ -240,12 +205,11 @@ fn the_way_to_other_nodes_is_repaired() {
 
 #[test]
 fn a_table_that_cannot_be_written_is_a_fault_until_it_can() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         keep(&plane).await;
         let take =
             "delete table ip pontoon_test\nadd table ip pontoon_test { flags owner; }\nlist tables";
-        let owner = Running::start(Command::new("nft").arg("-i"), take);
+        let owner = spawn(Command::new("nft").arg("-i"), take);
         for _ in 0..FAILED_ROUNDS_COUNT {
             assert_eq!(plane.faults(), Some(Faults::default()));
             keep(&plane).await;
@@ -263,18 +227,12 @@ fn a_table_that_cannot_be_written_is_a_fault_until_it_can() {
 
 /// Answers each datagram with `name`.
 fn serve_at(address: &str, name: &'static str) {
-    let server = UdpSocket::bind(address).unwrap();
-    std::thread::spawn(move || {
-        while let Ok((_, peer)) = server.recv_from(&mut [0; 16]) {
-            let _ = server.send_to(name.as_bytes(), peer);
-        }
-    });
+    answer_udp(UdpSocket::bind(address).unwrap(), name);
 }
 
 #[test]
 fn pods_reach_the_name_server_beside_another_and_through_firewalls_that_drop_all() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let pod = attach(&plane, "a").await;
         // Newer kernels let nobody change packets in a user namespace.
         if std::fs::read_to_string("/proc/self/uid_map")
@@ -342,12 +300,9 @@ fn firewalld_is_asked_to_trust_pods_or_the_fault_names_the_command() {
             "the machine's firewalld must not be asked"
         );
         let table = "add table inet firewalld { flags owner; chain filter_FORWARD { type filter hook forward priority 10; reject; }; }\nlist tables";
-        let _firewalld = Running::start(Command::new("nft").arg("-i"), table);
+        let _firewalld = spawn(Command::new("nft").arg("-i"), table);
         let plane = start(&dir).await;
-        for _ in 0..FAILED_ROUNDS_COUNT {
-            keep(&plane).await;
-        }
-        let fault = plane.faults().unwrap().drifted.unwrap();
+        let fault = lasting_faults(&plane).await.drifted.unwrap();
         let next = "Next: firewall-cmd --permanent --zone=trusted --add-source=10.244.0.0/16";
         assert!(
             fault.contains(next) && fault.contains("not running"),
@@ -365,8 +320,7 @@ fn firewalld_is_asked_to_trust_pods_or_the_fault_names_the_command() {
 
 #[test]
 fn a_steady_udp_sender_finds_the_next_pod_behind_a_port_of_the_node() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let client = attach(&plane, "client").await;
         let fronts = ["10.244.0.1:18125", "10.244.0.1:30125"].map(at);
         let senders = inside(&client, || fronts.map(udp_to));
@@ -377,11 +331,7 @@ fn a_steady_udp_sender_finds_the_next_pod_behind_a_port_of_the_node() {
         for name in ["a", "b"] {
             assert_eq!(answers(), ["node"; 2]);
             let mut pod = attachment(name);
-            pod.host_ports = vec![HostPort {
-                protocol: Protocol::Udp,
-                host_port: 18_125,
-                container_port: 8_125,
-            }];
+            pod.host_ports = vec![host_port(Protocol::Udp, 18_125, 8_125)];
             let pod = plane.attach(&pod).await.unwrap();
             inside(&pod, || serve_at("0.0.0.0:8125", name));
             let mut stats = service("stats", WEB, Protocol::Udp, &[serve_udp(&pod)]);

@@ -2,10 +2,10 @@
 //! the marker.
 
 use crate::isolation::{
-    attachment, call, inside, isolated, output_of, serve_tcp, service, test_name,
+    at, call, host_port, inside, isolated, output_of, serve_tcp, service, test_name,
 };
 use crate::machine::{Node, ip};
-use pontoon_network::dataplane::{Attached, Dataplane, HostPort, Protocol};
+use pontoon_network::dataplane::{Attached, Dataplane, Protocol};
 use pontoon_network::encryption::Mesh;
 use pontoon_network::limits::{KEY_LIFETIME_SECONDS, WIREGUARD_ROUNDS_COUNT};
 use pontoon_network::upkeep::Faults;
@@ -18,10 +18,6 @@ use std::path::Path;
 use std::time::Duration;
 
 const MARKER: &str = "marker";
-
-fn at(text: &str) -> SocketAddr {
-    text.parse().unwrap()
-}
 
 fn sh(node: &Node, script: &str) -> String {
     let script = script.to_owned();
@@ -103,11 +99,7 @@ fn ways(one: &Node, two: &Node) -> Vec<(Attached, SocketAddr)> {
     let (host_one, host_two) = (host(one, &a), host(two, &b));
     let (at_b, at_two) = (serve_tcp(&b), serve_tcp(&host_two));
     let c = two.pod("marker-c");
-    let port = HostPort {
-        protocol: Protocol::Tcp,
-        host_port: 8_080,
-        container_port: serve_tcp(&c).port(),
-    };
+    let port = host_port(Protocol::Tcp, 8_080, serve_tcp(&c).port());
     let port = pontoon_network::exposure::BoundPort {
         address: [192, 168, 77, 2].into(),
         port,
@@ -121,8 +113,7 @@ fn ways(one: &Node, two: &Node) -> Vec<(Attached, SocketAddr)> {
             service.ports[0].node_port = Some(30_000 + number);
             service
         });
-        node.on(|runtime, plane| runtime.block_on(plane.replace_services(services.into())))
-            .unwrap();
+        node.replace_services(services.into());
     }
     let netns_path = Some("/proc/thread-self/ns/net".into());
     let outside = Attached {
@@ -195,8 +186,7 @@ fn no_way_between_nodes_shows_what_pods_send_while_encryption_is_on() {
         assert_eq!(key(), new);
         all_show(false, &ways[..2]);
         for node in [&one, &two] {
-            node.on(|runtime, plane| runtime.block_on(plane.encrypt(None)))
-                .unwrap();
+            node.encrypt(None);
         }
         two.connect(&[1]);
         echoes();
@@ -247,8 +237,7 @@ fn nothing_leaves_in_the_clear_when_a_part_is_removed_and_the_keeper_repairs_it(
             .expect(&route);
         assert!((1_224..=1_240).contains(&mtu), "{route}");
         assert_eq!(repaired(&one), [""; 0]);
-        one.on(|runtime, plane| runtime.block_on(plane.teardown()))
-            .unwrap();
+        one.teardown();
         let left = sh(
             &one,
             "ip rule; ip -4 route show table all; ip link; nft list ruleset",
@@ -273,14 +262,7 @@ fn a_node_behind_nat_takes_part_also_with_a_new_key() {
             chain in { type filter hook forward priority 0; oifname port3 ct state new drop; }
         }";
         output_of("nft", &[nat]);
-        let (a, c) = (
-            one.pod("a"),
-            three.on(|runtime, plane| {
-                runtime
-                    .block_on(plane.attach(&attachment("marker-c")))
-                    .unwrap()
-            }),
-        );
+        let (a, c) = (one.pod("a"), three.pod("marker-c"));
         let targets = [serve_tcp(&c), serve_tcp(&host(&three, &c))];
         let capture = Capture::on("port3");
         for now in [0, KEY_LIFETIME_SECONDS] {

@@ -97,12 +97,7 @@ impl Diversion {
             }
             _ => unreachable!("a diversion is a rule or a route"),
         };
-        Request {
-            what: "remove a route or a rule for WireGuard",
-            message,
-            flags: 0,
-            already: Some(already),
-        }
+        Request::delete("remove a route or a rule for WireGuard", message, already)
     }
 
     fn message(self) -> RouteNetlinkMessage {

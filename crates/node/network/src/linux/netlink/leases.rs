@@ -1,7 +1,7 @@
 //! Addresses with a lifetime. Ours have a prefix of full length and are deprecated from the start,
 //! so the kernel does not choose them as a source. That also tells them from the machine's own.
 
-use super::{Netlink, REPLACE, Request};
+use super::{Netlink, Request};
 use ipnet::IpNet;
 use rtnetlink::packet_route::address::{
     AddressAttribute, AddressFlags, AddressHeaderFlags, AddressMessage, CacheInfo,
@@ -69,22 +69,18 @@ pub(crate) fn lease_address(index: u32, address: IpAddr, seconds: u32) -> Reques
     message
         .attributes
         .extend(address.is_ipv6().then_some(AddressAttribute::Flags(flags)));
-    Request {
-        what: "add a floating address",
-        message: RouteNetlinkMessage::NewAddress(message),
-        flags: REPLACE,
-        already: None,
-    }
+    let message = RouteNetlinkMessage::NewAddress(message);
+    Request::replace("add a floating address", message)
 }
 
 /// Takes such an address away.
 pub(crate) fn end_lease(index: u32, address: IpAddr) -> Request {
-    Request {
-        what: "remove a floating address",
-        message: RouteNetlinkMessage::DelAddress(message(index, address)),
-        flags: 0,
-        already: Some(nix::libc::EADDRNOTAVAIL),
-    }
+    let message = RouteNetlinkMessage::DelAddress(message(index, address));
+    Request::delete(
+        "remove a floating address",
+        message,
+        nix::libc::EADDRNOTAVAIL,
+    )
 }
 
 fn message(index: u32, address: IpAddr) -> AddressMessage {

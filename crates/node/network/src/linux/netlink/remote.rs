@@ -1,7 +1,7 @@
 //! What is asked of the kernel to reach other nodes: routes that carry our mark, and the VXLAN
 //! interface.
 
-use super::{Netlink, REPLACE, Request};
+use super::{Netlink, Request};
 use ipnet::Ipv4Net;
 use rtnetlink::packet_core::{NLM_F_CREATE, NLM_F_EXCL};
 use rtnetlink::packet_route::link::{InfoData, InfoVxlan, LinkAttribute, LinkInfo};
@@ -166,12 +166,8 @@ pub(crate) fn add_node_route(
     index: u32,
     source: Ipv4Addr,
 ) -> Request {
-    Request {
-        what: "add a route to another node's pods",
-        message: RouteNetlinkMessage::NewRoute(node_route(to, gateway, index, source)),
-        flags: REPLACE,
-        already: None,
-    }
+    let message = RouteNetlinkMessage::NewRoute(node_route(to, gateway, index, source));
+    Request::replace("add a route to another node's pods", message)
 }
 
 /// Gives one of our routes an MTU of its own, or with `None` that of its interface.
@@ -183,12 +179,11 @@ pub(crate) fn set_route_mtu(
     let mut message = node_route(route.to, route.way.gateway?, route.way.index, source);
     let metrics = mtu.map(|mtu| RouteAttribute::Metrics(vec![RouteMetric::Mtu(mtu)]));
     message.attributes.extend(metrics);
-    Some(Request {
-        what: "set the MTU of a route to another node's pods",
-        message: RouteNetlinkMessage::NewRoute(message),
-        flags: REPLACE,
-        already: None,
-    })
+    let message = RouteNetlinkMessage::NewRoute(message);
+    Some(Request::replace(
+        "set the MTU of a route to another node's pods",
+        message,
+    ))
 }
 
 /// Takes our route to `to` away.
@@ -197,12 +192,12 @@ pub(crate) fn delete_node_route(to: Ipv4Net) -> Request {
         .destination_prefix(to.network(), to.prefix_len())
         .protocol(OURS)
         .build();
-    Request {
-        what: "remove a route to another node's pods",
-        message: RouteNetlinkMessage::DelRoute(route),
-        flags: 0,
-        already: Some(nix::libc::ESRCH),
-    }
+    let message = RouteNetlinkMessage::DelRoute(route);
+    Request::delete(
+        "remove a route to another node's pods",
+        message,
+        nix::libc::ESRCH,
+    )
 }
 
 /// The VXLAN interface of one node.
@@ -243,22 +238,18 @@ pub(crate) fn add_vxlan(vxlan: &Vxlan<'_>, port: u16) -> Request {
 
 /// Tells the VXLAN interface which node has a hardware address.
 pub(crate) fn add_tunnel(index: u32, mac: [u8; 6], node: IpAddr) -> Request {
-    Request {
-        what: "add a node to the VXLAN interface",
-        message: RouteNetlinkMessage::NewNeighbour(tunnel(index, mac, Some(node))),
-        flags: REPLACE,
-        already: None,
-    }
+    let message = RouteNetlinkMessage::NewNeighbour(tunnel(index, mac, Some(node)));
+    Request::replace("add a node to the VXLAN interface", message)
 }
 
 /// Has the VXLAN interface forget a hardware address.
 pub(crate) fn delete_tunnel(index: u32, mac: [u8; 6]) -> Request {
-    Request {
-        what: "remove a node from the VXLAN interface",
-        message: RouteNetlinkMessage::DelNeighbour(tunnel(index, mac, None)),
-        flags: 0,
-        already: Some(nix::libc::ENOENT),
-    }
+    let message = RouteNetlinkMessage::DelNeighbour(tunnel(index, mac, None));
+    Request::delete(
+        "remove a node from the VXLAN interface",
+        message,
+        nix::libc::ENOENT,
+    )
 }
 
 fn tunnel(index: u32, mac: [u8; 6], node: Option<IpAddr>) -> NeighbourMessage {

@@ -1,6 +1,6 @@
 //! A limit on what an interface sends: the kernel's token bucket filter (tc-tbf(8)).
 
-use super::{REPLACE, Request};
+use super::Request;
 use crate::limits::{SHAPING_BURST_MILLIS, SHAPING_QUEUE_MILLIS, SHAPING_QUEUE_PACKETS};
 use rtnetlink::packet_core::DefaultNla;
 use rtnetlink::packet_route::RouteNetlinkMessage;
@@ -35,10 +35,9 @@ pub(crate) fn limit_rate(index: u32, bits: u64, mtu: u32) -> Request {
             option(TCA_TBF_BURST, &burst.to_ne_bytes()),
         ]),
     ];
-    Request {
-        what: "limit an interface with the kernel's module sch_tbf",
-        message: RouteNetlinkMessage::NewQueueDiscipline(message),
-        flags: REPLACE,
-        already: None,
-    }
+    let message = RouteNetlinkMessage::NewQueueDiscipline(message);
+    Request::replace(
+        "limit an interface with the kernel's module sch_tbf",
+        message,
+    )
 }

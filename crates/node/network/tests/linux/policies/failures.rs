@@ -2,7 +2,10 @@
 
 use super::PATIENCE;
 use super::probes::Probe;
-use crate::isolation::{attach, call, inside, isolated, output_of, serve_tcp, start, test_name};
+use crate::isolation::{
+    attach, call, inside, isolated, output_of, serve_tcp, test_name, with_plane,
+};
+use pontoon_fixtures::eventually_within;
 use pontoon_network::dataplane::Dataplane;
 use pontoon_network::internal::FailedFlow;
 use pontoon_network::upkeep::Upkeep;
@@ -12,7 +15,6 @@ use pontoon_types::internal::signals::ConnectionFailure::{
 };
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
-use std::time::{Duration, Instant};
 
 fn ends(flow: FailedFlow) -> (IpAddr, SocketAddr) {
     (flow.source.into(), flow.destination.into())
@@ -20,8 +22,7 @@ fn ends(flow: FailedFlow) -> (IpAddr, SocketAddr) {
 
 #[test]
 fn refusals_are_counted_once_and_a_port_scan_hides_none_of_another_pod() {
-    isolated(test_name!(), |dir| async move {
-        let plane = start(&dir).await;
+    with_plane(test_name!(), async |plane| {
         let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
         plane.keep().await;
         assert!(plane.failed_flows().await.unwrap().is_empty());
@@ -76,11 +77,9 @@ fn a_drop_is_counted_where_the_policy_is_and_is_unanswered_on_another_node() {
             ((red.ip, target), Unanswered),
             ((blue.ip, target), EgressPolicy),
         ]);
-        let began = Instant::now();
-        while seen != expected {
-            assert!(began.elapsed() < PATIENCE, "{seen:?}");
-            std::thread::sleep(Duration::from_millis(50));
+        eventually_within(PATIENCE, "the drops are counted", || {
             seen.extend(take());
-        }
+            (seen == expected).then_some(()).ok_or(format!("{seen:?}"))
+        });
     });
 }
