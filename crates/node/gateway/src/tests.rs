@@ -18,6 +18,7 @@ use http::{Request, Response};
 use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use pontoon_fixtures::PATIENCE;
 use pontoon_routes::{Backend, Entry, Filter, Match, Rule, Site, Target, Text};
 use rustls::RootCertStore;
 use std::net::SocketAddr;
@@ -26,8 +27,6 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
-
-const PATIENCE: Duration = Duration::from_secs(60);
 
 struct Pod {
     address: SocketAddr,
@@ -75,6 +74,19 @@ async fn echo_on(stream: Box<dyn Stream>, name: &'static str) {
 
 async fn echo(name: &'static str) -> Pod {
     pod(move |stream| echo_on(Box::new(stream), name)).await
+}
+
+/// Reads the head of a request, says these lines and closes the connection.
+async fn replying(answer: &str) -> Pod {
+    let answer = Arc::<str>::from(answer);
+    pod(move |mut stream| {
+        let answer = Arc::clone(&answer);
+        async move {
+            hear(&mut stream, "\r\n\r\n").await;
+            say(&mut stream, &answer).await;
+        }
+    })
+    .await
 }
 
 fn target(service: &str) -> Target {
@@ -125,17 +137,27 @@ fn shared(settings: &Settings, roots: RootCertStore) -> Shared {
     .unwrap()
 }
 
+fn plain_shared() -> Shared {
+    shared(&Settings::default(), RootCertStore::empty())
+}
+
 fn serving(rules: Vec<Rule>, pods: &[SocketAddr]) -> Gateway {
-    serving_with(
-        shared(&Settings::default(), RootCertStore::empty()),
-        rules,
-        pods,
-    )
+    serving_with(plain_shared(), rules, pods)
+}
+
+/// It has one rule, for all paths.
+fn routing_to(pods: &[SocketAddr]) -> Gateway {
+    serving(vec![rule("/", vec![])], pods)
+}
+
+/// Its one pod is the [`echo`] `a`.
+async fn echoing(rules: Vec<Rule>) -> Gateway {
+    serving(rules, &[echo("a").await.address])
 }
 
 fn serving_with(shared: Shared, rules: Vec<Rule>, pods: &[SocketAddr]) -> Gateway {
     let gateway = Gateway::new(shared, Ports::new(Placement::Loopback, Sockets::new()));
-    gateway.put("site", Entry::Site(site(rules)));
+    gateway.put_rules(rules);
     gateway.point("web", pods);
     gateway
 }
@@ -146,6 +168,25 @@ impl Gateway {
             entries: vec![(key.into(), Some(entry))],
             ..Change::default()
         })
+    }
+
+    fn put_rules(&self, rules: Vec<Rule>) -> Vec<String> {
+        self.put("site", Entry::Site(site(rules)))
+    }
+
+    fn clear(&self) {
+        self.apply(Change {
+            all: true,
+            ..Change::default()
+        });
+    }
+
+    async fn until_requests(&self, count: usize) {
+        until(async || self.shared.requests.load(SeqCst) == count).await;
+    }
+
+    async fn until_rung(&self) {
+        until(async || self.shared.bell.heard.recv(&mut [0]).is_ok()).await;
     }
 
     fn point(&self, service: &str, pods: &[SocketAddr]) {
@@ -210,12 +251,24 @@ async fn http2(stream: impl Stream + 'static) -> h2::client::SendRequest<Bytes> 
     sender.ready().await.unwrap()
 }
 
-async fn until(mut holds: impl AsyncFnMut() -> bool) {
-    let began = std::time::Instant::now();
-    while !holds().await {
-        assert!(began.elapsed() < PATIENCE, "it does not happen");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+/// Sends one request on a new HTTP/2 connection.
+async fn send_http2(
+    stream: impl Stream + 'static,
+    request: Request<()>,
+    is_whole: bool,
+) -> (h2::client::ResponseFuture, h2::SendStream<Bytes>) {
+    http2(stream).await.send_request(request, is_whole).unwrap()
+}
+
+async fn until(holds: impl AsyncFnMut() -> bool) {
+    pontoon_fixtures::until("the gateway's state", holds).await;
+}
+
+/// Lets so much time pass at once.
+async fn wait(time: Duration) {
+    tokio::time::pause();
+    tokio::time::advance(time).await;
+    tokio::time::resume();
 }
 
 #[track_caller]

@@ -4,7 +4,7 @@ use super::*;
 use crate::limits::{AUTH_BODY_BYTES, AUTH_TIMEOUT};
 use pontoon_routes::steps::{BasicAuth, ForwardAuth, Password, Step, Template};
 
-fn asking(server: &str, path: &str) -> Rule {
+pub(super) fn asking(server: &str, path: &str) -> Rule {
     let mut auth = ForwardAuth::default();
     (auth.server, auth.host) = (Some(target(server)), Some("auth.test".into()));
     (auth.tls, auth.target) = (Some(false), Template::parse(path).unwrap());
@@ -33,15 +33,7 @@ async fn only_a_whole_consent_of_the_server_opens_the_route() {
         ("HTTP/1.1 204 No Content\n\n", "<a>"),
     ] {
         assert_eq!(web.connections.load(SeqCst), 0);
-        let answer: Arc<str> = answer.into();
-        let server = pod(move |mut stream| {
-            let answer = Arc::clone(&answer);
-            async move {
-                hear(&mut stream, "\r\n\r\n").await;
-                say(&mut stream, &answer).await;
-            }
-        });
-        gateway.point("auth", &[server.await.address]);
+        gateway.point("auth", &[replying(answer).await.address]);
         has(&gateway.get("/").await, wanted);
     }
 }
@@ -61,13 +53,11 @@ async fn a_server_that_hangs_is_given_up_also_on_a_route_without_a_time_limit() 
         });
         let mut rule = asking("auth", "/");
         rule.options.idle_millis = Some(0);
-        let gateway = serving(vec![rule], &[echo("a").await.address]);
+        let gateway = echoing(vec![rule]).await;
         gateway.point("auth", &[server.await.address]);
         let (answer, ()) = tokio::join!(gateway.get("/"), async {
             is_asked.changed().await.unwrap();
-            tokio::time::pause();
-            tokio::time::advance(AUTH_TIMEOUT).await;
-            tokio::time::resume();
+            wait(AUTH_TIMEOUT).await;
         });
         has(&answer, "500 Internal");
     }
@@ -75,10 +65,7 @@ async fn a_server_that_hangs_is_given_up_also_on_a_route_without_a_time_limit() 
 
 #[tokio::test]
 async fn a_variable_leads_to_no_other_path_of_the_server() {
-    let gateway = serving(
-        vec![asking("web", "/check/$args")],
-        &[echo("a").await.address],
-    );
+    let gateway = echoing(vec![asking("web", "/check/$args")]).await;
     has(&gateway.get("/?a").await, "<a>");
     for query in ["../health", "%2e%2e/health", "..%2fhealth"] {
         has(&gateway.get(&format!("/?{query}")).await, "500 Internal");
@@ -87,7 +74,7 @@ async fn a_variable_leads_to_no_other_path_of_the_server() {
 
 #[tokio::test]
 async fn a_name_that_leads_to_the_gateway_is_looked_up_in_its_table() {
-    let gateway = serving(vec![asking("auth.test.", "/")], &[echo("a").await.address]);
+    let gateway = echoing(vec![asking("auth.test.", "/")]).await;
     gateway.point("auth.test.", &[(Target::OWN_ADDRESS, 80).into()]);
     let heard = Arc::new(parking_lot::Mutex::new(String::new()));
     let noted = Arc::clone(&heard);
@@ -117,13 +104,11 @@ async fn a_name_that_leads_to_the_gateway_is_looked_up_in_its_table() {
             ..rule("/", filters)
         };
         let host = "auth.test".into();
-        gateway.put(
-            "auth",
-            Entry::Site(Site {
-                host,
-                ..site(vec![route])
-            }),
-        );
+        let own = Site {
+            host,
+            ..site(vec![route])
+        };
+        gateway.put("auth", Entry::Site(own));
         gateway.point("auth", &[server.address]);
         has(
             &gateway.get("/").await,
@@ -143,7 +128,7 @@ async fn a_known_password_passes_while_guesses_wait_for_a_core() {
         rule.set_steps(&[Step::BasicAuth(auth)]);
         vec![rule]
     };
-    let shared = shared(&Settings::default(), RootCertStore::empty());
+    let shared = plain_shared();
     let cores = Arc::clone(&shared.hashing);
     let gateway = serving_with(shared, guarded("{PLAIN}open"), &[echo("a").await.address]);
     let (right, wrong) = (
@@ -151,19 +136,16 @@ async fn a_known_password_passes_while_guesses_wait_for_a_core() {
         "Authorization: Basic dTpzaHV0\n\n",
     );
     has(&gateway.ask("GET /", right).await, "<a>");
-    gateway.put("site", Entry::Site(site(guarded("{PLAIN}shut"))));
+    gateway.put_rules(guarded("{PLAIN}shut"));
     has(&gateway.ask("GET /", right).await, "401 Unauthorized");
-    gateway.put("site", Entry::Site(site(guarded("{PLAIN}open"))));
+    gateway.put_rules(guarded("{PLAIN}open"));
 
-    let requests = || gateway.shared.requests.load(SeqCst);
     let _busy = cores.acquire().await.unwrap();
     has(&gateway.ask("GET /", right).await, "<a>");
-    until(async || requests() == 0).await;
+    gateway.until_requests(0).await;
     let (answer, ()) = tokio::join!(gateway.ask("GET /", wrong), async {
-        until(async || requests() == 1).await;
-        tokio::time::pause();
-        tokio::time::advance(AUTH_TIMEOUT).await;
-        tokio::time::resume();
+        gateway.until_requests(1).await;
+        wait(AUTH_TIMEOUT).await;
     });
     has(&answer, "503 Service");
 }

@@ -7,10 +7,7 @@ use pontoon_routes::Headers;
 async fn guarded() -> Gateway {
     let mut open = rule("/", vec![]);
     open.options.body_bytes = Some(100);
-    serving(
-        vec![rule("/admin", vec![Filter::Respond(403)]), open],
-        &[echo("a").await.address],
-    )
+    echoing(vec![rule("/admin", vec![Filter::Respond(403)]), open]).await
 }
 
 #[tokio::test]
@@ -58,7 +55,7 @@ async fn a_path_stays_as_it_was_sent_unless_a_pod_could_read_that_of_another_rul
         rule("/admin", vec![Filter::Respond(403)]),
         rule("/", vec![]),
     ];
-    let gateway = serving(rules, &[echo("a").await.address]);
+    let gateway = echoing(rules).await;
     for (sent, wanted) in [
         ("/plain/https://a.test//%7e%2f;b", None),
         ("/admin/open//x", None),
@@ -122,10 +119,7 @@ async fn a_request_in_a_body_stays_a_body() {
         .header("content-length", 1)
         .body(())
         .unwrap();
-    let (answer, mut body) = http2(gateway.dial(80).await)
-        .await
-        .send_request(request, false)
-        .unwrap();
+    let (answer, mut body) = send_http2(gateway.dial(80).await, request, false).await;
     body.send_data(hidden.into(), true).unwrap();
     assert_eq!(
         answer.await.unwrap_err().reason(),
@@ -136,31 +130,17 @@ async fn a_request_in_a_body_stays_a_body() {
 #[tokio::test]
 async fn huge_heads_and_bodies_get_an_answer_while_the_client_still_sends() {
     let (gateway, huge) = (guarded().await, "x".repeat(0x100000));
-    has(
-        &gateway.ask("GET /", &format!("Huge: {huge}\n\n")).await,
-        "431 Request",
-    );
-    has(
-        &gateway
-            .ask("GET /", &("Many: a\n".repeat(200) + "\n"))
-            .await,
-        "431 Request",
-    );
-    has(
-        &gateway
-            .ask("POST /", &format!("Content-Length: 1048576\n\n{huge}"))
-            .await,
-        "413 ",
-    );
-    has(
-        &gateway
-            .ask(
-                "POST /",
-                &format!("Transfer-Encoding: chunked\n\n100000\n{huge}\n0\n\n"),
-            )
-            .await,
-        "413 ",
-    );
+    let declared = format!("Content-Length: 1048576\n\n{huge}");
+    let chunked = format!("Transfer-Encoding: chunked\n\n100000\n{huge}\n0\n\n");
+    for (line, more, wanted) in [
+        ("GET /", format!("Huge: {huge}\n\n"), "431 Request"),
+        ("GET /", "Many: a\n".repeat(200) + "\n", "431 Request"),
+        ("POST /", declared, "413 "),
+        ("POST /", chunked, "413 "),
+    ] {
+        let answer = gateway.ask(line, &more).await;
+        assert!(answer.contains(wanted), "{more:.40}: {answer:.2000}");
+    }
 }
 
 /// Lets time pass for the gateway, after which no connection may be left.
@@ -198,12 +178,9 @@ async fn a_client_that_does_not_read_is_closed() {
         say(&mut stream, "HTTP/1.1 200 OK\n\n").await;
         let _ = tokio::io::copy(&mut tokio::io::repeat(0), &mut stream).await;
     });
-    let gateway = serving(vec![rule("/", vec![])], &[endless.await.address]);
+    let gateway = routing_to(&[endless.await.address]);
     let request = Request::get("http://a.test/").body(()).unwrap();
-    let (answer, _) = http2(gateway.dial(80).await)
-        .await
-        .send_request(request, true)
-        .unwrap();
+    let (answer, _) = send_http2(gateway.dial(80).await, request, true).await;
     let _unread = answer.await.unwrap();
     all_closed_after(&gateway, 3 * CLIENT_IDLE_TIMEOUT).await;
 }
@@ -254,7 +231,7 @@ async fn an_invalid_rule_is_explained_and_harms_no_other() {
         rule("/office", vec![Filter::DenySources(vec!["nobody".into()])]),
         rule("/", vec![]),
     ];
-    assert_eq!(gateway.put("site", Entry::Site(site(rules))).len(), 3);
+    assert_eq!(gateway.put_rules(rules).len(), 3);
     has(&gateway.get("/split").await, "500 Internal");
     has(&gateway.get("/office").await, "500 Internal");
     has(&gateway.get("/").await, "200 OK");

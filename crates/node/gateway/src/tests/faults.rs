@@ -19,10 +19,7 @@ async fn unreachable_pods_fail_no_request_and_are_left_out_until_they_are_back()
     // With a full queue, the kernel drops connections as a dead node does.
     full.listen(0).unwrap();
     let _queued = TcpStream::connect(silent).await.unwrap();
-    let gateway = serving(
-        vec![rule("/", vec![])],
-        &[refuses, silent, echo("a").await.address],
-    );
+    let gateway = routing_to(&[refuses, silent, echo("a").await.address]);
     for _ in 0..12 {
         has(
             &gateway.ask("POST /", "Content-Length: 2\n\nhi").await,
@@ -45,7 +42,7 @@ async fn a_request_that_a_pod_has_read_is_repeated_only_if_it_is_idempotent() {
     for (line, wanted, repeated) in [("PUT /", "[body]", 1), ("POST /", "502 Bad", 0)] {
         let crashes = pod(|mut stream| async move { drop(hear(&mut stream, "body").await) }).await;
         let sound = echo("a").await;
-        let gateway = serving(vec![rule("/", vec![])], &[crashes.address, sound.address]);
+        let gateway = routing_to(&[crashes.address, sound.address]);
         has(
             &gateway.ask(line, "Content-Length: 4\n\nbody").await,
             wanted,
@@ -57,15 +54,8 @@ async fn a_request_that_a_pod_has_read_is_repeated_only_if_it_is_idempotent() {
 
 #[tokio::test]
 async fn an_answer_that_breaks_off_does_not_look_complete() {
-    let breaks = pod(|mut stream| async move {
-        hear(&mut stream, "\r\n\r\n").await;
-        say(
-            &mut stream,
-            "HTTP/1.1 200 OK\nTransfer-Encoding: chunked\n\n4\nhalf\n",
-        )
-        .await;
-    });
-    let gateway = serving(vec![rule("/", vec![])], &[breaks.await.address]);
+    let breaks = replying("HTTP/1.1 200 OK\nTransfer-Encoding: chunked\n\n4\nhalf\n");
+    let gateway = routing_to(&[breaks.await.address]);
     lacks(&gateway.get("/").await, "\n0\r\n");
 }
 
@@ -74,7 +64,7 @@ async fn a_time_limit_blames_the_side_that_is_late() {
     let (mut whole, mut idle) = (rule("/hang", vec![]), rule("/", vec![]));
     whole.options.request_millis = Some(50);
     idle.options.idle_millis = Some(1000);
-    let gateway = serving(vec![whole, idle], &[echo("a").await.address]);
+    let gateway = echoing(vec![whole, idle]).await;
     has(&gateway.get("/hang").await, "504 Gateway");
     has(
         &gateway.ask("POST /", "Content-Length: 9\n\nhalf").await,
@@ -85,7 +75,7 @@ async fn a_time_limit_blames_the_side_that_is_late() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_request_fails_while_routes_and_endpoints_change() {
     let pods = [echo("a").await.address, echo("b").await.address];
-    let gateway = serving(vec![rule("/", vec![])], &pods);
+    let gateway = routing_to(&pods);
     let mut stream = gateway.dial(80).await;
     let client = tokio::spawn(async move {
         for _ in 0..300 {
@@ -115,7 +105,7 @@ async fn no_request_fails_while_routes_and_endpoints_change() {
 
 #[tokio::test]
 async fn a_gateway_that_drains_answers_once_more_and_says_that_it_closes() {
-    let gateway = serving(vec![rule("/", vec![])], &[echo("a").await.address]);
+    let gateway = echoing(vec![rule("/", vec![])]).await;
     let (mut stream, request) = (gateway.dial(80).await, "GET / HTTP/1.1\nHost: a.test\n\n");
     say(&mut stream, request).await;
     lacks(&hear(&mut stream, "[]").await, "close");
@@ -130,20 +120,17 @@ async fn a_taken_port_is_explained_and_a_port_is_open_only_while_it_has_a_site()
     let (other, address) = reserved();
     other.listen(1).unwrap();
     let ports = Ports::new(Placement::Node([(80, address)].into()), Sockets::new());
-    let gateway = Gateway::new(shared(&Settings::default(), RootCertStore::empty()), ports);
+    let gateway = Gateway::new(plain_shared(), ports);
     has(
-        &gateway.put("site", Entry::Site(site(vec![])))[0],
+        &gateway.put_rules(vec![])[0],
         "another program listens on it",
     );
     drop(other);
     assert!(gateway.apply(Change::default()).is_empty());
-    gateway.apply(Change {
-        all: true,
-        ..Change::default()
-    });
+    gateway.clear();
     assert!(TcpStream::connect(address).await.is_err());
     gateway.apply(Change::default());
-    assert!(gateway.put("site", Entry::Site(site(vec![]))).is_empty());
+    assert!(gateway.put_rules(vec![]).is_empty());
     let mut stream = gateway.dial(80).await;
     for _ in 0..2 {
         say(&mut stream, "GET / HTTP/1.1\nHost: a.test\n\n").await;
@@ -154,7 +141,7 @@ async fn a_taken_port_is_explained_and_a_port_is_open_only_while_it_has_a_site()
 #[tokio::test]
 async fn a_listener_that_another_program_has_closed_is_opened_again() {
     let pod = echo("a").await;
-    let gateway = serving(vec![rule("/", vec![])], &[pod.address]);
+    let gateway = routing_to(&[pod.address]);
     gateway.with_ports(|ports| {
         ports
             .sockets

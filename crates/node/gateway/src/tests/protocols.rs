@@ -66,9 +66,44 @@ async fn dial(
         .unwrap()
 }
 
-async fn secure_echo(certificate: &Certificate) -> Pod {
+fn acceptor(certificate: &Certificate) -> TlsAcceptor {
     let configs = tls::Configs::new(&trusting(RootCertStore::empty())).unwrap();
-    let acceptor = TlsAcceptor::from(configs.serving(Some(&tls::read(certificate).unwrap())));
+    TlsAcceptor::from(configs.serving(Some(&tls::read(certificate).unwrap())))
+}
+
+fn speaking(protocol: Protocol) -> Rule {
+    let mut rule = rule("/", vec![]);
+    rule.backends[0].protocol = protocol;
+    rule
+}
+
+fn serving_by(protocol: Protocol, trusted: &Certificate, pod: &Pod) -> Gateway {
+    let shared = shared(&Settings::default(), roots(trusted));
+    serving_with(shared, vec![speaking(protocol)], &[pod.address])
+}
+
+/// Its pod speaks HTTP/2, checks the headers of each request, and answers with its body and trailers.
+pub(super) async fn grpc_mirror(check: fn(&http::HeaderMap)) -> Gateway {
+    let mirror = pod(move |stream| async move {
+        let service = service_fn(move |request: Request<Incoming>| async move {
+            check(request.headers());
+            hyper::Result::Ok(Response::new(request.into_body()))
+        });
+        let builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
+        let _ = builder
+            .serve_connection(TokioIo::new(stream), service)
+            .await;
+    });
+    serving(vec![speaking(Protocol::Http2)], &[mirror.await.address])
+}
+
+/// The answer to [`GET`] on a new connection with this server name.
+async fn get_from(gateway: &Gateway, name: &'static str, trusted: &Certificate) -> String {
+    talk(dial(gateway, name, trusted).await, GET).await
+}
+
+async fn secure_echo(certificate: &Certificate) -> Pod {
+    let acceptor = acceptor(certificate);
     pod(move |stream| {
         let accepted = acceptor.accept(stream);
         async { echo_on(Box::new(accepted.await.unwrap()), "secure").await }
@@ -81,7 +116,7 @@ const GET: &str = "GET / HTTP/1.0\nHost: a.test\n\n";
 #[tokio::test]
 async fn the_server_name_chooses_a_certificate_or_a_pod_that_does_tls() {
     let [a, b, passed] = ["a.test", "b.test", "passed.test"].map(certificate);
-    let gateway = serving(vec![rule("/", vec![])], &[echo("a").await.address]);
+    let gateway = echoing(vec![rule("/", vec![])]).await;
     gateway.put("a", Entry::Certificate(a.clone()));
     gateway.put("b", Entry::Certificate(b.clone()));
     gateway.put(
@@ -94,11 +129,11 @@ async fn the_server_name_chooses_a_certificate_or_a_pod_that_does_tls() {
     );
     gateway.point("own", &[secure_echo(&passed).await.address]);
     has(
-        &talk(dial(&gateway, "b.test", &b).await, GET).await,
+        &get_from(&gateway, "b.test", &b).await,
         "x-forwarded-proto: https",
     );
     has(
-        &talk(dial(&gateway, "passed.test", &passed).await, GET).await,
+        &get_from(&gateway, "passed.test", &passed).await,
         "<secure>",
     );
     has(
@@ -112,10 +147,7 @@ async fn the_server_name_chooses_a_certificate_or_a_pod_that_does_tls() {
     let request = Request::get("https://a.test/x")
         .header("cookie", "a=1")
         .header("cookie", "b=2");
-    let (answer, _) = http2(stream)
-        .await
-        .send_request(request.body(()).unwrap(), true)
-        .unwrap();
+    let (answer, _) = send_http2(stream, request.body(()).unwrap(), true).await;
     let body = answer
         .await
         .unwrap()
@@ -133,7 +165,7 @@ async fn the_server_name_chooses_a_certificate_or_a_pod_that_does_tls() {
 #[tokio::test]
 async fn only_gateway_api_needs_the_server_name_to_fit_the_host() {
     let own = certificate("b.test");
-    let gateway = serving(vec![rule("/", vec![])], &[echo("a").await.address]);
+    let gateway = echoing(vec![rule("/", vec![])]).await;
     gateway.put("b", Entry::Certificate(own.clone()));
     gateway.put("other", secure("b.test", Tls::Terminate(vec!["b".into()])));
     for (sources, wanted) in [
@@ -152,10 +184,7 @@ async fn only_gateway_api_needs_the_server_name_to_fit_the_host() {
             ..site(rules.into())
         };
         gateway.put("own", Entry::Site(site));
-        has(
-            &talk(dial(&gateway, "b.test", &own).await, GET).await,
-            wanted,
-        );
+        has(&get_from(&gateway, "b.test", &own).await, wanted);
     }
 }
 
@@ -194,10 +223,9 @@ async fn a_rule_names_its_pods_checks_them_and_shows_its_certificate() {
         let mut tls = PodTls::default();
         (tls.name, tls.sends_name) = (Some(name.into()), sends_name);
         (tls.roots, tls.certificate) = (Some(trusted.chain.clone()), shown.cloned());
-        let mut rule = rule("/", vec![]);
-        rule.backends[0].protocol = Protocol::Https;
+        let mut rule = speaking(Protocol::Https);
         rule.set_steps(&[Step::PodTls(tls)]);
-        gateway.put("site", Entry::Site(site(vec![rule])));
+        gateway.put_rules(vec![rule]);
         has(&gateway.get("/").await, wanted);
     }
 }
@@ -205,8 +233,7 @@ async fn a_rule_names_its_pods_checks_them_and_shows_its_certificate() {
 #[tokio::test]
 async fn a_pod_may_end_an_answer_by_closing_without_a_word_in_tls() {
     let own = certificate("127.0.0.1");
-    let configs = tls::Configs::new(&trusting(RootCertStore::empty())).unwrap();
-    let acceptor = TlsAcceptor::from(configs.serving(Some(&tls::read(&own).unwrap())));
+    let acceptor = acceptor(&own);
     let abrupt = pod(move |stream| {
         let accepted = acceptor.accept(stream);
         async {
@@ -216,10 +243,7 @@ async fn a_pod_may_end_an_answer_by_closing_without_a_word_in_tls() {
             stream.flush().await.unwrap();
         }
     });
-    let mut rule = rule("/", vec![]);
-    rule.backends[0].protocol = Protocol::Https;
-    let shared = shared(&Settings::default(), roots(&own));
-    let gateway = serving_with(shared, vec![rule], &[abrupt.await.address]);
+    let gateway = serving_by(Protocol::Https, &own, &abrupt.await);
     has(&gateway.get("/").await, "whole\r\n0\r\n\r\n");
 }
 
@@ -228,7 +252,7 @@ async fn a_body_of_unknown_length_gets_one_while_there_is_room() {
     let mut buffering = rule("/", vec![]);
     buffering.options.body_bytes = Some(300_000);
     buffering.set_steps(&[Step::BufferBody]);
-    let shared = shared(&Settings::default(), RootCertStore::empty());
+    let shared = plain_shared();
     let room = Arc::clone(&shared.gathering);
     let gateway = serving_with(shared, vec![buffering], &[echo("a").await.address]);
     let post = async |count: usize| {
@@ -251,23 +275,17 @@ async fn a_body_of_unknown_length_gets_one_while_there_is_room() {
 
 #[tokio::test]
 async fn an_answer_may_have_hundreds_of_headers() {
-    let wordy = pod(|mut stream| async move {
-        hear(&mut stream, "\r\n\r\n").await;
-        let cookies = "Set-Cookie: a=b\n".repeat(300);
-        say(
-            &mut stream,
-            &format!("HTTP/1.1 204 No Content\n{cookies}\n"),
-        )
-        .await;
-    });
-    let gateway = serving(vec![rule("/", vec![])], &[wordy.await.address]);
+    let cookies = "Set-Cookie: a=b\n".repeat(300);
+    let answer = format!("HTTP/1.1 204 No Content\n{cookies}\n");
+    let wordy = replying(&answer);
+    let gateway = routing_to(&[wordy.await.address]);
     assert_eq!(gateway.get("/").await.matches("set-cookie").count(), 300);
 }
 
 #[tokio::test]
 async fn a_certificate_is_replaced_only_by_one_that_fits_its_key() {
     let [old, new] = ["a.test"; 2].map(certificate);
-    let gateway = serving(vec![rule("/", vec![])], &[echo("a").await.address]);
+    let gateway = echoing(vec![rule("/", vec![])]).await;
     gateway.put("all", secure("", Tls::Terminate(vec!["a".into()])));
     gateway.put("a", Entry::Certificate(old.clone()));
     let problems = gateway.put(
@@ -284,10 +302,7 @@ async fn a_certificate_is_replaced_only_by_one_that_fits_its_key() {
     let open = dial(&gateway, "a.test", &old).await;
     assert!(gateway.put("a", Entry::Certificate(new.clone())).is_empty());
     has(&talk(open, GET).await, "<a>");
-    has(
-        &talk(dial(&gateway, "a.test", &new).await, GET).await,
-        "<a>",
-    );
+    has(&get_from(&gateway, "a.test", &new).await, "<a>");
 }
 
 #[tokio::test]
@@ -337,13 +352,7 @@ async fn pods_are_asked_in_their_protocol() {
             "POST https://a.test/x HTTP/2.0",
         ),
     ] {
-        let mut rule = rule("/", vec![]);
-        rule.backends[0].protocol = protocol;
-        let gateway = serving_with(
-            shared(&Settings::default(), roots(&own)),
-            vec![rule],
-            &[pod.address],
-        );
+        let gateway = serving_by(protocol, &own, &pod);
         let body = "0123456789".repeat(50_000);
         let answer = gateway
             .ask("POST /x", &format!("Content-Length: 500000\n\n{body}"))
@@ -355,27 +364,12 @@ async fn pods_are_asked_in_their_protocol() {
 
 #[tokio::test]
 async fn a_grpc_stream_flows_both_ways_and_ends_with_trailers() {
-    let mirror = pod(|stream| async {
-        let service = service_fn(|request: Request<Incoming>| async {
-            assert_eq!(request.headers()["te"], "trailers");
-            hyper::Result::Ok(Response::new(request.into_body()))
-        });
-        let builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
-        let _ = builder
-            .serve_connection(TokioIo::new(stream), service)
-            .await;
-    });
-    let mut rule = rule("/", vec![]);
-    rule.backends[0].protocol = Protocol::Http2;
-    let gateway = serving(vec![rule], &[mirror.await.address]);
+    let gateway = grpc_mirror(|headers| assert_eq!(headers["te"], "trailers")).await;
     let request = Request::post("http://a.test/Chat/Talk")
         .header("te", "trailers")
         .body(())
         .unwrap();
-    let (answer, mut up) = http2(gateway.dial(80).await)
-        .await
-        .send_request(request, false)
-        .unwrap();
+    let (answer, mut up) = send_http2(gateway.dial(80).await, request, false).await;
     let mut down = answer.await.unwrap().into_body();
     for word in ["one", "two"] {
         up.send_data(word.into(), false).unwrap();
@@ -399,7 +393,7 @@ async fn a_websocket_outlives_its_route_and_other_switches_are_refused() {
         let (mut from, mut to) = stream.split();
         let _ = tokio::io::copy(&mut from, &mut to).await;
     });
-    let gateway = serving(vec![rule("/", vec![])], &[mirror.await.address]);
+    let gateway = routing_to(&[mirror.await.address]);
     has(
         &gateway
             .ask("GET /", "Connection: upgrade\nUpgrade: h2c\n\n")
@@ -413,10 +407,7 @@ async fn a_websocket_outlives_its_route_and_other_switches_are_refused() {
     )
     .await;
     has(&hear(&mut stream, "hello").await, "upgrade: websocket");
-    gateway.apply(Change {
-        all: true,
-        ..Change::default()
-    });
+    gateway.clear();
     say(&mut stream, "ping").await;
     assert_eq!(hear(&mut stream, "ping").await, "ping");
     until(async || gateway.connections() == 1).await;

@@ -61,7 +61,7 @@ async fn udp_pod(name: &'static str) -> SocketAddr {
 /// It has room for two flows. New flows go in turn to the pods a, b, c and d.
 async fn udp_gateway(sockets: Sockets) -> (Gateway, u16) {
     let port = address_of(sockets.values().next().unwrap()).unwrap().port();
-    let mut shared = shared(&Settings::default(), RootCertStore::empty());
+    let mut shared = plain_shared();
     shared.capacity = 2 * CONNECTIONS_PER_FLOW_COUNT;
     let gateway = Gateway::new(shared, Ports::new(Placement::Loopback, sockets));
     let entry = relay(Port::Udp(port), vec![backend("web", 1)]);
@@ -114,9 +114,7 @@ async fn the_idlest_flow_makes_room_and_an_idle_one_ends() {
     for (client, pod) in [(0, "a"), (1, "b"), (0, "a"), (2, "c"), (0, "a"), (1, "d")] {
         assert_eq!(ask(&clients[client], "").await, pod);
     }
-    tokio::time::pause();
-    tokio::time::advance(FLOW_IDLE_TIMEOUT).await;
-    tokio::time::resume();
+    wait(FLOW_IDLE_TIMEOUT).await;
     assert_eq!(ask(&clients[1], "").await, "a");
 }
 
@@ -135,9 +133,6 @@ async fn a_flow_follows_endpoints_and_routes_and_a_successor_gets_its_port() {
     let (successor, _) = udp_gateway(sockets).await;
     gateway.with_ports(Ports::leave);
     assert_eq!(ask(&client, "").await, "a");
-    successor.apply(Change {
-        all: true,
-        ..Change::default()
-    });
+    successor.clear();
     until(async || UdpSocket::bind(("127.0.0.1", port)).await.is_ok()).await;
 }

@@ -5,6 +5,18 @@ use crate::access_log::AccessLog;
 use pontoon_routes::steps::{Limit, Step};
 use pontoon_routes::{Cors, PathChange, Redirect, Sticky};
 
+fn rewrite(change: PathChange) -> Vec<Filter> {
+    vec![Filter::RewritePath(change)]
+}
+
+fn to_https() -> Vec<Filter> {
+    vec![Filter::Redirect(Redirect {
+        status: 308,
+        scheme: Some("https".into()),
+        ..Redirect::default()
+    })]
+}
+
 #[tokio::test]
 async fn the_most_specific_host_with_a_matching_rule_answers() {
     let status = |prefix, code| vec![rule(prefix, vec![Filter::Respond(code)])];
@@ -33,38 +45,30 @@ async fn the_most_specific_host_with_a_matching_rule_answers() {
 
 #[tokio::test]
 async fn a_site_with_an_address_has_only_that_address() {
-    let gateway = serving(vec![rule("/", vec![])], &[]);
+    let gateway = routing_to(&[]);
     for (address, wanted) in [([127, 0, 0, 2], "503 Service"), ([127, 0, 0, 1], "404 Not")] {
-        gateway.put(
-            "own",
-            Entry::Site(Site {
-                address: Some(address.into()),
-                ..site(vec![])
-            }),
-        );
+        let own = Site {
+            address: Some(address.into()),
+            ..site(vec![])
+        };
+        gateway.put("own", Entry::Site(own));
         has(&gateway.get("/").await, wanted);
     }
 }
 
 #[tokio::test]
 async fn paths_are_rewritten_and_redirected_with_their_query() {
-    let rewrite = |change| vec![Filter::RewritePath(change)];
     let mut captures = rule(
         "",
         rewrite(PathChange::Captures("/public/$1?from=$1a".into())),
     );
     captures.matches.path = Some(Text::Regex("^/files(.*)".into()));
-    let secure = Redirect {
-        status: 308,
-        scheme: Some("https".into()),
-        ..Redirect::default()
-    };
     let rules = vec![
         captures,
         rule("/api", rewrite(PathChange::Prefix("/".into()))),
-        rule("/", vec![Filter::Redirect(secure)]),
+        rule("/", to_https()),
     ];
-    let gateway = serving(rules, &[echo("a").await.address]);
+    let gateway = echoing(rules).await;
     has(&gateway.get("/api").await, "GET / ");
     has(&gateway.get("/api/x/?y=1").await, "GET /x/?y=1 ");
     has(&gateway.get("/filesx?y").await, "GET /public/x?from=xa&y ");
@@ -82,12 +86,7 @@ async fn a_client_of_the_moved_http_port_is_sent_to_the_moved_https_port() {
         ports: ports.into(),
         ..Settings::default()
     };
-    let secure = Redirect {
-        status: 308,
-        scheme: Some("https".into()),
-        ..Redirect::default()
-    };
-    let rules = vec![rule("/", vec![Filter::Redirect(secure)])];
+    let rules = vec![rule("/", to_https())];
     let gateway = serving_with(shared(&settings, RootCertStore::empty()), rules, &[]);
     let request = "GET / HTTP/1.1\nHost: a.test:8080\nConnection: close\n\n";
     let answer = talk(gateway.dial(80).await, request).await;
@@ -97,7 +96,6 @@ async fn a_client_of_the_moved_http_port_is_sent_to_the_moved_https_port() {
 
 #[tokio::test]
 async fn rules_match_the_decoded_path_and_rewrites_keep_its_escapes() {
-    let rewrite = |change| vec![Filter::RewritePath(change)];
     let expression = |pattern: &str| {
         let mut rule = rule("", rewrite(PathChange::Captures("/$1/group".into())));
         rule.matches.path = Some(Text::Regex(pattern.into()));
@@ -111,7 +109,7 @@ async fn rules_match_the_decoded_path_and_rewrites_keep_its_escapes() {
         expression("^/thé/(.*)"),
         expression("^/c%20d/(.*)"),
     ];
-    let gateway = serving(rules, &[echo("a").await.address]);
+    let gateway = echoing(rules).await;
     for (sent, wanted) in [
         ("/caf%c3%a9/%FF%2B", "GET /new/%FF%2B "),
         ("/café", "GET /new "),
@@ -168,7 +166,7 @@ async fn a_client_has_only_so_many_requests_under_way_also_across_a_change() {
     let mut first = gateway.dial(80).await;
     say(&mut first, "GET /hang HTTP/1.1\nHost: a.test\n\n").await;
     until(async || web.connections.load(SeqCst) == 1).await;
-    gateway.put("site", Entry::Site(site(vec![limited])));
+    gateway.put_rules(vec![limited]);
     has(&gateway.get("/").await, "too many requests");
     drop(first);
     until(async || gateway.get("/").await.contains("<a>")).await;
@@ -208,10 +206,7 @@ async fn only_named_origins_may_read_answers() {
         methods: vec!["*".into()],
         ..Cors::default()
     };
-    let gateway = serving(
-        vec![rule("/", vec![Filter::Cors(cors)])],
-        &[echo("a").await.address],
-    );
+    let gateway = echoing(vec![rule("/", vec![Filter::Cors(cors)])]).await;
     let preflight = gateway
         .ask(
             "OPTIONS /",
@@ -234,7 +229,7 @@ async fn only_named_origins_may_read_answers() {
 async fn failures_and_the_requests_of_chosen_rules_are_logged() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("access.log");
-    let mut shared = shared(&Settings::default(), RootCertStore::empty());
+    let mut shared = plain_shared();
     shared.log = Some(AccessLog::start(path.clone()).unwrap());
     let mut logged = rule("/logged", vec![]);
     logged.options.access_log = Some(true);

@@ -1,11 +1,11 @@
 //! Requests for a Deployment that sleeps, or is about to.
 
+use super::authentication::asking;
 use super::*;
 use crate::hold::Gate;
 use crate::limits::{HELD_COUNT, HOLD_TIMEOUT, UNANSWERED_TIMEOUT};
 use crate::refusal::Refusal;
 use pontoon_routes::sleep::{Mode, Order, Report};
-use pontoon_routes::steps::{ForwardAuth, Step, Template};
 use tokio::time::Instant;
 
 const ASKED: Mode = Mode::Asked {
@@ -19,18 +19,11 @@ fn order(gateway: &Gateway, mode: Mode) -> Option<Report> {
     reports.pop().map(|(_, report)| report)
 }
 
-async fn rung(gateway: &Gateway) {
-    until(async || gateway.shared.bell.heard.recv(&mut [0]).is_ok()).await;
-}
-
 fn closed_gate() -> (Arc<Gate>, Arc<Shared>) {
     let gate = Arc::new(Gate::default());
     gate.set_may_sleep(true);
     gate.close();
-    (
-        gate,
-        Arc::new(shared(&Settings::default(), RootCertStore::empty())),
-    )
+    (gate, Arc::new(plain_shared()))
 }
 
 #[tokio::test]
@@ -38,10 +31,10 @@ async fn a_request_after_the_confirmation_waits_for_a_new_pod_that_listens() {
     let (old, new) = (echo("old").await, echo("new").await);
     let deaf = tokio::net::TcpSocket::new_v4().unwrap();
     deaf.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let gateway = serving(vec![rule("/", vec![])], &[old.address]);
+    let gateway = routing_to(&[old.address]);
     assert_eq!(order(&gateway, ASKED), Some(Report::Idle(7)));
     let cluster = async {
-        rung(&gateway).await;
+        gateway.until_rung().await;
         assert_eq!(order(&gateway, Mode::Asleep), Some(Report::Used(0)));
         // Two pods that refuse, so that the second try shows in the count.
         let other = tokio::net::TcpSocket::new_v4().unwrap();
@@ -67,7 +60,7 @@ async fn a_websocket_keeps_it_awake_also_from_before_the_annotation() {
         .await;
         hear(&mut stream, "bye").await;
     });
-    let gateway = serving(vec![rule("/", vec![])], &[web.await.address]);
+    let gateway = routing_to(&[web.await.address]);
     let mut client = gateway.dial(80).await;
     say(
         &mut client,
@@ -82,15 +75,8 @@ async fn a_websocket_keeps_it_awake_also_from_before_the_annotation() {
 
 #[tokio::test]
 async fn a_request_that_fails_authentication_wakes_nothing() {
-    let server = pod(|mut stream| async move {
-        hear(&mut stream, "\r\n\r\n").await;
-        say(&mut stream, "HTTP/1.1 403 Forbidden\n\n").await;
-    });
-    let (mut auth, mut guarded) = (ForwardAuth::default(), rule("/", vec![]));
-    (auth.server, auth.host) = (Some(target("auth")), Some("auth.test".into()));
-    (auth.tls, auth.target) = (Some(false), Template::parse("/").unwrap());
-    guarded.set_steps(&[Step::ForwardAuth(auth.into())]);
-    let gateway = serving(vec![guarded], &[]);
+    let server = replying("HTTP/1.1 403 Forbidden\n\n");
+    let gateway = serving(vec![asking("auth", "/")], &[]);
     gateway.point("auth", &[server.await.address]);
     order(&gateway, Mode::Asleep);
     has(&gateway.get("/").await, "403 Forbidden");

@@ -1,5 +1,6 @@
 //! What the gateway counts of each route.
 
+use super::protocols::grpc_mirror;
 use super::*;
 use crate::limits::{IDLE_TIMEOUT, SLOW_RESPONSE_TIME, STREAM_SUCCESS_TIME};
 use crate::traffic::{Latency, Outcome};
@@ -8,7 +9,7 @@ use tokio::sync::mpsc;
 
 /// Waits for the only request.
 async fn outcome(gateway: &Gateway) -> Outcome {
-    until(async || gateway.shared.requests.load(SeqCst) == 0).await;
+    gateway.until_requests(0).await;
     counted(gateway)
 }
 
@@ -25,12 +26,6 @@ async fn wait_long() {
     wait(3 * SLOW_RESPONSE_TIME).await;
 }
 
-async fn wait(time: Duration) {
-    tokio::time::pause();
-    tokio::time::advance(time).await;
-    tokio::time::resume();
-}
-
 /// A gateway with the client's and the pod's end of a request whose head has arrived.
 async fn under_way(head: &str) -> (Gateway, TcpStream, TcpStream) {
     let (sender, mut streams) = mpsc::channel(1);
@@ -39,7 +34,7 @@ async fn under_way(head: &str) -> (Gateway, TcpStream, TcpStream) {
         async {}
     })
     .await;
-    let gateway = serving(vec![rule("/", vec![])], &[web.address]);
+    let gateway = routing_to(&[web.address]);
     let mut client = gateway.dial(80).await;
     say(&mut client, head).await;
     let mut server = streams.recv().await.unwrap();
@@ -51,9 +46,9 @@ const GET: &str = "GET / HTTP/1.1\nHost: a.test\n\n";
 
 #[tokio::test]
 async fn an_error_of_the_gateway_counts_and_outlasts_a_change_of_the_table() {
-    let gateway = serving(vec![rule("/", vec![])], &[]);
+    let gateway = routing_to(&[]);
     gateway.get("/").await;
-    gateway.put("site", Entry::Site(site(vec![rule("/new", vec![])])));
+    gateway.put_rules(vec![rule("/new", vec![])]);
     let found = outcome(&gateway).await;
     assert_eq!(
         (found.status, found.pod, found.is_error()),
@@ -87,12 +82,12 @@ async fn a_long_upload_is_not_slow() {
 
 #[tokio::test]
 async fn a_client_that_does_not_wait_for_a_deployment_to_wake_is_no_error() {
-    let gateway = serving(vec![rule("/", vec![])], &[]);
+    let gateway = routing_to(&[]);
     let order = Order::new("default".into(), vec!["web".into()], Mode::Asleep);
     gateway.order_sleep([("default/web".to_owned(), order)].into());
     let mut client = gateway.dial(80).await;
     say(&mut client, GET).await;
-    until(async || gateway.shared.bell.heard.recv(&mut [0]).is_ok()).await;
+    gateway.until_rung().await;
     wait_long().await;
     drop(client);
     let found = outcome(&gateway).await;
@@ -167,7 +162,7 @@ async fn a_lasting_stream_counts_once_while_it_is_open() {
     hear(&mut client, "!").await;
     assert_eq!(counted(&gateway).status, 200);
     drop(server);
-    until(async || gateway.shared.requests.load(SeqCst) == 0).await;
+    gateway.until_requests(0).await;
     assert!(gateway.take_tally().traffic.is_empty());
 }
 
@@ -192,22 +187,10 @@ async fn an_answer_that_has_no_body_is_not_cut_off() {
 
 #[tokio::test]
 async fn a_server_fault_in_grpc_trailers_is_an_error() {
-    let mirror = pod(|stream| async {
-        let service = service_fn(|request: Request<Incoming>| async {
-            hyper::Result::Ok(Response::new(request.into_body()))
-        });
-        let builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
-        let _ = builder
-            .serve_connection(TokioIo::new(stream), service)
-            .await;
-    });
-    let mut rule = rule("/", vec![]);
-    rule.backends[0].protocol = pontoon_routes::Protocol::Http2;
-    let gateway = serving(vec![rule], &[mirror.await.address]);
+    let gateway = grpc_mirror(|_| ()).await;
     for (code, status) in [(0_u16, 200), (1, 200), (4, 504), (13, 500), (14, 503)] {
         let request = Request::post("http://a.test/Chat/Talk").body(()).unwrap();
-        let mut sender = http2(gateway.dial(80).await).await;
-        let (answer, mut up) = sender.send_request(request, false).unwrap();
+        let (answer, mut up) = send_http2(gateway.dial(80).await, request, false).await;
         let mut down = answer.await.unwrap().into_body();
         let mut trailers = http::HeaderMap::new();
         trailers.insert("grpc-status", code.into());
@@ -245,9 +228,7 @@ async fn a_request_that_lost_its_rule_counts_for_that_route_alone() {
     assert_uncounted(&gateway, "/wp-admin").await;
     has(&gateway.get("/old/page").await, "no route matches");
     assert_eq!(counted(&gateway).status, 404);
-    tokio::time::pause();
-    tokio::time::advance(crate::limits::FORMER_RULE_TIME).await;
-    tokio::time::resume();
+    wait(crate::limits::FORMER_RULE_TIME).await;
     assert_uncounted(&gateway, "/old/page").await;
 }
 
