@@ -355,11 +355,16 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    #[test]
-    fn a_repeated_order_keeps_the_data_and_a_used_volume_is_not_deleted() {
+    pub(super) fn with_volume(name: &str) -> (tempfile::TempDir, LocalVolumes) {
         let directory = tempfile::tempdir().unwrap();
         let volumes = LocalVolumes::new(directory.path());
-        volumes.make("a", None).unwrap();
+        volumes.make(name, None).unwrap();
+        (directory, volumes)
+    }
+
+    #[test]
+    fn a_repeated_order_keeps_the_data_and_a_used_volume_is_not_deleted() {
+        let (directory, volumes) = with_volume("a");
         let data = volumes.directory("a").unwrap();
         fs::write(data.join("row"), "1").unwrap();
         volumes.make("a", Some(1 << 30)).unwrap();
@@ -376,9 +381,7 @@ mod tests {
 
     #[test]
     fn a_size_that_failed_is_a_fault_until_it_is_given_up() {
-        let directory = tempfile::tempdir().unwrap();
-        let volumes = LocalVolumes::new(directory.path());
-        volumes.make("a", None).unwrap();
+        let (_directory, volumes) = with_volume("a");
         for why in [Some("too small"), None] {
             volumes.open("a").unwrap().set_size_error(why);
             // The child of another test may hold the lock for a moment.

@@ -1,5 +1,8 @@
 //! What storage needs of its node. The agent implements the ports, and tests bring their own.
 
+#[cfg(test)]
+pub(crate) mod fake;
+
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use imbl::OrdMap;

@@ -12,7 +12,8 @@ use super::space::Space;
 use crate::limits::{BACKUP_NICENESS, BACKUP_SMALL_CHANGE_FILES_COUNT, PAUSE_OVERRUN};
 use crate::local::LocalVolumes;
 use futures::FutureExt as _;
-use node::{IMAGE, LONG, Node, eventually, pod, run};
+use node::{IMAGE, LONG, Node, PATIENCE, pod, run};
+use pontoon_fixtures::eventually_within;
 use pontoon_repository::internal::{Medium, StagingSpace};
 use pontoon_runtime::internal::Freezer;
 use rustix::fs::{FallocateFlags, Mode, OFlags};
@@ -52,7 +53,7 @@ fn two_images_are_captured_at_one_instant_without_a_cgroup_and_without_disk_spac
         File::create(node.sources[1].data.join(format!("m{number}"))).unwrap();
     }
     node.thresholds = "nodefs.available<100%";
-    node.pod.has_cgroup = false;
+    node.pod.cgroup = None;
     node.start_writer(|_| true);
     node.assert_pauses();
 }
@@ -112,10 +113,10 @@ fn busy_volumes_that_cannot_be_paused_are_not_crash_consistent() {
     assert!(matches!(why, Inconsistency::FreezeForbidden), "{why}");
     let why = node.inconsistency(Duration::from_millis(1));
     assert!(matches!(why, Inconsistency::FreezeTooShort { .. }), "{why}");
-    node.pod.has_cgroup = false;
+    node.pod.cgroup = None;
     let why = node.inconsistency(LONG);
     assert!(matches!(why, Inconsistency::FreezeFailed(_)), "{why}");
-    node.pod.running.containers.clear();
+    node.pod.running.lock().containers.clear();
     let why = node.inconsistency(LONG);
     assert!(matches!(why, Inconsistency::UnknownWriter), "{why}");
 }
@@ -140,7 +141,7 @@ fn a_freeze_ends_whoever_dies_or_hangs() {
     let mut node = Node::new(&[IMAGE], |_| ());
     node.start_writer(|_| true);
     let file_system = Target::FileSystem(node.sources[0].own_file_system.clone().unwrap());
-    let cgroup = Target::Cgroup(Freezer::of(&node.pod.cgroup).unwrap());
+    let cgroup = Target::Cgroup(Freezer::of(&node.cgroup).unwrap());
     for targets in [[file_system], [cgroup]] {
         let begin = |limit: Duration| {
             let mut freeze = Freeze::default();
@@ -149,7 +150,8 @@ fn a_freeze_ends_whoever_dies_or_hangs() {
             freeze
         };
         let mut hanging = begin(Duration::from_millis(50));
-        eventually(|| hanging.wardens[0].1.try_wait().unwrap().is_some());
+        let has_ended = || hanging.wardens[0].1.try_wait().unwrap().is_some();
+        eventually_within(PATIENCE, "the warden ends", has_ended);
         node.await_writes();
         assert_eq!(hanging.end().unwrap_err().kind(), ErrorKind::TimedOut);
 
@@ -217,7 +219,7 @@ fn backups_share_the_spare_disk_space_and_give_it_back_before_an_eviction() {
 #[test]
 fn only_pods_that_can_write_into_a_directory_are_its_writers() {
     let writes = |path: &str, read_only| {
-        directory("/a/b").is_writable_by(&pod(&[directory(path)], read_only).objects)
+        directory("/a/b").is_writable_by(&pod(&[directory(path)], read_only).objects())
     };
     assert!(writes("/a/b", false) && writes("/a/b/c", false));
     assert!(!writes("/a/b", true) && !writes("/a", false) && !writes("/a/bc", false));
@@ -246,7 +248,7 @@ fn files_that_are_open_for_direct_writes_are_found() {
 #[tokio::test(start_paused = true)]
 async fn a_probe_that_meets_a_pause_is_repeated_and_a_stop_ends_the_pause() {
     let (pauses, sources) = (Pauses::default(), [directory("/a")]);
-    let (user, other) = (pod(&sources, false).objects, pod(&[], false).objects);
+    let (user, other) = (pod(&sources, false).objects(), pod(&[], false).objects());
     let announce = || pauses.announce(&sources, ["db".to_owned()].into(), LONG);
     for (probed, expected) in [(&other, 1), (&user, 2)] {
         let calls = Cell::new(0);
@@ -276,7 +278,7 @@ async fn a_probe_that_meets_a_pause_is_repeated_and_a_stop_ends_the_pause() {
 async fn a_pause_that_is_longer_than_the_timeout_of_a_probe_fails_no_probe() {
     use tokio::time::{sleep, sleep_until, timeout};
     let (sources, millis) = ([directory("/a")], Duration::from_millis);
-    let user = pod(&sources, false).objects;
+    let user = pod(&sources, false).objects();
     // The pause lasts from 0.1 s to 10 s, and the program answers again at 11.5 s.
     for due in [0, 5_000, 10_100] {
         let (pauses, began) = (Pauses::default(), tokio::time::Instant::now());

@@ -4,9 +4,11 @@ use crate::mounts::{mounts, sort};
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::core::v1::PodSecurityContext;
-use pontoon_lifecycle::internal::References;
+use pontoon_fixtures::typed;
+use pontoon_lifecycle::internal::{ConfigError, References};
 use pontoon_runtime::Mount;
 use serde_json::json;
+use std::os::unix::fs::MetadataExt;
 
 struct Stage {
     directory: tempfile::TempDir,
@@ -21,7 +23,7 @@ impl Stage {
             "spec": {"containers": [], "volumes": volumes}});
         Self {
             directory: tempfile::tempdir().unwrap(),
-            pod: serde_json::from_value(pod).unwrap(),
+            pod: typed(pod),
             references: References::default(),
             tokens: Tokens::new(),
         }
@@ -52,6 +54,17 @@ impl Stage {
             memory_limit: None,
         };
         prepare(self.directory.path(), &facts, &inputs)
+    }
+
+    /// What a container with these `volumeMounts` gets.
+    fn mount(&self, wanted: &serde_json::Value) -> Result<Vec<Mount>, ConfigError> {
+        let container = typed(json!({"name": "c", "volumeMounts": wanted}));
+        mounts(self.directory.path(), &self.pod, &container, &[])
+    }
+
+    /// Mounts a sub path of the volume `v`.
+    fn mount_part(&self, path: &str) -> Result<Vec<Mount>, ConfigError> {
+        self.mount(&json!([{"name": "v", "mountPath": "/m", "subPath": path}]))
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -110,12 +123,9 @@ fn items_choose_keys_paths_and_modes() {
     );
     stage.refer(&[json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": "YQ==", "other": "Yg=="}})]);
     stage.prepare().unwrap();
-    let mode = |name: &str| fs::metadata(stage.path(name)).unwrap().permissions().mode() & 0o777;
-    assert_eq!(
-        (stage.read("v/deep/down/t").as_str(), mode("v/deep/down/t")),
-        ("a", 0o440)
-    );
-    assert_eq!(mode("v/o"), 0o400);
+    assert_eq!(stage.read("v/deep/down/t"), "a");
+    assert_eq!(mode_of(stage.path("v/deep/down/t")), 0o440);
+    assert_eq!(mode_of(stage.path("v/o")), 0o400);
 }
 
 #[test]
@@ -143,20 +153,13 @@ fn a_token_is_a_file_of_its_volume_and_its_groups_alone() {
     stage.tokens.insert(place.clone(), "h.e30.s".to_owned());
     stage.prepare().unwrap();
     assert_eq!(stage.read("v/t"), "h.e30.s");
-    let mode = |stage: &Stage| {
-        fs::metadata(stage.path("v/t"))
-            .unwrap()
-            .permissions()
-            .mode()
-            & 0o777
-    };
-    assert_eq!(mode(&stage), 0o644);
+    assert_eq!(mode_of(stage.path("v/t")) & 0o777, 0o644);
     stage.pod.spec.as_mut().unwrap().security_context = Some(PodSecurityContext {
         fs_group: Some(1_000),
         ..PodSecurityContext::default()
     });
     stage.prepare().unwrap();
-    assert_eq!(mode(&stage), 0o640);
+    assert_eq!(mode_of(stage.path("v/t")) & 0o777, 0o640);
 }
 
 #[test]
@@ -178,24 +181,17 @@ fn paths_never_lead_outside_a_volume() {
         "items": [{"key": "colour", "path": "../out"}]}}]));
     stage.refer(&[settings("blue")]);
     assert!(stage.prepare().is_err());
-    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
-    stage.prepare().unwrap();
+    let stage = with_empty_dir();
     std::os::unix::fs::symlink("/", stage.path("v/link")).unwrap();
-    let mount = |sub: &str| {
-        let container = json!({"name": "c", "volumeMounts": [{"name": "v", "mountPath": "/m", "subPath": sub}]});
-        let container = serde_json::from_value(container).unwrap();
-        mounts(stage.directory.path(), &stage.pod, &container, &[])
-    };
-    assert!(mount("link/etc").is_err());
-    assert!(mount("../x").is_err());
-    let made = mount("a/b").unwrap().remove(0).host_path;
+    assert!(stage.mount_part("link/etc").is_err());
+    assert!(stage.mount_part("../x").is_err());
+    let made = stage.mount_part("a/b").unwrap().remove(0).host_path;
     assert!(made.is_dir() && made.ends_with("v/a/b"));
 }
 
 #[test]
 fn an_empty_dir_is_open_to_all_and_keeps_what_is_in_it() {
-    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
-    stage.prepare().unwrap();
+    let stage = with_empty_dir();
     let mode = fs::metadata(stage.path("v")).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode, 0o777);
     fs::write(stage.path("v/file"), "x").unwrap();
@@ -209,10 +205,9 @@ fn an_empty_dir_is_open_to_all_and_keeps_what_is_in_it() {
 fn inner_mounts_come_after_outer_ones() {
     let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}, {"name": "w", "emptyDir": {}}]));
     stage.prepare().unwrap();
-    let container = json!({"name": "c", "volumeMounts": [
-        {"name": "v", "mountPath": "/data/inner"}, {"name": "w", "mountPath": "/data", "readOnly": true}]});
-    let container = serde_json::from_value(container).unwrap();
-    let mounts = mounts(stage.directory.path(), &stage.pod, &container, &[]).unwrap();
+    let wanted = json!([
+        {"name": "v", "mountPath": "/data/inner"}, {"name": "w", "mountPath": "/data", "readOnly": true}]);
+    let mounts = stage.mount(&wanted).unwrap();
     assert_eq!(mounts[0].container_path, Path::new("/data"));
     assert!(mounts[0].read_only && !mounts[1].read_only);
 }
@@ -223,16 +218,13 @@ fn mode_of(path: PathBuf) -> u32 {
 
 #[test]
 fn volumes_belong_to_the_pods_group() {
-    use std::os::unix::fs::MetadataExt;
     let mut stage = Stage::new(json!([{"name": "empty", "emptyDir": {}}, {"name": "secret",
         "secret": {"secretName": "keys", "defaultMode": 0o400, "items": [{"key": "token", "path": "deep/t"}]}}]));
-    stage.refer(&[
-        json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": "YQ=="}}),
-    ]);
+    stage.refer(&[keys_with("YQ==")]);
     // One's own group needs no right to give to.
     let group = rustix::process::getegid().as_raw();
     let security = json!({"fsGroup": group});
-    stage.pod.spec.as_mut().unwrap().security_context = serde_json::from_value(security).unwrap();
+    stage.pod.spec.as_mut().unwrap().security_context = typed(security);
     stage.prepare().unwrap();
     assert_eq!(mode_of(stage.path("empty")), 0o2777);
     assert_eq!(mode_of(stage.path("secret")), 0o2755);
@@ -248,12 +240,8 @@ fn volumes_belong_to_the_pods_group() {
 
 #[test]
 fn a_part_of_a_volume_is_as_open_as_the_volume() {
-    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
-    stage.prepare().unwrap();
-    let container = json!({"name": "c", "volumeMounts": [
-        {"name": "v", "mountPath": "/m", "subPath": "a/b"}]});
-    let container = serde_json::from_value(container).unwrap();
-    mounts(stage.directory.path(), &stage.pod, &container, &[]).unwrap();
+    let stage = with_empty_dir();
+    stage.mount_part("a/b").unwrap();
     assert_eq!(mode_of(stage.path("v/a")), 0o777);
     assert_eq!(mode_of(stage.path("v/a/b")), 0o777);
 }
@@ -265,11 +253,9 @@ fn volumes_can_be_mounted_inside_a_config_map_that_changes() {
     let mounts = json!([{"name": "c", "volumeMounts": [{"name": "v", "mountPath": "/etc/app"},
         {"name": "cache", "mountPath": "/etc/app/var/cache"},
         {"name": "keys", "mountPath": "/etc/app/key", "subPath": "token"}]}]);
-    stage.pod.spec.as_mut().unwrap().containers = serde_json::from_value(mounts).unwrap();
+    stage.pod.spec.as_mut().unwrap().containers = typed(mounts);
     for colour in ["blue", "red"] {
-        let keys =
-            json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": "YQ=="}});
-        stage.refer(&[settings(colour), keys]);
+        stage.refer(&[settings(colour), keys_with("YQ==")]);
         stage.prepare().unwrap();
         assert_eq!(stage.read("v/colour"), colour);
         assert!(stage.path("v/var/cache").is_dir() && stage.path("v/key").is_file());
@@ -294,6 +280,12 @@ fn mounts_are_ordered_by_depth() {
 
 fn keys_with(token: &str) -> serde_json::Value {
     json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": token}})
+}
+
+fn with_empty_dir() -> Stage {
+    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
+    stage.prepare().unwrap();
+    stage
 }
 
 fn with_secret() -> Stage {
@@ -362,9 +354,7 @@ fn an_agent_that_may_not_mount_keeps_a_secret_on_the_disk_and_says_so() {
 
 #[test]
 fn a_deep_volume_with_a_link_that_leads_out_is_given_to_its_group_and_removed() {
-    use std::os::unix::fs::MetadataExt;
-    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
-    stage.prepare().unwrap();
+    let stage = with_empty_dir();
     let outside = tempfile::NamedTempFile::new().unwrap();
     let innermost = nest(&stage.path("v"), 3_000);
     rustix::fs::symlinkat(outside.path(), &innermost, "link").unwrap();
@@ -392,7 +382,6 @@ fn the_files_of_a_secret_get_the_owners_of_the_annotation() {
 
 #[test]
 fn each_token_belongs_to_the_user_that_all_containers_share() {
-    use std::os::unix::fs::MetadataExt;
     for (of_pod, of_init, expected) in [
         (json!({"runAsUser": 7}), None, (7, 0, 0o600)),
         (
@@ -407,7 +396,7 @@ fn each_token_belongs_to_the_user_that_all_containers_share() {
         let spec = json!({"securityContext": of_pod, "containers": [{"name": "c"}],
             "initContainers": [{"name": "i", "securityContext": {"runAsUser": of_init}}],
             "volumes": [{"name": "v", "projected": {"sources": [{"serviceAccountToken": {"path": "t"}}]}}]});
-        stage.pod.spec = serde_json::from_value(spec).unwrap();
+        stage.pod.spec = typed(spec);
         for token in ["first", "renewed"] {
             stage.tokens.insert(("v".into(), "t".into()), token.into());
             stage.prepare().unwrap();
@@ -421,10 +410,7 @@ fn each_token_belongs_to_the_user_that_all_containers_share() {
 fn an_empty_dir_in_memory_and_its_new_sub_paths_are_sticky() {
     let stage = Stage::new(json!([{"name": "v", "emptyDir": {"medium": "Memory"}}]));
     stage.prepare().unwrap();
-    let container =
-        json!({"name": "c", "volumeMounts": [{"name": "v", "mountPath": "/v", "subPath": "a"}]});
-    let container = serde_json::from_value(container).unwrap();
-    mounts(stage.directory.path(), &stage.pod, &container, &[]).unwrap();
+    stage.mount_part("a").unwrap();
     assert_eq!(["v", "v/a"].map(|it| mode_of(stage.path(it))), [0o1777; 2]);
 }
 
@@ -435,7 +421,7 @@ fn a_token_that_an_older_agent_left_open_stays_open() {
     // Without a user, the file is as an older agent writes it.
     for (user, token) in [(None, "first"), (Some(0), "first"), (Some(0), "renewed")] {
         let containers = json!([{"name": "c", "securityContext": {"runAsUser": user}}]);
-        stage.pod.spec.as_mut().unwrap().containers = serde_json::from_value(containers).unwrap();
+        stage.pod.spec.as_mut().unwrap().containers = typed(containers);
         stage.tokens.insert(("v".into(), "t".into()), token.into());
         stage.prepare().unwrap();
         assert_eq!(stage.read("v/t"), token);

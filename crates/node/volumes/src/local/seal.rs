@@ -118,6 +118,7 @@ impl LocalVolumes {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use crate::local::tests::with_volume;
     use serde_json::json;
 
     fn admits(volumes: &LocalVolumes, revision: u64, reason: &str) -> bool {
@@ -131,9 +132,7 @@ mod tests {
 
     #[test]
     fn a_sealed_volume_opens_only_for_a_claim_from_after_the_abandoned_move() {
-        let directory = tempfile::tempdir().unwrap();
-        let volumes = LocalVolumes::new(directory.path());
-        volumes.make("a", None).unwrap();
+        let (directory, volumes) = with_volume("a");
         let pod = directory.path().join("pods/uid/volumes");
         fs::create_dir_all(&pod).unwrap();
         symlink(volumes.directory("a").unwrap(), pod.join("data")).unwrap();
@@ -152,10 +151,8 @@ mod tests {
 
     #[test]
     fn a_restored_cluster_opens_a_volume_that_was_moved_away_only_when_it_is_told_to() {
-        let directory = tempfile::tempdir().unwrap();
-        let mut volumes = LocalVolumes::new(directory.path());
+        let (directory, mut volumes) = with_volume("a");
         volumes.epoch_file = Some(directory.path().join("epoch"));
-        volumes.make("a", None).unwrap();
         assert!(volumes.seal("a", 20).unwrap());
         let (world, _) = pontoon_world::manual::world(jiff::Timestamp::UNIX_EPOCH, 1);
         let begin = 0x0123_4567_89ab;
@@ -174,9 +171,7 @@ mod tests {
 
     #[test]
     fn only_the_unfinished_copies_of_moves_are_removed() {
-        let directory = tempfile::tempdir().unwrap();
-        let volumes = LocalVolumes::new(directory.path());
-        volumes.make("pvc-moved-whole", None).unwrap();
+        let (_directory, volumes) = with_volume("pvc-moved-whole");
         let drafts = ["pvc-moved-cut", "pvc-other", "pvc-moved-new"].map(|it| volumes.draft(it));
         drafts[..2]
             .iter()

@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
-use serde_json::{Value, json};
+use pontoon_fixtures::typed;
+use serde_json::json;
 
 const CLAIM: &str = "kubelet/pods/uid/volumes/kubernetes.io~csi/pv/mount";
 const CACHE: &str = "kubelet/pods/uid/volumes/kubernetes.io~empty-dir/cache";
@@ -12,10 +13,6 @@ struct Node {
     references: References,
 }
 
-fn parsed<T: serde::de::DeserializeOwned>(value: Value) -> T {
-    serde_json::from_value(value).unwrap()
-}
-
 impl Node {
     fn new() -> Self {
         let claim = |name: &str| json!({"name": name, "persistentVolumeClaim": {"claimName": "c"}});
@@ -24,13 +21,13 @@ impl Node {
         ]);
         let mut references = References::default();
         let claim = json!({"metadata": {"uid": "c"}, "spec": {"volumeName": "pv"}, "status": {"phase": "Bound"}});
-        references.claims.insert("c".into(), parsed(claim));
+        references.claims.insert("c".into(), typed(claim));
         let spec = json!({"claimRef": {"uid": "c"}, "csi": {"driver": local::DRIVER, "volumeHandle": "pv"}});
         let volume = json!({"metadata": {"name": "pv"}, "spec": spec});
-        references.volumes.insert("pv".into(), parsed(volume));
+        references.volumes.insert("pv".into(), typed(volume));
         let node = Self {
             home: tempfile::tempdir().unwrap(),
-            pod: parsed(json!({"spec": {"containers": [], "volumes": volumes}})),
+            pod: typed(json!({"spec": {"containers": [], "volumes": volumes}})),
             references,
         };
         // Whatever the machine's own mounts are, nothing here is shared.

@@ -5,13 +5,12 @@ mod node;
 use super::disk::reconcile;
 use super::notes::is_due;
 use super::worker::{Desired, Origin, Worker};
-use crate::local::layout::{image_file, mirror_directory};
+use crate::local::layout::image_file;
 use crate::local::look::Listed;
 use crate::local::process::NotServed;
 use crate::local::replica::ReplicaError;
 use k8s_openapi::api::core::v1::PersistentVolume;
-use node::{Node, State, report};
-use pontoon_mirror::internal::Mirror;
+use node::{Node, State, report, runs};
 use pontoon_replication::internal::{
     Activity, Assignment, Config, Epoch, Phase, Progress, REPLICATE, ReplicaNote, ReplicaState,
     Report,
@@ -45,10 +44,6 @@ fn retired(term: u64) -> Assignment {
     }
 }
 
-fn runs(state: &State) -> bool {
-    matches!(state.notes.last(), Some(ReplicaNote::Running(..)))
-}
-
 fn fails(why: ReplicaError) -> impl Fn(&State) -> bool {
     move |it| it.notes.contains(&ReplicaNote::Failed(why.to_string()))
 }
@@ -56,12 +51,8 @@ fn fails(why: ReplicaError) -> impl Fn(&State) -> bool {
 #[tokio::test]
 async fn a_replica_is_made_and_grown_with_its_space_and_deleted_when_it_is_retired() {
     let node = Node::start();
-    node.assign(Some(&led_by("b", 5)));
-    node.until(runs).await;
-    assert_eq!(
-        Mirror::stored(&mirror_directory(&node.home)).unwrap(),
-        ReplicaState::EMPTY
-    );
+    node.run_as(&led_by("b", 5)).await;
+    assert_eq!(node.stored(), ReplicaState::EMPTY);
     assert!(node.volumes.look(&Listed::new()).unwrap().held >= BYTES);
     node.assign(Some(&Assignment {
         bytes: 2 * BYTES,
@@ -78,21 +69,18 @@ async fn a_replica_is_made_and_grown_with_its_space_and_deleted_when_it_is_retir
 
 #[tokio::test]
 async fn no_ledger_older_config_or_missing_entry_deletes_a_replica() {
-    let node = Node::start();
-    node.put_image(ReplicaState::SOURCE.accept(&led_by("a", 5).config).as_ref());
+    let node = Node::with_image(ReplicaState::SOURCE.accept(&led_by("a", 5).config).as_ref());
     node.fakes.synced.send_replace(false);
     node.assign(Some(&retired(9)));
     node.rounds().await;
     node.assign(Some(&retired(4)));
     node.fakes.synced.send_replace(true);
-    node.until(|it| it.warnings.iter().any(|it| it.0 == "ReplicaFailed"))
-        .await;
+    node.until_warned("ReplicaFailed").await;
     node.assign(None);
     node.rounds().await;
     assert_eq!(node.fakes.state.lock().warnings.len(), 1);
     node.fakes.synced.send_replace(true);
-    node.until(|it| it.warnings.iter().any(|it| it.0 == "ReplicaUnassigned"))
-        .await;
+    node.until_warned("ReplicaUnassigned").await;
     node.rounds().await;
     assert!(node.volumes.forgotten("v").is_none());
     let refusal = node.volumes.borrow("v").unwrap_err();
@@ -107,48 +95,37 @@ async fn no_ledger_older_config_or_missing_entry_deletes_a_replica() {
 
 #[tokio::test]
 async fn a_plain_image_is_never_replaced_and_becomes_the_source_when_its_pod_has_left() {
-    let node = Node::start();
-    node.put_image(None);
+    let node = Node::with_image(None);
     node.assign(Some(&led_by("b", 5)));
     node.until(fails(ReplicaError::NameTaken)).await;
     node.assign(Some(&retired(5)));
-    node.until(|it| it.notes.contains(&ReplicaNote::Deleted))
-        .await;
+    node.until_noted(ReplicaNote::Deleted).await;
     let link = node.run_pod();
     node.assign(Some(&led_by("a", 0)));
-    node.until(|it| it.notes.contains(&ReplicaNote::InUse))
-        .await;
+    node.until_noted(ReplicaNote::InUse).await;
     assert!(!node.volumes.is_replica("v"));
     fs::remove_file(link).unwrap();
     node.until(runs).await;
-    assert_eq!(
-        Mirror::stored(&mirror_directory(&node.home)).unwrap(),
-        ReplicaState::SOURCE
-    );
+    assert_eq!(node.stored(), ReplicaState::SOURCE);
     assert!(node.has_rows());
 }
 
 #[tokio::test]
 async fn a_damaged_replica_is_rebuilt_only_when_it_is_not_current() {
-    let node = Node::start();
-    node.put_image(Some(&ReplicaState::SOURCE));
+    let node = Node::with_image(Some(&ReplicaState::SOURCE));
     fs::write(node.home.join("image/replica"), "garbage").unwrap();
     node.assign(Some(&led_by("a", 5)));
     node.until(fails(ReplicaError::Damaged)).await;
     assert!(node.has_rows());
-    node.assign(Some(&led_by("b", 7)));
-    node.until(runs).await;
-    assert_eq!(
-        Mirror::stored(&mirror_directory(&node.home)).ok(),
-        ReplicaState::EMPTY.accept(&led_by("b", 7).config)
-    );
+    node.run_as(&led_by("b", 7)).await;
+    let accepted = ReplicaState::EMPTY.accept(&led_by("b", 7).config);
+    assert_eq!(Some(node.stored()), accepted);
 }
 
 #[tokio::test]
 async fn a_pod_outlives_the_agent_and_the_server_but_not_its_term() {
     for next in [None, Some(Epoch(7))] {
-        let node = Node::start();
-        node.put_image(Some(&ReplicaState::SOURCE));
+        let node = Node::with_image(Some(&ReplicaState::SOURCE));
         node.run_pod();
         let mounted = node.home.join("mounted-term");
         symlink("5", &mounted).unwrap();
@@ -158,13 +135,13 @@ async fn a_pod_outlives_the_agent_and_the_server_but_not_its_term() {
         node.until(|it| it.is_server_suspected).await;
         node.fakes.synced.send_replace(false);
         node.rounds().await;
-        assert_eq!(node.fakes.state.lock().containers.len(), 2);
+        assert_eq!(node.containers(), 2);
 
         // As a mount that waits for IO does.
         let locked = node.volumes.open("v").unwrap();
         node.fakes.state.lock().term = next;
         node.assign(Some(&led_by("a", 7)));
-        node.until(|it| it.containers.is_empty()).await;
+        node.until(|_| node.containers() == 0).await;
         node.rounds().await;
         assert!(node.volumes.check_served("v").is_err());
         drop(locked);
@@ -180,22 +157,18 @@ async fn a_deleted_primary_stops_and_its_late_assignment_makes_no_other() {
     let (node, mut assignment) = (Node::start(), led_by("a", 5));
     assignment.config.current.insert("b".to_owned());
     node.put_image(Some(&ReplicaState::SOURCE));
-    node.assign(Some(&assignment));
-    node.until(runs).await;
+    node.run_as(&assignment).await;
     node.volumes.delete("v").unwrap();
     assignment.bytes += 1;
     node.assign(Some(&assignment));
-    node.until(|it| it.notes.contains(&ReplicaNote::Missing(Epoch(6))))
-        .await;
+    node.until_noted(ReplicaNote::Missing(Epoch(6))).await;
     assert!(!node.volumes.has("v") && !node.fakes.state.lock().is_running);
 }
 
 #[tokio::test]
 async fn a_shutdown_stops_the_process_and_keeps_the_data() {
-    let node = Node::start();
-    node.put_image(Some(&ReplicaState::SOURCE));
-    node.assign(Some(&led_by("a", 5)));
-    node.until(runs).await;
+    let node = Node::with_image(Some(&ReplicaState::SOURCE));
+    node.run_as(&led_by("a", 5)).await;
     node.replicas.stop().await.unwrap();
     assert!(node.has_rows() && !node.fakes.state.lock().is_running);
 }
@@ -203,8 +176,7 @@ async fn a_shutdown_stops_the_process_and_keeps_the_data() {
 #[tokio::test]
 async fn only_the_present_session_confirms_a_config_and_gets_reports() {
     let is_confirmed = |it: &State| it.orders.as_ref().unwrap().is_confirmed;
-    let node = Node::start();
-    node.put_image(Some(&ReplicaState::SOURCE));
+    let node = Node::with_image(Some(&ReplicaState::SOURCE));
     node.fakes.synced.send_replace(false);
     node.assign(Some(&led_by("b", 5)));
     node.rounds().await;
@@ -239,14 +211,10 @@ async fn a_deleted_replica_returns_with_its_last_config_and_without_its_position
     state.position.sequence = 40;
     node.put_image(Some(&state));
     node.assign(Some(&retired(9)));
-    node.until(|it| it.notes.contains(&ReplicaNote::Deleted))
-        .await;
-    node.assign(Some(&led_by("a", 5)));
-    node.until(runs).await;
-    assert_eq!(
-        Mirror::stored(&mirror_directory(&node.home)).ok(),
-        ReplicaState::EMPTY.accept(&retired(9).config)
-    );
+    node.until_noted(ReplicaNote::Deleted).await;
+    node.run_as(&led_by("a", 5)).await;
+    let accepted = ReplicaState::EMPTY.accept(&retired(9).config);
+    assert_eq!(Some(node.stored()), accepted);
 }
 
 #[tokio::test]
@@ -271,8 +239,7 @@ async fn only_a_conversion_that_has_begun_and_has_an_image_holds_pods_back() {
         "spec": {"csi": {"driver": DRIVER, "volumeHandle": "v"}},
     });
     let volume: PersistentVolume = serde_json::from_value(volume).unwrap();
-    let node = Node::start();
-    node.put_image(None);
+    let node = Node::with_image(None);
     node.run_pod();
     assert!(!node.volumes.must_be_replica("v", &volume));
     node.assign(Some(&led_by("a", 0)));
@@ -315,11 +282,9 @@ fn news_goes_at_once_progress_later_and_a_checkpoint_never() {
 async fn only_a_node_without_the_volume_calls_it_missing() {
     let node = Node::start();
     node.assign(Some(&led_by("a", 0)));
-    node.until(|it| it.notes.contains(&ReplicaNote::Missing(Epoch(1))))
-        .await;
+    node.until_noted(ReplicaNote::Missing(Epoch(1))).await;
     node.assign(Some(&led_by("a", 5)));
-    node.until(|it| it.notes.contains(&ReplicaNote::Missing(Epoch(6))))
-        .await;
+    node.until_noted(ReplicaNote::Missing(Epoch(6))).await;
     node.put_image(None);
     node.assign(Some(&led_by("a", 7)));
     node.until(fails(ReplicaError::NameTaken)).await;
@@ -328,14 +293,12 @@ async fn only_a_node_without_the_volume_calls_it_missing() {
 #[tokio::test]
 async fn a_cluster_that_has_not_adopted_a_replica_neither_overwrites_nor_deletes_it() {
     for assignment in [led_by("b", RESTORED_AT), retired(RESTORED_AT)] {
-        let node = Node::start();
-        node.put_image(ReplicaState::SOURCE.accept(&led_by("a", 5).config).as_ref());
+        let node = Node::with_image(ReplicaState::SOURCE.accept(&led_by("a", 5).config).as_ref());
         node.join_restored(RESTORED_AT).await;
         node.assign(Some(&assignment));
         node.until(fails(ReplicaError::Orphaned(node.home.clone())))
             .await;
-        node.until(|it| it.warnings.iter().any(|it| it.0 == "ReplicaFailed"))
-            .await;
+        node.until_warned("ReplicaFailed").await;
         assert!(node.has_rows() && node.fakes.state.lock().orders.is_none());
     }
 }
@@ -356,8 +319,7 @@ async fn an_adopted_replica_reports_its_config_and_takes_later_ones() {
 
 #[tokio::test]
 async fn a_backup_in_the_place_of_a_deleted_replica_does_not_become_the_source() {
-    let node = Node::start();
-    node.put_image(Some(&ReplicaState::SOURCE));
+    let node = Node::with_image(Some(&ReplicaState::SOURCE));
     node.volumes
         .delete_replica("v", &retired(9).config)
         .unwrap();
@@ -370,10 +332,8 @@ async fn a_backup_in_the_place_of_a_deleted_replica_does_not_become_the_source()
 
 #[tokio::test]
 async fn the_process_ends_when_somebody_takes_its_directory_away() {
-    let node = Node::start();
-    node.put_image(Some(&ReplicaState::SOURCE));
-    node.assign(Some(&led_by("a", 5)));
-    node.until(runs).await;
+    let node = Node::with_image(Some(&ReplicaState::SOURCE));
+    node.run_as(&led_by("a", 5)).await;
     fs::rename(&node.home, node.home.with_file_name(".away")).unwrap();
     node.until(|it| !it.is_running).await;
 }
@@ -381,8 +341,7 @@ async fn the_process_ends_when_somebody_takes_its_directory_away() {
 #[tokio::test]
 async fn an_exit_is_judged_by_a_poll_that_follows_it() {
     for (next, has_ended) in [(Some(5), false), (None, true), (Some(7), true)] {
-        let node = Node::start();
-        node.put_image(Some(&ReplicaState::SOURCE));
+        let node = Node::with_image(Some(&ReplicaState::SOURCE));
         assert!(node.volumes.mounted_terms("db").is_none());
         node.run_pod();
         symlink("5", node.home.join("mounted-term")).unwrap();
@@ -400,8 +359,7 @@ async fn an_exit_is_judged_by_a_poll_that_follows_it() {
 #[tokio::test]
 async fn a_replica_that_stays_without_an_assignment_causes_one_warning() {
     let node = Node::start();
-    node.assign(Some(&led_by("b", 5)));
-    node.until(runs).await;
+    node.run_as(&led_by("b", 5)).await;
     node.assign(None);
     let count = |state: &State| {
         let all = state.warnings.iter();

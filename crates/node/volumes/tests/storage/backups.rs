@@ -1,8 +1,9 @@
 //! Backups and restores through a server of the test, with a real repository behind it.
 
-use crate::node::{MIB, Node, eventually, pod};
+use crate::node::{MIB, Node, PATIENCE, pod};
 use futures::TryStreamExt as _;
 use parking_lot::Mutex;
+use pontoon_fixtures::until_within;
 use pontoon_repository::{FileKind, Repository, S3Access, Store, Target};
 use pontoon_volumes::internal::RunningPod;
 use pontoon_wire::internal::node::v1::backups_server::{Backups, BackupsServer};
@@ -89,11 +90,14 @@ impl Server {
     }
 
     async fn result(&self, job: &str) -> BackupJobResult {
-        eventually("the job's result", || self.results.lock().remove(job)).await
+        until_within(PATIENCE, "the job's result", async || {
+            self.results.lock().remove(job)
+        })
+        .await
     }
 
     async fn await_hook(&self, job: &str) {
-        eventually("a hook", || self.in_hook.lock().take(job)).await;
+        until_within(PATIENCE, "a hook", async || self.in_hook.lock().take(job)).await;
     }
 }
 
@@ -326,11 +330,8 @@ async fn slow_hooks_hold_no_place_and_end_when_a_member_leaves() {
     server.publish(&node, &["a"]);
     assert_ne!(server.result("a").await.error, "");
     for call in ["a/db resume", "c/db resume"] {
-        eventually(call, || {
-            node.ports
-                .calls("exec")
-                .contains(&json!(call))
-                .then_some(())
+        until_within(PATIENCE, call, async || {
+            node.ports.calls("exec").contains(&json!(call))
         })
         .await;
     }

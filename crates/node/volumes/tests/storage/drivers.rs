@@ -1,11 +1,12 @@
 //! The registration of drivers, with the test as their registrar.
 
-use crate::node::{Node, eventually};
+use crate::node::{Node, PATIENCE};
 use bytes::Bytes;
 use http_body_util::{BodyExt as _, Full};
 use hyper::{HeaderMap, Request, Response, server::conn::http2, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use parking_lot::Mutex;
+use pontoon_fixtures::until_within;
 use prost::Message;
 use std::convert::Infallible;
 use std::future::ready;
@@ -58,7 +59,10 @@ async fn a_registrar_gets_a_verdict_only_after_it_has_answered() {
         tasks.spawn(registrar(listener, kind, Arc::clone(&calls)));
         let (dra, drivers) = watch::channel(Vec::new());
         node.storage.start_drivers(dra, &mut tasks);
-        let calls = eventually("three calls", || Some(calls.lock().get(..3)?.to_vec())).await;
+        let calls = until_within(PATIENCE, "three calls", async || {
+            Some(calls.lock().get(..3)?.to_vec())
+        })
+        .await;
         assert_eq!(calls, ["GetInfo", "GetInfo", "NotifyRegistrationStatus"]);
         assert_eq!(drivers.borrow().len(), accepted);
     }

@@ -5,6 +5,7 @@ use futures::FutureExt as _;
 use futures::future::{BoxFuture, ready};
 use parking_lot::{Mutex, RwLock};
 use pontoon_client::transport::{Connection, Trace};
+use pontoon_fixtures::until_within;
 use pontoon_lifecycle::internal::{Facts, PodObjects, References};
 use pontoon_runtime::cgroup::Group;
 use pontoon_runtime::{ContainerId, PodIdentity};
@@ -19,12 +20,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tonic::{Status, transport::Endpoint};
 
 pub const MIB: u64 = 1 << 20;
+pub const PATIENCE: Duration = Duration::from_secs(120);
 
 pub struct Node {
     pub storage: Arc<Storage>,
@@ -171,17 +173,6 @@ pub fn pod(name: &str, volume: &str) -> RunningPod {
     }
 }
 
-pub async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let began = Instant::now();
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(began.elapsed().as_secs() < 120, "waited in vain for {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-}
-
 impl Ports {
     pub fn publish(&self, topic: &str, entries: &Value) {
         let entries = entries.as_object().unwrap().iter();
@@ -198,7 +189,7 @@ impl Ports {
     }
 
     pub async fn await_call(&self, kind: &str) -> Value {
-        eventually(kind, || self.calls(kind).pop()).await
+        until_within(PATIENCE, kind, async || self.calls(kind).pop()).await
     }
 
     fn record(&self, kind: &str, what: impl Into<Value>) {

@@ -1,6 +1,7 @@
 //! The life of a local volume on one node.
 
-use crate::node::{MIB, Node, eventually, pod};
+use crate::node::{MIB, Node, PATIENCE, pod};
+use pontoon_fixtures::until_within;
 use pontoon_volumes::internal::limits::VOLUME_ORDER_PATIENCE;
 use pontoon_wire::node::v1::volume_order::Wish;
 use serde_json::json;
@@ -89,7 +90,7 @@ async fn a_forgotten_volume_is_offered_to_the_cluster_and_a_retained_one_only_st
     node.ports.await_call("Report").await;
     node.make("forgotten", 0).await;
     // The first offer may come from a round that began before the change.
-    eventually("three offers", || {
+    until_within(PATIENCE, "three offers", async || {
         node.ports.publish("volumes", &json!({}));
         node.ports.calls("Found").into_iter().nth(2)
     })

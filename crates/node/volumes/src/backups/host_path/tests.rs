@@ -1,56 +1,19 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use futures::future::BoxFuture;
-use pontoon_lifecycle::internal::{PodObjects, References};
-use pontoon_runtime::cgroup::Group;
-use pontoon_runtime::{ContainerId, PodIdentity};
+use crate::ports::fake::OnePod;
 use pontoon_types::name::NodeName;
 use pontoon_wire::internal::node::v1::HostPathOrder;
 use serde_json::json;
-use std::sync::Arc;
 
 /// A running pod of `shop` that includes this path.
-struct OnePod(String);
-
-impl Workloads for OnePod {
-    fn pods(&self) -> Vec<RunningPod> {
-        let pod = json!({"metadata": {"annotations": {host_paths::INCLUDE: "*"}}, "spec": {
+fn including(path: String) -> OnePod {
+    OnePod::new(
+        json!({"metadata": {"annotations": {host_paths::INCLUDE: "*"}}, "spec": {
             "containers": [{"name": "db", "volumeMounts": [{"name": "v", "mountPath": "/data"}]}],
-            "volumes": [{"name": "v", "hostPath": {"path": self.0}}],
-        }});
-        vec![RunningPod {
-            id: PodIdentity {
-                namespace: "shop".into(),
-                name: "db".into(),
-                uid: "db".into(),
-            },
-            objects: PodObjects {
-                pod: Arc::new(serde_json::from_value(pod).unwrap()),
-                references: Arc::new(References::default()),
-            },
-            is_ending: false,
-            handler: String::new(),
-            containers: [("db".to_owned(), ContainerId::new("db"))].into(),
-        }]
-    }
-
-    fn exec<'a>(
-        &'a self,
-        _: &'a str,
-        _: &'a ContainerId,
-        _: Vec<String>,
-    ) -> BoxFuture<'a, io::Result<(i32, String)>> {
-        unreachable!("it has no hooks")
-    }
-
-    fn cgroup(&self, _: &str, _: &ContainerId) -> Option<Group> {
-        None
-    }
-
-    fn kill<'a>(&'a self, _: &'a str, _: &'a ContainerId) -> BoxFuture<'a, io::Result<()>> {
-        unreachable!("nothing is killed")
-    }
+            "volumes": [{"name": "v", "hostPath": {"path": path}}],
+        }}),
+    )
 }
 
 /// A node with the file `db/row`, and `link`, which leads to `db`.
@@ -85,7 +48,7 @@ fn node(root: &Path) -> (Config, impl Fn(&str) -> String + use<>) {
 fn only_a_directory_that_a_pod_includes_is_read_and_no_link_is_followed() {
     let root = tempfile::tempdir().unwrap();
     let (config, at) = node(root.path());
-    let open = |namespace, name| borrow(&config, &OnePod(at(name)), namespace, &at(name));
+    let open = |namespace, name| borrow(&config, &including(at(name)), namespace, &at(name));
     assert!(matches!(open("other", "db"), Err(PathError::NotMounted)));
     assert!(matches!(open("shop", "link"), Err(PathError::Link(_))));
     assert!(matches!(
@@ -98,7 +61,7 @@ fn only_a_directory_that_a_pod_includes_is_read_and_no_link_is_followed() {
     ));
     assert!(matches!(open("shop", "db/row"), Ok(None)));
     let (source, _open) = open("shop", "db").unwrap().unwrap();
-    assert!(source.is_writable_by(&OnePod(at("db/inner")).pods()[0].objects));
+    assert!(source.is_writable_by(&including(at("db/inner")).objects()));
     fs::rename(at("db"), at("moved")).unwrap();
     assert!(source.data.join("row").exists());
 }
@@ -107,7 +70,7 @@ fn only_a_directory_that_a_pod_includes_is_read_and_no_link_is_followed() {
 fn a_restore_replaces_nothing_and_a_failed_one_leaves_nothing() {
     let root = tempfile::tempdir().unwrap();
     let (config, at) = node(root.path());
-    let pods: &dyn Workloads = &OnePod(at("used"));
+    let pods: &dyn Workloads = &including(at("used"));
     let run = |name: &str, end: Result<(), JobError>| {
         let order = HostPathOrder {
             path: at(name),

@@ -9,22 +9,21 @@ use crate::backups::source::Source;
 use crate::backups::space::Space;
 use crate::local::LocalVolumes;
 use crate::local::loan::Loan;
-use crate::ports::{RunningPod, Workloads};
-use futures::future::BoxFuture;
-use pontoon_lifecycle::internal::PodObjects;
+use crate::ports::fake::OnePod;
+use pontoon_fixtures::{KillOnDrop, eventually_within};
 use pontoon_repository::{Progress, Repository, S3Access, Target};
+use pontoon_runtime::ResourceLimits;
 use pontoon_runtime::cgroup::{Cgroups, Group};
-use pontoon_runtime::{ContainerId, PodIdentity, ResourceLimits};
 use serde_json::json;
 use std::cell::OnceCell;
 use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
 pub(super) const LONG: Duration = Duration::from_secs(600);
+pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 pub(super) const IMAGE: Option<u64> = Some(64 << 20);
 
 /// When its input has ended, it writes each number to the first and the last file of each directory.
@@ -42,21 +41,15 @@ done
 
 pub(super) struct Node {
     pub(super) sources: Vec<Source>,
-    pub(super) pod: Pod,
+    pub(super) pod: OnePod,
+    pub(super) cgroup: Group,
     pub(super) thresholds: &'static str,
     pub(super) agent: PathBuf,
-    writer: Option<Child>,
+    writer: Option<KillOnDrop>,
     repository: OnceCell<Repository>,
     loans: Vec<Loan>,
     volumes: LocalVolumes,
     home: tempfile::TempDir,
-}
-
-pub(super) struct Pod {
-    pub(super) running: RunningPod,
-    pub(super) cgroup: Group,
-    /// Whether its runtime knows the cgroup.
-    pub(super) has_cgroup: bool,
 }
 
 /// Has a file exist from the command before until the command after.
@@ -96,11 +89,11 @@ impl Node {
             .unwrap()
             .create(name, None, &limits);
         Self {
-            pod: Pod {
-                running: pod(&sources, false),
-                cgroup,
-                has_cgroup: true,
+            pod: OnePod {
+                cgroup: Some(cgroup.clone()),
+                ..pod(&sources, false)
             },
+            cgroup,
             sources,
             thresholds: "",
             agent,
@@ -118,10 +111,9 @@ impl Node {
         command
             .args(["-c", WRITER, "writer"])
             .args(self.sources.iter().map(|it| &it.data));
-        let writer = self
-            .writer
-            .insert(command.stdin(Stdio::piped()).spawn().unwrap());
-        for procs in self.pod.cgroup.plan().procs {
+        let writer = KillOnDrop(command.stdin(Stdio::piped()).spawn().unwrap());
+        let KillOnDrop(writer) = self.writer.insert(writer);
+        for procs in self.cgroup.plan().procs {
             if joins(&procs) {
                 fs::write(procs, writer.id().to_string()).unwrap();
             }
@@ -133,13 +125,11 @@ impl Node {
     pub(super) fn await_writes(&self) {
         let read = || number(&self.sources[0].data.join("a")).unwrap_or(0);
         let before = read();
-        eventually(|| read() > before + 1);
+        eventually_within(PATIENCE, "the writer writes", || read() > before + 1);
     }
 
     pub(super) fn stop_writer(&mut self) {
-        if let Some(mut writer) = self.writer.take() {
-            let _ = writer.kill().and_then(|()| writer.wait());
-        }
+        self.writer = None;
     }
 
     /// If the outcome says that the backup is crash-consistent, this checks that.
@@ -228,7 +218,7 @@ impl Node {
 impl Drop for Node {
     fn drop(&mut self) {
         self.stop_writer();
-        eventually(|| self.pod.cgroup.remove());
+        eventually_within(PATIENCE, "the cgroup is empty", || self.cgroup.remove());
         for (number, loan) in self.loans.drain(..).enumerate() {
             drop(loan);
             let _ = self.volumes.delete(&format!("v{number}"));
@@ -247,51 +237,15 @@ impl Hooks for Note {
     }
 }
 
-impl Workloads for Pod {
-    fn pods(&self) -> Vec<RunningPod> {
-        vec![self.running.clone()]
-    }
-
-    fn exec<'a>(
-        &'a self,
-        _: &'a str,
-        _: &'a ContainerId,
-        _: Vec<String>,
-    ) -> BoxFuture<'a, io::Result<(i32, String)>> {
-        unreachable!("it has no hooks")
-    }
-
-    fn cgroup(&self, _: &str, _: &ContainerId) -> Option<Group> {
-        self.has_cgroup.then(|| self.cgroup.clone())
-    }
-
-    fn kill<'a>(&'a self, _: &'a str, _: &'a ContainerId) -> BoxFuture<'a, io::Result<()>> {
-        unreachable!("a backup kills nothing")
-    }
-}
-
 /// A pod that mounts the directories as host paths.
-pub(super) fn pod(sources: &[Source], read_only: bool) -> RunningPod {
+pub(super) fn pod(sources: &[Source], read_only: bool) -> OnePod {
     let (mut volumes, mut mounts) = (Vec::new(), Vec::new());
     for Source { data, .. } in sources {
         volumes.push(json!({"name": data, "hostPath": {"path": data}}));
         mounts.push(json!({"name": data, "mountPath": data, "readOnly": read_only}));
     }
     let pod = json!({"spec": {"volumes": volumes, "containers": [{"name": "db", "volumeMounts": mounts}]}});
-    RunningPod {
-        id: PodIdentity {
-            namespace: "shop".into(),
-            name: "db".into(),
-            uid: "db".into(),
-        },
-        objects: PodObjects {
-            pod: Arc::new(serde_json::from_value(pod).unwrap()),
-            references: Arc::default(),
-        },
-        is_ending: false,
-        handler: "fake".into(),
-        containers: [("db".to_owned(), ContainerId::new("db".to_owned()))].into(),
-    }
+    OnePod::new(pod)
 }
 
 pub(super) fn run(program: &str, arguments: &[&str], last: &Path) {
@@ -300,15 +254,6 @@ pub(super) fn run(program: &str, arguments: &[&str], last: &Path) {
         output.as_ref().is_ok_and(|it| it.status.success()),
         "{output:?}"
     );
-}
-
-#[track_caller]
-pub(super) fn eventually(mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed().as_secs() < 120, "waited in vain");
-        std::thread::sleep(Duration::from_millis(5));
-    }
 }
 
 fn number(path: &Path) -> Option<u64> {

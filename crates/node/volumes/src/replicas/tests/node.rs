@@ -4,25 +4,24 @@ use crate::config::Config;
 use crate::local::LocalVolumes;
 use crate::local::layout::{image_file, mirror_directory};
 use crate::local::process::{MirrorPort, Process};
-use crate::ports::{EventTarget, RunningPod, Servers, Topic, Workloads};
+use crate::ports::fake::OnePod;
+use crate::ports::{EventTarget, Servers, Topic};
 use crate::replicas::Replicas;
 use bytes::Bytes;
 use futures::future::{BoxFuture, ready};
 use parking_lot::Mutex;
 use pontoon_client::transport::Connection;
+use pontoon_fixtures::until;
 use pontoon_lifecycle::eviction::Thresholds;
-use pontoon_lifecycle::internal::PodObjects;
 use pontoon_mirror::internal::{Device, Keys, Mirror, Orders, Status};
 use pontoon_replication::internal::{
     Activity, Assignment, Epoch, Incarnation, Note, Progress, ReplicaNote, ReplicaState, Report,
 };
-use pontoon_runtime::{ContainerId, PodIdentity, cgroup::Group};
+use pontoon_runtime::ContainerId;
 use pontoon_types::name::NodeName;
-use std::collections::BTreeMap;
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 use std::{fs, io};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -41,7 +40,6 @@ pub(super) struct State {
     pub(super) is_server_suspected: bool,
     pub(super) notes: Vec<ReplicaNote>,
     pub(super) warnings: Vec<(&'static str, String)>,
-    pub(super) containers: BTreeMap<String, ContainerId>,
 }
 
 #[derive(Default)]
@@ -57,6 +55,7 @@ struct FakeMirror(Arc<Fakes>, PathBuf);
 /// Its one volume is `v`.
 pub(super) struct Node {
     pub(super) fakes: Arc<Fakes>,
+    pod: Arc<OnePod>,
     pub(super) replicas: Arc<Replicas>,
     pub(super) volumes: LocalVolumes,
     pub(super) home: PathBuf,
@@ -89,9 +88,14 @@ impl Node {
         let replicas = Replicas::new(Arc::new(config), volumes.clone(), fakes.clone());
         let mut tasks = JoinSet::new();
         fakes.synced.send_replace(true);
-        replicas.start(fakes.clone(), &mut tasks);
+        let mut pod = OnePod::new(serde_json::json!({}));
+        pod.running.get_mut().containers.clear();
+        pod.may_be_killed = true;
+        let pod = Arc::new(pod);
+        replicas.start(pod.clone(), &mut tasks);
         Self {
             fakes,
+            pod,
             replicas,
             volumes,
             home,
@@ -99,6 +103,13 @@ impl Node {
             _tasks: tasks,
             directory,
         }
+    }
+
+    /// As [`Self::start`], with an image that has rows. Without a state it is no replica.
+    pub(super) fn with_image(state: Option<&ReplicaState>) -> Self {
+        let node = Self::start();
+        node.put_image(state);
+        node
     }
 
     pub(super) fn put_image(&self, state: Option<&ReplicaState>) {
@@ -136,7 +147,7 @@ impl Node {
         fs::create_dir_all(&links).unwrap();
         symlink(self.home.join("mount/data"), links.join("data")).unwrap();
         let container = |it: &str| (it.to_owned(), ContainerId::new(it.to_owned()));
-        self.fakes.state.lock().containers = ["db", "sidecar"].map(container).into();
+        self.pod.running.lock().containers = ["db", "sidecar"].map(container).into();
         links.join("data")
     }
 
@@ -153,14 +164,36 @@ impl Node {
     }
 
     pub(super) async fn until(&self, holds: impl Fn(&State) -> bool) {
-        let is_done = || holds(&self.fakes.state.lock());
-        let waited = tokio::time::timeout(Duration::from_secs(60), async {
-            while !is_done() {
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
-        });
-        let is_in_time = waited.await.is_ok();
-        assert!(is_in_time, "{:?}", self.fakes.state.lock().notes.last());
+        until("the node's state", async || {
+            let state = self.fakes.state.lock();
+            let last_note = || format!("{:?}", state.notes.last());
+            holds(&state).then_some(()).ok_or_else(last_note)
+        })
+        .await;
+    }
+
+    /// Assigns the replica, and waits until its last note says that it runs.
+    pub(super) async fn run_as(&self, assignment: &Assignment) {
+        self.assign(Some(assignment));
+        self.until(runs).await;
+    }
+
+    pub(super) async fn until_noted(&self, note: ReplicaNote) {
+        self.until(|it| it.notes.contains(&note)).await;
+    }
+
+    pub(super) async fn until_warned(&self, reason: &str) {
+        self.until(|it| it.warnings.iter().any(|it| it.0 == reason))
+            .await;
+    }
+
+    pub(super) fn containers(&self) -> usize {
+        self.pod.running.lock().containers.len()
+    }
+
+    /// What the replica's state file holds.
+    pub(super) fn stored(&self) -> ReplicaState {
+        Mirror::stored(&mirror_directory(&self.home)).unwrap()
     }
 
     /// Gives each loop of the worker a few rounds.
@@ -168,6 +201,10 @@ impl Node {
         let before = self.fakes.state.lock().polls;
         self.until(|it| it.polls > before + 3).await;
     }
+}
+
+pub(super) fn runs(state: &State) -> bool {
+    matches!(state.notes.last(), Some(ReplicaNote::Running(..)))
 }
 
 pub(super) fn report(state: ReplicaState) -> Report {
@@ -263,43 +300,5 @@ impl Servers for Fakes {
 
     fn suspect(&self) {
         self.state.lock().is_server_suspected = true;
-    }
-}
-
-impl Workloads for Fakes {
-    fn pods(&self) -> Vec<RunningPod> {
-        let pod = RunningPod {
-            id: PodIdentity {
-                namespace: "shop".into(),
-                name: "db".into(),
-                uid: "db".into(),
-            },
-            objects: PodObjects {
-                pod: Arc::default(),
-                references: Arc::default(),
-            },
-            is_ending: false,
-            handler: "fake".into(),
-            containers: self.state.lock().containers.clone(),
-        };
-        vec![pod]
-    }
-
-    fn exec<'a>(
-        &'a self,
-        _: &'a str,
-        _: &'a ContainerId,
-        _: Vec<String>,
-    ) -> BoxFuture<'a, io::Result<(i32, String)>> {
-        unreachable!("replicas run no command")
-    }
-
-    fn cgroup(&self, _: &str, _: &ContainerId) -> Option<Group> {
-        None
-    }
-
-    fn kill<'a>(&'a self, _: &'a str, id: &'a ContainerId) -> BoxFuture<'a, io::Result<()>> {
-        self.state.lock().containers.retain(|_, it| *it != *id);
-        Box::pin(ready(Ok(())))
     }
 }
