@@ -68,6 +68,7 @@ pub mod internal {
     pub use crate::environment::{ConfigError, Facts, build, expand};
     pub use crate::fence::{blame_fence, blame_fence_if_killed, may_be_fenced};
     pub use crate::fit::resize_queue::ResizeQueue;
+    pub use crate::machine::note::unwitnessed;
     pub use crate::references::{BadReference, PodObjects, References};
     pub use crate::spec::{container_spec, containers, security, volumes};
 }

@@ -158,6 +158,14 @@ mod tests {
         }
     }
 
+    fn list_of_all(nodes: Vec<NodeRoute>) -> NodeRoutes {
+        NodeRoutes {
+            all: true,
+            nodes,
+            gone: vec![],
+        }
+    }
+
     fn names(nodes: &Nodes) -> Vec<String> {
         nodes.known.lock().keys().cloned().collect()
     }
@@ -165,14 +173,10 @@ mod tests {
     #[test]
     fn a_list_of_all_replaces_what_was_known_and_a_change_adds_to_it() {
         let (nodes, ledger) = (Nodes::default(), Ledger::blank());
-        let all = NodeRoutes {
-            all: true,
-            nodes: vec![
-                route("a", "10.0.0.1", "10.244.0.0/24"),
-                route("b", "10.0.0.2", "10.244.1.0/24"),
-            ],
-            gone: vec![],
-        };
+        let all = list_of_all(vec![
+            route("a", "10.0.0.1", "10.244.0.0/24"),
+            route("b", "10.0.0.2", "10.244.1.0/24"),
+        ]);
         nodes.update(&all, &ledger);
         let change = NodeRoutes {
             all: false,
@@ -198,11 +202,7 @@ mod tests {
             (vec![ipv4.clone(), ipv6], "ab", 1),
             (vec![ipv4], "a", 1),
         ] {
-            let update = NodeRoutes {
-                all: true,
-                nodes: routes,
-                gone: vec![],
-            };
+            let update = list_of_all(routes);
             nodes.update(&update, &ledger);
             ledger.flush().await;
             let (reopened, kept) = Ledger::open(directory.path()).unwrap();
@@ -235,14 +235,10 @@ mod tests {
     #[test]
     fn a_node_whose_addresses_cannot_be_read_is_no_other_nodes_trouble() {
         let nodes = Nodes::default();
-        let update = NodeRoutes {
-            all: true,
-            nodes: vec![
-                route("a", "fe80::1", "x"),
-                route("b", "10.0.0.2", "10.244.1.0/24"),
-            ],
-            gone: vec![],
-        };
+        let update = list_of_all(vec![
+            route("a", "fe80::1", "x"),
+            route("b", "10.0.0.2", "10.244.1.0/24"),
+        ]);
         nodes.update(&update, &Ledger::blank());
         assert_eq!(names(&nodes), ["b"]);
     }

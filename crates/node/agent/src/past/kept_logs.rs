@@ -7,11 +7,11 @@ use super::packed::PackedLists;
 use crate::limits::{KEPT_LOG_FILES_COUNT, KEPT_LOG_LEAST_BYTES};
 use parking_lot::Mutex;
 use pontoon_files::{Durability, PRIVATE};
+use pontoon_runtime::records::make_private_directory;
 use pontoon_types::usage::kept::{Index, Origin};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -122,7 +122,7 @@ impl KeptLogs {
 
     fn write_origin(&self, uid: &str, origin: &Origin) -> io::Result<()> {
         let (directory, json) = (self.directory_of(uid), serde_json::to_vec(origin)?);
-        make_private(&directory)?;
+        make_private_directory(&directory)?;
         let path = directory.join(ORIGIN);
         pontoon_files::replace(&path, &json, PRIVATE, Durability::UntilReboot)
     }
@@ -147,7 +147,7 @@ impl KeptLogs {
         if !self.directory_of(uid).join(ORIGIN).exists() {
             self.write_origin(uid, &origin)?;
         }
-        make_private(&self.directory_of(uid).join(container))?;
+        make_private_directory(&self.directory_of(uid).join(container))?;
         let own = files.iter().filter(|(name, _)| uid_of(name) == uid);
         let stems = own.filter_map(|(name, _)| Path::new(name).file_stem()?.to_str());
         let last = stems.filter_map(|it| it.parse::<u64>().ok()).max();
@@ -307,13 +307,6 @@ pub(super) fn present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         other => other.map(Some),
     }
-}
-
-fn make_private(path: &Path) -> io::Result<()> {
-    fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path)
 }
 
 #[cfg(test)]

@@ -316,10 +316,9 @@ mod tests {
     use serde_json::json;
 
     fn pod(spec: serde_json::Value) -> Pod {
-        serde_json::from_value(
+        pontoon_fixtures::typed(
             json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": spec}),
         )
-        .unwrap()
     }
 
     #[test]

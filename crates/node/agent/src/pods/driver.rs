@@ -15,7 +15,7 @@ use crate::pods::view::{Attempt, PodAddresses, PodView};
 use error::ContainerError;
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
-use pontoon_lifecycle::internal::{ConfigError, Facts, PodObjects, container_spec};
+use pontoon_lifecycle::internal::{ConfigError, Facts, PodObjects, container_spec, unwitnessed};
 use pontoon_lifecycle::{Action, Exit, Input, ProbeOutcome, PullStep, StartFailure};
 use pontoon_network::dataplane::PodAttachment;
 use pontoon_runtime::{
@@ -646,15 +646,7 @@ impl Driver {
         Input::ContainerExited {
             container,
             attempt,
-            exit: Exit {
-                exit_code: 137,
-                signal: None,
-                reason: "ContainerStatusUnknown".to_owned(),
-                message: "The container could not be located when the pod was terminated"
-                    .to_owned(),
-                started_at: None,
-                finished_at: now,
-            },
+            exit: unwitnessed(None, now),
         }
     }
 

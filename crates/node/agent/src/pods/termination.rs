@@ -95,15 +95,11 @@ fn last_lines(log: &[u8]) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use pontoon_fixtures::{Edit as _, typed};
     use serde_json::json;
 
     fn container(more: serde_json::Value) -> Container {
-        let mut container = json!({"name": "main"});
-        container
-            .as_object_mut()
-            .unwrap()
-            .extend(more.as_object().unwrap().clone());
-        serde_json::from_value(container).unwrap()
+        typed(json!({"name": "main"}).with(more))
     }
 
     #[test]
@@ -134,8 +130,7 @@ mod tests {
     #[test]
     fn the_messages_of_a_pod_share_its_bound() {
         let containers: Vec<_> = (0..6).map(|n| json!({"name": n.to_string()})).collect();
-        let pod = json!({"spec": {"containers": containers}});
-        let pod: Pod = serde_json::from_value(pod).unwrap();
+        let pod: Pod = typed(json!({"spec": {"containers": containers}}));
         assert_eq!(fit("é".repeat(2_000), &pod).len(), 2_048);
         assert_eq!(fit(format!("x{}", "é".repeat(2_000)), &pod).len(), 2_047);
         assert_eq!(fit("short".to_owned(), &pod), "short");

@@ -1,7 +1,7 @@
 //! Only one attempt of a container runs. After a start was interrupted, as by a power cut, the next
 //! sandbox uses the attempt's number again.
 
-use crate::stage::{Stage, is_ready, pod, restarts, uid, waiting};
+use crate::stage::{Stage, is_ready, pod, uid};
 use pontoon_runtime::fake::FakeCall;
 use pontoon_runtime::{ContainerState, Runtime as _, RuntimeError, SandboxId};
 use serde_json::json;
@@ -31,15 +31,10 @@ async fn running(stage: &Stage) -> Vec<u32> {
 
 #[tokio::test(start_paused = true)]
 async fn an_early_exit_in_an_old_sandbox_does_not_end_the_new_attempt() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("model", json!({})), &[]).await;
-    session.until("model", is_ready).await;
+    let (stage, _agent, mut session) = Stage::running(&pod("model", json!({}))).await;
     stage.runtime.lose_image("host");
     session.assign(&pod("db", json!({})), &[]).await;
-    let backs_off = |it: &_| waiting(it).as_deref() == Some("ImagePullBackOff");
-    session.until("db", backs_off).await;
+    session.until_waiting("db", "ImagePullBackOff").await;
     let old = start_unseen(&stage, "model", 0, 0).await;
     stage.runtime.break_sandbox(&old);
     stage.runtime.restore_image("host");
@@ -49,11 +44,7 @@ async fn an_early_exit_in_an_old_sandbox_does_not_end_the_new_attempt() {
 
 #[tokio::test(start_paused = true)]
 async fn a_late_exit_in_another_sandbox_does_not_end_the_attempt() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("db", json!({})), &[]).await;
-    session.until("db", is_ready).await;
+    let (stage, _agent, _session) = Stage::running(&pod("db", json!({}))).await;
     let other = start_unseen(&stage, "db", 7, 0).await;
     stage.runtime.remove_sandbox(&other).await.unwrap();
     assert_eq!(running(&stage).await, [0]);
@@ -61,30 +52,21 @@ async fn a_late_exit_in_another_sandbox_does_not_end_the_attempt() {
 
 #[tokio::test(start_paused = true)]
 async fn a_restart_waits_until_no_other_attempt_runs() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("db", json!({})), &[]).await;
-    session.until("db", is_ready).await;
+    let (stage, _agent, mut session) = Stage::running(&pod("db", json!({}))).await;
     start_unseen(&stage, "db", 0, 5).await;
     let busy = RuntimeError::Busy { what: "it".into() };
     stage.runtime.fail_next(FakeCall::StopContainer, busy);
     assert!(stage.runtime.exit(&uid("db"), "web", 1));
-    session
-        .until("db", |it| is_ready(it) && restarts(it) == 1)
-        .await;
+    session.until_ready_after("db", 1).await;
     assert_eq!(stage.runtime.count(FakeCall::StopContainer), 2);
     assert!(!running(&stage).await.contains(&5));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_new_agent_stops_the_older_of_two_running_attempts() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, agent, mut session) = Stage::start().await;
     let db = pod("db", json!({"hostNetwork": true}));
-    session.assign(&db, &[]).await;
-    session.until("db", is_ready).await;
+    session.run(&db).await;
     agent.leave().await;
     start_unseen(&stage, "db", 0, 1).await;
     let _agent = stage.agent().await;

@@ -1,6 +1,6 @@
 //! The timers of pods while the time of day steps.
 
-use crate::stage::{Stage, is_ready, pod, restarts, uid, waiting};
+use crate::stage::{Stage, is_ready, pod, uid};
 use serde_json::json;
 use std::sync::atomic::Ordering;
 use tokio::time::Instant;
@@ -10,15 +10,10 @@ const STEPS_SECONDS: [i64; 2] = [-3_600, 3_600];
 #[tokio::test(start_paused = true)]
 async fn probes_keep_their_period_and_statuses_show_the_time_of_day() {
     for step in STEPS_SECONDS {
-        let mut stage = Stage::new();
-        let _agent = stage.agent().await;
-        let mut session = stage.session().await;
+        let (stage, _agent, mut session) = Stage::start().await;
         let probe = json!({"exec": {"command": ["check"]}, "failureThreshold": 1});
         let web = json!({"name": "web", "image": "host", "readinessProbe": probe});
-        session
-            .assign(&pod("web", json!({"containers": [web]})), &[])
-            .await;
-        session.until("web", is_ready).await;
+        session.run(&pod("web", json!({"containers": [web]}))).await;
         let began = Instant::now();
         stage.clock_ahead.store(step, Ordering::SeqCst);
         stage.runtime.set_exec_result("web", 1, "not well");
@@ -34,27 +29,18 @@ async fn probes_keep_their_period_and_statuses_show_the_time_of_day() {
 #[tokio::test(start_paused = true)]
 async fn a_back_off_and_a_deadline_last_as_long_as_they_say() {
     for step in STEPS_SECONDS {
-        let mut stage = Stage::new();
-        let _agent = stage.agent().await;
-        let mut session = stage.session().await;
+        let (stage, _agent, mut session) = Stage::start().await;
         let began = Instant::now();
         let web = pod("web", json!({"activeDeadlineSeconds": 60}));
-        session.assign(&web, &[]).await;
-        session.until("web", is_ready).await;
+        session.run(&web).await;
         assert!(stage.runtime.exit(&uid("web"), "web", 1));
-        session
-            .until("web", |s| is_ready(s) && restarts(s) == 1)
-            .await;
+        session.until_ready_after("web", 1).await;
         stage.clock_ahead.store(step, Ordering::SeqCst);
         let crashed = Instant::now();
         assert!(stage.runtime.exit(&uid("web"), "web", 1));
-        session
-            .until("web", |s| waiting(s).as_deref() == Some("CrashLoopBackOff"))
-            .await;
+        session.until_waiting("web", "CrashLoopBackOff").await;
         stage.clock_ahead.store(2 * step, Ordering::SeqCst);
-        session
-            .until("web", |s| is_ready(s) && restarts(s) == 2)
-            .await;
+        session.until_ready_after("web", 2).await;
         assert_eq!(crashed.elapsed().as_secs(), 10, "{step}");
         session
             .until("web", |s| s.reason.as_deref() == Some("DeadlineExceeded"))

@@ -10,7 +10,7 @@ use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::join_server::{Join, JoinServer};
 use pontoon_world::manual::{ManualClock, SeededEntropy};
 use pontoon_world::{Clock as _, World};
-use std::path::Path;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
@@ -96,7 +96,9 @@ impl Join for Front {
 }
 
 struct Stage {
-    directory: tempfile::TempDir,
+    _directory: tempfile::TempDir,
+    place: PathBuf,
+    node: NodeName,
     cluster: Arc<Cluster>,
     clock: Arc<ManualClock>,
     servers: Vec<String>,
@@ -123,7 +125,9 @@ impl Stage {
         let servers = vec![format!("https://{}", listener.local_addr().unwrap())];
         tokio::spawn(serve(listener, cluster.clone()));
         Self {
-            directory,
+            place: directory.path().join("node"),
+            node: NodeName::new("n1"),
+            _directory: directory,
             cluster,
             clock,
             servers,
@@ -131,14 +135,10 @@ impl Stage {
         }
     }
 
-    fn place(&self) -> std::path::PathBuf {
-        self.directory.path().join("node")
-    }
-
-    fn applicant<'a>(&'a self, place: &'a Path, node: &'a NodeName) -> Applicant<'a> {
+    fn applicant(&self) -> Applicant<'_> {
         Applicant {
-            directory: place,
-            node,
+            directory: &self.place,
+            node: &self.node,
             servers: &self.servers,
             user_agent: "test",
             world: &self.cluster.world,
@@ -149,7 +149,8 @@ impl Stage {
 async fn serve(listener: TcpListener, cluster: Arc<Cluster>) {
     let world = cluster.world.clone();
     let roots = Roots::new([cluster.authorities.cluster.certificate()]).unwrap();
-    accept(listener, move || {
+    loop {
+        let (stream, _) = listener.accept().await.unwrap();
         let names = ServerNames::of_cluster("cluster.test");
         let authority = &cluster.authorities.cluster;
         // Signed anew for each connection: the test's time jumps by months.
@@ -157,15 +158,7 @@ async fn serve(listener: TcpListener, cluster: Arc<Cluster>) {
         let optional = tls::ClientCertificate::Optional;
         let front = Front(cluster.clone());
         let config = tls::server(presented, &roots, optional, tls::GRPC_PROTOCOLS, &world).unwrap();
-        (TlsAcceptor::from(config.handshake().config), front)
-    })
-    .await;
-}
-
-async fn accept(listener: TcpListener, with: impl Fn() -> (TlsAcceptor, Front)) {
-    loop {
-        let (stream, _) = listener.accept().await.unwrap();
-        let (acceptor, front) = with();
+        let acceptor = TlsAcceptor::from(config.handshake().config);
         tokio::spawn(async move {
             let Ok(stream) = acceptor.accept(stream).await else {
                 return;
@@ -192,8 +185,7 @@ async fn accept(listener: TcpListener, with: impl Fn() -> (TlsAcceptor, Front)) 
 #[tokio::test]
 async fn a_node_joins_once_with_one_key_however_often_the_answer_is_lost() {
     let stage = Stage::new().await;
-    let (place, node) = (stage.place(), NodeName::new("n1"));
-    let applicant = stage.applicant(&place, &node);
+    let applicant = stage.applicant();
     assert!(applicant.kept().unwrap().is_none());
     *stage.cluster.losses.lock() = 2;
     let patience = Duration::from_secs(60);
@@ -206,17 +198,17 @@ async fn a_node_joins_once_with_one_key_however_often_the_answer_is_lost() {
     assert_eq!(joined.pod_cidr, "10.244.0.0/16");
     // From here on no token is needed, and another name is refused.
     assert_eq!(applicant.kept().unwrap(), Some(joined));
-    let other = NodeName::new("n2");
-    let error = stage.applicant(&place, &other).kept().unwrap_err();
+    let node = &NodeName::new("n2");
+    let error = Applicant { node, ..applicant }.kept().unwrap_err();
     assert!(error.to_string().contains("--data-dir"), "{error}");
 }
 
 #[tokio::test]
 async fn a_refusal_is_final_and_another_cluster_is_told_nothing() {
-    let stage = Stage::new().await;
-    let (place, node) = (stage.place(), NodeName::new("denied"));
+    let mut stage = Stage::new().await;
+    stage.node = NodeName::new("denied");
     let patience = Duration::from_secs(600);
-    let applicant = stage.applicant(&place, &node);
+    let applicant = stage.applicant();
     let error = applicant.join(&stage.token, patience).await.unwrap_err();
     assert_eq!(error.to_string(), "the token was used by node/other");
     let stranger = Stage::new().await;
@@ -238,8 +230,7 @@ async fn a_refusal_is_final_and_another_cluster_is_told_nothing() {
 #[tokio::test]
 async fn a_certificate_is_renewed_before_it_expires_and_kept_before_it_is_shown() {
     let stage = Stage::new().await;
-    let (place, node) = (stage.place(), NodeName::new("n1"));
-    let applicant = stage.applicant(&place, &node);
+    let applicant = stage.applicant();
     let joined = applicant.join(&stage.token, Duration::ZERO).await.unwrap();
     let member = applicant.take(joined.clone()).unwrap();
     let mut renewals = stage.cluster.renewals.subscribe();
@@ -266,8 +257,7 @@ async fn another_pod_range_is_kept_before_the_node_is_told_to_start_again() {
     use futures::FutureExt as _;
     use pontoon_agent::Dial as _;
     let stage = Stage::new().await;
-    let (place, node) = (stage.place(), NodeName::new("n1"));
-    let applicant = stage.applicant(&place, &node);
+    let applicant = stage.applicant();
     let mut joined = applicant.join(&stage.token, Duration::ZERO).await.unwrap();
     joined.node_cidr = "10.244.2.0/24".to_owned();
     let member = applicant.take(joined).unwrap();
@@ -282,10 +272,9 @@ async fn another_pod_range_is_kept_before_the_node_is_told_to_start_again() {
 #[tokio::test]
 async fn a_refused_clone_stays_out_without_an_answer_until_it_joins_anew() {
     let stage = Stage::new().await;
-    let (place, node) = (stage.place(), NodeName::new("n1"));
-    let applicant = stage.applicant(&place, &node);
+    let applicant = stage.applicant();
     let joined = applicant.join(&stage.token, Duration::ZERO).await.unwrap();
-    std::fs::write(place.join("cloned"), "").unwrap();
+    std::fs::write(stage.place.join("cloned"), "").unwrap();
     let member = applicant.take(joined).unwrap();
     let refusal = member.ask_if_replaced(Duration::ZERO).await.unwrap();
     assert!(refusal.detail.contains("is a clone"), "{refusal}");

@@ -1,10 +1,9 @@
 //! A pod whose object is gone while it still writes, and the pod that replaces it.
 
 use crate::stage::{Session, Stage, is_ready, pod, uid};
-use pontoon_runtime::fake::{FakeCall, FakeRuntime};
+use pontoon_runtime::fake::FakeCall;
 use pontoon_runtime::{ContainerState, Runtime as _};
 use serde_json::{Value, json};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// It takes 20 s to stop.
@@ -29,29 +28,21 @@ async fn starts_beside_old(stage: &Stage, session: &mut Session, name: &str) -> 
 
 #[tokio::test(start_paused = true)]
 async fn only_a_pod_with_the_same_data_waits() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, _agent, mut session) = Stage::start().await;
     session.synced().await;
-    session.assign(&writer("old", "/tmp"), &[]).await;
-    session.until("old", is_ready).await;
+    session.run(&writer("old", "/tmp")).await;
     session.unassign("old").await;
     session.assign(&writer("other", "/var"), &[]).await;
     assert!(starts_beside_old(&stage, &mut session, "other").await);
     session.assign(&writer("new", "/tmp"), &[]).await;
     assert!(!starts_beside_old(&stage, &mut session, "new").await);
-    let mut said = session.events.iter().flat_map(|it| &it.message);
-    assert!(said.any(|it| it.contains("pod default/old")));
+    session.assert_event("pod default/old");
 }
 
 #[tokio::test(start_paused = true)]
 async fn after_an_outage_it_waits_only_if_the_other_was_deleted() {
     for old_stays in [false, true] {
-        let mut stage = Stage::new();
-        let _agent = stage.agent().await;
-        let mut session = stage.session().await;
-        session.assign(&writer("old", "/tmp"), &[]).await;
-        session.until("old", is_ready).await;
+        let (mut stage, _agent, session) = Stage::running(&writer("old", "/tmp")).await;
         session.send_away().await;
         let mut session = stage.session().await;
         session.assign(&writer("new", "/tmp"), &[]).await;
@@ -92,16 +83,12 @@ async fn after_a_reboot_a_pod_does_not_start_if_its_owner_has_replaced_it() {
 
 /// The pod `db` is deleted while its machine is off.
 async fn assert_stays_down(pod: &Value, references: &[Value]) {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (mut stage, agent, mut session) = Stage::start().await;
     session.assign(pod, references).await;
     session.until("db", is_ready).await;
     agent.leave().await;
 
-    let world = stage.world.clone();
-    stage.runtime = FakeRuntime::new(Arc::new(move || world.now()));
-    let agent = stage.agent().await;
+    let agent = stage.reboot().await;
     let session = stage.session().await;
     // The clock is paused, and advances only when the agent has nothing left to do.
     tokio::time::sleep(Duration::from_secs(1)).await;

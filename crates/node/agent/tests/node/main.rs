@@ -14,15 +14,16 @@ mod stage;
 mod tokens;
 mod upkeep;
 
+use k8s_openapi::api::core::v1::PodStatus;
 use pontoon_network::dataplane::Dataplane;
 use pontoon_runtime::conformance::program::Program;
 use pontoon_runtime::fake::FakeCall;
 use pontoon_runtime::{Runtime, RuntimeError};
 use pontoon_wire::node::v1::{
-    ExecTunnel, LogsTunnel, Servers, ServiceUpdate, TunnelFrame, down, open_tunnel, tunnel_frame,
+    ExecTunnel, LogsTunnel, Servers, ServiceUpdate, down, open_tunnel, tunnel_frame::Frame,
 };
 use serde_json::json;
-use stage::{Stage, deleted, is_ready, ledger_of, pod, restarts, uid, waiting};
+use stage::{Session, Stage, deleted, is_ready, ledger_of, pod, restarts, send, uid, waiting};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -35,21 +36,45 @@ fn patient() -> watch::Receiver<bool> {
     watch::channel(false).1
 }
 
+/// Runs a program once in the pod `job`, until that has succeeded.
+async fn run_job(session: &mut Session, program: &Program) -> PodStatus {
+    let spec = json!({"restartPolicy": "Never",
+        "containers": [{"name": "web", "image": "host", "command": program.scripted()}]});
+    session.assign(&pod("job", spec), &[]).await;
+    session.until_phase("job", "Succeeded").await
+}
+
+fn printing(stdout: String) -> Program {
+    Program::Print {
+        stdout,
+        stderr: String::new(),
+        code: 0,
+    }
+}
+
+/// Asks for a command in the pod `web` that writes what it reads.
+fn echo() -> open_tunnel::Request {
+    open_tunnel::Request::Exec(ExecTunnel {
+        pod_uid: uid("web"),
+        container: "web".to_owned(),
+        command: Program::Echo.scripted(),
+        stdin: true,
+        ..ExecTunnel::default()
+    })
+}
+
 #[tokio::test(start_paused = true)]
 async fn an_assigned_pod_runs_and_is_reported_ready() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, agent, mut session) = Stage::start().await;
     assert_eq!(session.hello.node_name, "n1");
     assert_eq!(session.hello.handlers, ["fake"]);
-    let node: serde_json::Value = serde_json::from_slice(&session.hello.node).unwrap();
+    let node = session.node();
     assert_eq!(node["metadata"]["labels"]["disk"], "ssd");
     assert_eq!(node["metadata"]["labels"]["kubernetes.io/hostname"], "n1");
     let conditions = node["status"]["conditions"].as_array().unwrap();
     assert_eq!(conditions.last().unwrap()["type"], "Ready");
     session.synced().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    let status = session.until("web", is_ready).await;
+    let status = session.run(&pod("web", json!({}))).await;
     assert_eq!(status.phase.as_deref(), Some("Running"));
     assert_eq!(
         status.pod_ip,
@@ -74,23 +99,13 @@ async fn an_assigned_pod_runs_and_is_reported_ready() {
 
 #[tokio::test(start_paused = true)]
 async fn a_crashed_container_is_restarted_with_back_off() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    session.until("web", is_ready).await;
+    let (stage, _agent, mut session) = Stage::running(&pod("web", json!({}))).await;
     assert!(stage.runtime.exit(&uid("web"), "web", 1));
-    session
-        .until("web", |s| is_ready(s) && restarts(s) == 1)
-        .await;
+    session.until_ready_after("web", 1).await;
     let before = stage.world.now();
     assert!(stage.runtime.exit(&uid("web"), "web", 1));
-    session
-        .until("web", |s| waiting(s).as_deref() == Some("CrashLoopBackOff"))
-        .await;
-    session
-        .until("web", |s| is_ready(s) && restarts(s) == 2)
-        .await;
+    session.until_waiting("web", "CrashLoopBackOff").await;
+    session.until_ready_after("web", 2).await;
     let waited = stage.world.now().duration_since(before);
     assert!((10..12).contains(&waited.as_secs()), "{waited:?}");
     let backed_off = session
@@ -102,27 +117,16 @@ async fn a_crashed_container_is_restarted_with_back_off() {
 
 #[tokio::test(start_paused = true)]
 async fn a_program_that_ends_before_its_start_is_answered_is_not_lost() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    let command = Program::Exit { code: 0 }.scripted();
-    let spec = json!({"restartPolicy": "Never",
-        "containers": [{"name": "web", "image": "host", "command": command}]});
-    session.assign(&pod("job", spec), &[]).await;
-    let status = session
-        .until("job", |s| s.phase.as_deref() == Some("Succeeded"))
-        .await;
+    let (_stage, _agent, mut session) = Stage::start().await;
+    let status = run_job(&mut session, &Program::Exit { code: 0 }).await;
     assert_eq!(restarts(&status), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_deleted_pod_is_stopped_removed_and_reported_so() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, agent, mut session) = Stage::start().await;
     let web = pod("web", json!({"volumes": [{"name": "v", "emptyDir": {}}]}));
-    session.assign(&web, &[]).await;
-    session.until("web", is_ready).await;
+    session.run(&web).await;
     session.assign(&deleted(web.clone()), &[]).await;
     let last = session.until_removed("web").await;
     assert_eq!(last.phase.as_deref(), Some("Failed"));
@@ -136,23 +140,13 @@ async fn a_deleted_pod_is_stopped_removed_and_reported_so() {
     session.unassign("web").await;
     agent.leave().await;
     assert!(ledger_of(stage.directory.path()).is_empty());
-    assert!(
-        !stage
-            .directory
-            .path()
-            .join("pods")
-            .join(uid("web"))
-            .exists()
-    );
+    assert!(!stage.pod_directory("web").exists());
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_restarted_agent_adopts_what_runs_and_restarts_nothing() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    let before = session.until("web", is_ready).await;
+    let (mut stage, agent, mut session) = Stage::start().await;
+    let before = session.run(&pod("web", json!({}))).await;
     agent.leave().await;
     drop(session);
     let _agent = stage.agent().await;
@@ -164,42 +158,28 @@ async fn a_restarted_agent_adopts_what_runs_and_restarts_nothing() {
     assert_eq!(after.start_time, before.start_time);
     assert_eq!(stage.runtime.count(FakeCall::StartContainer), 1);
     assert!(stage.runtime.exit(&uid("web"), "web", 1));
-    session
-        .until("web", |s| is_ready(s) && restarts(s) == 1)
-        .await;
+    session.until_ready_after("web", 1).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn pods_go_on_with_every_server_down_and_after_a_restart_of_the_agent() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    session.until("web", is_ready).await;
+    let (mut stage, agent, session) = Stage::running(&pod("web", json!({}))).await;
     stage.server_away.store(true, Ordering::SeqCst);
     drop(session);
     agent.leave().await;
     stage.runtime.exit(&uid("web"), "web", 1);
     let _agent = stage.agent().await;
-    while stage.runtime.count(FakeCall::StartContainer) < 2 {
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    stage.until_started(2).await;
     stage.server_away.store(false, Ordering::SeqCst);
     let mut session = stage.session().await;
-    session
-        .until("web", |s| is_ready(s) && restarts(s) == 1)
-        .await;
+    session.until_ready_after("web", 1).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_lost_session_is_dialled_again_and_what_was_not_acknowledged_is_sent_again() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let session = stage.session().await;
+    let (mut stage, _agent, session) = Stage::start().await;
     session.assign(&pod("web", json!({})), &[]).await;
-    while stage.runtime.count(FakeCall::StartContainer) == 0 {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    stage.until_started(1).await;
     drop(session);
     let mut session = stage.session().await;
     session.until("web", is_ready).await;
@@ -208,9 +188,7 @@ async fn a_lost_session_is_dialled_again_and_what_was_not_acknowledged_is_sent_a
 
 #[tokio::test(start_paused = true)]
 async fn what_the_synced_session_does_not_name_is_removed() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (mut stage, agent, mut session) = Stage::start().await;
     session.assign(&pod("web", json!({})), &[]).await;
     session.assign(&pod("stray", json!({})), &[]).await;
     session.until("web", is_ready).await;
@@ -233,11 +211,8 @@ async fn what_the_synced_session_does_not_name_is_removed() {
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_restored_from_before_a_report_is_told_again_and_the_pod_is_not_touched() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    let before = session.until("web", is_ready).await;
+    let (mut stage, _agent, mut session) = Stage::start().await;
+    let before = session.run(&pod("web", json!({}))).await;
     session.send_away().await;
     let mut session = stage.session().await;
     session.assign(&pod("web", json!({})), &[]).await;
@@ -249,12 +224,9 @@ async fn a_cluster_restored_from_before_a_report_is_told_again_and_the_pod_is_no
 
 #[tokio::test(start_paused = true)]
 async fn a_cluster_restored_from_before_a_deletion_has_the_pod_again() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (mut stage, _agent, mut session) = Stage::start().await;
     let web = pod("web", json!({}));
-    session.assign(&web, &[]).await;
-    session.until("web", is_ready).await;
+    session.run(&web).await;
     session.assign(&deleted(web.clone()), &[]).await;
     session.until_removed("web").await;
     session.send_away().await;
@@ -267,21 +239,19 @@ async fn a_cluster_restored_from_before_a_deletion_has_the_pod_again() {
 
 #[tokio::test(start_paused = true)]
 async fn a_missing_secret_holds_the_container_until_it_arrives() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, _agent, mut session) = Stage::start().await;
     let env = json!([{"name": "KEY", "valueFrom": {"secretKeyRef": {"name": "keys", "key": "k"}}}]);
     let web = pod(
         "web",
         json!({"containers": [{"name": "web", "image": "host", "env": env}]}),
     );
     session.assign(&web, &[]).await;
-    let held = |s: &_| waiting(s).as_deref() == Some("CreateContainerConfigError");
-    let status = session.until("web", held).await;
-    let state = status.container_statuses.unwrap()[0].state.clone().unwrap();
+    let status = session
+        .until_waiting("web", "CreateContainerConfigError")
+        .await;
     assert_eq!(
-        state.waiting.unwrap().message.as_deref(),
-        Some("secret \"keys\" not found")
+        waiting(&status).unwrap().message.unwrap(),
+        "secret \"keys\" not found"
     );
     let keys = json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"k": "djE="}});
     let before = stage.world.now();
@@ -294,9 +264,7 @@ async fn a_missing_secret_holds_the_container_until_it_arrives() {
 
 #[tokio::test(start_paused = true)]
 async fn a_runtime_class_without_a_handler_here_is_said_and_nothing_runs() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, _agent, mut session) = Stage::start().await;
     let class = json!({"kind": "RuntimeClass", "metadata": {"name": "gpu"}, "handler": "gpu"});
     session
         .assign(&pod("web", json!({"runtimeClassName": "gpu"})), &[class])
@@ -305,17 +273,7 @@ async fn a_runtime_class_without_a_handler_here_is_said_and_nothing_runs() {
     while session.events.is_empty() {
         let _ = tokio::time::timeout(Duration::from_secs(60), session.until("web", |_| true)).await;
     }
-    let messages: Vec<_> = session
-        .events
-        .iter()
-        .filter_map(|e| e.message.clone())
-        .collect();
-    assert!(
-        messages
-            .iter()
-            .any(|m| m.contains("no runtime for \"gpu\" is configured")),
-        "{messages:?}"
-    );
+    session.assert_event("no runtime for \"gpu\" is configured");
     assert_eq!(stage.runtime.count(FakeCall::CreateSandbox), 0);
 }
 
@@ -335,9 +293,7 @@ async fn a_runtime_that_fails_once_is_asked_again() {
     let _agent = stage.agent().await;
     let mut session = stage.session().await;
     session.assign(&pod("web", json!({})), &[]).await;
-    session
-        .until("web", |s| is_ready(s) && restarts(s) == 0)
-        .await;
+    session.until_ready_after("web", 0).await;
 }
 
 fn service() -> down::Message {
@@ -369,9 +325,7 @@ async fn endpoints(stage: &Stage, wanted: usize) {
 
 #[tokio::test(start_paused = true)]
 async fn a_pod_that_turns_unready_leaves_its_services_within_100_ms() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, _agent, mut session) = Stage::start().await;
     let probe = json!({"exec": {"command": ["check"]}, "periodSeconds": 1, "failureThreshold": 1});
     let spec = json!({"containers": [{"name": "web", "image": "host", "readinessProbe": probe,
         "lifecycle": {"preStop": {"sleep": {"seconds": 20}}}}]});
@@ -398,11 +352,7 @@ async fn a_pod_that_turns_unready_leaves_its_services_within_100_ms() {
 
 #[tokio::test(start_paused = true)]
 async fn the_name_server_knows_a_pod_for_as_long_as_it_has_its_address() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    session.until("web", is_ready).await;
+    let (mut stage, agent, session) = Stage::running(&pod("web", json!({}))).await;
     let known = [(
         stage.dataplane.attached()[0].ip,
         "default.svc.cluster.test".to_owned(),
@@ -414,8 +364,7 @@ async fn the_name_server_knows_a_pod_for_as_long_as_it_has_its_address() {
     stage.askers.0.lock().clear();
     let agent = stage.agent().await;
     let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    session.until("web", is_ready).await;
+    session.run(&pod("web", json!({}))).await;
     assert!(stage.askers.0.lock().clone().into_iter().eq(known));
     agent.clear(GRACE, &patient()).await;
     assert!(stage.askers.0.lock().is_empty());
@@ -423,35 +372,20 @@ async fn the_name_server_knows_a_pod_for_as_long_as_it_has_its_address() {
 
 #[tokio::test(start_paused = true)]
 async fn logs_are_carried_through_a_tunnel() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    let program = Program::Print {
-        stdout: "one\ntwo\nthree\n".to_owned(),
-        stderr: String::new(),
-        code: 0,
-    };
-    let spec = json!({"restartPolicy": "Never",
-        "containers": [{"name": "web", "image": "host", "command": program.scripted()}]});
-    session.assign(&pod("job", spec), &[]).await;
-    session
-        .until("job", |s| s.phase.as_deref() == Some("Succeeded"))
-        .await;
+    let (mut stage, _agent, mut session) = Stage::start().await;
+    run_job(&mut session, &printing("one\ntwo\nthree\n".to_owned())).await;
     let logs = |follow| {
         open_tunnel::Request::Logs(LogsTunnel {
             pod_uid: uid("job"),
             container: "web".to_owned(),
             follow,
-            previous: false,
             tail_lines: Some(2),
-            limit_bytes: None,
-            since_time: String::new(),
-            timestamps: false,
+            ..LogsTunnel::default()
         })
     };
     for follow in [false, true] {
         let mut tunnel = stage.tunnel(&session, logs(follow)).await;
-        let whole = Some(tunnel_frame::Frame::ExitCode(0));
+        let whole = Some(Frame::ExitCode(0));
         assert_eq!(tunnel.text().await, ("two\nthree\n".to_owned(), whole));
     }
     // A load balancer may lead to another server: the session's own connection is right.
@@ -468,28 +402,17 @@ async fn logs_are_carried_through_a_tunnel() {
     }
     let mut tunnel = stage.tunnel(&session, unknown).await;
     let (_, last) = tunnel.text().await;
-    assert!(
-        matches!(last, Some(tunnel_frame::Frame::Error(_))),
-        "{last:?}"
-    );
+    assert!(matches!(last, Some(Frame::Error(_))), "{last:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn tunnels_that_nobody_reads_leave_the_session_alone() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    let program = Program::Print {
-        stdout: format!("{}\n", "many words ".repeat(50)).repeat(400),
-        stderr: String::new(),
-        code: 0,
-    };
-    let spec = json!({"restartPolicy": "Never",
-        "containers": [{"name": "web", "image": "host", "command": program.scripted()}]});
-    session.assign(&pod("job", spec), &[]).await;
-    session
-        .until("job", |s| s.phase.as_deref() == Some("Succeeded"))
-        .await;
+    let (mut stage, _agent, mut session) = Stage::start().await;
+    run_job(
+        &mut session,
+        &printing(format!("{}\n", "many words ".repeat(50)).repeat(400)),
+    )
+    .await;
     let logs = open_tunnel::Request::Logs(LogsTunnel {
         pod_uid: uid("job"),
         container: "web".to_owned(),
@@ -511,75 +434,38 @@ async fn tunnels_that_nobody_reads_leave_the_session_alone() {
 
 #[tokio::test(start_paused = true)]
 async fn a_command_may_write_before_it_has_read_everything() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    session.until("web", is_ready).await;
-    let exec = open_tunnel::Request::Exec(ExecTunnel {
-        pod_uid: uid("web"),
-        container: "web".to_owned(),
-        command: Program::Echo.scripted(),
-        stdin: true,
-        ..ExecTunnel::default()
-    });
-    let mut tunnel = stage.tunnel(&session, exec).await;
+    let (mut stage, _agent, session) = Stage::running(&pod("web", json!({}))).await;
+    let mut tunnel = stage.tunnel(&session, echo()).await;
     let down = tunnel.down.clone();
     let sending = async move {
         let chunk = bytes::Bytes::from("x".repeat(32 << 10));
         for _ in 0..256 {
-            let frame = tunnel_frame::Frame::Stdin(chunk.clone());
-            let frame = TunnelFrame { frame: Some(frame) };
-            down.send(Ok(frame)).await.unwrap();
+            send(&down, Frame::Stdin(chunk.clone())).await;
         }
-        let frame = tunnel_frame::Frame::StdinClosed(true);
-        let frame = TunnelFrame { frame: Some(frame) };
-        down.send(Ok(frame)).await.unwrap();
+        send(&down, Frame::StdinClosed(true)).await;
     };
     let echoed = async { tokio::join!(sending, tunnel.text()).1 };
     let (text, last) = tokio::time::timeout(Duration::from_secs(60), echoed)
         .await
         .expect("neither waits for the other");
     assert_eq!(text.len(), 256 * (32 << 10));
-    assert_eq!(last, Some(tunnel_frame::Frame::ExitCode(0)));
+    assert_eq!(last, Some(Frame::ExitCode(0)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn exec_carries_input_output_and_the_exit_code() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    session.until("web", is_ready).await;
-    let exec = open_tunnel::Request::Exec(ExecTunnel {
-        pod_uid: uid("web"),
-        container: "web".to_owned(),
-        command: Program::Echo.scripted(),
-        stdin: true,
-        tty: false,
-        attach: false,
-    });
-    let mut tunnel = stage.tunnel(&session, exec).await;
-    for frame in [
-        tunnel_frame::Frame::Stdin("hello".into()),
-        tunnel_frame::Frame::StdinClosed(true),
-    ] {
-        tunnel
-            .down
-            .send(Ok(TunnelFrame { frame: Some(frame) }))
-            .await
-            .unwrap();
-    }
+    let (mut stage, _agent, session) = Stage::running(&pod("web", json!({}))).await;
+    let mut tunnel = stage.tunnel(&session, echo()).await;
+    send(&tunnel.down, Frame::Stdin("hello".into())).await;
+    send(&tunnel.down, Frame::StdinClosed(true)).await;
     let (text, last) = tunnel.text().await;
     assert_eq!(text, "hello");
-    assert_eq!(last, Some(tunnel_frame::Frame::ExitCode(0)));
+    assert_eq!(last, Some(Frame::ExitCode(0)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_agent_that_ends_with_its_pods_leaves_nothing() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, agent, mut session) = Stage::start().await;
     session.assign(&pod("web", json!({})), &[]).await;
     session.assign(&pod("db", json!({})), &[]).await;
     session.until("web", is_ready).await;
@@ -595,14 +481,11 @@ async fn an_agent_that_ends_with_its_pods_leaves_nothing() {
 
 #[tokio::test(start_paused = true)]
 async fn pods_that_do_not_end_are_killed_at_once_when_somebody_is_in_a_hurry() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, agent, mut session) = Stage::start().await;
     let ready = stage.directory.path().join("ready");
     let deaf = Program::DeafToTerm { ready }.scripted();
     let spec = json!({"containers": [{"name": "web", "image": "host", "command": deaf}]});
-    session.assign(&pod("deaf", spec), &[]).await;
-    session.until("deaf", is_ready).await;
+    session.run(&pod("deaf", spec)).await;
     let (hurry, hurried) = watch::channel(false);
     let (began, long, asked) = (
         Instant::now(),
@@ -621,9 +504,7 @@ async fn pods_that_do_not_end_are_killed_at_once_when_somebody_is_in_a_hurry() {
 
 #[tokio::test(start_paused = true)]
 async fn a_server_that_goes_is_left_at_once_and_no_status_is_lost() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (mut stage, _agent, mut session) = Stage::start().await;
     let urls = vec!["https://a:6443".to_owned(), "https://b:6443".to_owned()];
     session
         .send(down::Message::Servers(Servers { urls: urls.clone() }))
@@ -665,19 +546,12 @@ async fn servers_that_refuse_are_asked_ever_less_often() {
 
 #[tokio::test(start_paused = true)]
 async fn a_pod_whose_volume_holds_more_than_it_may_is_evicted() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, _agent, mut session) = Stage::start().await;
     let volumes = json!([{"name": "cache", "emptyDir": {"sizeLimit": "1Mi"}}]);
-    session
-        .assign(&pod("web", json!({"volumes": volumes})), &[])
-        .await;
-    session.until("web", is_ready).await;
-    let volume = format!("pods/{}/volumes/cache/large", uid("web"));
-    std::fs::write(stage.directory.path().join(volume), vec![1; 2 << 20]).unwrap();
-    let status = session
-        .until("web", |s| s.phase.as_deref() == Some("Failed"))
-        .await;
+    session.run(&pod("web", json!({"volumes": volumes}))).await;
+    let volume = stage.pod_directory("web").join("volumes/cache/large");
+    std::fs::write(volume, vec![1; 2 << 20]).unwrap();
+    let status = session.until_phase("web", "Failed").await;
     assert_eq!(status.reason.as_deref(), Some("Evicted"));
     let message = status.message.unwrap();
     assert!(

@@ -1,6 +1,6 @@
 //! The agent at a server that has only the messages and methods of 0.2.0.
 
-use crate::stage::Stage;
+use crate::stage::{Stage, send};
 use pontoon_wire::node::v1::{
     self as wire, open_tunnel::Request, past_question::Question, tunnel_frame::Frame,
 };
@@ -22,22 +22,14 @@ async fn a_call_that_the_server_lacks_is_sent_as_a_note() {
 
 #[tokio::test(start_paused = true)]
 async fn a_question_that_comes_as_a_uid_is_answered() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let session = stage.session().await;
+    let (mut stage, _agent, session) = Stage::start().await;
     let request = Request::Forward(wire::ForwardTunnel {
         pod_uid: "/past".into(),
         port: 0,
     });
     let mut tunnel = stage.tunnel(&session, request).await;
     let question = Some(Question::Usage(wire::UsageQuestion::default()));
-    let frame = Some(Frame::Stdin(
-        wire::PastQuestion { question }.encode_to_vec().into(),
-    ));
-    tunnel
-        .down
-        .send(Ok(wire::TunnelFrame { frame }))
-        .await
-        .unwrap();
+    let question = wire::PastQuestion { question }.encode_to_vec();
+    send(&tunnel.down, Frame::Stdin(question.into())).await;
     assert_eq!(tunnel.text().await.1, Some(Frame::ExitCode(0)));
 }

@@ -1,8 +1,9 @@
 //! What a node tells of a slow pull.
 
-use crate::stage::{Stage, is_ready, pod, waiting};
+use crate::stage::{Session, Stage, is_ready, pod, waiting};
 use futures::stream::BoxStream;
 use k8s_openapi::api::core::v1::PodStatus;
+use pontoon_agent::{Agent, Config};
 use pontoon_runtime::fake::FakeRuntime;
 use pontoon_runtime::progress::{Progress, report};
 use pontoon_runtime::{
@@ -109,17 +110,24 @@ fn with_image(image: &str) -> Value {
 }
 
 fn message(status: &PodStatus) -> Option<String> {
-    let container = status.container_statuses.as_ref()?.first()?;
-    container.state.as_ref()?.waiting.as_ref()?.message.clone()
+    waiting(status)?.message
+}
+
+async fn start_slow() -> (Stage, Agent, Session) {
+    let mut stage = Stage::new();
+    let config = Config {
+        runtimes: vec![Arc::new(Slow(stage.runtime.clone()))],
+        ..stage.config()
+    };
+    let agent = Agent::start(config).await.unwrap();
+    let session = stage.session().await;
+    (stage, agent, session)
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_pull_has_two_events_and_few_reports_of_progress() {
     for (seconds, took, reports) in [(1, "1s", 0..1), (600, "10m0s", 20..30)] {
-        let mut stage = Stage::new();
-        let runtime = Arc::new(Slow(stage.runtime.clone()));
-        let _agent = stage.agent_with(runtime).await;
-        let mut session = stage.session().await;
+        let (_stage, _agent, mut session) = start_slow().await;
         let image = format!("app:{seconds}");
         session.assign(&with_image(&image), &[]).await;
         let seen = RefCell::new(BTreeSet::new());
@@ -151,24 +159,17 @@ async fn a_pull_has_two_events_and_few_reports_of_progress() {
 
 #[tokio::test(start_paused = true)]
 async fn a_failed_pull_names_the_image_once_and_does_not_blame_the_runtime() {
-    let mut stage = Stage::new();
-    let runtime = Arc::new(Slow(stage.runtime.clone()));
-    let _agent = stage.agent_with(runtime).await;
-    let mut session = stage.session().await;
+    let (_stage, _agent, mut session) = start_slow().await;
     session.assign(&with_image("far:1"), &[]).await;
-    let backs_off = |status: &PodStatus| waiting(status).as_deref() == Some("ImagePullBackOff");
     assert_eq!(
-        message(&session.until("web", backs_off).await).unwrap(),
+        message(&session.until_waiting("web", "ImagePullBackOff").await).unwrap(),
         "Back-off pulling image \"far:1\": ErrImagePull: connection refused"
     );
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_order_to_pull_is_answered_with_its_progress() {
-    let mut stage = Stage::new();
-    let runtime = Arc::new(Slow(stage.runtime.clone()));
-    let _agent = stage.agent_with(runtime).await;
-    let session = stage.session().await;
+    let (mut stage, _agent, session) = start_slow().await;
     let order = open_tunnel::Request::Images(ImagesTunnel {
         runtime: String::new(),
         order: Some(images_tunnel::Order::Pull("app:2".to_owned())),

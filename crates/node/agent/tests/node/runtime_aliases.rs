@@ -2,7 +2,7 @@
 
 use crate::stage::{Stage, is_ready, pod};
 use pontoon_agent::{Agent, Options};
-use serde_json::{Value, json};
+use serde_json::json;
 
 #[tokio::test(start_paused = true)]
 async fn the_node_publishes_an_alias_and_runs_its_pods() {
@@ -11,7 +11,7 @@ async fn the_node_publishes_an_alias_and_runs_its_pods() {
     options.runtime_aliases = [("runc".into(), "fake".into())].into();
     let _agent = Agent::start_with(stage.config(), options).await.unwrap();
     let mut session = stage.session().await;
-    let node: Value = serde_json::from_slice(&session.hello.node).unwrap();
+    let node = session.node();
     let handlers = json!([{"name": "fake"}, {"name": "runc"}]);
     assert_eq!(node["status"]["runtimeHandlers"], handlers);
     let features = node["status"]["declaredFeatures"].as_array().unwrap();

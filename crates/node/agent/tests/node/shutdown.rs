@@ -1,24 +1,20 @@
 //! A machine that shuts down while no server says that its pods can run elsewhere.
 
-use crate::stage::{Stage, is_ready, ledger_of, pod, restarts, uid};
+use crate::stage::{Stage, is_ready, ledger_of, pod, restarts};
 use pontoon_runtime::Runtime as _;
-use pontoon_runtime::fake::{FakeCall, FakeRuntime};
+use pontoon_runtime::fake::FakeCall;
 use pontoon_wire::node::v1::{Servers, down};
 use serde_json::json;
-use std::sync::Arc;
 use std::time::Duration;
 
 #[tokio::test(start_paused = true)]
 async fn a_pod_that_always_restarts_comes_back_in_place_and_a_job_fails() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (mut stage, agent, mut session) = Stage::start().await;
     session.synced().await;
     for (name, policy) in [("job", "OnFailure"), ("web", "Always")] {
         session
-            .assign(&pod(name, json!({"restartPolicy": policy})), &[])
+            .run(&pod(name, json!({"restartPolicy": policy})))
             .await;
-        session.until(name, is_ready).await;
     }
     agent.end_pods(Duration::from_secs(30)).await;
     agent.leave().await;
@@ -33,9 +29,7 @@ async fn a_pod_that_always_restarts_comes_back_in_place_and_a_job_fails() {
         );
     }
 
-    let world = stage.world.clone();
-    stage.runtime = FakeRuntime::new(Arc::new(move || world.now()));
-    let _agent = stage.agent().await;
+    let _agent = stage.reboot().await;
     let mut session = stage.session().await;
     // It may have been replaced while the machine was off.
     tokio::time::sleep(Duration::from_secs(3)).await;
@@ -52,21 +46,16 @@ async fn only_a_machine_that_is_the_whole_cluster_starts_its_pods_unconfirmed() 
         ("https://127.0.0.1:6443", true),
         ("https://203.0.113.9:6443", false),
     ] {
-        let mut stage = Stage::new();
-        let agent = stage.agent().await;
-        let mut session = stage.session().await;
+        let (mut stage, agent, mut session) = Stage::start().await;
         let urls = vec![server.to_owned()];
         session.send(down::Message::Servers(Servers { urls })).await;
         session.synced().await;
         let web = pod("web", json!({"restartPolicy": "Always"}));
-        session.assign(&web, &[]).await;
-        session.until("web", is_ready).await;
+        session.run(&web).await;
         agent.end_pods(Duration::from_secs(30)).await;
         agent.leave().await;
 
-        let world = stage.world.clone();
-        stage.runtime = FakeRuntime::new(Arc::new(move || world.now()));
-        let _agent = stage.agent().await;
+        let _agent = stage.reboot().await;
         // The clock is paused, and advances only when the agent has nothing left to do.
         tokio::time::sleep(Duration::from_secs(60)).await;
         let started = stage.runtime.count(FakeCall::StartContainer) > 0;
@@ -76,12 +65,8 @@ async fn only_a_machine_that_is_the_whole_cluster_starts_its_pods_unconfirmed() 
 
 #[tokio::test(start_paused = true)]
 async fn an_agent_that_ends_with_its_pods_leaves_their_kept_layers() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    session.until("web", is_ready).await;
-    let home = stage.directory.path().join("pods").join(uid("web"));
+    let (stage, agent, _session) = Stage::running(&pod("web", json!({}))).await;
+    let home = stage.pod_directory("web");
     for part in ["layers/web", "other"] {
         std::fs::create_dir_all(home.join(part)).unwrap();
     }
@@ -92,17 +77,12 @@ async fn an_agent_that_ends_with_its_pods_leaves_their_kept_layers() {
 
 #[tokio::test(start_paused = true)]
 async fn a_service_that_loses_its_sandbox_gets_its_stop_signal_and_runs_again() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, _agent, mut session) = Stage::start().await;
     let mut web = pod("web", json!({"restartPolicy": "Always"}));
     web["metadata"]["annotations"] = json!({"pontoon/restart": "no"});
-    session.assign(&web, &[]).await;
-    session.until("web", is_ready).await;
+    session.run(&web).await;
     let found = stage.runtime.list().await.unwrap();
     stage.runtime.break_sandbox(&found.sandboxes[0].id);
-    session
-        .until("web", |it| is_ready(it) && restarts(it) == 1)
-        .await;
+    session.until_ready_after("web", 1).await;
     assert_eq!(stage.runtime.count(FakeCall::StopContainer), 1);
 }

@@ -7,13 +7,13 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use hyper_util::rt::TokioIo;
 use ipnet::Ipv4Net;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Event, Pod, PodStatus, Service};
+use k8s_openapi::api::core::v1::{ContainerStateWaiting, Event, Pod, PodStatus, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_agent::{Agent, Config, Connection, Dial, Memory, Names, Reserve};
 use pontoon_client::transport::Trace;
+use pontoon_fixtures::{Edit as _, until};
 use pontoon_network::fake::FakeDataplane;
-use pontoon_runtime::Runtime;
-use pontoon_runtime::fake::FakeRuntime;
+use pontoon_runtime::fake::{FakeCall, FakeRuntime};
 use pontoon_types::name::NodeName;
 use pontoon_wire::node::v1::nodes_server::{Nodes, NodesServer};
 use pontoon_wire::node::v1::{
@@ -25,7 +25,7 @@ use pontoon_world::{Clock, World};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -51,6 +51,7 @@ impl Clock for TokioClock {
 }
 
 type Answers<T> = mpsc::Sender<Result<T, Status>>;
+type Connections = mpsc::Sender<std::io::Result<tokio::io::DuplexStream>>;
 
 /// What a server was asked.
 #[derive(Debug, Default)]
@@ -70,6 +71,17 @@ struct FakeNodes {
     tunnels: mpsc::Sender<(Streaming<TunnelFrame>, Answers<TunnelFrame>)>,
 }
 
+/// Gives both directions of a call to the test.
+async fn hand_over<In, Out>(
+    request: Request<Streaming<In>>,
+    test: &mpsc::Sender<(Streaming<In>, Answers<Out>)>,
+) -> Result<Response<ReceiverStream<Result<Out, Status>>>, Status> {
+    let (sender, receiver) = mpsc::channel(64);
+    let sent = test.send((request.into_inner(), sender)).await;
+    sent.map_err(|_| Status::unavailable("over"))?;
+    Ok(Response::new(ReceiverStream::new(receiver)))
+}
+
 #[tonic::async_trait]
 impl Nodes for FakeNodes {
     type SessionStream = ReceiverStream<Result<Down, Status>>;
@@ -79,28 +91,16 @@ impl Nodes for FakeNodes {
         &self,
         request: Request<Streaming<Up>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
-        let (sender, receiver) = mpsc::channel(64);
-        let session = (request.into_inner(), sender);
-        self.sessions
-            .send(session)
-            .await
-            .map_err(|_| Status::unavailable("over"))?;
-        Ok(Response::new(ReceiverStream::new(receiver)))
+        hand_over(request, &self.sessions).await
     }
 
     async fn tunnel(
         &self,
         request: Request<Streaming<TunnelFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
-        let (sender, receiver) = mpsc::channel(64);
         // This server has the released types, so it does not see the capabilities in Hello.
         assert!(request.metadata().contains_key(pontoon_wire::TUNNEL_ENDS));
-        let tunnel = (request.into_inner(), sender);
-        self.tunnels
-            .send(tunnel)
-            .await
-            .map_err(|_| Status::unavailable("over"))?;
-        Ok(Response::new(ReceiverStream::new(receiver)))
+        hand_over(request, &self.tunnels).await
     }
 
     async fn tell(&self, note: Request<Note>) -> Result<Response<Note>, Status> {
@@ -181,8 +181,8 @@ impl Nodes for OtherNodes {
 
 /// Connections to the one server that the test plays, each a new one.
 pub struct Lines {
-    connections: mpsc::Sender<std::io::Result<tokio::io::DuplexStream>>,
-    elsewhere: mpsc::Sender<std::io::Result<tokio::io::DuplexStream>>,
+    connections: Connections,
+    elsewhere: Connections,
     /// Whether connections lead to another server from here on, as a load balancer may have it.
     pub strays: AtomicBool,
     away: Arc<AtomicBool>,
@@ -281,33 +281,20 @@ impl Stage {
             sessions: sessions_in,
             tunnels: tunnels_in,
         };
-        let (connections_in, connections) = mpsc::channel(4);
-        tokio::spawn(
-            tonic::transport::Server::builder()
-                .add_service(NodesServer::new(nodes))
-                .serve_with_incoming(ReceiverStream::new(connections)),
-        );
-        let (elsewhere, strayed) = mpsc::channel(4);
-        tokio::spawn(
-            tonic::transport::Server::builder()
-                .add_service(NodesServer::new(OtherNodes))
-                .serve_with_incoming(ReceiverStream::new(strayed)),
-        );
         let server_away = Arc::new(AtomicBool::new(false));
         let lines = Lines {
-            connections: connections_in,
-            elsewhere,
+            connections: serve(nodes),
+            elsewhere: serve(OtherNodes),
             strays: AtomicBool::new(false),
             away: Arc::clone(&server_away),
             turned_away: AtomicUsize::new(0),
             learned: parking_lot::Mutex::default(),
         };
-        let now = world.clone();
         let pods = Ipv4Net::new(Ipv4Addr::new(10, 1, 0, 0), 24).unwrap();
         Self {
             askers: Arc::default(),
             directory: tempfile::tempdir().unwrap(),
-            runtime: FakeRuntime::new(Arc::new(move || now.now())),
+            runtime: runtime_in(world.clone()),
             dataplane: Arc::new(FakeDataplane::new(pods, Ipv4Addr::new(10, 96, 0, 10))),
             world,
             clock_ahead,
@@ -319,16 +306,39 @@ impl Stage {
         }
     }
 
+    /// A stage whose agent has its first session.
+    pub async fn start() -> (Self, Agent, Session) {
+        let mut stage = Self::new();
+        let agent = stage.agent().await;
+        let session = stage.session().await;
+        (stage, agent, session)
+    }
+
+    /// As [`Self::start`], when the agent has reported this pod as ready.
+    pub async fn running(pod: &Value) -> (Self, Agent, Session) {
+        let (stage, agent, mut session) = Self::start().await;
+        session.run(pod).await;
+        (stage, agent, session)
+    }
+
     pub async fn agent(&self) -> Agent {
         Agent::start(self.config()).await.unwrap()
     }
 
-    pub async fn agent_with(&self, runtime: Arc<dyn Runtime>) -> Agent {
-        let config = Config {
-            runtimes: vec![runtime],
-            ..self.config()
-        };
-        Agent::start(config).await.unwrap()
+    /// Starts an agent on a machine that has lost all that ran on it.
+    pub async fn reboot(&mut self) -> Agent {
+        self.runtime = runtime_in(self.world.clone());
+        self.agent().await
+    }
+
+    pub fn pod_directory(&self, name: &str) -> PathBuf {
+        self.directory.path().join("pods").join(uid(name))
+    }
+
+    /// Waits until the runtime was asked to start so many containers.
+    pub async fn until_started(&self, count: usize) {
+        let starts = || self.runtime.count(FakeCall::StartContainer);
+        until("containers start", async || starts() >= count).await;
     }
 
     pub fn config(&self) -> Config {
@@ -392,6 +402,17 @@ impl Stage {
 }
 
 impl Session {
+    /// The node as its first message has it.
+    pub fn node(&self) -> Value {
+        serde_json::from_slice(&self.hello.node).unwrap()
+    }
+
+    #[track_caller]
+    pub fn assert_event(&self, part: &str) {
+        let messages = Vec::from_iter(self.events.iter().flat_map(|it| &it.message));
+        assert!(messages.iter().any(|it| it.contains(part)), "{messages:?}");
+    }
+
     pub async fn send(&self, message: down::Message) {
         let message = Down {
             message: Some(message),
@@ -489,6 +510,29 @@ impl Session {
         found.unwrap_or_else(|_| panic!("no such report; the last was {last:#?}"))
     }
 
+    /// Assigns a pod, and waits until it is ready.
+    pub async fn run(&mut self, pod: &Value) -> PodStatus {
+        self.assign(pod, &[]).await;
+        let name = pod["metadata"]["name"].as_str().unwrap();
+        self.until(name, is_ready).await
+    }
+
+    /// Waits until a pod is ready after so many restarts.
+    pub async fn until_ready_after(&mut self, name: &str, count: i32) {
+        let wanted = |it: &_| is_ready(it) && restarts(it) == count;
+        self.until(name, wanted).await;
+    }
+
+    pub async fn until_waiting(&mut self, name: &str, reason: &str) -> PodStatus {
+        let wanted = |it: &_| waiting(it).and_then(|it| it.reason).as_deref() == Some(reason);
+        self.until(name, wanted).await
+    }
+
+    pub async fn until_phase(&mut self, name: &str, phase: &str) -> PodStatus {
+        let wanted = |it: &PodStatus| it.phase.as_deref() == Some(phase);
+        self.until(name, wanted).await
+    }
+
     /// Waits for the report that a pod is removed from the node.
     pub async fn until_removed(&mut self, name: &str) -> PodStatus {
         loop {
@@ -517,18 +561,33 @@ impl Tunnel {
     }
 }
 
+/// Starts a server, which takes the connections that are sent to it.
+fn serve(nodes: impl Nodes) -> Connections {
+    let (sender, connections) = mpsc::channel(4);
+    let server = tonic::transport::Server::builder().add_service(NodesServer::new(nodes));
+    tokio::spawn(server.serve_with_incoming(ReceiverStream::new(connections)));
+    sender
+}
+
+fn runtime_in(world: World) -> FakeRuntime {
+    FakeRuntime::new(Arc::new(move || world.now()))
+}
+
+/// Sends a frame down a tunnel.
+pub async fn send(down: &Answers<TunnelFrame>, frame: tunnel_frame::Frame) {
+    let frame = TunnelFrame { frame: Some(frame) };
+    down.send(Ok(frame)).await.unwrap();
+}
+
 pub fn uid(name: &str) -> String {
     format!("uid-{name}")
 }
 
 /// A pod with one container `web`; `extra` is laid over its spec.
 pub fn pod(name: &str, extra: Value) -> Value {
-    let mut spec = json!({"nodeName": "n1", "restartPolicy": "Always", "containers": [{"name": "web", "image": "host"}]});
-    for (key, value) in extra.as_object().unwrap() {
-        spec[key] = value.clone();
-    }
+    let spec = json!({"nodeName": "n1", "restartPolicy": "Always", "containers": [{"name": "web", "image": "host"}]});
     json!({"apiVersion": "v1", "kind": "Pod",
-        "metadata": {"name": name, "namespace": "default", "uid": uid(name)}, "spec": spec})
+        "metadata": {"name": name, "namespace": "default", "uid": uid(name)}, "spec": spec.with(extra)})
 }
 
 pub fn deleted(mut pod: Value) -> Value {
@@ -544,9 +603,9 @@ pub fn is_ready(status: &PodStatus) -> bool {
         .any(|c| c.type_ == "Ready" && c.status == "True")
 }
 
-pub fn waiting(status: &PodStatus) -> Option<String> {
+pub fn waiting(status: &PodStatus) -> Option<ContainerStateWaiting> {
     let container = status.container_statuses.as_ref()?.first()?;
-    container.state.as_ref()?.waiting.as_ref()?.reason.clone()
+    container.state.as_ref()?.waiting.clone()
 }
 
 pub fn restarts(status: &PodStatus) -> i32 {

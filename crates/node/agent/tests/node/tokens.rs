@@ -16,8 +16,7 @@ fn with_token() -> Value {
 }
 
 fn file(stage: &Stage) -> PathBuf {
-    let pods = stage.directory.path().join("pods");
-    pods.join(uid("web")).join("volumes/v/token")
+    stage.pod_directory("web").join("volumes/v/token")
 }
 
 fn read(stage: &Stage) -> String {
@@ -34,12 +33,9 @@ async fn pass(session: &mut Session, stage: &Stage, seconds: i64) {
 
 #[tokio::test(start_paused = true)]
 async fn a_pod_has_its_token_when_it_starts_and_another_before_it_expires() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
+    let (stage, _agent, mut session) = Stage::start().await;
     assert!(session.hello.tokens);
-    session.assign(&with_token(), &[]).await;
-    session.until("web", is_ready).await;
+    session.run(&with_token()).await;
     let first = read(&stage);
     {
         let requests = stage.issued.requests.lock();
@@ -71,11 +67,7 @@ async fn a_pod_has_its_token_when_it_starts_and_another_before_it_expires() {
 
 #[tokio::test(start_paused = true)]
 async fn a_token_is_renewed_in_time_after_the_clock_was_set_back() {
-    let mut stage = Stage::new();
-    let _agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&with_token(), &[]).await;
-    session.until("web", is_ready).await;
+    let (stage, _agent, mut session) = Stage::running(&with_token()).await;
     let first = read(&stage);
     stage.clock_ahead.store(-3_600, Ordering::SeqCst);
     pass(&mut session, &stage, 900).await;
@@ -105,11 +97,7 @@ fn unmount_volume(stage: &Stage) {
 
 #[tokio::test(start_paused = true)]
 async fn after_a_reboot_a_pod_starts_with_its_token_while_no_server_answers() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&with_token(), &[]).await;
-    session.until("web", is_ready).await;
+    let (stage, agent, session) = Stage::running(&with_token()).await;
     let first = read(&stage);
     stage.server_away.store(true, Ordering::SeqCst);
     drop(session);
@@ -118,24 +106,13 @@ async fn after_a_reboot_a_pod_starts_with_its_token_while_no_server_answers() {
     unmount_volume(&stage);
     assert!(!file(&stage).exists());
     let _agent = stage.agent().await;
-    let started = async {
-        while stage.runtime.count(FakeCall::StartContainer) < 2 {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), started)
-        .await
-        .unwrap();
+    stage.until_started(2).await;
     assert_eq!(read(&stage), first);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_running_pod_with_its_token_on_the_disk_gets_the_next_one_in_the_same_directory() {
-    let mut stage = Stage::new();
-    let agent = stage.agent().await;
-    let mut session = stage.session().await;
-    session.assign(&with_token(), &[]).await;
-    session.until("web", is_ready).await;
+    let (mut stage, agent, session) = Stage::running(&with_token()).await;
     let first = read(&stage);
     drop(session);
     agent.leave().await;

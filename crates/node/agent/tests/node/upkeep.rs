@@ -1,6 +1,6 @@
 //! What the data plane finds reaches the server, and the pods that it concerns.
 
-use crate::stage::{Session, Stage, is_ready, pod, restarts, uid};
+use crate::stage::{Session, Stage, pod, uid};
 use ipnet::Ipv4Net;
 use parking_lot::Mutex;
 use pontoon_agent::{Agent, Config};
@@ -79,7 +79,7 @@ async fn start(stage: &Stage, range: &str, faults: Faults) -> (Agent, Arc<Kept>)
 
 /// A condition of the node in its first message.
 fn condition(session: &Session, type_: &str) -> Value {
-    let node: Value = serde_json::from_slice(&session.hello.node).unwrap();
+    let node = session.node();
     let mut all = node["status"]["conditions"].as_array().unwrap().iter();
     all.find(|it| it["type"] == type_).unwrap().clone()
 }
@@ -118,14 +118,12 @@ async fn a_repair_is_an_event_and_a_pod_without_its_namespace_starts_again() {
     assert_eq!(condition(&session, "MachineDrifted")["status"], "True");
     assert_eq!(condition(&session, "Ready")["status"], "True");
     session.synced().await;
-    session.assign(&pod("web", json!({})), &[]).await;
-    session.until("web", is_ready).await;
+    session.run(&pod("web", json!({}))).await;
     let mut upkeep = Upkeep::default();
     upkeep.repaired.push("It was removed.".to_owned());
     upkeep.lost.push(PodUid::new(&uid("web")));
     *kept.upkeep.lock() = upkeep;
-    let again = |status: &_| is_ready(status) && restarts(status) == 1;
-    session.until("web", again).await;
+    session.until_ready_after("web", 1).await;
     let mut events = session.events.iter();
     let repair = events.find(|it| it.reason.as_deref() == Some("Repaired"));
     let kind = &repair.unwrap().involved_object.kind;

@@ -493,7 +493,7 @@ impl Machine {
 }
 
 /// The end of a container that nobody saw.
-pub(crate) fn unwitnessed(started_at: Option<Timestamp>, now: Timestamp) -> Exit {
+pub fn unwitnessed(started_at: Option<Timestamp>, now: Timestamp) -> Exit {
     Exit {
         exit_code: 137,
         signal: None,

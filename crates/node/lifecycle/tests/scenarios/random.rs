@@ -109,14 +109,7 @@ impl World {
     }
 
     fn exit(&self, code: i32) -> Exit {
-        Exit {
-            exit_code: code,
-            signal: None,
-            reason: "Error".to_owned(),
-            message: String::new(),
-            started_at: None,
-            finished_at: self.now,
-        }
+        crate::script::exit(code, Some("Error"), None, self.now)
     }
 
     fn exited(&mut self, container: String, attempt: u32, code: i32) {

@@ -1,14 +1,16 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
+use pontoon_fixtures::until;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tempfile::TempDir;
 
-/// Hooks that hold one address. The script runs in `directory`.
-fn holding(directory: &Path, script: &str, timeout: Duration) -> AddressHooks {
-    let [source, path] = ["source", "hook"].map(|it| directory.join(it));
+/// Hooks that hold one address. The script runs in the directory.
+fn holding(script: &str, timeout: Duration) -> (TempDir, AddressHooks) {
+    let directory = tempfile::tempdir().unwrap();
+    let [source, path] = ["source", "hook"].map(|it| directory.path().join(it));
     fs::write(&source, format!("#!/bin/sh\ncd \"${{0%/*}}\"\n{script}\n")).unwrap();
     // A file that this process has written may be open in another test's fork (ETXTBSY).
     let installed = std::process::Command::new("install")
@@ -22,38 +24,24 @@ fn holding(directory: &Path, script: &str, timeout: Duration) -> AddressHooks {
         timeout,
     });
     hooks.hold(&["192.0.2.1".parse().unwrap()]);
-    hooks
-}
-
-async fn until(what: &str, holds: impl Fn() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed().as_secs() < 20, "never: {what}");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    (directory, hooks)
 }
 
 #[tokio::test]
 async fn a_failure_is_reported_until_a_retry_succeeds() {
-    let directory = tempfile::tempdir().unwrap();
-    let hooks = holding(
-        directory.path(),
-        "test -e \"$1-$2\" || exit 7",
-        ADDRESS_HOOK_TIMEOUT,
-    );
+    let (directory, hooks) = holding("test -e \"$1-$2\" || exit 7", ADDRESS_HOOK_TIMEOUT);
     assert_eq!(hooks.observation().reason, "HookRunning");
-    until("it fails", || hooks.observation().holds).await;
+    until("it fails", async || hooks.observation().holds).await;
     assert!(hooks.observation().message.contains("exit status: 7"));
     fs::write(directory.path().join("192.0.2.1-one"), "").unwrap();
-    until("it succeeds", || !hooks.observation().holds).await;
+    until("it succeeds", async || !hooks.observation().holds).await;
     assert_eq!(hooks.observation().reason, "HookSucceeded");
 }
 
 #[tokio::test]
 async fn a_hook_that_hangs_is_a_failure_also_on_a_standby_until_its_file_changes() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut hooks = holding(directory.path(), "sleep 60", Duration::from_millis(50));
-    until("it fails", || hooks.observation().holds).await;
+    let (directory, mut hooks) = holding("sleep 60", Duration::from_millis(50));
+    until("it fails", async || hooks.observation().holds).await;
     assert!(hooks.observation().message.contains("did not end"));
     hooks.hold(&[]);
     hooks.note_file(preflight::check(&directory.path().join("hook")));
@@ -66,25 +54,19 @@ async fn a_hook_that_hangs_is_a_failure_also_on_a_standby_until_its_file_changes
 
 #[tokio::test]
 async fn the_loss_of_the_address_ends_the_children_of_its_hook() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut hooks = holding(
-        directory.path(),
-        "sleep 60 & echo $! > pid; wait",
-        ADDRESS_HOOK_TIMEOUT,
-    );
+    let (directory, mut hooks) = holding("sleep 60 & echo $! > pid; wait", ADDRESS_HOOK_TIMEOUT);
     let runs = || {
         let pid = fs::read_to_string(directory.path().join("pid")).unwrap_or_default();
         fs::read(format!("/proc/{}/cmdline", pid.trim())).is_ok_and(|it| it.starts_with(b"sleep"))
     };
-    until("the child runs", runs).await;
+    until("the child runs", async || runs()).await;
     hooks.hold(&[]);
-    until("the child ends", || !runs()).await;
+    until("the child ends", async || !runs()).await;
 }
 
 #[tokio::test]
 async fn no_hook_runs_for_an_address_that_several_nodes_may_take() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut hooks = holding(directory.path(), "true", ADDRESS_HOOK_TIMEOUT);
+    let (_directory, mut hooks) = holding("true", ADDRESS_HOOK_TIMEOUT);
     let held = ["192.0.2.1", "192.0.2.2"].map(|it| it.parse::<IpAddr>().unwrap());
     let exemptions = Exemptions {
         contested: vec![held[0]],
@@ -99,17 +81,15 @@ async fn no_hook_runs_for_an_address_that_several_nodes_may_take() {
 
 #[tokio::test]
 async fn a_hook_that_cannot_start_has_no_output_to_read() {
-    let directory = tempfile::tempdir().unwrap();
-    let hooks = holding(directory.path(), "true", ADDRESS_HOOK_TIMEOUT);
+    let (directory, hooks) = holding("true", ADDRESS_HOOK_TIMEOUT);
     fs::remove_file(directory.path().join("hook")).unwrap();
-    until("it fails", || hooks.observation().holds).await;
+    until("it fails", async || hooks.observation().holds).await;
     assert!(hooks.observation().message.contains("#! line"));
 }
 
 #[tokio::test]
 async fn an_outgoing_holder_runs_no_hook() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut hooks = holding(directory.path(), "true", ADDRESS_HOOK_TIMEOUT);
+    let (_directory, mut hooks) = holding("true", ADDRESS_HOOK_TIMEOUT);
     let exemptions = Exemptions {
         contested: Vec::new(),
         outgoing: hooks.held.keys().copied().collect(),

@@ -1,18 +1,27 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
 use crate::pods::hooks;
+use pontoon_fixtures::typed;
 use pontoon_runtime::fake::FakeRuntime;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 
-async fn server(answer: &'static str) -> u16 {
+async fn listen() -> (TcpListener, u16) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
+    (listener, port)
+}
+
+/// Answers each path with the text that `pages` has for it.
+async fn serve(pages: impl Fn(&str) -> String + Send + 'static) -> u16 {
+    let (listener, port) = listen().await;
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
             let mut request = [0; 1024];
-            let _ = stream.read(&mut request).await;
+            let length = stream.read(&mut request).await.unwrap();
+            let request = String::from_utf8_lossy(&request[..length]).into_owned();
+            let answer = pages(request.split(' ').nth(1).unwrap());
             let _ = stream.write_all(answer.as_bytes()).await;
         }
     });
@@ -20,7 +29,7 @@ async fn server(answer: &'static str) -> u16 {
 }
 
 async fn get(port: u16) -> Result<Option<String>, String> {
-    let action = serde_json::from_value(json!({"port": port, "path": "healthz"})).unwrap();
+    let action = typed(json!({"port": port, "path": "healthz"}));
     http_get(&action, None, Some("127.0.0.1".parse().unwrap()))
         .await
         .map_err(|error| error.to_string())
@@ -28,17 +37,17 @@ async fn get(port: u16) -> Result<Option<String>, String> {
 
 #[tokio::test]
 async fn an_http_probe_is_good_from_200_to_399() {
-    let good = server("HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await;
+    let good = serve(|_| "HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n".to_owned()).await;
     assert_eq!(get(good).await, Ok(None));
-    let moved = server("HTTP/1.1 302 Found\r\ncontent-length: 4\r\n\r\naway").await;
+    let moved = serve(|_| "HTTP/1.1 302 Found\r\ncontent-length: 4\r\n\r\naway".to_owned()).await;
     let warning = "Probe terminated redirects, Response body: ";
     assert_eq!(get(moved).await, Ok(Some(format!("{warning}away"))));
-    let other = serde_json::from_value(json!({"port": moved, "host": "127.0.0.1"})).unwrap();
+    let other = typed(json!({"port": moved, "host": "127.0.0.1"}));
     assert_eq!(
         http_get(&other, None, None).await.unwrap(),
         Some(warning.to_owned())
     );
-    let bad = server("HTTP/1.1 503 No\r\ncontent-length: 0\r\n\r\n").await;
+    let bad = serve(|_| "HTTP/1.1 503 No\r\ncontent-length: 0\r\n\r\n".to_owned()).await;
     assert_eq!(
         get(bad).await,
         Err("HTTP probe failed with statuscode: 503".to_owned())
@@ -47,19 +56,7 @@ async fn an_http_probe_is_good_from_200_to_399() {
 
 /// Answers each path with its own first lines.
 async fn site(pages: fn(&str) -> String) -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    tokio::spawn(async move {
-        while let Ok((mut stream, _)) = listener.accept().await {
-            let mut request = [0; 1024];
-            let length = stream.read(&mut request).await.unwrap();
-            let request = String::from_utf8_lossy(&request[..length]).into_owned();
-            let answer = pages(request.split(' ').nth(1).unwrap());
-            let answer = format!("HTTP/1.1 {answer}\r\ncontent-length: 0\r\n\r\n");
-            let _ = stream.write_all(answer.as_bytes()).await;
-        }
-    });
-    port
+    serve(move |path| format!("HTTP/1.1 {}\r\ncontent-length: 0\r\n\r\n", pages(path))).await
 }
 
 #[tokio::test]
@@ -82,9 +79,7 @@ async fn a_redirect_is_followed_within_the_pod_and_not_to_others() {
 
 #[tokio::test]
 async fn a_port_that_nobody_listens_on_is_refused_in_the_known_words() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    drop(listener);
+    let (_, port) = listen().await;
     let message = get(port).await.unwrap_err();
     let expected = format!(
         "Get \"http://127.0.0.1:{port}/healthz\": dial tcp 127.0.0.1:{port}: connect: connection refused"
@@ -94,10 +89,8 @@ async fn a_port_that_nobody_listens_on_is_refused_in_the_known_words() {
 
 #[test]
 fn a_port_may_be_named_by_the_container() {
-    let container: Container = serde_json::from_value(
-        json!({"name": "c", "ports": [{"name": "web", "containerPort": 8080}]}),
-    )
-    .unwrap();
+    let container: Container =
+        typed(json!({"name": "c", "ports": [{"name": "web", "containerPort": 8080}]}));
     let port = |port| port_of(&port, Some(&container));
     assert_eq!(port(IntOrString::String("web".to_owned())), Some(8080));
     assert_eq!(port(IntOrString::Int(9)), Some(9));
@@ -106,15 +99,12 @@ fn a_port_may_be_named_by_the_container() {
 
 /// Probes a port that nobody listens on, and runs a hook that asks it.
 async fn looks(runtime: FakeRuntime) -> (ProbeOutcome, Result<(), String>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let port = listener.local_addr().unwrap().port();
-    drop(listener);
-    let container: Container = serde_json::from_value(json!({
+    let (_, port) = listen().await;
+    let container: Container = typed(json!({
         "name": "c",
         "readinessProbe": {"tcpSocket": {"port": port}},
         "lifecycle": {"postStart": {"httpGet": {"port": port}}},
-    }))
-    .unwrap();
+    }));
     let runtime: Arc<dyn Runtime> = Arc::new(runtime);
     let (id, ip) = (ContainerId::new("c-0"), Some([127, 0, 0, 1].into()));
     let target = Target {
@@ -142,9 +132,9 @@ async fn where_nothing_can_listen_a_look_at_a_port_finds_what_it_looks_for() {
 #[test]
 fn a_probes_command_has_the_variables_of_the_containers_spec() {
     let container = json!({"name": "c", "env": [{"name": "PORT", "value": "8080"}]});
-    let container: Container = serde_json::from_value(container).unwrap();
+    let container: Container = typed(container);
     let action = json!({"command": ["check", "$(PORT)", "$(NONE)", "$$(PORT)", "$PORT"]});
-    let action: ExecAction = serde_json::from_value(action).unwrap();
+    let action: ExecAction = typed(action);
     let wanted = ["check", "8080", "$(NONE)", "$(PORT)", "$PORT"];
     assert_eq!(expanded(&action, &container), wanted);
 }

@@ -32,13 +32,17 @@ fn options() -> Options {
     }
 }
 
-async fn all(path: &Path, options: Options) -> String {
-    let mut reader = Reader::begin(path.to_owned(), options, None).await.unwrap();
+async fn read_to_end(reader: &mut Reader) -> String {
     let mut text = String::new();
     while let Some(chunk) = reader.next().await.unwrap() {
         text.push_str(std::str::from_utf8(&chunk).unwrap());
     }
     text
+}
+
+async fn all(path: &Path, options: Options) -> String {
+    let mut reader = Reader::begin(path.to_owned(), options, None).await.unwrap();
+    read_to_end(&mut reader).await
 }
 
 #[tokio::test]
@@ -139,9 +143,7 @@ async fn following_ends_with_the_container_and_survives_rotation() {
         ..attempt
     };
     sender.send_replace(BTreeMap::from([("web".to_owned(), ended)]));
-    while let Some(chunk) = reader.next().await.unwrap() {
-        text.push_str(std::str::from_utf8(&chunk).unwrap());
-    }
+    text.push_str(&read_to_end(&mut reader).await);
     let lines: Vec<String> = (0..10).map(|n| format!("line {n}")).collect();
     assert_eq!(text.lines().collect::<Vec<_>>(), lines);
 }
@@ -162,10 +164,7 @@ async fn a_follower_that_rotation_overtakes_is_told_and_gets_no_joined_line() {
     assert_eq!(reader.next().await.unwrap().unwrap(), half);
     write(&path, SMALL, 1..30);
     reader.find_rotated().await.unwrap();
-    let mut text = String::new();
-    while let Some(chunk) = reader.next().await.unwrap() {
-        text.push_str(std::str::from_utf8(&chunk).unwrap());
-    }
+    let text = read_to_end(&mut reader).await;
     let rest = all(&path, options()).await;
     assert_eq!(
         text,
