@@ -23,8 +23,6 @@ mod lan;
 mod netns;
 #[path = "harness/postgres.rs"]
 mod postgres;
-#[path = "harness/processes.rs"]
-mod processes;
 #[path = "harness/proxy.rs"]
 mod proxy;
 #[path = "harness/replacing.rs"]
@@ -35,20 +33,23 @@ mod script;
 mod servers;
 
 pub use agents::AgentProcess;
-pub use cluster::{Cluster, Output, User};
+pub use cluster::{Cluster, User};
 pub use databases::{Commits, Database, Workload, reported_pause};
 pub use engines::Engines;
 pub use lan::Lan;
 pub use netns::{NetworkNamespace, NetworkTraces};
+pub use pontoon_fixtures::{PATIENCE, eventually, eventually_within};
+pub use pontoon_launcher::Output;
+pub use pontoon_launcher::leftovers::{Process, control_groups_of, mounts_below, processes_of};
 pub use postgres::{Postgres, Writer, shop_images};
-pub use processes::{Process, control_groups_of, mounts_below, processes_of};
 pub use proxy::{Caller, Following, ProxyProcess};
 pub use replacing::Replacing;
 pub use script::Script;
 pub use servers::Servers;
 
+use pontoon_launcher::Daemon;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::process::Command;
 
 /// The repository's root.
 #[must_use]
@@ -117,37 +118,37 @@ pub fn client_program(name: &str) -> PathBuf {
     path
 }
 
-/// How long a condition may take that involves starting or ending programs on a busy machine. Conditions end as soon as they hold.
-pub const PATIENCE: Duration = Duration::from_secs(60);
-
-/// Asks `probe` until it answers, for at most `patience`.
-///
-/// # Panics
-/// At the deadline, with what the probe said last.
+/// Fails the test with the launcher's error and its causes.
 #[track_caller]
-pub fn eventually_within<T>(
-    patience: Duration,
-    what: &str,
-    mut probe: impl FnMut() -> Result<T, String>,
-) -> T {
-    let start = Instant::now();
-    loop {
-        let why = match probe() {
-            Ok(value) => return value,
-            Err(why) => why,
-        };
-        assert!(
-            start.elapsed() < patience,
-            "{what}: not within {patience:?}; last seen: {why}"
-        );
-        // Most probes start a client, which takes the processor from what is waited for. So the pause grows.
-        let (shortest, longest) = (Duration::from_millis(20), Duration::from_millis(400));
-        std::thread::sleep((start.elapsed() / 4).clamp(shortest, longest));
+fn must<T>(result: Result<T, pontoon_launcher::Error>) -> T {
+    match result {
+        Ok(value) => value,
+        Err(error) => panic!("{:#}", anyhow::Error::from(error)),
     }
 }
 
-/// [`eventually_within`] [`PATIENCE`].
+/// Waits until a client succeeds.
 #[track_caller]
-pub fn eventually<T>(what: &str, probe: impl FnMut() -> Result<T, String>) -> T {
-    eventually_within(PATIENCE, what, probe)
+fn eventually_succeeds(what: &str, mut client: impl FnMut() -> Output) {
+    eventually(what, || {
+        let answer = client();
+        (answer.code == 0).then_some(()).ok_or(answer.stderr)
+    });
+}
+
+/// Starts another run of `pontoon` with a log of its own.
+#[track_caller]
+fn launch(daemon: &mut Daemon, command: &mut Command) {
+    assert!(daemon.pid().is_none(), "{command:?} runs already");
+    daemon.rotate_log();
+    must(daemon.start(command));
+}
+
+/// `PONTOON_TEST_LOG`, or the usual filter.
+fn log_filter(usual: &str) -> String {
+    std::env::var("PONTOON_TEST_LOG").unwrap_or_else(|_| usual.to_owned())
+}
+
+fn temporary_directory() -> tempfile::TempDir {
+    tempfile::TempDir::with_prefix("pontoon-test-").expect("temporary files can be made")
 }

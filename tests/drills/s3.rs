@@ -5,54 +5,33 @@
 #[allow(dead_code, reason = "the stories of backups use the rest")]
 mod site;
 
+use pontoon_launcher::Daemon;
 use pontoon_tests::{Postgres, eventually};
 use site::Site;
 use std::fs;
-use std::process::{Child, Stdio};
 
 const ADDRESS: &str = "127.0.0.1:9000";
 
-struct S3Server(Child);
-
-impl S3Server {
-    /// It has the bucket `bucket`, in the network of the servers.
-    fn start(site: &Site) -> Self {
-        fs::create_dir_all(site.path("s3/bucket")).unwrap();
-        let rclone = std::env::var("PONTOON_RCLONE").expect("run `make test-s3`");
-        let mut command = site.servers.namespace().command(rclone);
-        command.args([
-            "serve",
-            "s3",
-            &site.path("s3"),
-            "--addr",
-            ADDRESS,
-            "--auth-key",
-            "pontoon,secret",
-            "--config=",
-        ]);
-        let server = Self(command.stderr(Stdio::null()).spawn().unwrap());
-        eventually("the S3 server listens", || {
-            let connect = || std::net::TcpStream::connect(ADDRESS).map(drop);
-            site.servers
-                .namespace()
-                .inside(connect)
-                .map_err(|error| error.to_string())
-        });
-        server
-    }
-}
-
-impl Drop for S3Server {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
+/// It has the bucket `bucket`, in the network of the servers.
+fn start_s3_server(site: &Site) -> Daemon {
+    fs::create_dir_all(site.path("s3/bucket")).unwrap();
+    let rclone = std::env::var("PONTOON_RCLONE").expect("run `make test-s3`");
+    let network = site.servers.namespace();
+    let mut command = network.command(rclone);
+    command.args(["serve", "s3", &site.path("s3"), "--addr", ADDRESS]);
+    command.args(["--auth-key", "pontoon,secret", "--config="]);
+    let server = Daemon::spawn(&mut command, site.path("s3.log")).unwrap();
+    eventually("the S3 server listens", || {
+        let connect = || std::net::TcpStream::connect(ADDRESS).map(drop);
+        network.inside(connect).map_err(|error| error.to_string())
+    });
+    server
 }
 
 #[test]
 fn postgres_comes_back_on_new_machines_with_every_row_of_the_last_backup() {
     let mut site = Site::new();
-    let _s3 = S3Server::start(&site);
+    let _s3 = start_s3_server(&site);
     site.join("old");
     let db = Postgres::start(&site.servers, 1, "shop");
     let writer = db.writer(&site.servers, 1);
@@ -62,21 +41,17 @@ fn postgres_comes_back_on_new_machines_with_every_row_of_the_last_backup() {
         "--endpoint http://{ADDRESS} --credentials-file {keys} --passphrase-file {passphrase}"
     );
     let set = format!("backup target s3://bucket/prod {access}");
-    fs::write(
-        &keys,
-        "AWS_ACCESS_KEY_ID=pontoon\nAWS_SECRET_ACCESS_KEY=wrong\n",
-    )
-    .unwrap();
+    let write_keys = |secret: &str| {
+        let text = format!("AWS_ACCESS_KEY_ID=pontoon\nAWS_SECRET_ACCESS_KEY={secret}\n");
+        fs::write(&keys, text).unwrap();
+    };
+    write_keys("wrong");
     assert!(
         site.ask(&set)
             .failed()
             .contains("cannot use s3://bucket/prod")
     );
-    fs::write(
-        &keys,
-        "AWS_ACCESS_KEY_ID=pontoon\nAWS_SECRET_ACCESS_KEY=secret\n",
-    )
-    .unwrap();
+    write_keys("secret");
     site.run(&set);
     site.until("backup list", "1 copied");
     writer.await_more(100);

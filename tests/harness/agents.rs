@@ -1,21 +1,19 @@
 //! `pontoon agent` processes in the network of a cluster's servers.
 
-use crate::cluster::code;
 use crate::netns::NetworkNamespace;
-use crate::{Servers, binary, eventually};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-use std::fs::{self, File};
+use crate::{PATIENCE, Servers, binary, mounts_below, must};
+use nix::sys::signal::Signal;
+use pontoon_launcher::{Daemon, arguments, leftovers};
+use std::fs;
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
 
 /// One agent, killed when dropped.
 #[derive(Debug)]
 pub struct AgentProcess {
     name: String,
     directory: PathBuf,
-    child: Option<Child>,
-    runs: u32,
+    daemon: Daemon,
     program: PathBuf,
 }
 
@@ -23,11 +21,11 @@ impl AgentProcess {
     /// One that does not run yet.
     #[must_use]
     pub fn new(servers: &Servers, name: &str) -> Self {
+        let directory = servers.directory().join(format!("agent-{name}"));
         Self {
             name: name.to_owned(),
-            directory: servers.directory().join(format!("agent-{name}")),
-            child: None,
-            runs: 0,
+            daemon: Daemon::new(directory.join("run.log")),
+            directory,
             program: binary(),
         }
     }
@@ -41,9 +39,7 @@ impl AgentProcess {
     /// it has joined.
     #[must_use]
     pub fn start(servers: &Servers, name: &str, more: &[&str]) -> Self {
-        let mut agent = Self::new(servers, name);
-        agent.run(servers, more);
-        agent
+        Self::start_on(servers.namespace(), servers, name, more)
     }
 
     /// The same on a machine of its own.
@@ -67,44 +63,41 @@ impl AgentProcess {
     /// Starts it again on what it has, in the network of a machine.
     pub fn run_on(&mut self, machine: &NetworkNamespace, more: &[&str]) {
         self.launch_on(machine, more);
-        eventually(&format!("agent {} joins", self.name), || {
-            let log = self.log();
-            if let Some(ended) = self.end() {
-                panic!("agent {} ended with {ended}:\n{log}", self.name);
-            }
-            log.contains(" joined").then_some(()).ok_or(log)
-        });
+        must(self.daemon.await_words(" joined", PATIENCE));
     }
 
     /// The same without waiting for anything: no server may be there.
     pub fn launch_on(&mut self, machine: &NetworkNamespace, more: &[&str]) {
-        assert!(self.child.is_none(), "agent {} runs already", self.name);
-        self.runs += 1;
         fs::create_dir_all(&self.directory).expect("the directory is ours");
-        let log = File::create(self.log_path()).expect("the directory is ours");
-        let error = log.try_clone().expect("a descriptor can be copied");
         let mut command = machine.command(&self.program);
         command
-            .args(["agent", "--node-name", &self.name, "--data-dir"])
-            .arg(self.data_dir())
-            .args(more)
+            .args(arguments::agent(&self.name, &self.data_dir(), more))
             .env_remove("PONTOON_TOKEN")
             .env("PONTOON_CONTAINER_LOGS", self.container_logs())
             .env("PONTOON_KUBELET_DIR", self.kubelet_dir())
-            .env(
-                "RUST_LOG",
-                std::env::var("PONTOON_TEST_LOG").unwrap_or_else(|_| "info".into()),
-            )
-            .stdin(Stdio::null())
-            .stdout(log)
-            .stderr(error);
-        self.child = Some(command.spawn().expect("nsenter is there"));
+            .env("RUST_LOG", crate::log_filter("info"));
+        crate::launch(&mut self.daemon, &mut command);
     }
 
-    fn end(&mut self) -> Option<i32> {
-        let status = self.child.as_mut()?.try_wait().expect("it is our child")?;
-        self.child = None;
-        Some(code(status))
+    /// Runs a sleeping pod with the name of the node, which must have no other pod. Returns the
+    /// pod's network namespace and its address, once it is ready.
+    #[must_use]
+    pub fn run_pod(&self, servers: &Servers) -> (PathBuf, IpAddr) {
+        let name = &self.name;
+        let pod = serde_json::json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
+            "spec": {"nodeName": name, "containers": [{"name": "main", "image": "host", "command": ["sleep", "3600"]}]},
+        });
+        let pontoon =
+            |words: &str, input: &str| servers.call(1, binary(), words.split(' '), input).ok();
+        pontoon("apply -f -", &pod.to_string());
+        let wait = format!("wait --for=condition=Ready pod/{name} --timeout=120s");
+        pontoon(&wait, "");
+        let address = pontoon(&format!("get pod {name} -o=jsonpath={{.status.podIP}}"), "");
+        let address = address.trim().parse().expect("a ready pod has an address");
+        let mut mounts = mounts_below(&self.data_dir()).into_iter();
+        let network = mounts.find(|mount| mount.contains("/netns/"));
+        (network.expect("the pod has a network").into(), address)
     }
 
     /// Asks it to end; gives its code.
@@ -116,26 +109,18 @@ impl AgentProcess {
     /// The same with another signal.
     #[track_caller]
     pub fn stop_by(&mut self, signal: Signal) -> i32 {
-        let child = self.child.as_ref().expect("it runs");
-        let pid = i32::try_from(child.id()).expect("a pid fits");
-        kill(Pid::from_raw(pid), signal).expect("it is our child and not reaped");
-        eventually(&format!("agent {} ends", self.name), || {
-            self.end().ok_or_else(|| "it runs".to_owned())
-        })
+        must(self.daemon.stop(signal, PATIENCE))
     }
 
     /// Kills it with a signal that it cannot catch.
     pub fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.daemon.kill();
     }
 
     /// What its present or last run wrote.
     #[must_use]
     pub fn log(&self) -> String {
-        fs::read_to_string(self.log_path()).unwrap_or_default()
+        self.daemon.log()
     }
 
     /// Where it keeps what it knows.
@@ -156,27 +141,13 @@ impl AgentProcess {
         self.directory.join("kubelet")
     }
 
-    fn log_path(&self) -> PathBuf {
-        self.directory.join(format!("run-{}.log", self.runs))
-    }
-
     /// Every file below its data directory.
     #[must_use]
     pub fn files(&self) -> Vec<PathBuf> {
-        let mut found = Vec::new();
-        collect(&self.data_dir(), &mut found);
-        found
-    }
-}
-
-fn collect(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-        let path = entry.path();
-        if path.is_dir() {
-            collect(&path, found);
-        } else {
-            found.push(path);
-        }
+        let folders = leftovers::directories(&self.data_dir());
+        let entries = folders.iter().flat_map(fs::read_dir).flatten().flatten();
+        let paths = entries.map(|entry| entry.path());
+        paths.filter(|path| !path.is_dir()).collect()
     }
 }
 
@@ -185,6 +156,5 @@ impl Drop for AgentProcess {
         if std::thread::panicking() {
             eprintln!("--- agent {}\n{}", self.name, self.log());
         }
-        self.kill();
     }
 }

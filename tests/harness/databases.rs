@@ -213,9 +213,7 @@ impl Database {
     /// The end of what the script has written in a mode.
     #[must_use]
     pub fn log(&self, mode: &str) -> String {
-        let log = self.report(&format!("{mode}.log"));
-        let lines: Vec<&str> = log.lines().collect();
-        lines[lines.len().saturating_sub(12)..].join("\n")
+        pontoon_launcher::tail(&self.report(&format!("{mode}.log")), 12)
     }
 
     fn verdict(&self, mode: &str) -> Result<(), String> {

@@ -1,6 +1,6 @@
 //! Three machines on a switch, for addresses that move between them.
 
-use crate::{AgentProcess, NetworkNamespace, Servers, eventually};
+use crate::{AgentProcess, NetworkNamespace, Servers, eventually, eventually_succeeds};
 
 /// Machine `n` has 192.168.78.`n` and fd78::`n`. The servers' namespace is the switch and the
 /// client, at number 100.
@@ -19,32 +19,20 @@ impl Lan {
     pub fn bare() -> Self {
         let servers = Servers::new();
         let connect = |namespace: &NetworkNamespace, link: &str, number: u8| {
-            namespace.run(
-                "ip",
-                &format!("address add 192.168.78.{number}/24 dev {link}"),
-            );
-            namespace.run(
-                "ip",
-                &format!("address add fd78::{number}/64 dev {link} nodad"),
-            );
-            namespace.run("ip", &format!("link set {link} up"));
+            let ip = |words: String| namespace.run("ip", &words);
+            ip(format!("address add 192.168.78.{number}/24 dev {link}"));
+            ip(format!("address add fd78::{number}/64 dev {link} nodad"));
+            ip(format!("link set {link} up"));
         };
         let switch = servers.namespace();
-        switch.run(
-            "ip",
-            "link add switch address 02:00:00:00:00:01 type bridge",
-        );
+        let ip = |words: &str| switch.run("ip", words);
+        ip("link add switch address 02:00:00:00:00:01 type bridge");
         connect(switch, "switch", 100);
         let machines = (1..=3).map(|number| {
             let machine = NetworkNamespace::new();
-            switch.run(
-                "ip",
-                &format!(
-                    "link add port{number} type veth peer name uplink netns {}",
-                    machine.path().display()
-                ),
-            );
-            switch.run("ip", &format!("link set port{number} master switch up"));
+            let peer = format!("peer name uplink netns {}", machine.path().display());
+            ip(&format!("link add port{number} type veth {peer}"));
+            ip(&format!("link set port{number} master switch up"));
             connect(&machine, "uplink", number);
             machine
         });
@@ -86,20 +74,13 @@ impl Lan {
             lan.servers
                 .place(number, machine, &format!("192.168.78.{number}:6443"));
         }
-        lan.servers.start(1, &["--shared-address", shared]);
+        let sharing = ["--shared-address", shared];
+        lan.servers.start(1, &sharing);
         for number in [2, 3] {
-            let (first, token) = ("https://192.168.78.1:6443", lan.servers.token(1, "server"));
-            lan.servers.start(
-                number,
-                &[
-                    "--shared-address",
-                    shared,
-                    "--join",
-                    first,
-                    "--token",
-                    &token,
-                ],
-            );
+            let token = lan.servers.token(1, "server");
+            let joining = ["--join", "https://192.168.78.1:6443", "--token", &token];
+            lan.servers
+                .start(number, &[&sharing[..], &joining].concat());
             lan.await_ready(number);
         }
         lan
@@ -108,11 +89,9 @@ impl Lan {
     /// Waits until the server of a machine votes.
     pub fn await_ready(&self, number: u8) {
         let server = format!("--server=https://192.168.78.{number}:6443");
-        eventually("the server is ready", || {
-            let answer = self
-                .servers
-                .kubectl(number, [&*server, "get", "--raw=/readyz"]);
-            (answer.code == 0).then_some(()).ok_or(answer.stderr)
+        let words = [&server, "get", "--raw=/readyz"];
+        eventually_succeeds("the server is ready", || {
+            self.servers.kubectl(number, words)
         });
     }
 

@@ -12,8 +12,7 @@
 //!
 //! Clients reach the database through `pontoon exec`, so they need a server and no route to the pod.
 
-use crate::netns::command_in;
-use crate::{Servers, binary, eventually_within, root};
+use crate::{Caller, Servers, binary, eventually_within, must, root};
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;
@@ -69,11 +68,7 @@ pub fn shop_images() -> PathBuf {
     let turn = std::fs::File::open(&script).expect("the script is in the repository");
     turn.lock().expect("files can be locked");
     let images = binary().with_file_name("../images");
-    let built = Command::new(script)
-        .arg(&images)
-        .output()
-        .expect("the script is in the repository");
-    assert!(built.status.success(), "make images: {built:?}");
+    must(pontoon_launcher::run(Command::new(script).arg(&images)));
     images
 }
 
@@ -178,14 +173,8 @@ impl Postgres {
     #[must_use]
     pub fn writer(&self, servers: &Servers, via: u8) -> Writer {
         let first = self.rows(servers, via).last().map_or(1, |last| last + 1);
-        let mut psql = command_in(&servers.namespace().path(), binary());
-        psql.args(self.psql())
-            .env("HOME", servers.directory())
-            .env("KUBECONFIG", servers.kubeconfig(via))
-            .env("NO_PROXY", "*")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null());
+        let mut psql = Caller::new(servers, servers.kubeconfig(via)).command(binary(), self.psql());
+        psql.stderr(Stdio::null());
         let progress = Arc::new(Progress::default());
         let shared = progress.clone();
         let thread = std::thread::spawn(move || {

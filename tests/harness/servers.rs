@@ -1,16 +1,14 @@
 //! A cluster of several real servers on addresses of one namespace's loopback, and the clients that
 //! talk to it.
 
-use crate::cluster::{code, end_everything, finish};
-use crate::netns::{NetworkNamespace, command_in};
-use crate::{Output, binary, client_program, eventually, old_binary};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use crate::netns::NetworkNamespace;
+use crate::{Caller, Output, PATIENCE, binary, client_program, eventually, must, old_binary};
+use nix::sys::signal::Signal;
+use pontoon_launcher::arguments::{self, Mode};
+use pontoon_launcher::{Daemon, finish, leftovers, netns};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 
 /// Servers by the number that a story gives them, which is not their member's id. Number 2 is at
 /// 127.0.1.2.
@@ -18,8 +16,8 @@ use std::process::{Child, Command, Stdio};
 pub struct Servers {
     namespace: NetworkNamespace,
     directory: tempfile::TempDir,
-    running: BTreeMap<u8, Child>,
-    runs: BTreeMap<u8, u32>,
+    /// Also those that do not run.
+    daemons: BTreeMap<u8, Daemon>,
     installed: Option<PathBuf>,
     /// Where servers listen that machines of other namespaces reach.
     addresses: BTreeMap<u8, String>,
@@ -37,15 +35,10 @@ impl Servers {
     /// A place for servers. Nothing is started.
     #[must_use]
     pub fn new() -> Self {
-        let directory = tempfile::Builder::new()
-            .prefix("pontoon-test-")
-            .tempdir()
-            .expect("temporary files can be made");
         Self {
             namespace: NetworkNamespace::new(),
-            directory,
-            running: BTreeMap::new(),
-            runs: BTreeMap::new(),
+            directory: crate::temporary_directory(),
+            daemons: BTreeMap::new(),
             installed: None,
             addresses: BTreeMap::new(),
             machines: BTreeMap::new(),
@@ -91,13 +84,8 @@ impl Servers {
     /// Starts a server on its directory, with more flags, and waits until it says that it serves.
     pub fn start(&mut self, number: u8, more: &[&str]) {
         self.launch(number, more);
-        eventually(&format!("server {number} serves"), || {
-            let log = self.log(number);
-            if self.end_of(number).is_some() {
-                panic!("server {number} ended:\n{log}");
-            }
-            log.contains(" serves https://").then_some(()).ok_or(log)
-        });
+        let server = self.daemon(number);
+        must(server.await_words(" serves https://", PATIENCE));
     }
 
     /// Starts a server at an address of the servers' namespace that other machines reach.
@@ -114,7 +102,7 @@ impl Servers {
 
     /// Joins with a fresh token of the cluster of server 1, or of whichever runs.
     pub fn join(&mut self, number: u8) {
-        let via = *self.running.keys().next().expect("a server runs");
+        let via = *self.running().first().expect("a server runs");
         let token = self.token(via, "server");
         self.start(number, &["--join", &Self::url(via), "--token", &token]);
     }
@@ -132,71 +120,46 @@ impl Servers {
     /// A fresh token.
     #[must_use]
     pub fn token(&self, via: u8, role: &str) -> String {
-        let made = self.pontoon(via, ["cluster", "token", "create", "--role", role]);
+        let made = self.pontoon(via, arguments::create_token(role));
         made.ok().trim().to_owned()
     }
 
     /// Starts a server and waits for nothing.
     pub fn launch(&mut self, number: u8, more: &[&str]) {
-        assert!(
-            !self.running.contains_key(&number),
-            "server {number} runs already"
-        );
-        let runs = self.runs.entry(number).or_insert(0);
-        *runs += 1;
-        let usual = if *runs == 1 { old_binary } else { binary };
+        let is_first_run = self.daemon(number).runs() == 0;
+        let usual = if is_first_run { old_binary } else { binary };
         let program = self.installed.clone().unwrap_or_else(usual);
-        let log = File::create(self.log_path(number)).expect("the directory is ours");
-        let error = log.try_clone().expect("a descriptor can be copied");
         let address = self.addresses.get(&number).cloned();
         let address = address.unwrap_or_else(|| format!("127.0.1.{number}:6443"));
-        let mut command = command_in(
-            self.machines.get(&number).unwrap_or(&self.namespace.path()),
-            program,
-        );
-        command
-            .args(["server", "--listen", &address, "--data-dir"])
-            .arg(self.data_dir(number))
-            .args(more)
-            .env(
-                "RUST_LOG",
-                std::env::var("PONTOON_TEST_LOG").unwrap_or_else(|_| "info,openraft=warn".into()),
-            )
-            .stdin(Stdio::null())
-            .stdout(log)
-            .stderr(error);
-        let child = command.spawn().expect("nsenter is there");
-        self.running.insert(number, child);
+        let machine = self.machines.get(&number).cloned();
+        let mut command =
+            netns::command(&machine.unwrap_or_else(|| self.namespace.path()), program);
+        let data = self.data_dir(number);
+        command.args(arguments::serve(Mode::Server, &data, &address, more));
+        command.env("RUST_LOG", crate::log_filter("info,openraft=warn"));
+        crate::launch(self.daemon(number), &mut command);
     }
 
     /// The code with which a server has ended, if it has.
     pub fn end_of(&mut self, number: u8) -> Option<i32> {
-        let child = self.running.get_mut(&number)?;
-        let status = child.try_wait().expect("it is our child")?;
-        self.running.remove(&number);
-        Some(code(status))
+        self.daemon(number).ended().map(|_| self.ended(number))
     }
 
     /// Waits until a server ends by itself; gives its code.
     #[track_caller]
     pub fn ended(&mut self, number: u8) -> i32 {
-        eventually(&format!("server {number} ends"), || {
-            self.end_of(number).ok_or_else(|| "it runs".to_owned())
-        })
+        must(self.daemon(number).await_end(PATIENCE))
     }
 
     /// Kills a server with a signal that it cannot catch.
     pub fn kill(&mut self, number: u8) {
-        if let Some(mut child) = self.running.remove(&number) {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        self.daemon(number).kill();
     }
 
     /// Sends a signal to a server.
     pub fn signal(&self, number: u8, signal: Signal) {
-        let pid = i32::try_from(self.running[&number].id()).expect("a pid fits");
-        kill(Pid::from_raw(pid), signal).expect("it is our child and not reaped");
+        assert!(self.running().contains(&number), "server {number} is off");
+        self.daemons[&number].signal(signal);
     }
 
     /// Asks a server to end; gives its code.
@@ -209,26 +172,27 @@ impl Servers {
     /// The numbers of those that run.
     #[must_use]
     pub fn running(&self) -> Vec<u8> {
-        self.running.keys().copied().collect()
+        let started = self.daemons.iter().filter(|(_, it)| it.pid().is_some());
+        started.map(|(number, _)| *number).collect()
     }
 
     /// What the running or last server of this number wrote.
     #[must_use]
     pub fn log(&self, number: u8) -> String {
-        fs::read_to_string(self.log_path(number)).unwrap_or_default()
+        self.daemons
+            .get(&number)
+            .map_or_else(String::new, Daemon::log)
     }
 
-    fn log_path(&self, number: u8) -> PathBuf {
-        let run = self.runs.get(&number).copied().unwrap_or(0);
-        self.directory
-            .path()
-            .join(format!("server-{number}-{run}.log"))
+    fn daemon(&mut self, number: u8) -> &mut Daemon {
+        let log = self.data_dir(number).with_extension("log");
+        self.daemons.entry(number).or_insert(Daemon::new(log))
     }
 
     /// The kubeconfig that a server wrote.
     #[must_use]
     pub fn kubeconfig(&self, number: u8) -> PathBuf {
-        self.data_dir(number).join("admin.kubeconfig")
+        arguments::kubeconfig(&self.data_dir(number))
     }
 
     /// Runs a program to its end, with the kubeconfig of a server.
@@ -240,17 +204,8 @@ impl Servers {
         arguments: impl IntoIterator<Item = A>,
         input: &str,
     ) -> Output {
-        let mut command: Command = self.namespace.command(program);
-        command
-            .args(arguments)
-            .env("HOME", self.directory.path())
-            .env("KUBECONFIG", self.kubeconfig(via))
-            .env("NO_PROXY", "*")
-            .env_remove("XDG_DATA_HOME")
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped());
-        finish(command, input)
+        let caller = Caller::new(self, self.kubeconfig(via));
+        must(finish(&mut caller.command(program, arguments), input))
     }
 
     /// Runs the CLI with the kubeconfig of a server.
@@ -296,23 +251,19 @@ impl Servers {
     /// As [`Self::leader`], but waits for the end of an election.
     #[must_use]
     pub fn await_leader(&self, via: u8) -> u8 {
-        eventually("a server leads", || {
-            self.leader(via).ok_or_else(String::new)
-        })
+        eventually("a server leads", || self.leader(via))
     }
 }
 
 impl Drop for Servers {
     fn drop(&mut self) {
-        for number in self.running() {
-            self.kill(number);
-        }
-        if std::thread::panicking() {
-            for number in self.runs.keys() {
-                eprintln!("--- server {number}\n{}", self.log(*number));
+        for (number, server) in &mut self.daemons {
+            server.kill();
+            if std::thread::panicking() {
+                eprintln!("--- server {number}\n{}", server.log());
             }
         }
         // Pods of agents in this network outlive them.
-        end_everything(self.directory.path(), &self.namespace);
+        leftovers::remove_all(self.directory(), self.namespace.inode());
     }
 }

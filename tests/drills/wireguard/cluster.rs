@@ -1,10 +1,10 @@
 //! One node beside the server, and one behind NAT. A pod of each sends a marker to the other all the
 //! time, and a capture on the router looks for it.
 
-use nix::sched::{CloneFlags, setns};
+use pontoon_launcher::netns;
 use pontoon_test_guest::Capture;
-use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, eventually, mounts_below};
-use std::net::{IpAddr, UdpSocket};
+use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, eventually};
+use std::net::UdpSocket;
 use std::time::Duration;
 
 const MARKER: &str = "what a pod has sent";
@@ -51,34 +51,9 @@ fn node(servers: &Servers, machine: &NetworkNamespace, name: &str) -> (AgentProc
         name,
         &["--server", &url, "--token", &token],
     );
-    let pod = serde_json::json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
-        "spec": {"nodeName": name, "containers": [{"name": "main", "image": "host", "command": ["sleep", "3600"]}]},
-    });
-    let _ = servers
-        .call(
-            1,
-            pontoon_tests::binary(),
-            ["apply", "-f", "-"],
-            &pod.to_string(),
-        )
-        .ok();
-    pontoon(
-        servers,
-        &format!("wait --for=condition=Ready pod/{name} --timeout=120s"),
-    );
-    let address = pontoon(
-        servers,
-        &format!("get pod {name} -o=jsonpath={{.status.podIP}}"),
-    );
-    let address: IpAddr = address.trim().parse().unwrap();
-    let mut mounts = mounts_below(&agent.data_dir()).into_iter();
-    let network = std::fs::File::open(mounts.find(|it| it.contains("/netns/")).unwrap()).unwrap();
-    let bind = move || {
-        setns(network, CloneFlags::CLONE_NEWNET).unwrap();
-        UdpSocket::bind((address, 0)).unwrap()
-    };
-    (agent, std::thread::spawn(bind).join().unwrap())
+    let (network, address) = agent.run_pod(servers);
+    let socket = netns::inside(&network, || UdpSocket::bind((address, 0)));
+    (agent, socket.unwrap())
 }
 
 /// Has a pod send the marker until the program ends.
@@ -179,11 +154,7 @@ fn a_capture_shows_no_marker_while_keys_change_and_agents_restart_behind_nat() {
     for machine in machines {
         eventually("WireGuard is gone", || {
             let links = machine.run("wg", "show interfaces");
-            if links.trim().is_empty() {
-                Ok(())
-            } else {
-                Err(links)
-            }
+            links.trim().is_empty().then_some(()).ok_or(links)
         });
     }
     talk(&pods);
