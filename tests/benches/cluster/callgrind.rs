@@ -1,9 +1,8 @@
 //! A server under callgrind, which is controlled through vgdb.
 
 use crate::server::{self, Mode, Server};
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use std::{fs, path::Path, process::Command};
-use tempfile::TempDir;
 
 const FLAGS: &[&str] = &[
     "--tool=callgrind",
@@ -18,7 +17,6 @@ const FLAGS: &[&str] = &[
 #[derive(Debug)]
 pub struct Callgrind {
     pub server: Server,
-    directory: TempDir,
     dumps: usize,
 }
 
@@ -33,18 +31,10 @@ impl Callgrind {
             .arg(format!("--vgdb-prefix={home}/vgdb"))
             .arg(format!("--callgrind-out-file={home}/dump"))
             .arg(server::binary()?);
-        let server = Server::start_command(command, Mode::Server, &directory, "127.0.0.1:0", &[]);
+        let server =
+            Server::start_command(command, Mode::Server, &directory, server::ANY_PORT, &[]);
         let server = server.await.context("under valgrind")?;
-        Ok(Self {
-            server,
-            directory,
-            dumps: 0,
-        })
-    }
-
-    /// See [`server::wait_for_backup`].
-    pub async fn wait_for_backup(&self) -> Result<()> {
-        server::wait_for_backup(&self.directory).await
+        Ok(Self { server, dumps: 0 })
     }
 
     /// Switches instrumentation on. Valgrind then translates all code again.
@@ -61,22 +51,18 @@ impl Callgrind {
     pub fn dump(&mut self, operations: usize, path: &Path) -> Result<()> {
         self.monitor(&["dump", &format!("operations={operations}")])?;
         self.dumps += 1;
-        let dump = self.directory.path().join(format!("dump.{}", self.dumps));
+        let dump = self.server.home().join(format!("dump.{}", self.dumps));
         fs::copy(dump, path).context("cannot copy callgrind's dump")?;
         Ok(())
     }
 
     /// Returns when callgrind has executed the command.
     fn monitor(&self, command: &[&str]) -> Result<()> {
-        let home = self.directory.path().display();
-        let output = Command::new("vgdb")
-            .arg(format!("--vgdb-prefix={home}/vgdb"))
-            .arg(format!("--pid={}", self.server.pid()))
-            .args(command)
-            .output()
-            .context("cannot run vgdb")?;
-        let errors = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "vgdb {command:?} failed: {errors}");
+        let home = self.server.home().display();
+        let mut vgdb = Command::new("vgdb");
+        vgdb.arg(format!("--vgdb-prefix={home}/vgdb"));
+        vgdb.arg(format!("--pid={}", self.server.pid()));
+        pontoon_launcher::run(vgdb.args(command))?;
         Ok(())
     }
 }

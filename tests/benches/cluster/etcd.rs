@@ -2,12 +2,13 @@
 
 use crate::server;
 use anyhow::{Context as _, Result, bail};
+use pontoon_launcher::Daemon;
 use prost::bytes::Bytes;
 use std::{
     ffi::OsStr,
-    fs,
     net::TcpListener,
-    process::{Child, Command, Stdio},
+    process::Command,
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tempfile::TempDir;
@@ -104,9 +105,9 @@ pub struct Etcd(Vec<Member>);
 
 #[derive(Debug)]
 struct Member {
-    child: Child,
+    daemon: Daemon,
     endpoint: String,
-    _directory: TempDir,
+    _directory: Arc<TempDir>,
 }
 
 /// A port that was free a moment ago: etcd takes no listener, and does not say which port it got.
@@ -115,12 +116,7 @@ pub fn free_port() -> Result<u16> {
 }
 
 impl Etcd {
-    /// Starts a cluster of `count` members and waits until each takes writes.
-    pub async fn start(count: usize) -> Result<Self> {
-        Self::start_program(OsStr::new("etcd"), count).await
-    }
-
-    /// The same with any version of etcd.
+    /// Starts a cluster of `count` members of any version, and waits until each takes writes.
     pub async fn start_program(program: &OsStr, count: usize) -> Result<Self> {
         let mut urls = Vec::new();
         for _ in 0..count {
@@ -156,7 +152,25 @@ impl Etcd {
     }
 
     pub fn pids(&self) -> Vec<u32> {
-        self.0.iter().map(|member| member.child.id()).collect()
+        self.0.iter().filter_map(|it| it.daemon.pid()).collect()
+    }
+
+    /// Which member leads.
+    pub async fn leader(&self) -> Result<usize> {
+        for member in 0..self.0.len() {
+            let mut client = self.client(member).await?;
+            let status = client.call("/etcdserverpb.Maintenance/Status", StatusRequest {});
+            let StatusResponse { header, leader } = status.await?;
+            if leader == header.context("a status without a header")?.member_id {
+                return Ok(member);
+            }
+        }
+        bail!("no member of etcd leads")
+    }
+
+    /// Ends a member without a word, as a crash does.
+    pub fn kill(&mut self, member: usize) {
+        self.0[member].daemon.kill();
     }
 
     pub fn url(&self, member: usize) -> &str {
@@ -168,33 +182,13 @@ impl Etcd {
         let endpoint = Endpoint::from_shared(self.0[member].endpoint.clone())?.tcp_nodelay(true);
         Ok(Kv(endpoint.connect().await?))
     }
-
-    /// Which member leads.
-    pub async fn leader(&self) -> Result<usize> {
-        for member in 0..self.0.len() {
-            let status = self.client(member).await?.status().await?;
-            let header = status.header.context("a status without a header")?;
-            if status.leader == header.member_id {
-                return Ok(member);
-            }
-        }
-        bail!("no member of etcd leads")
-    }
-
-    /// Ends a member without a word, as a crash does.
-    pub fn kill(&mut self, member: usize) -> Result<()> {
-        let child = &mut self.0[member].child;
-        child.kill()?;
-        child.wait()?;
-        Ok(())
-    }
 }
 
 impl Member {
     fn spawn(program: &OsStr, nth: usize, client: &str, peer: &str, cluster: &str) -> Result<Self> {
         let directory = server::directory()?;
-        let log = fs::File::create(directory.path().join("log"))?;
-        let child = Command::new(program)
+        let mut command = Command::new(program);
+        command
             .args(["--name", &format!("m{nth}")])
             .args(["--logger", "zap", "--log-level", "error"])
             .arg("--data-dir")
@@ -205,26 +199,13 @@ impl Member {
             .args(["--initial-advertise-peer-urls", peer])
             .args(["--initial-cluster", cluster])
             // Debian's says that some machines are unsupported otherwise.
-            .env_remove("ETCD_UNSUPPORTED_ARCH")
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .with_context(|| {
-                format!("cannot run {}: `make bench` installs it", program.display())
-            })?;
+            .env_remove("ETCD_UNSUPPORTED_ARCH");
+        let daemon = Daemon::spawn(&mut command, directory.path().join("log"));
         Ok(Self {
-            child,
+            daemon: daemon.context("`make bench` installs etcd")?,
             endpoint: client.to_owned(),
             _directory: directory,
         })
-    }
-}
-
-impl Drop for Member {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -238,39 +219,35 @@ fn path(path: &'static str) -> PathAndQuery {
 
 impl Kv {
     pub async fn put(&mut self, key: &str, value: &str) -> Result<()> {
-        let mut grpc = Grpc::new(self.0.clone());
-        grpc.ready().await?;
         let request = PutRequest {
             key: key.to_owned().into(),
             value: value.to_owned().into(),
         };
-        let codec: ProstCodec<PutRequest, PutResponse> = ProstCodec::default();
-        grpc.unary(Request::new(request), path("/etcdserverpb.KV/Put"), codec)
-            .await?;
+        let PutResponse {} = self.call("/etcdserverpb.KV/Put", request).await?;
         Ok(())
     }
 
-    async fn status(&mut self) -> Result<StatusResponse> {
+    async fn call<Q, A>(&mut self, method: &'static str, request: Q) -> Result<A>
+    where
+        Q: prost::Message + 'static,
+        A: prost::Message + Default + 'static,
+    {
         let mut grpc = Grpc::new(self.0.clone());
         grpc.ready().await?;
-        let codec: ProstCodec<StatusRequest, StatusResponse> = ProstCodec::default();
-        let path = path("/etcdserverpb.Maintenance/Status");
-        let answer = grpc.unary(Request::new(StatusRequest {}), path, codec);
+        let answer = grpc.unary(
+            Request::new(request),
+            path(method),
+            ProstCodec::<Q, A>::default(),
+        );
         Ok(answer.await?.into_inner())
     }
 
     /// A linearizable read.
     pub async fn get(&mut self, key: &str) -> Result<Option<Bytes>> {
-        let mut grpc = Grpc::new(self.0.clone());
-        grpc.ready().await?;
-        let request = RangeRequest {
-            key: key.to_owned().into(),
-        };
-        let codec: ProstCodec<RangeRequest, RangeResponse> = ProstCodec::default();
-        let answer = grpc
-            .unary(Request::new(request), path("/etcdserverpb.KV/Range"), codec)
-            .await?;
-        Ok(answer.into_inner().kvs.pop().map(|kv| kv.value))
+        let key = key.to_owned().into();
+        let asked = self.call("/etcdserverpb.KV/Range", RangeRequest { key });
+        let RangeResponse { mut kvs } = asked.await?;
+        Ok(kvs.pop().map(|kv| kv.value))
     }
 
     /// Waits until it watches all keys that begin with `prefix`, a letter; then gives them as they are written.

@@ -40,112 +40,123 @@ mod operations;
 mod scenario;
 mod watcher;
 
+use crate::{isolation::apart, report::Report};
+use anyhow::Result;
 use caller::Identity::{self, Account, Administrator};
 use kubernetes::Side;
 use scenario::Scenario;
 use std::time::Duration;
 
-/// A group of figures that share a server.
-#[derive(Debug, Clone, Copy)]
-pub enum Figures {
-    Disk,
-    /// With so many members.
-    Etcd(usize),
-    /// Only the writes of many clients, with so many members.
-    EtcdWrites(usize),
-    EtcdMillion,
-    Failover,
-    Kubernetes,
-    KubernetesSide(Side),
-    Layers,
-    /// With so many servers.
-    Load(Scenario, Identity, usize),
-    Moves,
-    DeadNode,
-    VolumeMove,
-    Backups,
-    BackupPause,
-    Start,
-    Writes,
-    Rules,
-    Reads,
-    Sharing,
-    Gateway,
-    Wake,
-    Watch,
-    Bind,
-    Workloads,
-    Daemons,
-    Scale,
-    Console,
-    Rollout,
-    Churn,
-    Pods,
-    Services,
-    Link,
-    Encryption,
-    Pull,
-    /// With this runtime.
-    Node(&'static str),
-    ContainerdAlone,
-    Runtimes,
-    Volume,
-    Footprint,
+/// What a group of figures is measured with.
+pub struct Run<'a> {
+    pub runtime: &'a tokio::runtime::Runtime,
+    pub effort: Effort,
+    pub report: &'a mut Report,
+}
+
+/// Measures a group of figures that share a server.
+type Group = fn(Run<'_>) -> Result<()>;
+
+/// A group, or a load with its scenario.
+type Selected = Box<dyn Fn(Run<'_>) -> Result<()>>;
+
+impl Run<'_> {
+    fn call(self, group: fn(Effort, &mut Report) -> Result<()>) -> Result<()> {
+        group(self.effort, self.report)
+    }
+
+    fn apart(
+        self,
+        group: impl AsyncFnOnce(Effort, &mut Report) -> Result<()> + Send,
+    ) -> Result<()> {
+        apart(async |_| group(self.effort, self.report).await)
+    }
+
+    fn block_on(self, group: impl AsyncFnOnce(Effort, &mut Report) -> Result<()>) -> Result<()> {
+        self.runtime.block_on(group(self.effort, self.report))
+    }
+
+    fn block_on_with<T>(
+        self,
+        group: impl AsyncFnOnce(T, Effort, &mut Report) -> Result<()>,
+        setting: T,
+    ) -> Result<()> {
+        self.runtime
+            .block_on(group(setting, self.effort, self.report))
+    }
+
+    fn load(self, scenario: Scenario, identity: Identity, servers: usize) -> Result<()> {
+        let load = steady::measure(scenario, identity, servers, self.effort, self.report);
+        self.runtime.block_on(load)
+    }
 }
 
 /// The groups of a full run, each with the name that filters match, in the order in which they run: the disk first, so
 /// that what follows can be judged by it.
-const ALL: &[(&str, Figures)] = &[
-    ("disk", Figures::Disk),
-    ("etcd-1", Figures::Etcd(1)),
-    ("etcd-3", Figures::Etcd(3)),
-    ("etcd-million", Figures::EtcdMillion),
-    ("etcd-failover", Figures::Failover),
-    ("kubernetes", Figures::Kubernetes),
-    ("moves", Figures::Moves),
-    ("drain", Figures::VolumeMove),
-    ("start", Figures::Start),
-    ("footprint", Figures::Footprint),
-    ("writes", Figures::Writes),
-    ("rules", Figures::Rules),
-    ("reads", Figures::Reads),
-    ("sharing", Figures::Sharing),
-    ("gateway", Figures::Gateway),
-    ("wake", Figures::Wake),
-    ("watch", Figures::Watch),
-    ("bind", Figures::Bind),
-    ("workloads", Figures::Workloads),
-    ("daemons", Figures::Daemons),
-    ("scale", Figures::Scale),
-    ("console", Figures::Console),
-    ("rollout", Figures::Rollout),
-    ("pods", Figures::Pods),
-    ("services", Figures::Services),
-    ("link", Figures::Link),
-    ("encryption", Figures::Encryption),
-    ("pull", Figures::Pull),
-    ("node-process", Figures::Node("process")),
-    ("node-containerd", Figures::Node("containerd")),
-    ("node-bare", Figures::ContainerdAlone),
-    ("runtimes", Figures::Runtimes),
-    ("volume", Figures::Volume),
-    ("backups", Figures::Backups),
-    ("backup-pause", Figures::BackupPause),
-    ("dead-node", Figures::DeadNode),
+const ALL: &[(&str, Group)] = &[
+    ("disk", |run| run.call(disk::measure)),
+    ("etcd-1", |run| run.block_on_with(etcd::measure, 1)),
+    ("etcd-3", |run| run.block_on_with(etcd::measure, 3)),
+    ("etcd-million", |run| run.block_on(etcd::million::measure)),
+    ("etcd-failover", |run| run.block_on(etcd::fail_over)),
+    ("kubernetes", |run| run.block_on(kubernetes::compare)),
+    ("moves", |run| run.call(moves::measure)),
+    ("drain", |run| run.call(volume_move::measure)),
+    ("start", |run| run.block_on(start::measure)),
+    ("footprint", |run| run.block_on(footprint::measure)),
+    ("writes", |run| run.block_on(writes::measure)),
+    ("rules", |run| run.block_on(rules::measure)),
+    ("reads", |run| run.block_on(reads::measure)),
+    ("sharing", |run| run.block_on(sharing::measure)),
+    ("gateway", |run| run.block_on(gateway::measure)),
+    ("wake", |run| run.block_on(wake::measure)),
+    ("watch", |run| run.block_on(watch::measure)),
+    ("bind", |run| run.block_on(bind::measure)),
+    ("workloads", |run| run.block_on(workloads::measure)),
+    ("daemons", |run| run.block_on(workloads::daemons)),
+    ("scale", |run| run.block_on(scale::measure)),
+    ("console", |run| run.block_on(console::measure)),
+    ("rollout", |run| run.block_on(rollout::fail_over)),
+    ("pods", |run| run.block_on(pods::measure)),
+    ("services", |run| {
+        apart(async |network| services::measure(network, run.effort, run.report).await)
+    }),
+    ("link", |run| run.call(link::measure)),
+    ("encryption", |run| run.call(encryption::measure)),
+    ("pull", |run| run.apart(pull::measure)),
+    ("node-process", |run| {
+        apart(async |_| node::measure("process", run.effort, run.report).await)
+    }),
+    ("node-containerd", |run| {
+        apart(async |_| node::measure("containerd", run.effort, run.report).await)
+    }),
+    ("node-bare", |run| run.apart(node::containerd_alone)),
+    ("runtimes", |run| run.block_on(runtimes::measure)),
+    ("volume", |run| run.apart(volume::measure)),
+    ("backups", |run| run.call(backups::measure)),
+    ("backup-pause", |run| run.call(backup_pause::measure)),
+    ("dead-node", |run| run.call(dead_node::measure)),
 ];
 
 /// Groups that run only when a filter is their whole name. So does `load-NAME` for each profiled scenario.
-const ON_REQUEST: &[(&str, Figures)] = &[
-    ("churn", Figures::Churn),
-    ("etcd-writes-1", Figures::EtcdWrites(1)),
-    ("etcd-writes-3", Figures::EtcdWrites(3)),
-    ("kubernetes-peer", Figures::KubernetesSide(Side::Kubernetes)),
-    ("kubernetes-pontoon", Figures::KubernetesSide(Side::Pontoon)),
-    ("layers", Figures::Layers),
-    (
-        "load-grpc-3",
-        Figures::Load(Scenario::Grpc, Administrator, 3),
-    ),
+const ON_REQUEST: &[(&str, Group)] = &[
+    ("churn", |run| run.block_on(rollout::churn)),
+    ("etcd-writes-1", |run| {
+        run.block_on_with(etcd::measure_writes, 1)
+    }),
+    ("etcd-writes-3", |run| {
+        run.block_on_with(etcd::measure_writes, 3)
+    }),
+    ("kubernetes-peer", |run| {
+        run.block_on_with(kubernetes::alone, Side::Kubernetes)
+    }),
+    ("kubernetes-pontoon", |run| {
+        run.block_on_with(kubernetes::alone, Side::Pontoon)
+    }),
+    ("layers", |run| run.block_on(layers::measure)),
+    ("load-grpc-3", |run| {
+        run.load(Scenario::Grpc, Administrator, 3)
+    }),
 ];
 
 /// The scenarios of `layers` and `load-NAME`. `layers` runs them in this order on one server, so
@@ -162,13 +173,14 @@ const PROFILED: [(&str, Scenario, Identity); 8] = [
 ];
 
 /// The groups that `filters` name, or those of a full run.
-pub fn select(filters: &[&String]) -> Vec<(String, Figures)> {
-    let owned = |&(name, figures): &(&str, Figures)| (name.to_owned(), figures);
+pub fn select(filters: &[&String]) -> Vec<(String, Selected)> {
+    let owned = |&(name, group): &(&str, Group)| (name.to_owned(), Box::new(group) as Selected);
     let usual = ALL.iter().map(owned).filter(|(name, _)| {
         filters.is_empty() || filters.iter().any(|filter| name.contains(filter.as_str()))
     });
     let loads = PROFILED.map(|(name, scenario, identity)| {
-        (format!("load-{name}"), Figures::Load(scenario, identity, 1))
+        let load: Selected = Box::new(move |run| run.load(scenario, identity, 1));
+        (format!("load-{name}"), load)
     });
     let others = ON_REQUEST.iter().map(owned).chain(loads);
     let requested = others.filter(|(name, _)| {

@@ -25,7 +25,21 @@ pub fn enter() -> String {
 
 /// Runs one group in a further namespace, so that the next group finds none of its rules.
 pub fn apart(group: impl AsyncFnOnce(&NetworkNamespace) -> Result<()> + Send) -> Result<()> {
-    ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
+    require_root()?;
     let network = NetworkNamespace::new();
     network.inside(|| tokio::runtime::Runtime::new()?.block_on(group(&network)))
+}
+
+/// For groups that make namespaces or volumes with a size.
+pub fn require_root() -> Result<()> {
+    ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
+    Ok(())
+}
+
+/// For groups that listen on fixed ports.
+pub fn require_own_network() -> Result<()> {
+    let parent = format!("/proc/{}/ns/net", nix::unistd::getppid());
+    let is_own = std::fs::read_link("/proc/self/ns/net")? != std::fs::read_link(parent)?;
+    ensure!(is_own, "it needs root, for a network namespace of its own");
+    Ok(())
 }

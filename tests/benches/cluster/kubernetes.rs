@@ -1,22 +1,12 @@
 //! kube-apiserver and its etcd as processes on loopback, without controllers, scheduler or nodes.
 
-use crate::{
-    etcd::{Etcd, free_port},
-    rest::Rest,
-    server,
-};
-use anyhow::{Context as _, Result, ensure};
+use crate::etcd::{Etcd, free_port};
+use crate::server;
+use anyhow::{Context as _, Result};
 use pontoon_identity::{Credentials, Kubeconfig};
-use std::{
-    ffi::OsStr,
-    fs,
-    path::Path,
-    process::{Child, Command, Stdio},
-    time::{Duration, Instant},
-};
+use pontoon_launcher::{Daemon, run};
+use std::{ffi::OsStr, fs, path::Path, process::Command, sync::Arc, time::Duration};
 use tempfile::TempDir;
-
-const READY_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Admission plugins, feature gates and the watch cache keep their defaults.
 const FLAGS: &[&str] = &[
@@ -52,9 +42,9 @@ const CERTIFICATES: [&str; 3] = [
 pub struct Kubernetes {
     /// Of the administrator.
     pub kubeconfig: Kubeconfig,
-    child: Child,
+    daemon: Daemon,
     etcd: Etcd,
-    directory: TempDir,
+    _directory: Arc<TempDir>,
 }
 
 impl Kubernetes {
@@ -66,75 +56,38 @@ impl Kubernetes {
         let etcd = Etcd::start_program(&etcd, 1).await?;
         let (directory, port) = (server::directory()?, free_port()?);
         let kubeconfig = create_certificates(directory.path(), port)?;
-        let log = fs::File::create(directory.path().join("log"))?;
-        let child = Command::new(std::path::absolute(program)?)
-            .current_dir(directory.path())
-            .args(FLAGS)
-            .arg(format!("--etcd-servers={}", etcd.url(0)))
-            .arg(format!("--secure-port={port}"))
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()?;
-        let mut cluster = Self {
+        let mut command = Command::new(std::path::absolute(program)?);
+        command.current_dir(directory.path()).args(FLAGS);
+        command.arg(format!("--etcd-servers={}", etcd.url(0)));
+        command.arg(format!("--secure-port={port}"));
+        let mut daemon = Daemon::spawn(&mut command, directory.path().join("log"))?;
+        let pause = Duration::from_millis(200);
+        server::wait_ready(&mut daemon, pause, || Ok(kubeconfig.clone())).await?;
+        Ok(Self {
             kubeconfig,
-            child,
+            daemon,
             etcd,
-            directory,
-        };
-        cluster.wait_ready().await?;
-        Ok(cluster)
+            _directory: directory,
+        })
     }
 
     pub fn pids(&self) -> Vec<u32> {
         let mut pids = self.etcd.pids();
-        pids.push(self.child.id());
+        pids.extend(self.daemon.pid());
         pids
     }
-
-    async fn wait_ready(&mut self) -> Result<()> {
-        let started = Instant::now();
-        while let Err(error) = ready(&self.kubeconfig).await {
-            if self.child.try_wait()?.is_some() || started.elapsed() > READY_TIMEOUT {
-                let log = fs::read_to_string(self.directory.path().join("log"))?;
-                let tail: Vec<&str> = log.lines().rev().take(5).collect();
-                return Err(error.context(format!("kube-apiserver is not ready: {tail:?}")));
-            }
-            tokio::time::sleep(Duration::from_millis(200)).await;
-        }
-        Ok(())
-    }
-}
-
-impl Drop for Kubernetes {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-async fn ready(kubeconfig: &Kubeconfig) -> Result<()> {
-    Rest::connect(kubeconfig).await?.get("/readyz").await?;
-    Ok(())
 }
 
 fn version(program: &OsStr) -> Result<String> {
-    let output = Command::new(program).arg("--version").output();
-    let output = output.with_context(|| format!("cannot run {}", program.display()))?;
-    let text = String::from_utf8_lossy(&output.stdout);
+    let text = run(Command::new(program).arg("--version"))?;
     Ok(text.lines().next().unwrap_or_default().to_owned())
 }
 
 /// Returns the administrator's kubeconfig.
 fn create_certificates(directory: &Path, port: u16) -> Result<Kubeconfig> {
     for arguments in CERTIFICATES {
-        let output = Command::new("openssl")
-            .current_dir(directory)
-            .args(CERTIFICATE.split(' ').chain(arguments.split(' ')))
-            .output()
-            .context("cannot run openssl")?;
-        let errors = String::from_utf8_lossy(&output.stderr);
-        ensure!(output.status.success(), "openssl failed: {errors}");
+        let words = CERTIFICATE.split(' ').chain(arguments.split(' '));
+        run(Command::new("openssl").current_dir(directory).args(words))?;
     }
     let read = |name: &str| fs::read_to_string(directory.join(name));
     let admin = Credentials::from_pem("admin", read("admin.crt")?, read("admin.key")?)?;

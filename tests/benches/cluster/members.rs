@@ -5,7 +5,6 @@ use anyhow::{Context as _, Result, bail};
 use pontoon_client::Client;
 use pontoon_wire::pontoon::v1::{CreateTokenRequest, Role};
 use std::time::{Duration, Instant};
-use tempfile::TempDir;
 
 /// For joining and catching up, on a busy machine.
 const VOTING_TIMEOUT: Duration = Duration::from_secs(60);
@@ -13,8 +12,7 @@ const VOTING_TIMEOUT: Duration = Duration::from_secs(60);
 /// The servers of a cluster. Killed when dropped.
 #[derive(Debug)]
 pub struct Members {
-    servers: Vec<Server>,
-    directories: Vec<TempDir>,
+    pub servers: Vec<Server>,
 }
 
 impl Members {
@@ -25,46 +23,22 @@ impl Members {
 
     /// The same with more arguments for the founder.
     pub async fn start_with(count: usize, settings: &[&str]) -> Result<Self> {
-        let directory = server::directory()?;
-        let founder =
-            Server::start_with(Mode::Server, &directory, &[&PEERS, settings].concat()).await?;
+        let settings = [&PEERS, settings].concat();
+        let founder = Server::start_in(&server::directory()?, Mode::Server, &settings).await?;
         let url = founder.kubeconfig.server.clone();
         let client = founder.grpc()?;
-        let (mut servers, mut directories) = (vec![founder], vec![directory]);
+        let mut servers = vec![founder];
         while servers.len() < count {
-            let token = client
-                .create_token(CreateTokenRequest {
-                    role: Role::Server.into(),
-                    ..CreateTokenRequest::default()
-                })
-                .await?
-                .token;
-            let directory = server::directory()?;
+            let token = token(&client, Role::Server).await?;
             let more = [PEERS[0], PEERS[1], "--join", &url, "--token", &token];
-            servers.push(Server::start_with(Mode::Server, &directory, &more).await?);
-            directories.push(directory);
+            servers.push(Server::start_in(&server::directory()?, Mode::Server, &more).await?);
         }
         all_vote(&client, count).await?;
-        Ok(Self {
-            servers,
-            directories,
-        })
+        Ok(Self { servers })
     }
 
     pub fn pids(&self) -> Vec<u32> {
         self.servers.iter().map(Server::pid).collect()
-    }
-
-    pub fn server(&self, nth: usize) -> &Server {
-        &self.servers[nth]
-    }
-
-    /// See [`server::wait_for_backup`].
-    pub async fn wait_for_backups(&self) -> Result<()> {
-        for directory in &self.directories {
-            server::wait_for_backup(directory).await?;
-        }
-        Ok(())
     }
 
     /// Which server leads.
@@ -78,23 +52,19 @@ impl Members {
         bail!("no server leads")
     }
 
-    /// Ends a server without a word, as a crash does.
-    pub fn kill(&mut self, nth: usize) -> Result<()> {
-        self.servers[nth].kill()
-    }
-
-    /// Starts a killed server again.
-    pub async fn restart(&mut self, nth: usize) -> Result<()> {
-        self.servers[nth].restart(&self.directories[nth]).await
-    }
-
     /// Ends all of them as Ctrl-C does.
-    pub async fn stop(self) -> Result<()> {
-        for server in self.servers {
-            server.stop().await?;
-        }
-        Ok(())
+    pub fn stop(self) -> Result<()> {
+        self.servers.into_iter().try_for_each(Server::stop)
     }
+}
+
+/// A fresh token to join with.
+pub async fn token(client: &Client, role: Role) -> Result<String> {
+    let wanted = CreateTokenRequest {
+        role: role.into(),
+        ..CreateTokenRequest::default()
+    };
+    Ok(client.create_token(wanted).await?.token)
 }
 
 async fn all_vote(client: &Client, count: usize) -> Result<()> {

@@ -1,6 +1,6 @@
 //! Figures as people read them: a line when it is known, a table at the end.
 
-use crate::samples::Samples;
+use crate::{load::Load, samples::Samples};
 use std::fmt::Write as _;
 
 /// What a number counts.
@@ -68,15 +68,33 @@ impl Figure {
         }
     }
 
-    /// A time that was taken once.
-    pub fn once(name: String, took: std::time::Duration) -> Self {
-        let mut values = Samples::default();
-        values.add_duration(took);
+    /// Times in milliseconds.
+    pub fn times(name: impl Into<String>, values: Samples) -> Self {
         Self::new(name, Unit::Milliseconds, values)
     }
 
-    pub const fn aim(mut self, aim: f64) -> Self {
-        self.aim = Some(aim);
+    /// Counts in a second.
+    pub fn rates(name: impl Into<String>, values: Samples) -> Self {
+        Self::new(name, Unit::PerSecond, values)
+    }
+
+    /// The rates of a load, with its latencies.
+    pub fn of_load(name: impl Into<String>, load: Load) -> Self {
+        Self::rates(name, load.rates).latencies(load.latencies)
+    }
+
+    /// A value that was taken once.
+    pub fn one(name: impl Into<String>, unit: Unit, value: f64) -> Self {
+        Self::new(name, unit, Samples::one(value))
+    }
+
+    /// A time that was taken once.
+    pub fn once(name: String, took: std::time::Duration) -> Self {
+        Self::one(name, Unit::Milliseconds, took.as_secs_f64() * 1e3)
+    }
+
+    pub fn aim(mut self, aim: impl Into<Option<f64>>) -> Self {
+        self.aim = aim.into();
         self
     }
 

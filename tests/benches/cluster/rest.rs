@@ -129,6 +129,10 @@ impl Rest {
         self.call(Method::POST, path, body).await
     }
 
+    pub async fn create(&mut self, path: &str, object: &serde_json::Value) -> Result<Bytes> {
+        self.post(path, object.to_string().into()).await
+    }
+
     pub async fn delete(&mut self, path: &str) -> Result<Bytes> {
         self.call(Method::DELETE, path, Bytes::new()).await
     }

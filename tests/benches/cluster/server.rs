@@ -1,21 +1,22 @@
 //! The binary under test as a process, from its start to its end.
 
 use crate::rest::Rest;
-use anyhow::{Context as _, Result, bail, ensure};
-use nix::{
-    sys::signal::{Signal, kill},
-    unistd::Pid,
-};
+use anyhow::{Context as _, Result, ensure};
+use nix::sys::signal::Signal;
 use pontoon_client::{Client, Transport};
 use pontoon_identity::Kubeconfig;
+use pontoon_launcher::{Daemon, arguments, tail};
 use std::{
     fs,
     os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::Command,
+    sync::Arc,
     time::{Duration, Instant},
 };
 use tempfile::TempDir;
+
+pub use arguments::Mode;
 
 /// Between two looks at whether it is ready: short against what is measured.
 const LOOK: Duration = Duration::from_millis(2);
@@ -28,6 +29,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(40);
 
 /// For the first local backup, also under valgrind.
 const BACKUP_TIMEOUT: Duration = Duration::from_mins(3);
+
+pub const ANY_PORT: &str = "127.0.0.1:0";
 
 /// Clients connect from 127.0.0.1, and could take a port there while its server is down.
 pub const PEERS: [&str; 2] = ["--peer-listen", "127.0.0.2:0"];
@@ -57,125 +60,105 @@ pub fn built(name: &str) -> Result<PathBuf> {
     Ok(binary)
 }
 
-/// What to start.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
-    /// The control plane alone.
-    Server,
-    /// With a node that runs processes.
-    Dev,
-}
-
 /// A directory for one cluster's data, gone when dropped.
-pub fn directory() -> Result<TempDir> {
+pub fn directory() -> Result<Arc<TempDir>> {
     fs::create_dir_all(scratch())?;
-    Ok(tempfile::Builder::new()
-        .prefix("bench-")
-        .tempdir_in(scratch())?)
-}
-
-/// Waits for the local backup that a new server makes after a minute. The next one comes an hour
-/// later, so a load of seconds would pay for far more than its share.
-pub async fn wait_for_backup(directory: &TempDir) -> Result<()> {
-    let backups = directory.path().join("data/backups");
-    let written = async {
-        while !fs::read_dir(&backups).is_ok_and(|mut files| files.next().is_some()) {
-            tokio::time::sleep(Duration::from_millis(250)).await;
-        }
-    };
-    let waited = tokio::time::timeout(BACKUP_TIMEOUT, written).await;
-    waited.context("the server made no local backup")
+    Ok(Arc::new(TempDir::with_prefix_in("bench-", scratch())?))
 }
 
 /// A cluster that answers. Dropped without [`Server::stop`] it is killed, and may leave pods.
 #[derive(Debug)]
 pub struct Server {
-    child: Child,
+    daemon: Daemon,
     pub kubeconfig: Kubeconfig,
-    pub kubeconfig_path: PathBuf,
     /// From before the process existed until its API said that it was ready.
     pub ready: Duration,
     started: Instant,
+    directory: Arc<TempDir>,
 }
 
 impl Server {
-    /// Starts one in `directory` and waits until its API is ready.
-    pub async fn start(mode: Mode, directory: &TempDir) -> Result<Self> {
-        Self::start_with(mode, directory, &[]).await
+    /// Starts one in a fresh directory, and waits until its API is ready.
+    pub async fn start(mode: Mode) -> Result<Self> {
+        Self::start_in(&directory()?, mode, &[]).await
     }
 
-    /// The same with more arguments.
-    pub async fn start_with(mode: Mode, directory: &TempDir, more: &[&str]) -> Result<Self> {
-        Self::start_at(&binary()?, mode, directory, "127.0.0.1:0", more).await
+    /// The same in any directory, and with more arguments.
+    pub async fn start_in(directory: &Arc<TempDir>, mode: Mode, more: &[&str]) -> Result<Self> {
+        Self::start_command(Command::new(binary()?), mode, directory, ANY_PORT, more).await
     }
 
     /// Starts a killed server again, at its address.
-    pub async fn restart(&mut self, directory: &TempDir) -> Result<()> {
+    pub async fn restart(&mut self) -> Result<()> {
         let address = self.kubeconfig.server.replace("https://", "");
-        *self = Self::start_at(&binary()?, Mode::Server, directory, &address, &PEERS).await?;
+        let command = Command::new(binary()?);
+        *self =
+            Self::start_command(command, Mode::Server, &self.directory, &address, &PEERS).await?;
         Ok(())
     }
 
-    /// The same with any program, at any address.
-    pub async fn start_at(
-        program: &Path,
-        mode: Mode,
-        directory: &TempDir,
-        address: &str,
-        more: &[&str],
-    ) -> Result<Self> {
-        Self::start_command(Command::new(program), mode, directory, address, more).await
-    }
-
-    /// The same with a command whose last word is the program.
+    /// Starts a command whose last word is the program.
     pub async fn start_command(
         mut command: Command,
         mode: Mode,
-        directory: &TempDir,
+        directory: &Arc<TempDir>,
         address: &str,
         more: &[&str],
     ) -> Result<Self> {
         let data = directory.path().join("data");
-        let log_path = directory.path().join("log");
-        let log = fs::File::create(&log_path)?;
-        let kubeconfig_path = data.join("admin.kubeconfig");
+        let path = arguments::kubeconfig(&data);
         // One of an earlier start names a port that is gone.
-        let _ = fs::remove_file(&kubeconfig_path);
-        command
-            .arg(match mode {
-                Mode::Server => "server",
-                Mode::Dev => "dev",
-            })
-            .arg("--data-dir")
-            .arg(&data)
-            .args(["--listen", address])
-            .args(more)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .process_group(0);
+        let _ = fs::remove_file(&path);
+        command.args(arguments::serve(mode, &data, address, more));
         let started = Instant::now();
-        let mut child = command.spawn().context("the binary does not start")?;
-        match wait_ready(&mut child, &kubeconfig_path, started).await {
-            Ok(kubeconfig) => Ok(Self {
-                child,
-                kubeconfig,
-                kubeconfig_path,
-                ready: started.elapsed(),
-                started,
-            }),
-            Err(error) => {
-                let _ = child.kill();
-                let _ = child.wait();
-                let log = fs::read_to_string(&log_path).unwrap_or_default();
-                let tail: Vec<&str> = log.lines().rev().take(5).collect();
-                Err(error.context(format!("its last words: {tail:?}")))
-            }
-        }
+        let mut daemon = Daemon::spawn(command.process_group(0), directory.path().join("log"))?;
+        let read = || Ok(Kubeconfig::read(&path, None)?);
+        Ok(Self {
+            kubeconfig: wait_ready(&mut daemon, LOOK, read).await?,
+            ready: started.elapsed(),
+            daemon,
+            started,
+            directory: Arc::clone(directory),
+        })
     }
 
     pub fn pid(&self) -> u32 {
-        self.child.id()
+        self.daemon.pid().expect("a killed server is not measured")
+    }
+
+    /// The directory of its log and its data directory.
+    pub fn home(&self) -> &Path {
+        self.directory.path()
+    }
+
+    /// The CLI, as the administrator.
+    pub fn client(&self) -> Result<Command> {
+        let mut command = Command::new(binary()?);
+        command.env(
+            "KUBECONFIG",
+            arguments::kubeconfig(&self.home().join("data")),
+        );
+        Ok(command)
+    }
+
+    /// Runs the CLI in [`Server::home`], with words that hold no spaces.
+    pub fn pontoon(&self, words: &str) -> Result<String> {
+        let mut command = self.client()?;
+        command.args(words.split(' ')).current_dir(self.home());
+        Ok(pontoon_launcher::run(&mut command)?)
+    }
+
+    /// Waits for the local backup that a new server makes after a minute. The next one comes an hour
+    /// later, so a load of seconds would pay for far more than its share.
+    pub async fn wait_for_backup(&self) -> Result<()> {
+        let backups = self.home().join("data/backups");
+        let written = async {
+            while !fs::read_dir(&backups).is_ok_and(|mut files| files.next().is_some()) {
+                tokio::time::sleep(Duration::from_millis(250)).await;
+            }
+        };
+        let waited = tokio::time::timeout(BACKUP_TIMEOUT, written).await;
+        waited.context("the server made no local backup")
     }
 
     /// Since before the process existed.
@@ -193,31 +176,14 @@ impl Server {
     }
 
     /// Ends it without a word, as a crash does.
-    pub fn kill(&mut self) -> Result<()> {
-        self.child.kill()?;
-        self.child.wait()?;
-        Ok(())
+    pub fn kill(&mut self) {
+        self.daemon.kill();
     }
 
     /// Ends it as Ctrl-C does, with its pods.
-    pub async fn stop(mut self) -> Result<()> {
-        kill(Pid::from_raw(self.child.id().cast_signed()), Signal::SIGINT)?;
-        let deadline = Instant::now() + STOP_TIMEOUT;
-        while Instant::now() < deadline {
-            if self.child.try_wait()?.is_some() {
-                return Ok(());
-            }
-            tokio::time::sleep(LOOK).await;
-        }
-        bail!("it did not end within {STOP_TIMEOUT:?}")
-    }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        // Fails when it has ended, which is what is wanted.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
+    pub fn stop(mut self) -> Result<()> {
+        self.daemon.stop(Signal::SIGINT, STOP_TIMEOUT)?;
+        Ok(())
     }
 }
 
@@ -229,23 +195,26 @@ pub fn grpc(kubeconfig: &Kubeconfig) -> Result<Client> {
     )?))
 }
 
-async fn wait_ready(child: &mut Child, path: &Path, started: Instant) -> Result<Kubeconfig> {
-    let mut last = anyhow::anyhow!("no kubeconfig was written");
-    while started.elapsed() < READY_TIMEOUT {
-        if let Some(status) = child.try_wait()? {
-            bail!("it ended with {status}");
+/// Asks an API server again and again until it says that it is ready.
+pub async fn wait_ready(
+    daemon: &mut Daemon,
+    pause: Duration,
+    kubeconfig: impl Fn() -> Result<Kubeconfig>,
+) -> Result<Kubeconfig> {
+    let started = Instant::now();
+    loop {
+        daemon.check()?;
+        let asked = async {
+            let kubeconfig = kubeconfig()?;
+            Rest::connect(&kubeconfig).await?.get("/readyz").await?;
+            anyhow::Ok(kubeconfig)
+        };
+        let answer = asked.await;
+        if answer.is_ok() || started.elapsed() > READY_TIMEOUT {
+            let log = || tail(&daemon.log(), 5);
+            return answer
+                .with_context(|| format!("not ready within {READY_TIMEOUT:?}: {}", log()));
         }
-        match ready(path).await {
-            Ok(kubeconfig) => return Ok(kubeconfig),
-            Err(error) => last = error,
-        }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(pause).await;
     }
-    Err(last.context(format!("it was not ready within {READY_TIMEOUT:?}")))
-}
-
-async fn ready(path: &Path) -> Result<Kubeconfig> {
-    let kubeconfig = Kubeconfig::read(path, None)?;
-    Rest::connect(&kubeconfig).await?.get("/readyz").await?;
-    Ok(kubeconfig)
 }

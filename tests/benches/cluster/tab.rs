@@ -1,6 +1,6 @@
 //! `pontoon console`, and what a browser's tab says to it. Nothing is drawn.
 
-use crate::server::{self, Server};
+use crate::server::Server;
 use anyhow::{Context as _, Result, ensure};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use futures::{SinkExt as _, StreamExt as _};
@@ -45,9 +45,8 @@ enum Part {
 impl Tab {
     /// Starts a console and signs in. Its cache is empty.
     pub async fn start(server: &Server) -> Result<Self> {
-        let mut console = Command::new(server::binary()?)
+        let mut console = Command::from(server.client()?)
             .arg("console")
-            .env("KUBECONFIG", &server.kubeconfig_path)
             .stdout(Stdio::piped())
             .kill_on_drop(true)
             .spawn()?;

@@ -4,7 +4,7 @@
 //! backup, and then for the same time without one.
 
 use crate::figures::Effort;
-use crate::report::{Figure, Report, Unit};
+use crate::report::{Figure, Report};
 use crate::samples::Samples;
 use anyhow::{Result, ensure};
 use pontoon_tests::{Cluster, Database, Workload, binary, reported_pause};
@@ -16,10 +16,7 @@ const AIM_MILLISECONDS: f64 = 1_000.0;
 const PROBE_SECONDS: u32 = 120;
 
 pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    ensure!(
-        nix::unistd::geteuid().is_root(),
-        "volumes with a size need root"
-    );
+    crate::isolation::require_root()?;
     let (workload, size) = match effort.scale < Effort::FULL.scale {
         true => (Workload::Postgres, "10 MB"),
         false => (Workload::LargePostgres, "1 GB"),
@@ -28,7 +25,7 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         let [reported, during, without, whole] = back_up(effort, workload, class)?;
         let figure = |what: &str, samples: Samples| {
             let name = format!("busy PostgreSQL of {size} on {class}: {what}");
-            Figure::new(name, Unit::Milliseconds, samples)
+            Figure::times(name, samples)
         };
         report.add(&figure("reported pause", reported).aim(AIM_MILLISECONDS));
         report.add(&figure("longest gap between commits", during).aim(AIM_MILLISECONDS));

@@ -4,9 +4,10 @@
 //! are those of its commands, so they include the cluster's objects and the making of the volume.
 
 use crate::figures::Effort;
-use crate::report::{Figure, Report, Unit, number};
+use crate::report::{Figure, Report, number};
 use crate::samples::Samples;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
+use pontoon_launcher::{Error, finish, run};
 use pontoon_tests::{Cluster, binary};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -39,17 +40,14 @@ spec:
 const STEPS: [&str; 3] = ["first backup", "backup after 1 % changed", "restore"];
 
 pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    ensure!(
-        nix::unistd::geteuid().is_root(),
-        "volumes with a size need root"
-    );
+    crate::isolation::require_root()?;
     let mut samples: [(Samples, Samples); 3] = Default::default();
     for _ in 0..effort.repetitions {
         once(effort, &mut samples)?;
     }
     for (step, (ours, restic)) in STEPS.into_iter().zip(samples) {
         let name = format!("volume of {} MB: {step}", effort.of(1_000));
-        let figure = Figure::new(name, Unit::Milliseconds, ours).aim(restic.median());
+        let figure = Figure::times(name, ours).aim(restic.median());
         report.add(&figure.peer(format!("restic in this run: {}", number(restic.median()))));
     }
     Ok(())
@@ -73,7 +71,7 @@ fn once(effort: Effort, samples: &mut [(Samples, Samples); 3]) -> Result<()> {
             .env("RESTIC_PASSWORD", "words"))
     };
     let sync = |path: &Path| run(Command::new("sync").arg("--file-system").arg(path));
-    let mut both = |step: usize, words: &str, peer: &dyn Fn() -> Result<()>| {
+    let mut both = |step: usize, words: &str, peer: &dyn Fn() -> Result<String, Error>| {
         sync(&data).and(sync(home))?;
         let began = Instant::now();
         peer()?;
@@ -85,7 +83,7 @@ fn once(effort: Effort, samples: &mut [(Samples, Samples); 3]) -> Result<()> {
     };
     write(&data, effort, 100)?;
     both(0, "backup now --wait", &|| {
-        restic("init").and_then(|()| restic("backup ."))
+        restic("init").and_then(|_| restic("backup ."))
     })?;
     write(&data, effort, 1)?;
     both(1, "backup now --wait", &|| restic("backup ."))?;
@@ -93,17 +91,15 @@ fn once(effort: Effort, samples: &mut [(Samples, Samples); 3]) -> Result<()> {
     let restore = format!("restore latest --target {}", copy.display());
     // Pontoon's restore is durable when it ends.
     both(2, "restore pvc/data --as copy --yes", &|| {
-        restic(&restore).and_then(|()| sync(&copy))
+        restic(&restore).and_then(|_| sync(&copy))
     })
 }
 
 /// The directory of the cluster's one volume.
 fn volume(cluster: &Cluster) -> Result<PathBuf> {
-    let found = Command::new("find")
-        .arg(cluster.data_dir())
-        .args(["-path", "*/volumes/*/mount/data", "-print", "-quit"])
-        .output()?;
-    let path = String::from_utf8(found.stdout)?;
+    let tests = ["-path", "*/volumes/*/mount/data", "-print", "-quit"];
+    // Its exit code says nothing: the files of a running cluster come and go.
+    let path = finish(Command::new("find").arg(cluster.data_dir()).args(tests), "")?.stdout;
     Ok(path.lines().next().context("no volume is mounted")?.into())
 }
 
@@ -136,11 +132,5 @@ fn write(directory: &Path, effort: Effort, percent: usize) -> Result<()> {
             0,
         )?;
     }
-    Ok(())
-}
-
-fn run(command: &mut Command) -> Result<()> {
-    let output = command.output().with_context(|| format!("{command:?}"))?;
-    ensure!(output.status.success(), "{command:?}: {output:?}");
     Ok(())
 }

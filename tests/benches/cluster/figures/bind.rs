@@ -8,9 +8,9 @@
 use super::objects;
 use crate::{
     figures::Effort,
-    report::{Figure, Report, Unit},
+    report::{Figure, Report},
     samples::Samples,
-    server::{self, Mode, Server},
+    server::{Mode, Server},
 };
 use anyhow::{Context as _, Result};
 use futures::StreamExt as _;
@@ -29,45 +29,30 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let (mut times, mut rates, mut written) =
         (Samples::default(), Samples::default(), Samples::default());
     for _ in 0..effort.repetitions {
-        let directory = server::directory()?;
-        let server = Server::start(Mode::Server, &directory).await?;
+        let server = objects::cluster(Mode::Server).await?;
         let (nodes_written, bound) = once(&server, pods, nodes).await?;
         written.add_duration(nodes_written);
         times.add_duration(bound);
         rates.add(pods as f64 / bound.as_secs_f64());
-        server.stop().await?;
+        server.stop()?;
     }
     let name = format!("bind {pods} waiting pods on {nodes} hollow nodes, end to end");
-    report.add(&Figure::new(&name, Unit::Milliseconds, times).aim(500.0));
-    report.add(&Figure::new(
-        format!("{name}: rate"),
-        Unit::PerSecond,
-        rates,
-    ));
-    report.add(&Figure::new(
-        format!("of that, {nodes} nodes written"),
-        Unit::Milliseconds,
-        written,
-    ));
+    report.add(&Figure::times(&name, times).aim(500.0));
+    report.add(&Figure::rates(format!("{name}: rate"), rates));
+    let name = format!("of that, {nodes} nodes written");
+    report.add(&Figure::times(name, written));
     Ok(())
 }
 
 async fn once(server: &Server, pods: usize, nodes: usize) -> Result<(Duration, Duration)> {
-    let mut rest = server.rest().await?;
-    objects::namespace(&mut rest).await?;
     objects::pods(server, 0, pods).await?;
-    objects::quiet(&mut rest).await?;
     let client = server.grpc()?;
     let target = target::collection::<Pod>(objects::NAMESPACE);
-    let now = client
-        .list_page(&target, &Selection::default(), "")
-        .await?
-        .revision;
     let placed = Selection {
         fields: "spec.nodeName!=".to_owned(),
         ..Selection::default()
     };
-    let mut events = client.watch(&target, &placed, now).await?;
+    let mut events = objects::watch(&client, target, placed).await?;
     let start = Instant::now();
     let hollow = (0..nodes).map(|at| objects::hollow_node(&format!("hollow-{at:05}")));
     let (mut written, mut bound) = (Duration::ZERO, HashSet::new());
@@ -79,12 +64,8 @@ async fn once(server: &Server, pods: usize, nodes: usize) -> Result<(Duration, D
     let watch = async {
         while bound.len() < pods {
             let event = events.next().await.context("the watch ended")??;
-            bound.extend(
-                event
-                    .object
-                    .map(|object| object.name)
-                    .filter(|name| !name.is_empty()),
-            );
+            let name = event.object.map(|object| object.name);
+            bound.extend(name.filter(|name| !name.is_empty()));
         }
         anyhow::Ok(start.elapsed())
     };

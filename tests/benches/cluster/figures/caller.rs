@@ -95,10 +95,10 @@ async fn create_account(rest: &mut Rest) -> Result<String> {
         (format!("{rbac}/roles"), role),
         (format!("{rbac}/rolebindings"), binding),
     ] {
-        rest.post(&path, object.to_string().into()).await?;
+        rest.create(&path, &object).await?;
     }
     let path = objects::path(&format!("serviceaccounts/{NAME}/token"));
-    let answer = rest.post(&path, request.to_string().into()).await?;
+    let answer = rest.create(&path, &request).await?;
     let answer: Value = serde_json::from_slice(&answer)?;
     let token = answer["status"]["token"].as_str();
     Ok(token.context("an answer without a token")?.to_owned())

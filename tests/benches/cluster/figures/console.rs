@@ -3,16 +3,18 @@
 //!
 //! A cold page is the first that a new console shows. A warm page is the same one opened again.
 
-use super::footprint::{SETTLE, megabytes};
+use super::footprint::SETTLE;
 use super::hollow::Hollow;
-use super::scale::{self, REPLICAS, figure};
+use super::scale::{self, REPLICAS};
 use crate::figures::Effort;
 use crate::report::{Figure, Report, Unit};
-use crate::server::{self, Mode, Server};
+use crate::server::{self, ANY_PORT, Mode, Server};
+use crate::usage::megabytes;
 use crate::{samples::Samples, tab::Tab};
 use anyhow::{Result, ensure};
 use serde_json::json;
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// Each address, with a text that an error page lacks.
@@ -50,16 +52,10 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         if url == "/" {
             let bytes = tab.file_bytes().await? + tab.bytes;
             let what = format!("{name}: the first page until it is complete, with its files");
-            report.add(&figure(what, Unit::Bytes, bytes as f64).aim(100_000.0));
+            report.add(&Figure::one(what, Unit::Bytes, bytes as f64).aim(100_000.0));
         }
-        visit(
-            &mut tab,
-            page,
-            effort.samples,
-            &format!("{name}: {url}, warm"),
-            report,
-        )
-        .await?;
+        let what = format!("{name}: {url}, warm");
+        visit(&mut tab, page, effort.samples, &what, report).await?;
     }
     let mut tab = Tab::start(server).await?;
     for (url, prefix) in [("/r/pods", "listed"), ("/", "surveyed")] {
@@ -67,15 +63,12 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         tab.until(|page| page.complete).await?;
         let times = Box::pin(changes(server, &mut tab, prefix, effort)).await?;
         let what = format!("{name}: from a new broken pod to its message on {url}");
-        report.add(&Figure::new(what, Unit::Milliseconds, times).aim(500.0));
+        report.add(&Figure::times(what, times).aim(500.0));
     }
     for (field, when) in [("VmRSS", "after"), ("VmHWM", "at most, with")] {
         let what = format!("{name}: resident {when} these two pages");
-        report.add(&figure(
-            what,
-            Unit::Megabytes,
-            megabytes(tab.pid()?, field)?,
-        ));
+        let size = megabytes(tab.pid()?, field)?;
+        report.add(&Figure::one(what, Unit::Megabytes, size));
     }
     Ok(())
 }
@@ -106,7 +99,7 @@ async fn visit(
     for (what, values) in [("first answer", first), ("complete", complete)] {
         let needs_survey = (url, times, what) == ("/", 1, "complete");
         let aim = if needs_survey { 1_000.0 } else { 100.0 };
-        report.add(&Figure::new(format!("{name}, {what}"), Unit::Milliseconds, values).aim(aim));
+        report.add(&Figure::times(format!("{name}, {what}"), values).aim(aim));
     }
     Ok(())
 }
@@ -125,7 +118,7 @@ async fn changes(server: &Server, tab: &mut Tab, prefix: &str, effort: Effort) -
         let marks = [format!(">{name}<"), format!("Pod default/{name}")];
         let has_it = |html: &str| marks.iter().any(|mark| html.contains(mark));
         let (mut rest, began) = (server.rest().await?, Instant::now());
-        rest.post(path, pod.to_string().into()).await?;
+        rest.create(path, &pod).await?;
         tab.until(|page| has_it(&page.html)).await?;
         times.add_duration(began.elapsed());
         server
@@ -149,12 +142,10 @@ async fn idle(effort: Effort, report: &mut Report) -> Result<()> {
     for (other, program) in others {
         let without = resident(&program, &[], effort).await?;
         let more = on.median() - without.median();
-        report.add(&Figure::new(
-            format!("idle server, {other}"),
-            Unit::Megabytes,
-            without,
-        ));
-        report.add(&figure(format!("{name}: more than {other}"), Unit::Megabytes, more).aim(5.0));
+        let what = format!("idle server, {other}");
+        report.add(&Figure::new(what, Unit::Megabytes, without));
+        let what = format!("{name}: more than {other}");
+        report.add(&Figure::one(what, Unit::Megabytes, more).aim(5.0));
     }
     Ok(())
 }
@@ -162,12 +153,12 @@ async fn idle(effort: Effort, report: &mut Report) -> Result<()> {
 async fn resident(program: &Path, settings: &[&str], effort: Effort) -> Result<Samples> {
     let mut sizes = Samples::default();
     for _ in 0..effort.repetitions {
-        let directory = server::directory()?;
+        let (command, directory) = (Command::new(program), server::directory()?);
         let server =
-            Server::start_at(program, Mode::Server, &directory, "127.0.0.1:0", settings).await?;
+            Server::start_command(command, Mode::Server, &directory, ANY_PORT, settings).await?;
         tokio::time::sleep(SETTLE).await;
         sizes.add(megabytes(server.pid(), "VmRSS")?);
-        server.stop().await?;
+        server.stop()?;
     }
     Ok(sizes)
 }

@@ -3,8 +3,9 @@
 
 use crate::figures::Effort;
 use crate::report::{Figure, Report, Unit};
+use crate::samples::Samples;
 use crate::server;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use std::collections::BTreeMap;
 use std::process::Command;
 
@@ -16,30 +17,17 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     command.arg("--ground").arg(server::scratch());
     command.arg("--out").arg(server::scratch());
     command.args(["bench", &format!("--cuts={cuts}")]);
-    let output = command
-        .arg(format!("--overload-seconds={overload}"))
-        .output()?;
-    let complaint = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{complaint}");
-    let mut figures: BTreeMap<String, Vec<f64>> = serde_json::from_slice(&output.stdout)?;
-    let mistaken = format!("living nodes taken for dead in {overload} s with all cores overloaded");
-    for (key, name, unit, aim) in [
-        (
-            "lastFailure",
-            "from a node's power cut to the last failed request",
-            Unit::Milliseconds,
-            3_000.0,
-        ),
-        (
-            "fullReplicas",
-            "from a node's power cut to full replicas",
-            Unit::Milliseconds,
-            15_000.0,
-        ),
-        ("takenForDead", &mistaken, Unit::Count, 0.0),
-    ] {
-        let values = figures.remove(key).with_context(|| format!("no {key}"))?;
-        report.add(&Figure::new(name, unit, values.into_iter().collect()).aim(aim));
-    }
+    let output = pontoon_launcher::run(command.arg(format!("--overload-seconds={overload}")))?;
+    let mut figures: BTreeMap<String, Vec<f64>> = serde_json::from_str(&output)?;
+    let mut samples = |key: &str| {
+        let values = figures.remove(key).with_context(|| format!("no {key}"));
+        values.map(Samples::from_iter)
+    };
+    let name = "from a node's power cut to the last failed request";
+    report.add(&Figure::times(name, samples("lastFailure")?).aim(3_000.0));
+    let name = "from a node's power cut to full replicas";
+    report.add(&Figure::times(name, samples("fullReplicas")?).aim(15_000.0));
+    let name = format!("living nodes taken for dead in {overload} s with all cores overloaded");
+    report.add(&Figure::new(name, Unit::Count, samples("takenForDead")?).aim(0.0));
     Ok(())
 }

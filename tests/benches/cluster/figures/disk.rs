@@ -2,7 +2,7 @@
 
 use crate::{
     figures::Effort,
-    report::{Figure, Report, Unit},
+    report::{Figure, Report},
     samples::Samples,
     server,
 };
@@ -35,7 +35,7 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     })?;
     let bare = rates.median();
     let name = "bare append of 512 B and fdatasync, 1 writer";
-    report.add(&Figure::new(name, Unit::PerSecond, rates).latencies(latencies));
+    report.add(&Figure::rates(name, rates).latencies(latencies));
 
     // As a server has it: with entries sealed.
     let vault = Vault::in_memory(Keyring::generate()?)?;
@@ -48,14 +48,10 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let mut writer = Writer::new(&log);
     let (rates, latencies) = repeat(effort, || writer.append(1))?;
     let name = "the log: append of 512 B until durable, 1 writer";
-    report.add(
-        &Figure::new(name, Unit::PerSecond, rates)
-            .latencies(latencies)
-            .aim(bare),
-    );
+    report.add(&Figure::rates(name, rates).latencies(latencies).aim(bare));
     let (rates, latencies) = repeat(effort, || writer.append(IN_FLIGHT))?;
     let name = format!("the log: append of 512 B until durable, {IN_FLIGHT} at once");
-    report.add(&Figure::new(name, Unit::PerSecond, rates).latencies(latencies));
+    report.add(&Figure::rates(name, rates).latencies(latencies));
     Ok(())
 }
 

@@ -21,8 +21,8 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let label = "label namespace kube-system pontoon/node-encryption=wireguard";
     let _ = servers.pontoon(1, label.split(' ')).ok();
     let machines = [servers.namespace(), &other];
-    let (_first, one) = node_with_pod(&servers, machines[0], "one")?;
-    let (_second, two) = node_with_pod(&servers, machines[1], "two")?;
+    let (_first, one) = node_with_pod(&servers, machines[0], "one");
+    let (_second, two) = node_with_pod(&servers, machines[1], "two");
     let pods = [one, two];
     for (machine, Host(_, peer)) in machines.iter().zip(pods.iter().rev()) {
         shows(machine, "ip", "route show proto 112", "dev wg");

@@ -116,7 +116,7 @@ pub async fn fail_over(effort: Effort, report: &mut Report) -> Result<()> {
     let etcd = failover::measure::<Etcd>(repetitions).await?;
     let pontoon = failover::measure::<Members>(repetitions).await?;
     let name = "failover: from the leader's kill -9 to the next write acknowledged, three members";
-    let figure = Figure::new(name, Unit::Milliseconds, pontoon).aim(1_000.0);
+    let figure = Figure::times(name, pontoon).aim(1_000.0);
     report.add(&figure.peer(beside(&etcd, "ms")));
     Ok(())
 }
@@ -141,7 +141,7 @@ async fn all<C: Cluster>(members: usize, effort: Effort) -> Result<Measured> {
     cluster.settle().await?;
     let connections = connect(&cluster, members).await?;
     let measured = loads(&connections, &cluster.pids(), effort).await?;
-    cluster.stop().await?;
+    cluster.stop()?;
     Ok(measured)
 }
 
@@ -149,7 +149,7 @@ async fn only_writes<C: Cluster>(members: usize, effort: Effort) -> Result<Vec<W
     let cluster = C::start(members).await?;
     let connections = connect(&cluster, members).await?;
     let writes = write_loads(&SHAPES[2..], &connections, &cluster.pids(), effort).await?;
-    cluster.stop().await?;
+    cluster.stop()?;
     Ok(writes)
 }
 
@@ -258,15 +258,14 @@ fn tell_load(name: &str, times: Option<f64>, ours: Costly, theirs: &Costly, repo
         number(theirs.load.latencies.median()),
         number(theirs.load.latencies.percentile(99.0))
     );
-    let mut figure = Figure::new(name, Unit::PerSecond, ours.load.rates);
-    figure.aim = times.map(|times| times * theirs.load.rates.median());
-    report.add(&figure.latencies(ours.load.latencies).peer(peer));
+    let aim = times.map(|times| times * theirs.load.rates.median());
+    report.add(&Figure::of_load(name, ours.load).aim(aim).peer(peer));
     for (whose, ours, theirs) in [
         ("the servers", ours.servers, theirs.servers),
         ("the clients", ours.clients, theirs.clients),
     ] {
         let name = format!("{name}: processor time of {whose} for each");
-        let figure = Figure::new(name, Unit::Microseconds, Samples::one(ours));
+        let figure = Figure::one(name, Unit::Microseconds, ours);
         report.add(&figure.peer(format!("etcd {} µs", number(theirs))));
     }
 }
@@ -277,7 +276,7 @@ fn tell_writes(members: usize, pontoon: Vec<Writes>, etcd: Vec<Writes>, report: 
         let times = aim(false, members, ours.shape.0);
         tell_load(&name, times, ours.cost, &theirs.cost, report);
         let name = format!("{name}: bytes to the disk for each");
-        let figure = Figure::new(name, Unit::Bytes, Samples::one(ours.disk_bytes));
+        let figure = Figure::one(name, Unit::Bytes, ours.disk_bytes);
         report.add(&figure.peer(format!("etcd {} B", number(theirs.disk_bytes))));
     }
 }
@@ -295,11 +294,11 @@ fn tell(members: usize, pontoon: Measured, etcd: Measured, report: &mut Report) 
         number(etcd.delivery.percentile(99.0))
     );
     let name = format!("watch delivery to {WATCHERS} watchers, {of}, from sending the write");
-    report.add(&Figure::new(name, Unit::Milliseconds, pontoon.delivery).peer(peer));
+    report.add(&Figure::times(name, pontoon.delivery).peer(peer));
     let name = format!("resident after that, {of}, all together");
-    let figure = Figure::new(name, Unit::Megabytes, Samples::one(pontoon.resident));
+    let figure = Figure::one(name, Unit::Megabytes, pontoon.resident);
     report.add(&figure.peer(format!("etcd {} MB", number(etcd.resident))));
     let name = format!("bytes to the disk for each write, {of}, all client counts together");
-    let figure = Figure::new(name, Unit::Bytes, Samples::one(pontoon.bytes_per_write));
+    let figure = Figure::one(name, Unit::Bytes, pontoon.bytes_per_write);
     report.add(&figure.peer(format!("etcd {} B", number(etcd.bytes_per_write))));
 }

@@ -1,6 +1,7 @@
 //! The gateway beside nginx and HAProxy. All three pass requests of h2load to one backend, keep
 //! their connections to it, add the same headers, log nothing and have one worker for each core.
 
+use crate::usage::proportional_megabytes;
 use crate::{
     figures::Effort,
     report::{Figure, Report, Unit},
@@ -9,7 +10,8 @@ use crate::{
 };
 use anyhow::{Context as _, Result, ensure};
 use nix::sys::signal::{Signal, killpg};
-use nix::unistd::{Pid, getpgid, getppid};
+use nix::unistd::{Pid, getpgid};
+use pontoon_launcher::Error;
 use serde_json::json;
 use std::process::{Child, Command, Stdio};
 use std::{fs, path::Path};
@@ -75,18 +77,9 @@ impl Program {
              http {{ access_log off; keepalive_requests 1000000000; {http} }}"
         );
         fs::write(directory.join(name), config)?;
-        Self::start(
-            directory,
-            "nginx",
-            &[
-                "-e",
-                "stderr",
-                "-p",
-                &directory.to_string_lossy(),
-                "-c",
-                name,
-            ],
-        )
+        let prefix = directory.to_string_lossy();
+        let arguments = ["-e", "stderr", "-p", &prefix, "-c", name];
+        Self::start(directory, "nginx", &arguments)
     }
 
     fn group(&self) -> Pid {
@@ -102,12 +95,8 @@ impl Drop for Program {
 }
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    ensure!(
-        fs::read_link("/proc/self/ns/net")?
-            != fs::read_link(format!("/proc/{}/ns/net", getppid()))?,
-        "it needs root, for a network namespace of its own"
-    );
-    output("ip", &["address", "replace", BACKEND, "dev", "lo"])?;
+    crate::isolation::require_own_network()?;
+    output(&format!("ip address replace {BACKEND} dev lo"), &[])?;
     let scratch = server::directory()?;
     let directory = scratch.path();
     let made = rcgen::generate_simple_self_signed(["localhost".to_owned()])?;
@@ -123,7 +112,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let haproxy = Program::start(directory, "haproxy", &["-db", "-f", "haproxy"])?;
     // With IPv6, h2load would reach only this proxy by ::1.
     let ports = ["--gateway-ports=80=127.0.0.1:80,443=127.0.0.1:443"];
-    let server = Server::start_with(Mode::Dev, &scratch, &ports).await?;
+    let server = Server::start_in(&scratch, Mode::Dev, &ports).await?;
     let measured = async {
         declare(&server, &chain, &key).await?;
         compare("http", 80, effort, report)?;
@@ -131,7 +120,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         memory(directory, [nginx.group(), haproxy.group()], report)
     }
     .await;
-    measured.and(server.stop().await)
+    measured.and(server.stop())
 }
 
 async fn declare(server: &Server, chain: &str, key: &str) -> Result<()> {
@@ -171,11 +160,8 @@ async fn declare(server: &Server, chain: &str, key: &str) -> Result<()> {
     for (api, resource, mut object) in objects {
         object["apiVersion"] = json!(api.split_once('/').map(|(_, version)| version));
         object["metadata"]["name"] = json!("web");
-        rest.post(
-            &format!("/{api}/namespaces/default/{resource}"),
-            object.to_string().into(),
-        )
-        .await?;
+        let path = format!("/{api}/namespaces/default/{resource}");
+        rest.create(&path, &object).await?;
     }
     Ok(())
 }
@@ -184,18 +170,8 @@ async fn declare(server: &Server, chain: &str, key: &str) -> Result<()> {
 fn compare(scheme: &str, port: u16, effort: Effort, report: &mut Report) -> Result<()> {
     let urls = PROXIES.map(|(_, offset)| format!("{scheme}://localhost:{}/", port + offset));
     for url in &urls {
-        let page = output(
-            "curl",
-            &[
-                "-4fksS",
-                "--noproxy",
-                "*",
-                "--retry",
-                "5",
-                "--retry-all-errors",
-                url,
-            ],
-        )?;
+        let curl = "curl -4fksS --noproxy * --retry 5 --retry-all-errors";
+        let page = output(curl, &[url])?;
         ensure!(page.len() == 1024, "{url} does not lead to the backend");
     }
     let mut samples = PROXIES.map(|_| (Samples::default(), Samples::default()));
@@ -208,18 +184,9 @@ fn compare(scheme: &str, port: u16, effort: Effort, report: &mut Report) -> Resu
     }
     let aim = samples[0].0.median();
     for ((name, _), (rates, tails)) in PROXIES.into_iter().zip(samples) {
-        let mut rate = Figure::new(
-            format!("{name}, {scheme}: requests for 1 KiB, 64 connections"),
-            Unit::PerSecond,
-            rates,
-        );
-        rate.aim = (name == "Pontoon").then_some(aim);
-        report.add(&rate);
-        report.add(&Figure::new(
-            format!("{name}, {scheme}: p99"),
-            Unit::Milliseconds,
-            tails,
-        ));
+        let what = format!("{name}, {scheme}: requests for 1 KiB, 64 connections");
+        report.add(&Figure::rates(what, rates).aim((name == "Pontoon").then_some(aim)));
+        report.add(&Figure::times(format!("{name}, {scheme}: p99"), tails));
     }
     Ok(())
 }
@@ -233,18 +200,8 @@ fn load(url: &str, effort: Effort) -> Result<(f64, f64)> {
         format!("--log-file={}", log.path().display()),
     );
     // The handshakes fall into the warm-up.
-    let said = output(
-        "h2load",
-        &[
-            "--h1",
-            "-c64",
-            "--warm-up-time=1500ms",
-            "--tls13-ciphers=TLS_AES_128_GCM_SHA256",
-            &duration,
-            &file,
-            url,
-        ],
-    )?;
+    let h2load = "h2load --h1 -c64 --warm-up-time=1500ms --tls13-ciphers=TLS_AES_128_GCM_SHA256";
+    let said = output(h2load, &[&duration, &file, url])?;
     let mut times = Samples::default();
     for line in fs::read_to_string(log.path())?.lines() {
         let (_, micros) = line.rsplit_once('\t').context("h2load logs no times")?;
@@ -268,42 +225,24 @@ fn memory(directory: &Path, [nginx, haproxy]: [Pid; 2], report: &mut Report) -> 
         .find(|process| process.command.contains("__gateway"));
     let gateway = Pid::from_raw(gateway.context("no gateway runs")?.pid);
     for ((name, _), group) in PROXIES.into_iter().zip([nginx, haproxy, gateway]) {
-        let mut kibibytes = 0.0;
-        for process in &processes {
-            if getpgid(Some(Pid::from_raw(process.pid))) == Ok(group) {
-                let sizes = fs::read_to_string(format!("/proc/{}/smaps_rollup", process.pid))?;
-                kibibytes += field(&sizes, "Pss:")?.parse::<f64>()?;
-            }
-        }
-        let mut size = Samples::default();
-        size.add(kibibytes * 1024.0 / 1e6);
-        report.add(&Figure::new(
-            format!("{name}: memory after the load (PSS)"),
-            Unit::Megabytes,
-            size,
-        ));
+        let pids = processes.iter().map(|process| process.pid);
+        let members = pids.filter(|pid| getpgid(Some(Pid::from_raw(*pid))) == Ok(group));
+        let sizes = members.map(|pid| proportional_megabytes(pid.cast_unsigned()));
+        let size = sizes.sum::<Result<_>>()?;
+        let name = format!("{name}: memory after the load (PSS)");
+        report.add(&Figure::one(name, Unit::Megabytes, size));
     }
     Ok(())
 }
 
-fn field<'a>(text: &'a str, name: &str) -> Result<&'a str> {
-    let mut words = text.split_whitespace().skip_while(|word| *word != name);
-    words
-        .nth(1)
-        .with_context(|| format!("{name} is not in {text}"))
-}
-
-fn output(program: &str, arguments: &[&str]) -> Result<String> {
-    let done = Command::new(program)
-        .args(arguments)
-        .output()
-        .with_context(|| missing(program))?;
-    ensure!(
-        done.status.success(),
-        "{program}: {}",
-        String::from_utf8_lossy(&done.stderr)
-    );
-    Ok(String::from_utf8(done.stdout)?)
+/// Runs a line of words without spaces, with more arguments.
+fn output(line: &str, more: &[&str]) -> Result<String> {
+    let (program, words) = line.split_once(' ').unwrap_or((line, ""));
+    let mut command = Command::new(program);
+    match pontoon_launcher::run(command.args(words.split(' ')).args(more)) {
+        Err(error @ Error::Start { .. }) => Err(error).context(missing(program)),
+        output => Ok(output?),
+    }
 }
 
 fn missing(program: &str) -> String {

@@ -1,16 +1,18 @@
 //! A cluster of hollow nodes with agents.
 
 use super::objects;
-use crate::members::Members;
+use crate::members::{Members, token};
 use crate::server::{self, Server};
 use anyhow::{Context as _, Result};
 use futures::{StreamExt as _, TryStreamExt as _};
 use k8s_openapi::api::core::v1::Node;
-use pontoon_client::messages::{CreateTokenRequest, Role, Target};
+use pontoon_client::messages::{Role, Target};
 use pontoon_client::{Selection, target};
+use pontoon_launcher::{Daemon, arguments};
 use serde_json::Value;
 use std::collections::HashSet;
-use std::process::Stdio;
+use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 /// Long enough that a slow machine gives a worse figure, and no failed run.
@@ -18,11 +20,11 @@ pub const PATIENCE: Duration = Duration::from_secs(1800);
 
 /// Servers, and one process with all nodes.
 pub struct Hollow {
-    pub agents: tokio::process::Child,
+    pub agents: Daemon,
     pub members: Members,
     /// The server that is asked.
     pub asked: usize,
-    _directory: tempfile::TempDir,
+    _directory: std::sync::Arc<tempfile::TempDir>,
 }
 
 impl Hollow {
@@ -31,55 +33,29 @@ impl Hollow {
     }
 
     pub fn server(&self) -> &Server {
-        self.members.server(self.asked)
+        &self.members.servers[self.asked]
     }
 
     pub async fn start_with(servers: usize, nodes: usize) -> Result<Self> {
         let directory = server::directory()?;
         let members = Members::start_with(servers, &["--pod-cidr", "10.128.0.0/11"]).await?;
-        let server = members.server(0);
+        let server = &members.servers[0];
         let client = server.grpc()?;
-        let wanted = CreateTokenRequest {
-            role: Role::Agent.into(),
-            ..CreateTokenRequest::default()
-        };
-        let made = futures::stream::iter(0..nodes).map(|_| client.create_token(wanted.clone()));
-        let tokens: Vec<String> = made
-            .buffered(16)
-            .map_ok(|made| made.token)
-            .try_collect()
-            .await?;
+        let made = futures::stream::iter(0..nodes).map(|_| token(&client, Role::Agent));
+        let tokens: Vec<String> = made.buffered(16).try_collect().await?;
         std::fs::write(directory.path().join("tokens"), tokens.join("\n"))?;
-        let agents = tokio::process::Command::new(server::binary()?)
-            .args(["agent", "--runtime", "hollow", "--node-name", "node"])
-            .args([
-                "--nodes",
-                &nodes.to_string(),
-                "--server",
-                &server.kubeconfig.server,
-            ])
-            .args(["--token-file", "tokens", "--data-dir", "nodes"])
-            .current_dir(&directory)
-            .stdout(Stdio::null())
-            .stderr(std::fs::File::create(directory.path().join("nodes.log"))?)
-            .kill_on_drop(true)
-            .spawn()?;
+        let words = arguments::hollow_nodes(Path::new(""), nodes, &server.kubeconfig.server);
+        let mut command = Command::new(server::binary()?);
+        command.args(words).current_dir(directory.path());
+        let agents = Daemon::spawn(&mut command, directory.path().join("nodes.log"))?;
         let hollow = Self {
             agents,
             members,
             asked: 0,
             _directory: directory,
         };
-        let is_ready = |node: &Value| {
-            let mut conditions = node["status"]["conditions"]
-                .as_array()
-                .into_iter()
-                .flatten();
-            conditions.any(|one| one["type"] == "Ready" && one["status"] == "True")
-        };
-        hollow
-            .wait(&target::collection::<Node>(""), nodes, is_ready)
-            .await?;
+        let all = target::collection::<Node>("");
+        hollow.wait(&all, nodes, objects::is_ready).await?;
         let mut rest = hollow.server().rest().await?;
         objects::namespace(&mut rest).await?;
         objects::quiet(&mut rest).await?;

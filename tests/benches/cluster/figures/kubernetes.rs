@@ -13,8 +13,7 @@ use crate::{
     load::{self, Costly},
     report::{Figure, Report, Unit, number},
     rest::Rest,
-    samples::Samples,
-    server::{self, Mode, Server},
+    server::{Mode, Server},
 };
 use anyhow::{Context as _, Result};
 use serde_json::json;
@@ -59,7 +58,7 @@ pub async fn compare(effort: Effort, report: &mut Report) -> Result<()> {
             };
             let name = format!("{}: against Kubernetes", ours.speed.name);
             report.add(&ours.speed.peer(beside(&theirs.speed)));
-            report.add(&Figure::new(name, Unit::Speedup, Samples::one(ratio)).aim(aim));
+            report.add(&Figure::one(name, Unit::Speedup, ratio).aim(aim));
             report.add(&ours.cpu.peer(beside(&theirs.cpu)));
         }
     }
@@ -105,19 +104,18 @@ async fn create_namespace(rest: &mut Rest) -> Result<()> {
         (accounts.as_str(), "default"),
     ] {
         let object = json!({"metadata": {"name": name}});
-        rest.post(path, object.to_string().into()).await?;
+        rest.create(path, &object).await?;
     }
     Ok(())
 }
 
 async fn pontoon(identity: Identity, effort: Effort) -> Result<Vec<Row>> {
-    let directory = server::directory()?;
-    let server = Server::start(Mode::Server, &directory).await?;
-    server::wait_for_backup(&directory).await?;
+    let server = Server::start(Mode::Server).await?;
+    server.wait_for_backup().await?;
     let admin = Caller::administrator(vec![server.kubeconfig.clone()]);
     objects::namespace(&mut admin.rest().await?).await?;
     let rows = measure(&admin, &[server.pid()], identity, effort).await?;
-    server.stop().await?;
+    server.stop()?;
     Ok(rows)
 }
 
@@ -142,11 +140,11 @@ async fn measure(
         let clients = scenario.clients(&caller).await?;
         let Costly { load, servers, .. } = load::costly(clients, pids, effort).await?;
         let cpu = format!("{name}: CPU time of the servers for each");
-        let cpu = Figure::new(cpu, Unit::Microseconds, Samples::one(servers));
+        let cpu = Figure::one(cpu, Unit::Microseconds, servers);
         let speed = if matches!(scenario, Scenario::List | Scenario::Watch) {
-            Figure::new(name, Unit::Milliseconds, load.latencies)
+            Figure::times(name, load.latencies)
         } else {
-            Figure::new(name, Unit::PerSecond, load.rates).latencies(load.latencies)
+            Figure::of_load(name, load)
         };
         rows.push(Row { speed, cpu });
     }

@@ -32,7 +32,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     println!("dumps: {}", out.display());
     let mut callgrind = Callgrind::start().await?;
     // It would count for the scenario during which it runs.
-    callgrind.wait_for_backup().await?;
+    callgrind.server.wait_for_backup().await?;
     let admin = Caller::administrator(vec![callgrind.server.kubeconfig.clone()]);
     let pods = effort.of(PODS);
     objects::namespace(&mut admin.rest().await?).await?;

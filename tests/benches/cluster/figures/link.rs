@@ -3,9 +3,9 @@
 use super::Effort;
 use crate::report::{Figure, Report, Unit};
 use crate::samples::Samples;
-use anyhow::{Context as _, Result, anyhow, ensure};
-use nix::sched::{CloneFlags, setns};
-use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, eventually, mounts_below};
+use anyhow::Result;
+use pontoon_launcher::netns;
+use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, binary};
 use std::io::{self, Read as _, Write as _};
 use std::net::{IpAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
@@ -35,38 +35,27 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     other.run("nft", "add table ip cloud { chain in { type filter hook prerouting priority -300 ; iifname uplink ip saddr 10.0.0.0/8 drop ; } ; }");
     servers.start_at(1, "192.168.77.1:6443");
     let machines = [servers.namespace(), &other];
-    let (_first, one) = node_with_pod(&servers, machines[0], "one")?;
-    let (_second, two) = node_with_pod(&servers, machines[1], "two")?;
+    let (_first, one) = node_with_pod(&servers, machines[0], "one");
+    let (_second, two) = node_with_pod(&servers, machines[1], "two");
     let pods = [one, two];
     between("pods of two nodes, VXLAN", &pods, aim, effort, report)?;
     other.run("nft", "delete table ip cloud");
     for (machine, Host(_, peer)) in machines.iter().zip(pods.iter().rev()) {
         shows(machine, "ip", &format!("route get {peer}"), "dev uplink");
     }
-    between(
-        "pods of two nodes, plain routes",
-        &pods,
-        aim,
-        effort,
-        report,
-    )?;
-    apply(&servers, POLICY)?;
+    let name = "pods of two nodes, plain routes";
+    between(name, &pods, aim, effort, report)?;
+    let _ = servers.call(1, binary(), ["apply", "-f", "-"], POLICY).ok();
     for machine in machines {
         shows(machine, "nft", "list tables inet", "policy");
     }
-    between(
-        "pods of two nodes, plain routes and a network policy",
-        &pods,
-        aim,
-        effort,
-        report,
-    )
-    .map(drop)
+    let name = "pods of two nodes, plain routes and a network policy";
+    between(name, &pods, aim, effort, report).map(drop)
 }
 
 /// The machine of the servers and another one, with a link of 1 Gbit/s between them.
 pub(super) fn linked() -> Result<(Servers, NetworkNamespace, [Host; 2])> {
-    ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
+    crate::isolation::require_root()?;
     let (servers, other) = (Servers::new(), NetworkNamespace::new());
     servers.namespace().run(
         "ip",
@@ -90,14 +79,6 @@ fn shape(machine: &NetworkNamespace, number: u8) -> Host {
     Host(machine.path(), address)
 }
 
-fn apply(servers: &Servers, manifest: &str) -> Result<()> {
-    let path = servers.directory().join("manifest.yaml");
-    std::fs::write(&path, manifest)?;
-    let applied = servers.pontoon(1, ["apply", "-f", &path.to_string_lossy()]);
-    ensure!(applied.code == 0, "{applied:?}");
-    Ok(())
-}
-
 pub(super) fn shows(machine: &NetworkNamespace, program: &str, words: &str, expected: &str) {
     pontoon_tests::eventually_within(Duration::from_secs(90), expected, || {
         let shown = machine.run(program, words);
@@ -109,7 +90,7 @@ pub(super) fn node_with_pod(
     servers: &Servers,
     machine: &NetworkNamespace,
     name: &str,
-) -> Result<(AgentProcess, Host)> {
+) -> (AgentProcess, Host) {
     let joining = [
         "--server",
         "https://192.168.77.1:6443",
@@ -117,24 +98,8 @@ pub(super) fn node_with_pod(
         &servers.token(1, "agent"),
     ];
     let agent = AgentProcess::start_on(machine, servers, name, &joining);
-    let pod = serde_json::json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
-        "spec": {"nodeName": name, "containers": [{"name": "main", "image": "host", "command": ["sleep", "600"]}]},
-    });
-    apply(servers, &pod.to_string())?;
-    let address = eventually("the pod has an address", || {
-        let shown = servers
-            .pontoon(1, ["get", "pod", name, "-o=jsonpath={.status.podIP}"])
-            .ok();
-        shown.trim().parse().map_err(|_| shown)
-    });
-    let network = mounts_below(&agent.data_dir())
-        .into_iter()
-        .find(|mount| mount.contains("/netns/"));
-    Ok((
-        agent,
-        Host(network.context("the pod has no network")?.into(), address),
-    ))
+    let (network, address) = agent.run_pod(servers);
+    (agent, Host(network, address))
 }
 
 /// Returns the throughput.
@@ -146,32 +111,18 @@ pub(super) fn between(
     report: &mut Report,
 ) -> Result<f64> {
     let trips = round_trips(connect(places)?, effort)?;
-    report.add(&Figure::new(
-        format!("{name}: round trip of one byte"),
-        Unit::Microseconds,
-        trips,
-    ));
+    let what = format!("{name}: round trip of one byte");
+    report.add(&Figure::new(what, Unit::Microseconds, trips));
     let rates = megabits(connect(places)?, effort)?;
-    let mut figure = Figure::new(
-        format!("{name}: megabits of one TCP stream"),
-        Unit::PerSecond,
-        rates,
-    );
-    figure.aim = aim;
+    let figure = Figure::rates(format!("{name}: megabits of one TCP stream"), rates).aim(aim);
     report.add(&figure);
     Ok(figure.values.median())
 }
 
 fn connect([from, to]: &[Host; 2]) -> Result<[TcpStream; 2]> {
-    let both = || {
-        setns(std::fs::File::open(&to.0)?, CloneFlags::CLONE_NEWNET)?;
-        let listener = TcpListener::bind((to.1, 0))?;
-        setns(std::fs::File::open(&from.0)?, CloneFlags::CLONE_NEWNET)?;
-        let client = TcpStream::connect(listener.local_addr()?)?;
-        Ok([client, listener.accept()?.0])
-    };
-    std::thread::scope(|scope| scope.spawn(both).join())
-        .map_err(|_| anyhow!("connecting panicked"))?
+    let listener = netns::inside(&to.0, || TcpListener::bind((to.1, 0)))?;
+    let client = netns::inside(&from.0, || TcpStream::connect(listener.local_addr()?))?;
+    Ok([client, listener.accept()?.0])
 }
 
 /// One thread is both ends, so the time is the kernel's work, and no thread has to wake up.

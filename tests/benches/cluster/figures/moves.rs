@@ -1,7 +1,7 @@
 //! How long clients cannot connect to an address when its holder dies.
 
 use crate::figures::Effort;
-use crate::report::{Figure, Report, Unit};
+use crate::report::{Figure, Report};
 use crate::samples::Samples;
 use anyhow::{Result, ensure};
 use pontoon_tests::Lan;
@@ -14,12 +14,8 @@ const ADDRESS: &str = "192.168.78.200";
 const RECOVERY: Duration = Duration::from_secs(2);
 
 pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    ensure!(
-        nix::unistd::geteuid().is_root(),
-        "machines in namespaces need root"
-    );
-    let mut add =
-        |name, gaps| report.add(&Figure::new(name, Unit::Milliseconds, gaps).aim(1_000.0));
+    crate::isolation::require_root()?;
+    let mut add = |name, gaps| report.add(&Figure::times(name, gaps).aim(1_000.0));
     let rounds = effort.repetitions * 2;
     let (lan, mut gaps) = (Lan::of_nodes(), Samples::default());
     lan.apply(include_str!("../../../testdata/balanced.yaml"));

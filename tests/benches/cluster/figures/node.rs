@@ -1,11 +1,12 @@
 //! What a node costs without pods and with 110, beside containerd alone with as many containers.
 
-use super::footprint::{SETTLE, megabytes, processor_time, size_in};
+use super::footprint::SETTLE;
 use super::pods::{self, Workload};
-use super::runtimes::{IMAGE, image_archive, join, pontoon, remove_pods};
+use super::runtimes::{IMAGE, image_archive, join, remove_pods};
 use super::{Effort, objects};
 use crate::report::{Figure, Report, Unit};
 use crate::server::{self, Mode, Server};
+use crate::usage::{megabytes, proportional_megabytes, time_with_children};
 use anyhow::{Context as _, Result};
 use pontoon_tests::{Engines, processes_of, root};
 use std::collections::BTreeSet;
@@ -22,38 +23,27 @@ pub async fn measure(runtime: &'static str, effort: Effort, report: &mut Report)
     let directory = server::directory()?;
     let place = directory.path();
     image_archive(place)?;
-    let server = Server::start(Mode::Server, &directory).await?;
-    let agent = join(&server, &engines, runtime, place)?;
-    let (pid, count) = (agent.0.id(), effort.of(PODS));
+    let server = Server::start_in(&directory, Mode::Server, &[]).await?;
+    let agent = join(&server, &engines, runtime)?;
+    let (pid, count) = (agent.pid().context("no agent runs")?, effort.of(PODS));
     objects::namespace(&mut server.rest().await?).await?;
     tokio::time::sleep(SETTLE).await;
-    report.add(
-        &one(
-            format!("agent with the {runtime} runtime: resident, idle"),
-            Unit::Megabytes,
-            megabytes(pid, "VmRSS")?,
-        )
-        .aim(30.0),
-    );
-    pontoon(place, "image load hello.tar")?;
+    let resident =
+        |name: String| anyhow::Ok(Figure::one(name, Unit::Megabytes, megabytes(pid, "VmRSS")?));
+    let name = format!("agent with the {runtime} runtime: resident, idle");
+    report.add(&resident(name)?.aim(30.0));
+    server.pontoon("image load hello.tar")?;
     let measured = async {
         let name = format!("{count} pods, {runtime} runtime");
+        let workload = Workload {
+            runtime,
+            image: IMAGE,
+            aim: None,
+        };
         let begun = Instant::now();
-        pods::at_once(
-            &server,
-            &server.grpc()?,
-            Workload {
-                runtime,
-                image: IMAGE,
-                aim: None,
-            },
-            count,
-            report,
-        )
-        .await?;
-        let mut ready = Figure::once(format!("{name}: all Ready"), begun.elapsed());
-        ready.aim = (runtime == "process").then_some(15_000.0);
-        report.add(&ready);
+        pods::at_once(&server, &server.grpc()?, workload, count, report).await?;
+        let ready = Figure::once(format!("{name}: all Ready"), begun.elapsed());
+        report.add(&ready.aim((runtime == "process").then_some(15_000.0)));
         let mut all = supervisors(place);
         all.remove(&server.pid());
         if runtime == "containerd" {
@@ -61,21 +51,15 @@ pub async fn measure(runtime: &'static str, effort: Effort, report: &mut Report)
         }
         let alone = [pid].into();
         let (own, whole) = tokio::join!(load(&alone, effort), load(&all, effort));
-        report.add(
-            &one(
-                format!("{name}: agent, resident"),
-                Unit::Megabytes,
-                megabytes(pid, "VmRSS")?,
-            )
-            .aim(60.0),
-        );
-        report.add(&one(format!("{name}: agent, processor time"), Unit::Percent, own).aim(2.0));
+        report.add(&resident(format!("{name}: agent, resident"))?.aim(60.0));
+        let what = format!("{name}: agent, processor time");
+        report.add(&Figure::one(what, Unit::Percent, own).aim(2.0));
         together(&name, &all, whole, report)
     };
     let measured = measured.await;
-    remove_pods(place)?;
+    remove_pods(&server)?;
     drop(agent);
-    server.stop().await.and(measured)
+    server.stop().and(measured)
 }
 
 pub async fn containerd_alone(effort: Effort, report: &mut Report) -> Result<()> {
@@ -125,7 +109,7 @@ fn supervisors(directory: &Path) -> BTreeSet<u32> {
 async fn load(pids: &BTreeSet<u32>, effort: Effort) -> f64 {
     let used = || {
         pids.iter()
-            .filter_map(|pid| processor_time(*pid).ok())
+            .filter_map(|pid| time_with_children(*pid).ok())
             .map(|time| time.as_secs_f64())
             .sum::<f64>()
     };
@@ -139,19 +123,12 @@ async fn load(pids: &BTreeSet<u32>, effort: Effort) -> f64 {
 fn together(name: &str, pids: &BTreeSet<u32>, load: f64, report: &mut Report) -> Result<()> {
     let shares: Vec<f64> = pids
         .iter()
-        .filter_map(|pid| size_in(*pid, "smaps_rollup", "Pss").ok())
+        .filter_map(|pid| proportional_megabytes(*pid).ok())
         .collect();
     anyhow::ensure!(!shares.is_empty(), "no process was found");
     let name = format!("{name}: all {} processes beside the programs", shares.len());
-    report.add(&one(
-        format!("{name}, memory (PSS)"),
-        Unit::Megabytes,
-        shares.iter().sum(),
-    ));
-    report.add(&one(format!("{name}, processor time"), Unit::Percent, load));
+    let what = format!("{name}, memory (PSS)");
+    report.add(&Figure::one(what, Unit::Megabytes, shares.iter().sum()));
+    report.add(&Figure::one(name + ", processor time", Unit::Percent, load));
     Ok(())
-}
-
-fn one(name: String, unit: Unit, value: f64) -> Figure {
-    Figure::new(name, unit, [value].into_iter().collect())
 }

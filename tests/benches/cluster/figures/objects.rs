@@ -1,8 +1,12 @@
 //! The objects that figures are about, and getting many of them into a cluster.
 
-use crate::{rest::Rest, server::Server};
+use crate::rest::Rest;
+use crate::server::{Mode, Server};
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
+use futures::Stream;
+use pontoon_client::messages::{Target, WatchEvent};
+use pontoon_client::{Client, ClientError, Selection};
 use pontoon_wire::pontoon::v1::WriteOptions;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -85,12 +89,49 @@ pub fn hollow_node(name: &str) -> Value {
     })
 }
 
+/// Whether a pod or a node has the condition `Ready`.
+pub fn is_ready(object: &Value) -> bool {
+    let conditions = object["status"]["conditions"].as_array();
+    let mut conditions = conditions.into_iter().flatten();
+    conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+}
+
+/// The revision of a list, from which a watch gets only future events.
+pub async fn revision(rest: &mut Rest, path: &str) -> Result<String> {
+    let list: Value = serde_json::from_slice(&rest.get(path).await?)?;
+    let revision = list["metadata"]["resourceVersion"].as_str();
+    Ok(revision.context("a list has a revision")?.to_owned())
+}
+
+/// The events of a watch by gRPC.
+pub trait Events: Stream<Item = Result<WatchEvent, ClientError>> + Send + Unpin {}
+impl<S: Stream<Item = Result<WatchEvent, ClientError>> + Send + Unpin> Events for S {}
+
+/// The future events of a collection.
+pub async fn watch(
+    client: &Client,
+    target: Target,
+    selection: Selection,
+) -> Result<impl Events + use<>> {
+    let now = client.list_page(&target, &Selection::default(), "").await?;
+    Ok(client.watch(&target, &selection, now.revision).await?)
+}
+
+/// A fresh cluster with [`NAMESPACE`]. Its node is Ready, if it has one.
+pub async fn cluster(mode: Mode) -> Result<Server> {
+    let server = Server::start(mode).await?;
+    if mode == Mode::Dev {
+        super::start::node_ready(&server).await?;
+    }
+    namespace(&mut server.rest().await?).await?;
+    Ok(server)
+}
+
 /// The namespace, and the ServiceAccount that every namespace gets.
 pub async fn namespace(rest: &mut Rest) -> Result<()> {
     let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}});
-    rest.post("/api/v1/namespaces", object.to_string().into())
-        .await?;
-    let account = format!("/api/v1/namespaces/{NAMESPACE}/serviceaccounts/default");
+    rest.create("/api/v1/namespaces", &object).await?;
+    let account = path("serviceaccounts/default");
     let start = Instant::now();
     while rest.get(&account).await.is_err() && start.elapsed() < QUIET_TIMEOUT {
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -114,13 +155,11 @@ pub async fn apply(server: &Server, objects: impl IntoIterator<Item = Value>) ->
     Ok(())
 }
 
-/// `count` pods that no node will take, as there is none.
+/// Makes `count` pods that no node will take, as there is none, and waits until all is [`quiet`].
 pub async fn pods(server: &Server, from: usize, count: usize) -> Result<()> {
-    apply(
-        server,
-        (from..from + count).map(|at| pod(&format!("pod-{at:06}"))),
-    )
-    .await
+    let pods = (from..from + count).map(|at| pod(&format!("pod-{at:06}")));
+    apply(server, pods).await?;
+    quiet(&mut server.rest().await?).await
 }
 
 /// Waits until the cluster writes nothing of its own accord.
@@ -128,12 +167,9 @@ pub async fn quiet(rest: &mut Rest) -> Result<()> {
     let start = Instant::now();
     let (mut revision, mut since) = (String::new(), Instant::now());
     while since.elapsed() < QUIET && start.elapsed() < QUIET_TIMEOUT {
-        let list: Value = serde_json::from_slice(&rest.get("/api/v1/namespaces").await?)?;
-        let seen = list["metadata"]["resourceVersion"]
-            .as_str()
-            .context("a list has a revision")?;
+        let seen = self::revision(rest, "/api/v1/namespaces").await?;
         if seen != revision {
-            (revision, since) = (seen.to_owned(), Instant::now());
+            (revision, since) = (seen, Instant::now());
         }
         tokio::time::sleep(Duration::from_millis(100)).await;
     }

@@ -1,9 +1,9 @@
 //! From creating a pod to seeing it Ready, on the process runtime.
 
-use super::{objects, start};
+use super::objects::{self, Events};
 use crate::{
     figures::Effort,
-    report::{Figure, Report, Unit},
+    report::{Figure, Report},
     rest::Rest,
     samples::Samples,
     server::{self, Mode, Server},
@@ -11,6 +11,7 @@ use crate::{
 use anyhow::{Context as _, Result};
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_client::messages::{Object, WatchEvent, watch_event::Type};
 use pontoon_client::{Client, Selection, target};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -50,24 +51,18 @@ impl std::fmt::Display for Workload {
 }
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    let directory = server::directory()?;
-    let server = Server::start(Mode::Dev, &directory).await?;
-    start::node_ready(&server).await?;
+    let server = objects::cluster(Mode::Dev).await?;
     let mut rest = server.rest().await?;
-    objects::namespace(&mut rest).await?;
     objects::quiet(&mut rest).await?;
     let client = server.grpc()?;
-    let measured = singly(&mut rest, &client, HOST, effort, report).await;
-    let measured = match measured {
-        Ok(()) => after_listen(&mut rest, &client, effort, report).await,
-        failed => failed,
+    let measured = async {
+        singly(&mut rest, &client, HOST, effort, report).await?;
+        after_listen(&mut rest, &client, effort, report).await?;
+        at_once(&server, &client, HOST, effort.of(BURST), report).await
     };
-    let measured = match measured {
-        Ok(()) => at_once(&server, &client, HOST, effort.of(BURST), report).await,
-        failed => failed,
-    };
+    let measured = measured.await;
     // Its pods end with it, whatever was measured.
-    server.stop().await?;
+    server.stop()?;
     measured
 }
 
@@ -92,47 +87,24 @@ pub async fn singly(
     effort: Effort,
     report: &mut Report,
 ) -> Result<()> {
-    let path = format!("/api/v1/namespaces/{}/pods", objects::NAMESPACE);
     let (mut up, mut down) = (Samples::default(), Samples::default());
     for at in 0..effort.samples * 2 + WARM_UP {
         let name = format!("single-{at:04}");
-        let target = target::collection::<Pod>(objects::NAMESPACE);
-        let revision = client
-            .list_page(&target, &Selection::default(), "")
-            .await?
-            .revision;
-        let mut events = client
-            .watch(&target, &Selection::default(), revision)
-            .await?;
+        let mut events = watch(client).await?;
         let created = Instant::now();
-        rest.post(&path, sleeper(&name, workload).to_string().into())
-            .await?;
-        wait(&mut events, |event| {
-            event
-                .object
-                .as_ref()
-                .is_some_and(|pod| pod.name == name && ready(&pod.json))
-        })
-        .await?;
-        let took = created.elapsed();
-        let deleted = Instant::now();
-        rest.delete(&format!("{path}/{name}")).await?;
-        let gone = i32::from(pontoon_wire::pontoon::v1::watch_event::Type::Deleted);
-        wait(&mut events, |event| event.r#type == gone).await?;
+        create(rest, &mut events, &sleeper(&name, workload)).await?;
+        let (took, deleted) = (created.elapsed(), Instant::now());
+        delete(rest, &mut events, &name).await?;
         if at >= WARM_UP {
             up.add_duration(took);
             down.add_duration(deleted.elapsed());
         }
     }
-    let mut figure = Figure::new(
-        format!("pod from create to seen Ready, {workload}, one at a time"),
-        Unit::Milliseconds,
-        up.clone(),
-    );
-    figure.aim = workload.aim;
+    let name = format!("pod from create to seen Ready, {workload}, one at a time");
+    let figure = Figure::times(name, up.clone()).aim(workload.aim);
     report.add(&figure.latencies(up));
     let name = format!("pod from delete (no grace) to seen gone, {workload}, one at a time");
-    report.add(&Figure::new(name, Unit::Milliseconds, down));
+    report.add(&Figure::times(name, down));
     Ok(())
 }
 
@@ -154,7 +126,6 @@ async fn after_listen(
     effort: Effort,
     report: &mut Report,
 ) -> Result<()> {
-    let path = format!("/api/v1/namespaces/{}/pods", objects::NAMESPACE);
     let (directory, mut times) = (server::directory()?, Samples::default());
     for at in 0..effort.samples {
         let name = format!("listener-{at:04}");
@@ -165,29 +136,17 @@ async fn after_listen(
         let container = &mut pod["spec"]["containers"][0];
         container["command"] = json!(["python3", "-c", LISTENER, delay, file]);
         container["readinessProbe"] = json!({"tcpSocket": {"port": 8080}});
-        let (target, all) = (
-            target::collection::<Pod>(objects::NAMESPACE),
-            Selection::default(),
-        );
-        let revision = client.list_page(&target, &all, "").await?.revision;
-        let mut events = client.watch(&target, &all, revision).await?;
-        rest.post(&path, pod.to_string().into()).await?;
-        wait(&mut events, |event| {
-            let pod = event.object.as_ref();
-            pod.is_some_and(|pod| pod.name == name && ready(&pod.json))
-        })
-        .await?;
+        let mut events = watch(client).await?;
+        create(rest, &mut events, &pod).await?;
         let seen = jiff::Timestamp::now();
-        rest.delete(&format!("{path}/{name}")).await?;
-        let gone = i32::from(pontoon_wire::pontoon::v1::watch_event::Type::Deleted);
-        wait(&mut events, |event| event.r#type == gone).await?;
+        delete(rest, &mut events, &name).await?;
         let written = std::fs::read_to_string(&file).context("the program wrote no time")?;
         let listened = jiff::Timestamp::from_nanosecond(written.parse()?)?;
         times.add(seen.duration_since(listened).as_millis_f64());
     }
     let name = "pod from its program's listen to seen Ready, with a default probe";
     report.add(
-        &Figure::new(name, Unit::Milliseconds, times.clone())
+        &Figure::times(name, times.clone())
             .aim(200.0)
             .latencies(times),
     );
@@ -202,23 +161,13 @@ pub async fn at_once(
     pods: usize,
     report: &mut Report,
 ) -> Result<()> {
-    let target = target::collection::<Pod>(objects::NAMESPACE);
-    let revision = client
-        .list_page(&target, &Selection::default(), "")
-        .await?
-        .revision;
-    let mut events = client
-        .watch(&target, &Selection::default(), revision)
-        .await?;
+    let mut events = watch(client).await?;
     let created = Instant::now();
-    objects::apply(
-        server,
-        (0..pods).map(|at| sleeper(&format!("burst-{at:04}"), workload)),
-    )
-    .await?;
+    let burst = (0..pods).map(|at| sleeper(&format!("burst-{at:04}"), workload));
+    objects::apply(server, burst).await?;
     let (mut seen, mut times) = (std::collections::HashSet::new(), Samples::default());
     wait(&mut events, |event| {
-        if let Some(pod) = event.object.as_ref().filter(|pod| ready(&pod.json))
+        if let Some(pod) = event.object.as_ref().filter(|pod| is_ready(pod))
             && seen.insert(pod.name.clone())
         {
             times.add_duration(created.elapsed());
@@ -229,16 +178,29 @@ pub async fn at_once(
     let name = format!(
         "{pods} pods in one transaction on one node, {workload}: each from create to seen Ready"
     );
-    report.add(&Figure::new(name, Unit::Milliseconds, times.clone()).latencies(times));
+    report.add(&Figure::times(name, times.clone()).latencies(times));
     Ok(())
 }
 
-type Event = pontoon_wire::pontoon::v1::WatchEvent;
+async fn watch(client: &Client) -> Result<impl Events + use<>> {
+    let pods = target::collection::<Pod>(objects::NAMESPACE);
+    objects::watch(client, pods, Selection::default()).await
+}
 
-async fn wait(
-    events: &mut (impl futures::Stream<Item = Result<Event, pontoon_client::ClientError>> + Unpin),
-    mut until: impl FnMut(&Event) -> bool,
-) -> Result<()> {
+/// Returns when the pod is seen Ready.
+async fn create(rest: &mut Rest, events: &mut impl Events, pod: &Value) -> Result<()> {
+    rest.create(&objects::path("pods"), pod).await?;
+    let is_it = |seen: &Object| pod["metadata"]["name"] == seen.name && is_ready(seen);
+    wait(events, |event| event.object.as_ref().is_some_and(is_it)).await
+}
+
+/// Returns when the pod is seen gone.
+async fn delete(rest: &mut Rest, events: &mut impl Events, name: &str) -> Result<()> {
+    rest.delete(&objects::path(&format!("pods/{name}"))).await?;
+    wait(events, |event| event.r#type() == Type::Deleted).await
+}
+
+async fn wait(events: &mut impl Events, mut until: impl FnMut(&WatchEvent) -> bool) -> Result<()> {
     let wait = async {
         loop {
             let event = events.next().await.context("the watch ended")??;
@@ -252,10 +214,6 @@ async fn wait(
         .context("a pod did not come or go in time")?
 }
 
-fn ready(pod: &[u8]) -> bool {
-    let Ok(pod) = serde_json::from_slice::<Value>(pod) else {
-        return false;
-    };
-    let mut conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
-    conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+fn is_ready(pod: &Object) -> bool {
+    serde_json::from_slice(&pod.json).is_ok_and(|pod| objects::is_ready(&pod))
 }

@@ -1,15 +1,17 @@
 //! Pulling and unpacking an image from a registry on this machine, beside `ctr image pull`.
 
 use super::Effort;
-use super::runtimes::{Daemon, join, pontoon};
-use crate::report::{Figure, Report, Unit};
+use super::runtimes::join;
+use crate::report::{Figure, Report};
 use crate::samples::Samples;
 use crate::server::{Mode, Server};
-use anyhow::{Result, ensure};
+use anyhow::Result;
+use pontoon_launcher::{Daemon, run};
 use pontoon_tests::{Engines, eventually, root};
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::sync::Arc;
 use std::time::Instant;
 
 const REGISTRY: &str = "127.0.0.1:5000";
@@ -27,11 +29,11 @@ sync --file-system .
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let engines = Engines::start(&root());
     // On the file system that containerd has.
-    let directory = tempfile::tempdir()?;
+    let directory = Arc::new(tempfile::tempdir()?);
     let place = directory.path();
     let _registry = registry(place)?;
-    let server = Server::start(Mode::Server, &directory).await?;
-    let agent = join(&server, &engines, "process,containerd", place)?;
+    let server = Server::start_in(&directory, Mode::Server, &[]).await?;
+    let agent = join(&server, &engines, "process,containerd")?;
     let settings = place.join("agent/registries").join(REGISTRY);
     fs::create_dir_all(&settings)?;
     fs::write(
@@ -42,17 +44,13 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     for round in 0..effort.repetitions {
         for (name, times) in &mut pullers {
             let image = format!("{REGISTRY}/{name}:{round}");
-            let pushed = Command::new("sh")
-                .args(["-ec", PUSH, "push"])
-                .arg(root().join("examples/pack.sh"))
-                .arg(&image)
-                .current_dir(place)
-                .output()?;
-            ensure!(pushed.status.success(), "{pushed:?}");
+            let mut push = Command::new("sh");
+            push.args(["-ec", PUSH, "push"]).current_dir(place);
+            run(push.arg(root().join("examples/pack.sh")).arg(&image))?;
             let begun = Instant::now();
             match *name {
                 "ctr" => engines.ctr(&format!("-n pontoon-bench image pull --plain-http {image}")),
-                runtime => pontoon(place, &format!("image pull --runtime {runtime} {image}"))?,
+                runtime => server.pontoon(&format!("image pull --runtime {runtime} {image}"))?,
             };
             times.add_duration(begun.elapsed());
         }
@@ -63,23 +61,12 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     );
     let [(_, bare), runtimes @ ..] = pullers;
     let aim = bare.median();
-    report.add(&Figure::new(
-        format!("{what}: `ctr image pull`"),
-        Unit::Milliseconds,
-        bare,
-    ));
+    report.add(&Figure::times(format!("{what}: `ctr image pull`"), bare));
     for (runtime, times) in runtimes {
-        report.add(
-            &Figure::new(
-                format!("{what}: {runtime} runtime"),
-                Unit::Milliseconds,
-                times,
-            )
-            .aim(aim),
-        );
+        report.add(&Figure::times(format!("{what}: {runtime} runtime"), times).aim(aim));
     }
     drop(agent);
-    server.stop().await
+    server.stop()
 }
 
 fn registry(place: &Path) -> Result<Daemon> {
@@ -89,14 +76,8 @@ fn registry(place: &Path) -> Result<Daemon> {
     });
     let path = place.join("registry.yml");
     fs::write(&path, format!("{settings:#}"))?;
-    let registry = Daemon(
-        Command::new("docker-registry")
-            .arg("serve")
-            .arg(path)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()?,
-    );
+    let mut command = Command::new("docker-registry");
+    let registry = Daemon::spawn(command.arg("serve").arg(path), "/dev/null")?;
     eventually("the registry listens", || {
         std::net::TcpStream::connect(REGISTRY).map_err(|error| error.to_string())
     });

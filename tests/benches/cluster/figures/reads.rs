@@ -7,9 +7,9 @@ use super::{
 use crate::{
     figures::Effort,
     load::{self, Operation},
-    report::{Figure, Report, Unit},
+    report::{Figure, Report},
     samples::Samples,
-    server::{self, Mode, Server},
+    server::{Mode, Server},
 };
 use anyhow::{Result, ensure};
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
@@ -32,19 +32,14 @@ impl Operation for GetByGrpc {
 }
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    let directory = server::directory()?;
-    let server = Server::start(Mode::Server, &directory).await?;
-    let mut rest = server.rest().await?;
-    objects::namespace(&mut rest).await?;
+    let server = objects::cluster(Mode::Server).await?;
     gets(&server, effort, report).await?;
     let half = effort.of(5_000);
     objects::pods(&server, 0, half).await?;
-    objects::quiet(&mut rest).await?;
     list(&server, half, effort, report).await?;
     objects::pods(&server, half, half).await?;
-    objects::quiet(&mut rest).await?;
     list(&server, 2 * half, effort, report).await?;
-    server.stop().await
+    server.stop()
 }
 
 async fn gets(server: &Server, effort: Effort, report: &mut Report) -> Result<()> {
@@ -56,19 +51,9 @@ async fn gets(server: &Server, effort: Effort, report: &mut Report) -> Result<()
         grpc.push(GetByGrpc(server.grpc()?, client * MAPS / CLIENTS));
     }
     let load = load::run(rest, effort).await?;
-    let figure = Figure::new(
-        "get a ConfigMap by REST, 32 clients",
-        Unit::PerSecond,
-        load.rates,
-    );
-    report.add(&figure.latencies(load.latencies).aim(17_230.0));
+    report.add(&Figure::of_load("get a ConfigMap by REST, 32 clients", load).aim(17_230.0));
     let load = load::run(grpc, effort).await?;
-    let figure = Figure::new(
-        "get a ConfigMap by gRPC, 32 clients",
-        Unit::PerSecond,
-        load.rates,
-    );
-    report.add(&figure.latencies(load.latencies).aim(17_230.0));
+    report.add(&Figure::of_load("get a ConfigMap by gRPC, 32 clients", load).aim(17_230.0));
     Ok(())
 }
 
@@ -84,12 +69,7 @@ async fn list(server: &Server, pods: usize, effort: Effort, report: &mut Report)
         }
     }
     let name = format!("list {pods} pods by REST ({:.1} MB)", bytes as f64 / 1e6);
-    let figure = Figure::new(name, Unit::Milliseconds, times);
-    report.add(&if pods == 5_000 {
-        figure.aim(15.0)
-    } else {
-        figure
-    });
+    report.add(&Figure::times(name, times).aim((pods == 5_000).then_some(15.0)));
     let client = server.grpc()?;
     let target = target::collection::<Pod>(objects::NAMESPACE);
     let mut times = Samples::default();
@@ -106,6 +86,6 @@ async fn list(server: &Server, pods: usize, effort: Effort, report: &mut Report)
         }
     }
     let name = format!("list {pods} pods by gRPC, in pages of 500");
-    report.add(&Figure::new(name, Unit::Milliseconds, times));
+    report.add(&Figure::times(name, times));
     Ok(())
 }

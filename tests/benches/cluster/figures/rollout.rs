@@ -1,11 +1,11 @@
 //! Three servers and 1,000 hollow nodes, on which all Deployments of [`scale`](super::scale) get new pods.
 
-use super::footprint::megabytes;
 use super::hollow::{Hollow, PATIENCE};
-use super::scale::{NAMESPACES, REPLICAS, figure, fill};
+use super::scale::{NAMESPACES, REPLICAS, fill};
 use crate::figures::Effort;
 use crate::report::{Figure, Report, Unit};
 use crate::server::Server;
+use crate::usage::megabytes;
 use anyhow::{Result, ensure};
 use http::Method;
 use k8s_openapi::api::apps::v1::Deployment;
@@ -27,7 +27,7 @@ pub async fn fail_over(effort: Effort, report: &mut Report) -> Result<()> {
     change_all(hollow.server(), nodes, 2).await?;
     let leader = hollow.members.leader().await?;
     hollow.asked = (leader + 1) % SERVERS;
-    hollow.members.kill(leader)?;
+    hollow.members.servers[leader].kill();
     let pause = first_write(hollow.server()).await?;
     let name = |what: &str| format!("{nodes} nodes, the leader killed in a rollout: {what}");
     report.add(&Figure::once(name("writes again"), pause).aim(2_000.0));
@@ -52,7 +52,7 @@ pub async fn churn(effort: Effort, report: &mut Report) -> Result<()> {
         }
         let seconds = began.elapsed().as_secs();
         let name = format!("{nodes} nodes, {seconds} s of rollouts: the largest server");
-        report.add(&figure(name, Unit::Megabytes, largest));
+        report.add(&Figure::one(name, Unit::Megabytes, largest));
     }
     Ok(())
 }

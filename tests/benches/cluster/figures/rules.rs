@@ -3,7 +3,7 @@
 use crate::{
     figures::Effort,
     load::{self, Operation},
-    report::{Figure, Report, Unit},
+    report::{Figure, Report},
     rest::Rest,
     samples::Samples,
     server::{self, Mode, Server},
@@ -43,37 +43,18 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         let body = json!({"apiVersion": version, "kind": kind, "metadata": {"generateName": "o-"}, "data": {"text": "x".repeat(200)}});
         let plain = rates(path, &body, false, effort).await?;
         let aim = plain.median() * 0.9;
-        report.add(&Figure::new(
-            format!("create {name} as an administrator"),
-            Unit::PerSecond,
-            plain,
-        ));
+        let what = format!("create {name} as an administrator");
+        report.add(&Figure::rates(what, plain));
         let ruled = rates(path, &body, true, effort).await?;
-        report.add(
-            &Figure::new(
-                format!("create {name} with a role and a CEL rule"),
-                Unit::PerSecond,
-                ruled,
-            )
-            .aim(aim),
-        );
+        let what = format!("create {name} with a role and a CEL rule");
+        report.add(&Figure::rates(what, ruled).aim(aim));
     }
     let empty = restarts(0, effort).await?;
     let (aim, count) = (empty.median() + 1_000.0, effort.of(1_000));
-    report.add(&Figure::new(
-        "restart until discovery, no definitions",
-        Unit::Milliseconds,
-        empty,
-    ));
-    let full = restarts(count, effort).await?;
-    report.add(
-        &Figure::new(
-            format!("restart until discovery, {count} definitions"),
-            Unit::Milliseconds,
-            full,
-        )
-        .aim(aim),
-    );
+    let name = "restart until discovery, no definitions";
+    report.add(&Figure::times(name, empty));
+    let name = format!("restart until discovery, {count} definitions");
+    report.add(&Figure::times(name, restarts(count, effort).await?).aim(aim));
     Ok(())
 }
 
@@ -84,14 +65,13 @@ async fn rates(
     is_ruled: bool,
     effort: Effort,
 ) -> Result<Samples> {
-    let directory = server::directory()?;
-    let server = Server::start(Mode::Server, &directory).await?;
+    let server = Server::start(Mode::Server).await?;
     let mut admin = server.rest().await?;
     admin.post(DEFINITIONS, definition(0, is_ruled)).await?;
     for (collection, mut object) in rules().into_iter().filter(|_| is_ruled) {
         object["metadata"] = json!({"name": "bench"});
         admin
-            .post(&format!("/apis/{collection}"), object.to_string().into())
+            .create(&format!("/apis/{collection}"), &object)
             .await?;
     }
     while let Err(error) = admin.get(path).await {
@@ -107,25 +87,25 @@ async fn rates(
         clients.push(Create(rest, path, body.to_string().into()));
     }
     let load = load::run(clients, effort).await?;
-    server.stop().await?;
+    server.stop()?;
     Ok(load.rates)
 }
 
 async fn restarts(definitions: usize, effort: Effort) -> Result<Samples> {
     let directory = server::directory()?;
-    let mut server = Server::start(Mode::Server, &directory).await?;
+    let mut server = Server::start_in(&directory, Mode::Server, &[]).await?;
     let mut rest = server.rest().await?;
     for number in 0..definitions {
         rest.post(DEFINITIONS, definition(number, true)).await?;
     }
     let mut times = Samples::default();
     for _ in 0..effort.repetitions {
-        server.stop().await?;
-        server = Server::start(Mode::Server, &directory).await?;
+        server.stop()?;
+        server = Server::start_in(&directory, Mode::Server, &[]).await?;
         server.rest().await?.get("/apis").await?;
         times.add_duration(server.age());
     }
-    server.stop().await?;
+    server.stop()?;
     Ok(times)
 }
 

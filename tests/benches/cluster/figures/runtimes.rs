@@ -2,13 +2,14 @@
 
 use super::pods::{self, Workload};
 use super::{Effort, objects};
-use crate::report::{Figure, Report, Unit};
+use crate::report::{Figure, Report};
 use crate::samples::Samples;
 use crate::server::{self, Mode, Server};
-use anyhow::{Result, ensure};
-use pontoon_tests::{Engines, eventually, eventually_within, mounts_below, root};
+use anyhow::{Context as _, Result};
+use pontoon_launcher::{Daemon, arguments, retry};
+use pontoon_tests::{Engines, PATIENCE, eventually_within, mounts_below, root};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 pub const IMAGE: &str = "example.test/hello:1";
@@ -19,18 +20,8 @@ const BURST: usize = 100;
 /// A pod of containerd may take this many times as long as `ctr run`.
 const AIM_FACTOR: f64 = 1.3;
 
-/// Killed when dropped.
-pub struct Daemon(pub Child);
-
-impl Drop for Daemon {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
+    crate::isolation::require_root()?;
     let engines = Engines::start(&root());
     let directory = server::directory()?;
     let place = directory.path();
@@ -41,18 +32,17 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         ("containerd", Some(bare.median() * AIM_FACTOR)),
         ("docker", None),
     ];
-    report.add(&Figure::new(
+    report.add(&Figure::times(
         "`ctr run --detach`, without a network",
-        Unit::Milliseconds,
         bare,
     ));
-    let server = Server::start(Mode::Server, &directory).await?;
-    let agent = join(&server, &engines, "process,containerd,docker", place)?;
+    let server = Server::start_in(&directory, Mode::Server, &[]).await?;
+    let agent = join(&server, &engines, "process,containerd,docker")?;
     let (mut rest, client) = (server.rest().await?, server.grpc()?);
     objects::namespace(&mut rest).await?;
     objects::quiet(&mut rest).await?;
     for (runtime, aim) in aims {
-        pontoon(place, &format!("image load --runtime {runtime} hello.tar"))?;
+        server.pontoon(&format!("image load --runtime {runtime} hello.tar"))?;
         let workload = Workload {
             runtime,
             image: IMAGE,
@@ -63,11 +53,11 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
             pods::at_once(&server, &client, workload, effort.of(BURST), report).await
         };
         let measured = measured.await;
-        remove_pods(place)?;
+        remove_pods(&server)?;
         measured?;
     }
     drop(agent);
-    server.stop().await
+    server.stop()
 }
 
 /// Writes [`IMAGE`] to `hello.tar`.
@@ -97,47 +87,25 @@ fn ctr_run(engines: &Engines, archive: &Path, effort: Effort) -> Samples {
 }
 
 /// A node with these runtimes.
-pub fn join(server: &Server, engines: &Engines, runtimes: &str, place: &Path) -> Result<Daemon> {
-    let token = pontoon(place, "cluster token create --role agent")?;
-    let agent = Command::new(server::binary()?)
-        .args(["agent", "--node-name", "bench", "--token", token.trim()])
-        .args(["--server", &server.kubeconfig.server])
-        .args(engines.flags(runtimes))
-        .arg("--data-dir")
-        .arg(place.join("agent"))
-        .arg("--kubelet-dir")
-        .arg(place.join("kubelet"))
-        .arg("--container-logs")
-        .arg(place.join("logs"))
-        .stdout(Stdio::null())
-        .stderr(Stdio::null())
-        .spawn()?;
-    let agent = Daemon(agent);
-    eventually("the node is ready", || {
-        pontoon(place, "wait --for=condition=Ready node/bench").map_err(|error| error.to_string())
-    });
+pub fn join(server: &Server, engines: &Engines, runtimes: &str) -> Result<Daemon> {
+    let token = server.pontoon(&arguments::create_token("agent").join(" "))?;
+    let (url, data) = (&server.kubeconfig.server, server.home().join("agent"));
+    let joining = ["--server", url, "--token", token.trim()];
+    let mut command = Command::new(server::binary()?);
+    command.args(arguments::agent("bench", &data, &joining));
+    command.args(arguments::node_directories(server.home()));
+    let agent = Daemon::spawn(command.args(engines.flags(runtimes)), "/dev/null")?;
+    let wait = || server.pontoon("wait --for=condition=Ready node/bench");
+    retry(PATIENCE, Duration::from_millis(20), wait).context("the node is not ready")?;
     Ok(agent)
 }
 
 /// Pods without grace leave the API at once, so their network namespaces tell when they are gone.
-pub fn remove_pods(place: &Path) -> Result<()> {
-    pontoon(
-        place,
-        &format!("delete pods --all -n {}", objects::NAMESPACE),
-    )?;
+pub fn remove_pods(server: &Server) -> Result<()> {
+    server.pontoon(&format!("delete pods --all -n {}", objects::NAMESPACE))?;
     eventually_within(Duration::from_secs(300), "the pods are gone", || {
-        let left = mounts_below(place);
+        let left = mounts_below(server.home());
         left.is_empty().then_some(()).ok_or(format!("{left:?}"))
     });
     Ok(())
-}
-
-pub fn pontoon(place: &Path, words: &str) -> Result<String> {
-    let output = Command::new(server::binary()?)
-        .args(words.split(' '))
-        .env("KUBECONFIG", place.join("data/admin.kubeconfig"))
-        .current_dir(place)
-        .output()?;
-    ensure!(output.status.success(), "pontoon {words}: {output:?}");
-    Ok(String::from_utf8(output.stdout)?)
 }

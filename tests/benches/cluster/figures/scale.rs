@@ -2,12 +2,13 @@
 //!
 //! Time runs from the first request until a watcher has seen every Deployment available.
 
-use super::footprint::{megabytes, processor_time};
 use super::hollow::{Hollow, PATIENCE};
+use super::objects;
 use crate::figures::Effort;
 use crate::report::{Figure, Report, Unit};
 use crate::samples::Samples;
 use crate::server::Server;
+use crate::usage::{megabytes, time_with_children};
 use anyhow::{Context as _, Result, ensure};
 use bytes::Bytes;
 use futures::future::try_join_all;
@@ -42,15 +43,9 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     }
     let small = once(effort.of(500), report).await?;
     let large = once(effort.of(5_000), report).await?;
-    let name = "the server's processor time for a pod, at ten times the size".to_owned();
-    report.add(&figure(name, Unit::Count, large / small).aim(1.5));
+    let name = "the server's processor time for a pod, at ten times the size";
+    report.add(&Figure::one(name, Unit::Count, large / small).aim(1.5));
     Ok(())
-}
-
-pub(super) fn figure(name: String, unit: Unit, value: f64) -> Figure {
-    let mut values = Samples::default();
-    values.add(value);
-    Figure::new(name, unit, values)
 }
 
 /// Returns the server's processor time for a pod, in milliseconds.
@@ -58,50 +53,30 @@ async fn once(nodes: usize, report: &mut Report) -> Result<f64> {
     let (mut hollow, pods) = (Hollow::start(nodes).await?, nodes * REPLICAS);
     let (server, mut writes) = (hollow.server(), Samples::default());
     println!("{nodes} nodes are ready");
-    let (began, before) = (Instant::now(), processor_time(server.pid())?);
+    let (began, before) = (Instant::now(), time_with_children(server.pid())?);
     tokio::select! {
         done = fill(&hollow, nodes) => done?,
         Err(error) = write(server, &mut writes) => return Err(error),
     };
-    let (took, used) = (began.elapsed(), processor_time(server.pid())? - before);
+    let (took, used) = (began.elapsed(), time_with_children(server.pid())? - before);
     let each = used.as_secs_f64() * 1e3 / pods as f64;
-    let agents = hollow.agents.id().context("the nodes have ended")?;
+    let agents = hollow.agents.pid().context("the nodes have ended")?;
     let [of_server, of_nodes] = [server.pid(), agents].map(|pid| megabytes(pid, "VmHWM"));
     let name = |what: &str| format!("{nodes} nodes, {pods} pods, {nodes} Services: {what}");
-    for figure in [
-        Figure::once(name("all ready"), took).aim(300_000.0),
-        figure(
-            name("the server's processor time for a pod"),
-            Unit::Milliseconds,
-            each,
-        )
-        .aim(1.0),
-        figure(
-            name("the server at its largest"),
-            Unit::Megabytes,
-            of_server?,
-        )
-        .aim(1_500.0),
-        figure(
-            name("all nodes at their largest"),
-            Unit::Megabytes,
-            of_nodes?,
-        ),
-        Figure::new(name("another client's write"), Unit::Milliseconds, writes).aim_p99(100.0),
-    ] {
-        report.add(&figure);
-    }
+    report.add(&Figure::once(name("all ready"), took).aim(300_000.0));
+    let what = name("the server's processor time for a pod");
+    report.add(&Figure::one(what, Unit::Milliseconds, each).aim(1.0));
+    let what = name("the server at its largest");
+    report.add(&Figure::one(what, Unit::Megabytes, of_server?).aim(1_500.0));
+    let what = name("all nodes at their largest");
+    report.add(&Figure::one(what, Unit::Megabytes, of_nodes?));
+    report.add(&Figure::times(name("another client's write"), writes).aim_p99(100.0));
     let (serves, are_back, changed) = crash(&mut hollow, nodes).await?;
     report.add(&Figure::once(name("kill -9, until it serves"), serves).aim(10_000.0));
-    report.add(&Figure::once(
-        name("kill -9, until all nodes are back"),
-        are_back,
-    ));
-    report.add(&figure(
-        name("kill -9, pods that change"),
-        Unit::Count,
-        changed as f64,
-    ));
+    let what = name("kill -9, until all nodes are back");
+    report.add(&Figure::once(what, are_back));
+    let what = name("kill -9, pods that change");
+    report.add(&Figure::one(what, Unit::Count, changed as f64));
     Ok(each)
 }
 
@@ -110,7 +85,7 @@ pub(super) async fn fill(hollow: &Hollow, count: usize) -> Result<()> {
     let mut rest = hollow.server().rest().await?;
     for team in 0..NAMESPACES {
         let namespace = json!({"metadata": {"name": format!("team-{team}")}});
-        (rest.post("/api/v1/namespaces", namespace.to_string().into())).await?;
+        rest.create("/api/v1/namespaces", &namespace).await?;
     }
     let all = target::collection::<Deployment>("");
     let is_available = |it: &Value| it["status"]["availableReplicas"] == REPLICAS;
@@ -125,18 +100,11 @@ pub(super) async fn fill(hollow: &Hollow, count: usize) -> Result<()> {
 
 /// The time until the server serves, that until all nodes have sessions, and the changes of pods since.
 async fn crash(hollow: &mut Hollow, nodes: usize) -> Result<(Duration, Duration, usize)> {
-    let list = hollow
-        .server()
-        .rest()
-        .await?
-        .get("/api/v1/namespaces")
-        .await?;
-    let list: Value = serde_json::from_slice(&list)?;
-    let revision = list["metadata"]["resourceVersion"].as_str();
-    let revision = revision.context("a list has a revision")?;
+    let revision =
+        objects::revision(&mut hollow.server().rest().await?, "/api/v1/namespaces").await?;
     let began = Instant::now();
-    hollow.members.kill(0)?;
-    hollow.members.restart(0).await?;
+    hollow.members.servers[0].kill();
+    hollow.members.servers[0].restart().await?;
     let (serves, mut rest) = (began.elapsed(), hollow.server().rest().await?);
     let all_are_open = format!("{SESSIONS} {nodes}\n");
     while !String::from_utf8_lossy(&rest.get("/metrics").await?).contains(&all_are_open) {
@@ -174,7 +142,7 @@ async fn create(server: &Server, numbers: impl Iterator<Item = usize>) -> Result
         ] {
             let path = format!("/{group}/v1/namespaces/team-{team}/{resource}");
             let object = json!({"metadata": {"name": name}, "spec": spec});
-            rest.post(&path, object.to_string().into()).await?;
+            rest.create(&path, &object).await?;
         }
     }
     Ok(())
@@ -188,7 +156,7 @@ async fn write(server: &Server, latencies: &mut Samples) -> Result<Infallible> {
     );
     let map =
         |count: usize| json!({"metadata": {"name": "other"}, "data": {"count": count.to_string()}});
-    rest.post(path, map(usize::MAX).to_string().into()).await?;
+    rest.create(path, &map(usize::MAX)).await?;
     loop {
         let (sent, body) = (Instant::now(), map(latencies.count()).to_string().into());
         (rest.call(Method::PUT, &format!("{path}/other"), body)).await?;

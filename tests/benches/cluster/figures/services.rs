@@ -3,10 +3,10 @@
 //! All endpoints are addresses of the loopback interface. One listener answers for them, and sees
 //! which one a connection was sent to.
 
-use super::{Effort, objects, start};
+use super::{Effort, objects};
 use crate::report::{Figure, Report, Unit};
 use crate::samples::Samples;
-use crate::server::{self, Mode, Server};
+use crate::server::{Mode, Server};
 use anyhow::{Result, bail};
 use pontoon_tests::NetworkNamespace;
 use serde_json::{Value, json};
@@ -27,10 +27,7 @@ pub async fn measure(
 ) -> Result<()> {
     network.run("ip", "route add local 198.18.0.0/15 dev lo");
     let listener = TcpListener::bind(("0.0.0.0", PORT))?;
-    let directory = server::directory()?;
-    let server = Server::start(Mode::Dev, &directory).await?;
-    start::node_ready(&server).await?;
-    objects::namespace(&mut server.rest().await?).await?;
+    let server = objects::cluster(Mode::Dev).await?;
     let mut present = 0;
     for count in [10, effort.of(1_000), effort.of(10_000)] {
         let begun = Instant::now();
@@ -49,7 +46,7 @@ pub async fn measure(
         changes(&server, &listener, count, effort, report).await?;
         present = count;
     }
-    server.stop().await
+    server.stop()
 }
 
 fn connections(
@@ -108,7 +105,7 @@ async fn changes(
         count * ENDPOINTS
     );
     report.add(
-        &Figure::new(name, Unit::Milliseconds, times.clone())
+        &Figure::times(name, times.clone())
             .latencies(times)
             .aim(100.0),
     );

@@ -6,7 +6,7 @@ use crate::{
     report::{Figure, Report, Unit},
     rest::Rest,
     samples::Samples,
-    server::{self, Mode, Server},
+    server::{Mode, Server},
 };
 use anyhow::Result;
 use bytes::Bytes;
@@ -71,15 +71,12 @@ fn floods() -> [(&'static str, Flood); 4] {
 }
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    let directory = server::directory()?;
-    let server = Server::start(Mode::Server, &directory).await?;
+    let server = objects::cluster(Mode::Server).await?;
     let mut quiet = prepare(&server, effort).await?;
     let idle = latencies(&mut quiet, effort).await?;
     for (verb, samples) in ["get", "update"].iter().zip(&idle) {
         let name = format!("a quiet user's {verb} on an idle server");
-        report.add(
-            &Figure::new(name, Unit::Milliseconds, samples.clone()).latencies(samples.clone()),
-        );
+        report.add(&Figure::times(name, samples.clone()).latencies(samples.clone()));
     }
     for (what, flood) in floods() {
         let (served, began) = (Arc::new(AtomicUsize::new(0)), Instant::now());
@@ -89,19 +86,17 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         let rate = served.load(Relaxed) as f64 / began.elapsed().as_secs_f64();
         loud.shutdown_background();
         for ((verb, busy), idle) in ["get", "update"].iter().zip(busy?).zip(&idle) {
-            let mut ratio = Samples::default();
-            ratio.add(busy.percentile(99.0) / idle.percentile(99.0));
+            let ratio = busy.percentile(99.0) / idle.percentile(99.0);
             let name = format!("p99 of a quiet user's {verb} beside {what}, against idle");
-            let figure = Figure::new(name, Unit::Count, ratio).latencies(busy);
+            let figure = Figure::one(name, Unit::Count, ratio).latencies(busy);
             report.add(&figure.aim(AIM).peer(format!("the loud team: {rate:.0} /s")));
         }
     }
-    server.stop().await
+    server.stop()
 }
 
 async fn prepare(server: &Server, effort: Effort) -> Result<Rest> {
     let mut rest = server.rest().await?;
-    objects::namespace(&mut rest).await?;
     let binding = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": {"name": "teams"},
         "roleRef": {"kind": "ClusterRole", "name": "edit"},
@@ -110,7 +105,6 @@ async fn prepare(server: &Server, effort: Effort) -> Result<Rest> {
     let map = |name| serde_json::from_slice(&objects::config_map(name));
     objects::apply(server, [binding, map("read")?, map("written")?]).await?;
     objects::pods(server, 0, effort.of(1_000)).await?;
-    objects::quiet(&mut rest).await?;
     rest.user = Some(QUIET);
     Ok(rest)
 }

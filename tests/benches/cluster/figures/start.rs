@@ -2,7 +2,7 @@
 
 use crate::{
     figures::Effort,
-    report::{Figure, Report, Unit},
+    report::{Figure, Report},
     rest::Rest,
     samples::Samples,
     server::{self, Mode, Server},
@@ -19,23 +19,25 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     // The first start reads the binary from disk: it warms up and does not count.
     for repetition in 0..=effort.repetitions.max(2) * 2 {
         let directory = server::directory()?;
-        let server = Server::start(Mode::Dev, &directory).await?;
+        let server = Server::start_in(&directory, Mode::Dev, &[]).await?;
         let (api, node) = (server.ready, node_ready(&server).await?);
-        server.stop().await?;
-        let server = Server::start(Mode::Dev, &directory).await?;
+        server.stop()?;
+        let server = Server::start_in(&directory, Mode::Dev, &[]).await?;
         if repetition > 0 {
             first[0].add_duration(api);
             first[1].add_duration(node);
             again.add_duration(server.ready);
         }
-        server.stop().await?;
+        server.stop()?;
     }
-    let figure = |name, values| Figure::new(name, Unit::Milliseconds, values);
     let [api, node] = first;
-    report.add(&figure("pontoon dev, empty directory: API ready", api));
-    report.add(&figure("pontoon dev, empty directory: node Ready", node).aim(1_000.0));
+    report.add(&Figure::times(
+        "pontoon dev, empty directory: API ready",
+        api,
+    ));
+    report.add(&Figure::times("pontoon dev, empty directory: node Ready", node).aim(1_000.0));
     // The node is Ready at once: that much is on disk.
-    report.add(&figure("pontoon dev, restarted: API ready", again));
+    report.add(&Figure::times("pontoon dev, restarted: API ready", again));
     Ok(())
 }
 
@@ -55,11 +57,5 @@ pub async fn node_ready(server: &Server) -> Result<Duration> {
 async fn any_node_is_ready(rest: &mut Rest) -> Result<bool> {
     let list: Value = serde_json::from_slice(&rest.get("/api/v1/nodes").await?)?;
     let mut nodes = list["items"].as_array().into_iter().flatten();
-    Ok(nodes.any(|node| {
-        let mut conditions = node["status"]["conditions"]
-            .as_array()
-            .into_iter()
-            .flatten();
-        conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
-    }))
+    Ok(nodes.any(super::objects::is_ready))
 }

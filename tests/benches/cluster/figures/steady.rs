@@ -10,7 +10,6 @@ use crate::{
     load,
     members::Members,
     report::{Figure, Report, Unit},
-    samples::Samples,
     usage::written_bytes,
 };
 use anyhow::{Context as _, Result};
@@ -37,7 +36,7 @@ pub async fn measure(
     let members = Members::start(servers).await?;
     let leader = members.leader().await?;
     let ordered: Vec<_> = (0..servers)
-        .map(|nth| members.server((leader + nth) % servers))
+        .map(|nth| &members.servers[(leader + nth) % servers])
         .collect();
     let pids: Vec<u32> = ordered.iter().map(|server| server.pid()).collect();
     let kubeconfigs = ordered.iter().map(|server| server.kubeconfig.clone());
@@ -57,17 +56,16 @@ pub async fn measure(
 
     let (what, who) = (scenario.title(pods), identity.title());
     let name = format!("{what}, as {who}, cluster of {servers}");
-    let rate = Figure::new(&name, Unit::PerSecond, costs.load.rates);
-    report.add(&rate.latencies(costs.load.latencies));
+    report.add(&Figure::of_load(&name, costs.load));
     for (cost, unit, value) in [
         ("CPU time of the servers", Unit::Microseconds, costs.servers),
         ("CPU time of the clients", Unit::Microseconds, costs.clients),
         ("bytes to the disk", Unit::Bytes, written),
     ] {
         let name = format!("{name}: {cost} for each");
-        report.add(&Figure::new(name, unit, Samples::one(value)));
+        report.add(&Figure::one(name, unit, value));
     }
-    members.stop().await
+    members.stop()
 }
 
 fn period() -> Result<Duration> {

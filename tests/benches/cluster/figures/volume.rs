@@ -1,10 +1,9 @@
 //! How fast a local volume takes writes, beside the disk that its image is on.
 
 use super::Effort;
-use super::runtimes::pontoon;
-use crate::report::{Figure, Report, Unit, number};
+use crate::report::{Figure, Report, number};
 use crate::samples::Samples;
-use crate::server::{self, Mode, Server};
+use crate::server::{Mode, Server};
 use anyhow::{Result, ensure};
 use std::fs::{self, File};
 use std::io::Write as _;
@@ -55,19 +54,18 @@ const LOADS: [Load; 2] = [
 ];
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    let directory = server::directory()?;
-    let place = directory.path();
-    let server = Server::start(Mode::Dev, &directory).await?;
-    let measured = compare(place, effort, report);
-    let removed = pontoon(place, "delete -f volume.yaml");
-    server.stop().await.and(measured).and(removed.map(drop))
+    let server = Server::start(Mode::Dev).await?;
+    let measured = compare(&server, effort, report);
+    let removed = server.pontoon("delete -f volume.yaml");
+    server.stop().and(measured).and(removed.map(drop))
 }
 
-fn compare(place: &Path, effort: Effort, report: &mut Report) -> Result<()> {
+fn compare(server: &Server, effort: Effort, report: &mut Report) -> Result<()> {
+    let place = server.home();
     fs::write(place.join("volume.yaml"), MANIFEST)?;
-    pontoon(place, "apply --wait -f volume.yaml")?;
+    server.pontoon("apply --wait -f volume.yaml")?;
     let annotation = "{.items[0].metadata.annotations.pontoon/directory}";
-    let volume = pontoon(place, &format!("get pv -o jsonpath={annotation}"))?;
+    let volume = server.pontoon(&format!("get pv -o jsonpath={annotation}"))?;
     let volume = Path::new(volume.trim());
     ensure!(
         volume.metadata()?.dev() != place.metadata()?.dev(),
@@ -82,12 +80,8 @@ fn compare(place: &Path, effort: Effort, report: &mut Report) -> Result<()> {
         }
         let (name, peer) = (load.name, bare.median());
         let share = number(own.median() / peer * 100.0);
-        report.add(&Figure::new(
-            format!("bare disk: {name}"),
-            Unit::PerSecond,
-            bare,
-        ));
-        let figure = Figure::new(format!("volume: {name}"), Unit::PerSecond, own);
+        report.add(&Figure::rates(format!("bare disk: {name}"), bare));
+        let figure = Figure::rates(format!("volume: {name}"), own);
         report.add(
             &figure
                 .aim(peer * AIM)

@@ -2,9 +2,9 @@
 //! all the time, so both nodes must read all of it during the stop.
 
 use crate::figures::Effort;
-use crate::report::{Figure, Report, Unit};
+use crate::report::{Figure, Report};
 use crate::samples::Samples;
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use pontoon_tests::{Lan, eventually};
 use std::time::{Duration, Instant};
 
@@ -42,10 +42,7 @@ spec:
 ";
 
 pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    ensure!(
-        nix::unistd::geteuid().is_root(),
-        "machines in namespaces need root"
-    );
+    crate::isolation::require_root()?;
     let (lan, megabytes) = (Lan::of_nodes(), effort.of(1_024));
     let run = |words: &str| lan.servers.pontoon(1, words.split(' ')).ok();
     let file = lan.servers.directory().join("times");
@@ -81,7 +78,7 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     }
     let name = |what| format!("move of a volume with {megabytes} MiB under writes: {what}");
     let stop = name("the longest time without a write");
-    report.add(&Figure::new(stop, Unit::Milliseconds, stops).aim(5_000.0));
-    report.add(&Figure::new(name("in all"), Unit::Milliseconds, wholes));
+    report.add(&Figure::times(stop, stops).aim(5_000.0));
+    report.add(&Figure::times(name("in all"), wholes));
     Ok(())
 }

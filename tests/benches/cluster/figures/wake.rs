@@ -2,15 +2,13 @@
 
 use crate::{
     figures::Effort,
-    report::{Figure, Report, Unit},
+    report::{Figure, Report},
     rest::Rest,
     samples::Samples,
     server::{self, Mode, Server},
 };
 use anyhow::{Context as _, Result, ensure};
-use nix::unistd::getppid;
 use serde_json::{Value, json};
-use std::fs;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -27,21 +25,17 @@ while (my $client = $listener->accept) {
 const ASLEEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    ensure!(
-        fs::read_link("/proc/self/ns/net")?
-            != fs::read_link(format!("/proc/{}/ns/net", getppid()))?,
-        "it needs root, for a network namespace of its own"
-    );
+    crate::isolation::require_own_network()?;
     let directory = server::directory()?;
     let ports = ["--gateway-ports=80=127.0.0.1:80,443=127.0.0.1:443"];
-    let server = Server::start_with(Mode::Dev, &directory, &ports).await?;
+    let server = Server::start_in(&directory, Mode::Dev, &ports).await?;
     let measured = async {
         let mut rest = server.rest().await?;
         declare(&mut rest).await?;
         compare(&mut rest, effort, report).await
     }
     .await;
-    measured.and(server.stop().await)
+    measured.and(server.stop())
 }
 
 async fn declare(rest: &mut Rest) -> Result<()> {
@@ -69,7 +63,7 @@ async fn declare(rest: &mut Rest) -> Result<()> {
         ("apis/apps/v1", "deployments", deployment),
     ] {
         let path = format!("/{api}/namespaces/default/{resource}");
-        rest.post(&path, object.to_string().into()).await?;
+        rest.create(&path, &object).await?;
     }
     Ok(())
 }
@@ -84,10 +78,12 @@ async fn compare(rest: &mut Rest, effort: Effort, report: &mut Report) -> Result
         running.add_duration(second);
         later.add_duration(first.saturating_sub(second));
     }
-    let figure = |name: &str, samples| Figure::new(name, Unit::Milliseconds, samples);
-    report.add(&figure("answer from a running pod", running));
-    report.add(&figure("answer from a sleeping Deployment", sleeping));
-    report.add(&figure("delay of an answer by sleep", later).aim(300.0));
+    report.add(&Figure::times("answer from a running pod", running));
+    report.add(&Figure::times(
+        "answer from a sleeping Deployment",
+        sleeping,
+    ));
+    report.add(&Figure::times("delay of an answer by sleep", later).aim(300.0));
     Ok(())
 }
 

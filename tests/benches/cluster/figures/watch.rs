@@ -5,19 +5,19 @@
 //! its answer came (zero for those that learned of it before the writer did).
 
 use super::{
-    objects,
+    objects::{self, Events},
     watcher::{self, Watcher},
 };
 use crate::{
     figures::Effort,
-    report::{Figure, Report, Unit},
+    report::{Figure, Report},
     samples::Samples,
-    server::{self, Mode, Server},
+    server::{Mode, Server},
 };
 use anyhow::{Context as _, Result};
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::ConfigMap;
-use pontoon_client::{Selection, target};
+use pontoon_client::{Selection, messages::Object, target};
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
@@ -39,9 +39,7 @@ enum Front {
 }
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    let directory = server::directory()?;
-    let server = Server::start(Mode::Server, &directory).await?;
-    objects::namespace(&mut server.rest().await?).await?;
+    let server = objects::cluster(Mode::Server).await?;
     let cases = [
         (Front::Rest, "REST", 100, "a"),
         (Front::Grpc, "gRPC", 100, "b"),
@@ -53,24 +51,14 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         let events = effort.samples * 2 + WARM_UP;
         let [sent, answered] = deliver(&server, front, watchers, events, prefix).await?;
         let title = format!("watch delivery by {name}, {watchers} watchers");
-        let figure = Figure::new(
-            format!("{title}, from the write's answer"),
-            Unit::Milliseconds,
-            answered,
-        );
-        let aimed = watchers == 100;
-        report.add(&if aimed {
-            figure.aim(1.0).aim_p99(3.0)
-        } else {
-            figure
-        });
-        report.add(&Figure::new(
-            format!("{title}, from sending the write"),
-            Unit::Milliseconds,
-            sent,
-        ));
+        let mut figure = Figure::times(format!("{title}, from the write's answer"), answered);
+        if watchers == 100 {
+            figure = figure.aim(1.0).aim_p99(3.0);
+        }
+        report.add(&figure);
+        report.add(&Figure::times(title + ", from sending the write", sent));
     }
-    server.stop().await
+    server.stop()
 }
 
 /// What each watcher saw: when the event of that number came.
@@ -84,16 +72,24 @@ async fn deliver(
     prefix: &'static str,
 ) -> Result<[Samples; 2]> {
     let mut rest = server.rest().await?;
-    let path = format!("/api/v1/namespaces/{}/configmaps", objects::NAMESPACE);
+    let path = objects::path("configmaps");
     let revision = watcher::revision(&mut rest).await?;
     let mut tasks = JoinSet::new();
-    match front {
-        Front::Rest => {
-            watch_by_rest(server, watchers, events, &revision, prefix, &mut tasks).await?
+    let mut client = None;
+    for nth in 0..watchers {
+        if front == Front::Rest {
+            let watcher = Watcher::start(server.rest().await?, &revision).await?;
+            tasks.spawn(read_by_rest(watcher, events, prefix));
+            continue;
         }
-        Front::Grpc => {
-            watch_by_grpc(server, watchers, events, &revision, prefix, &mut tasks).await?
-        }
+        let client = match &client {
+            Some(client) if nth % STREAMS != 0 => client,
+            _ => client.insert(server.grpc()?),
+        };
+        let target = target::collection::<ConfigMap>(objects::NAMESPACE);
+        let (all, revision) = (Selection::default(), revision.parse()?);
+        let stream = client.watch(&target, &all, revision).await?;
+        tasks.spawn(read_by_grpc(stream, events, prefix));
     }
     let mut writes = Vec::new();
     let mut pace = tokio::time::interval(PACE);
@@ -121,58 +117,23 @@ fn name(prefix: &str, at: usize) -> String {
     format!("watched-{prefix}-{at:04}")
 }
 
-async fn watch_by_rest(
-    server: &Server,
-    watchers: usize,
-    events: usize,
-    revision: &str,
-    prefix: &'static str,
-    tasks: &mut JoinSet<Result<Seen>>,
-) -> Result<()> {
-    for _ in 0..watchers {
-        let mut watcher = Watcher::start(server.rest().await?, revision).await?;
-        tasks.spawn(async move {
-            let mut seen = Seen::new();
-            for at in 0..events {
-                watcher.wait_for(&name(prefix, at)).await?;
-                seen.push(Instant::now());
-            }
-            Ok(seen)
-        });
+async fn read_by_rest(mut watcher: Watcher, events: usize, prefix: &str) -> Result<Seen> {
+    let mut seen = Seen::new();
+    for at in 0..events {
+        watcher.wait_for(&name(prefix, at)).await?;
+        seen.push(Instant::now());
     }
-    Ok(())
+    Ok(seen)
 }
 
-async fn watch_by_grpc(
-    server: &Server,
-    watchers: usize,
-    events: usize,
-    revision: &str,
-    prefix: &'static str,
-    tasks: &mut JoinSet<Result<Seen>>,
-) -> Result<()> {
-    let mut client = server.grpc()?;
-    for watcher in 0..watchers {
-        if watcher % STREAMS == 0 {
-            client = server.grpc()?;
+async fn read_by_grpc(mut stream: impl Events, events: usize, prefix: &str) -> Result<Seen> {
+    let mut seen = Seen::new();
+    while seen.len() < events {
+        let event = stream.next().await.context("the watch ended")??;
+        let is_next = |object: Object| object.name == name(prefix, seen.len());
+        if event.object.is_some_and(is_next) {
+            seen.push(Instant::now());
         }
-        let target = target::collection::<ConfigMap>(objects::NAMESPACE);
-        let mut stream = client
-            .watch(&target, &Selection::default(), revision.parse()?)
-            .await?;
-        tasks.spawn(async move {
-            let mut seen = Seen::new();
-            while seen.len() < events {
-                let event = stream.next().await.context("the watch ended")??;
-                if event
-                    .object
-                    .is_some_and(|object| object.name == name(prefix, seen.len()))
-                {
-                    seen.push(Instant::now());
-                }
-            }
-            Ok(seen)
-        });
     }
-    Ok(())
+    Ok(seen)
 }

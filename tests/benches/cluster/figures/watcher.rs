@@ -5,7 +5,6 @@ use crate::rest::Rest;
 use anyhow::{Context as _, Result};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
-use serde_json::Value;
 
 pub struct Watcher {
     _connection: Rest,
@@ -45,8 +44,5 @@ impl Watcher {
 
 /// The revision from which a watch gets only future events.
 pub async fn revision(rest: &mut Rest) -> Result<String> {
-    let list = rest.get(&objects::path("configmaps?limit=1")).await?;
-    let list: Value = serde_json::from_slice(&list)?;
-    let revision = list["metadata"]["resourceVersion"].as_str();
-    Ok(revision.context("a list without a revision")?.to_owned())
+    objects::revision(rest, &objects::path("configmaps?limit=1")).await
 }

@@ -5,13 +5,11 @@
 use super::hollow::Hollow;
 use super::objects;
 use crate::figures::Effort;
-use crate::report::{Figure, Report, Unit};
-use crate::samples::Samples;
+use crate::report::{Figure, Report};
 use anyhow::Result;
 use k8s_openapi::api::{apps::v1 as apps, batch::v1::Job};
 use pontoon_client::target;
 use serde_json::{Value, json};
-use std::time::Duration;
 
 /// Pods of one StatefulSet, which start one after the other, and of the Deployment beside it.
 const REPLICAS: usize = 10;
@@ -31,27 +29,22 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     ] {
         let all = (0..sets).map(|at| set(kind, at, Some(REPLICAS))).collect();
         let took = hollow.run(all, &target, "readyReplicas", REPLICAS).await?;
-        add(
-            report,
-            format!("{sets} {kind}s of {REPLICAS} pods, until ready"),
-            took,
-        );
+        let name = format!("{sets} {kind}s of {REPLICAS} pods, until ready");
+        report.add(&Figure::once(name, took));
     }
     let target = target::collection::<Job>(objects::NAMESPACE);
     let all = (0..jobs).map(|at| batch("Job", at, &job_spec())).collect();
     let took = hollow.run(all, &target, "succeeded", 1).await?;
-    add(report, format!("{jobs} Jobs, until complete"), took);
+    let name = format!("{jobs} Jobs, until complete");
+    report.add(&Figure::once(name, took));
     drop(hollow);
 
     let hollow = Hollow::start(nodes).await?;
     let all = (0..jobs).map(|at| set("Deployment", at, Some(1))).collect();
     let deployments = target::collection::<apps::Deployment>(objects::NAMESPACE);
     let took = hollow.run(all, &deployments, "readyReplicas", 1).await?;
-    add(
-        report,
-        format!("{jobs} Deployments of one pod, until ready"),
-        took,
-    );
+    let name = format!("{jobs} Deployments of one pod, until ready");
+    report.add(&Figure::once(name, took));
     drop(hollow);
 
     let (hollow, crons) = (Hollow::start(nodes).await?, effort.of(1_000));
@@ -60,11 +53,8 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let all = (0..crons).map(|at| batch("CronJob", at, &spec)).collect();
     hollow.run(all, &target, "succeeded", 1).await?;
     let took = jiff::Timestamp::now().duration_since(jiff::Timestamp::from_second(minute * 60)?);
-    add(
-        report,
-        format!("{crons} CronJobs, from their minute until complete"),
-        took.try_into()?,
-    );
+    let name = format!("{crons} CronJobs, from their minute until complete");
+    report.add(&Figure::once(name, took.try_into()?));
     Ok(())
 }
 
@@ -72,40 +62,16 @@ pub async fn daemons(effort: Effort, report: &mut Report) -> Result<()> {
     let nodes = effort.of(5_000);
     let hollow = Hollow::start(nodes).await?;
     let target = target::collection::<apps::DaemonSet>(objects::NAMESPACE);
-    let took = hollow
-        .run(
-            vec![set("DaemonSet", 0, None)],
-            &target,
-            "numberReady",
-            nodes,
-        )
-        .await?;
-    add(
-        report,
-        format!("a DaemonSet on {nodes} nodes, until ready"),
-        took,
-    );
+    let all = vec![set("DaemonSet", 0, None)];
+    let took = hollow.run(all, &target, "numberReady", nodes).await?;
+    let name = format!("a DaemonSet on {nodes} nodes, until ready");
+    report.add(&Figure::once(name, took));
     let target = target::collection::<apps::Deployment>(objects::NAMESPACE);
-    let took = hollow
-        .run(
-            vec![set("Deployment", 0, Some(nodes))],
-            &target,
-            "readyReplicas",
-            nodes,
-        )
-        .await?;
-    add(
-        report,
-        format!("a Deployment of {nodes} pods on them, until ready"),
-        took,
-    );
+    let all = vec![set("Deployment", 0, Some(nodes))];
+    let took = hollow.run(all, &target, "readyReplicas", nodes).await?;
+    let name = format!("a Deployment of {nodes} pods on them, until ready");
+    report.add(&Figure::once(name, took));
     Ok(())
-}
-
-fn add(report: &mut Report, name: String, took: Duration) {
-    let mut samples = Samples::default();
-    samples.add_duration(took);
-    report.add(&Figure::new(name, Unit::Milliseconds, samples));
 }
 
 fn set(kind: &str, number: usize, replicas: Option<usize>) -> Value {

@@ -7,8 +7,8 @@ use super::{
 use crate::{
     figures::Effort,
     load::{self, Load, Operation},
-    report::{Figure, Report, Unit},
-    server::{self, Mode, Server},
+    report::{Figure, Report},
+    server::{Mode, Server},
 };
 use anyhow::Result;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -31,30 +31,22 @@ impl Operation for CreateByGrpc {
 
 /// One server for all of it: every client has a connection of its own.
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    let directory = server::directory()?;
-    let server = Server::start(Mode::Server, &directory).await?;
-    objects::namespace(&mut server.rest().await?).await?;
+    let server = objects::cluster(Mode::Server).await?;
     for (clients, aim) in CONFIG_MAPS {
         let load = rest(&server, Kind::ConfigMap, clients, effort).await?;
-        let figure = figure(
-            format!("create ConfigMaps by REST, {clients} clients"),
-            load,
-        );
-        report.add(&figure.aim(aim));
+        let name = format!("create ConfigMaps by REST, {clients} clients");
+        report.add(&Figure::of_load(name, load).aim(aim));
         let mut grpc = Vec::new();
         for _ in 0..clients {
             grpc.push(CreateByGrpc(server.grpc()?));
         }
         let load = load::run(grpc, effort).await?;
-        let figure = self::figure(
-            format!("create ConfigMaps by gRPC, {clients} clients"),
-            load,
-        );
-        report.add(&figure.aim(aim));
+        let name = format!("create ConfigMaps by gRPC, {clients} clients");
+        report.add(&Figure::of_load(name, load).aim(aim));
     }
     let load = rest(&server, Kind::Pod, 64, effort).await?;
-    report.add(&figure("create Pods by REST, 64 clients".to_owned(), load).aim(7_250.0));
-    server.stop().await
+    report.add(&Figure::of_load("create Pods by REST, 64 clients", load).aim(7_250.0));
+    server.stop()
 }
 
 async fn rest(server: &Server, kind: Kind, clients: usize, effort: Effort) -> Result<Load> {
@@ -63,8 +55,4 @@ async fn rest(server: &Server, kind: Kind, clients: usize, effort: Effort) -> Re
         all.push(Create(server.rest().await?, kind));
     }
     load::run(all, effort).await
-}
-
-fn figure(name: String, load: Load) -> Figure {
-    Figure::new(name, Unit::PerSecond, load.rates).latencies(load.latencies)
 }

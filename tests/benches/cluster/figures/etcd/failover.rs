@@ -26,7 +26,7 @@ pub async fn measure<C: Cluster>(repetitions: usize) -> Result<Samples> {
             store.put(&super::fresh()).await?;
             survivors.push(store);
         }
-        cluster.kill(leader)?;
+        cluster.kill(leader);
         samples.add_duration(tokio::time::timeout(TIMEOUT, acknowledged(survivors)).await??);
     }
     Ok(samples)

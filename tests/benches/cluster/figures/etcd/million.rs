@@ -7,7 +7,6 @@ use crate::{
     load,
     members::Members,
     report::{Figure, Report, Unit, number},
-    samples::Samples,
     usage::{resident, written_bytes},
 };
 use anyhow::{Context as _, Result};
@@ -33,7 +32,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         let mut tell = |what: &str, unit: Unit, value: fn(&Totals) -> f64| {
             let name = format!("the first {} writes, one member: {what}", ours.writes);
             let peer = format!("etcd {} {}", number(value(theirs)), unit.name());
-            report.add(&Figure::new(name, unit, Samples::one(value(ours))).peer(peer));
+            report.add(&Figure::one(name, unit, value(ours)).peer(peer));
         };
         tell("rate", Unit::PerSecond, |it| it.rate);
         tell("bytes to the disk for each", Unit::Bytes, |it| {
@@ -63,6 +62,6 @@ async fn stages<C: Cluster>(effort: Effort) -> Result<Vec<Totals>> {
             resident: resident(&pids)?,
         });
     }
-    cluster.stop().await?;
+    cluster.stop()?;
     Ok(totals)
 }

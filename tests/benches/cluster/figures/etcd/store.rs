@@ -50,9 +50,7 @@ impl Store for Client {
 
     async fn watch(&mut self) -> Result<impl crate::etcd::Stream> {
         let target = target::collection::<ConfigMap>(objects::NAMESPACE);
-        let selection = Selection::default();
-        let revision = self.list_page(&target, &selection, "").await?.revision;
-        let events = Self::watch(self, &target, &selection, revision).await?;
+        let events = objects::watch(self, target, Selection::default()).await?;
         Ok(Box::pin(events.map(|event| {
             let object = event?.object;
             let name = object.map(|object| object.name);
@@ -82,15 +80,15 @@ pub trait Cluster: Sized {
     /// A client with a connection of its own to a member.
     fn connect(&self, member: usize) -> impl Future<Output = Result<Self::Store>> + Send;
     /// Ends a member without a word.
-    fn kill(&mut self, member: usize) -> Result<()>;
-    fn stop(self) -> impl Future<Output = Result<()>> + Send;
+    fn kill(&mut self, member: usize);
+    fn stop(self) -> Result<()>;
 }
 
 impl Cluster for Etcd {
     type Store = Kv;
 
     async fn start(members: usize) -> Result<Self> {
-        Self::start(members).await
+        Self::start_program("etcd".as_ref(), members).await
     }
 
     fn pids(&self) -> Vec<u32> {
@@ -105,11 +103,11 @@ impl Cluster for Etcd {
         self.client(member).await
     }
 
-    fn kill(&mut self, member: usize) -> Result<()> {
+    fn kill(&mut self, member: usize) {
         Self::kill(self, member)
     }
 
-    async fn stop(self) -> Result<()> {
+    fn stop(self) -> Result<()> {
         Ok(())
     }
 }
@@ -119,12 +117,15 @@ impl Cluster for Members {
 
     async fn start(members: usize) -> Result<Self> {
         let cluster = Self::start(members).await?;
-        objects::namespace(&mut cluster.server(0).rest().await?).await?;
+        objects::namespace(&mut cluster.servers[0].rest().await?).await?;
         Ok(cluster)
     }
 
     async fn settle(&self) -> Result<()> {
-        self.wait_for_backups().await
+        for server in &self.servers {
+            server.wait_for_backup().await?;
+        }
+        Ok(())
     }
 
     fn pids(&self) -> Vec<u32> {
@@ -136,14 +137,14 @@ impl Cluster for Members {
     }
 
     async fn connect(&self, member: usize) -> Result<Client> {
-        self.server(member).grpc()
+        self.servers[member].grpc()
     }
 
-    fn kill(&mut self, member: usize) -> Result<()> {
-        Self::kill(self, member)
+    fn kill(&mut self, member: usize) {
+        self.servers[member].kill();
     }
 
-    async fn stop(self) -> Result<()> {
-        Self::stop(self).await
+    fn stop(self) -> Result<()> {
+        Self::stop(self)
     }
 }
