@@ -19,7 +19,9 @@ pub trait Edn {
     fn value(&self, key: u64, answer: Option<&Self::Answer>) -> String;
 
     /// Whether an answer says that nothing was done.
-    fn refused(&self, answer: &Self::Answer) -> bool;
+    fn refused(&self, _answer: &Self::Answer) -> bool {
+        false
+    }
 }
 
 /// The history, an entry a line, in order of time.
@@ -128,10 +130,6 @@ impl Edn for set::Call {
             (Self::Read, _) => "nil".to_owned(),
         }
     }
-
-    fn refused(&self, _answer: &set::Answer) -> bool {
-        false
-    }
 }
 
 /// A multiset: what is there twice is written twice.
@@ -152,10 +150,6 @@ impl Edn for once::Call {
             (Self::Read, _) => "nil".to_owned(),
         }
     }
-
-    fn refused(&self, _answer: &once::Answer) -> bool {
-        false
-    }
 }
 
 impl Edn for append::Call {
@@ -175,10 +169,6 @@ impl Edn for append::Call {
             },
         });
         format!("[{}]", mops.collect::<Vec<_>>().join(" "))
-    }
-
-    fn refused(&self, _answer: &append::Answer) -> bool {
-        false
     }
 }
 

@@ -187,11 +187,15 @@ pub fn check(ledger: &mut Ledger, streams: &[Stream]) -> Verdict {
     ledger.place(sightings.collect());
     let mut anomalies = ledger.anomalies().to_vec();
     for stream in streams {
-        let judge = Judge { ledger, stream };
-        judge.order(&mut anomalies);
-        judge.beginning(&mut anomalies);
-        judge.completeness(&mut anomalies);
-        judge.kinds(&mut anomalies);
+        let mut judge = Judge {
+            ledger,
+            stream,
+            anomalies: &mut anomalies,
+        };
+        judge.order();
+        judge.beginning();
+        judge.completeness();
+        judge.kinds();
     }
     Verdict::of(anomalies)
 }
@@ -199,25 +203,25 @@ pub fn check(ledger: &mut Ledger, streams: &[Stream]) -> Verdict {
 struct Judge<'a> {
     ledger: &'a Ledger,
     stream: &'a Stream,
+    anomalies: &'a mut Vec<Anomaly>,
 }
 
 impl Judge<'_> {
-    fn blame(&self, kind: &'static str, what: impl std::fmt::Display) -> Anomaly {
-        Anomaly::new(kind, format!("{}: {what}", self.stream.name))
+    fn blame(&mut self, kind: &'static str, what: impl std::fmt::Display) {
+        let story = format!("{}: {what}", self.stream.name);
+        self.anomalies.push(Anomaly::new(kind, story));
     }
 
     /// Filter, ordered, unique, and what a bookmark forbids to come after it.
-    fn order(&self, anomalies: &mut Vec<Anomaly>) {
+    fn order(&mut self) {
         let (mut last, mut marked) = (self.stream.from, self.stream.from);
         let mut seen = BTreeSet::new();
         for item in &self.stream.items {
             match *item {
                 Item::Bookmark(revision) => {
                     if revision < last {
-                        anomalies.push(self.blame(
-                            "watch-ordered",
-                            format!("a bookmark of {revision} after revision {last}"),
-                        ));
+                        let story = format!("a bookmark of {revision} after revision {last}");
+                        self.blame("watch-ordered", story);
                     }
                     marked = marked.max(revision);
                     last = last.max(revision);
@@ -225,24 +229,20 @@ impl Judge<'_> {
                 Item::Event { key, revision, .. } => {
                     let what = format!("key {key} at revision {revision}");
                     if !self.stream.scope.holds(key) {
-                        anomalies.push(self.blame("watch-filter", &what));
+                        self.blame("watch-filter", &what);
                     }
                     if !seen.insert((revision, key)) {
-                        anomalies.push(self.blame("watch-unique", format!("{what}, twice")));
+                        self.blame("watch-unique", format!("{what}, twice"));
                     } else if revision <= self.stream.from {
-                        anomalies.push(self.blame(
-                            "watch-resumable",
-                            format!("{what}, asked for what came after {}", self.stream.from),
-                        ));
+                        let story =
+                            format!("{what}, asked for what came after {}", self.stream.from);
+                        self.blame("watch-resumable", story);
                     } else if revision <= marked {
-                        anomalies.push(self.blame(
-                            "watch-bookmarkable",
-                            format!("{what}, after a bookmark of {marked}"),
-                        ));
+                        let story = format!("{what}, after a bookmark of {marked}");
+                        self.blame("watch-bookmarkable", story);
                     } else if revision < last {
-                        anomalies.push(
-                            self.blame("watch-ordered", format!("{what}, after revision {last}")),
-                        );
+                        let story = format!("{what}, after revision {last}");
+                        self.blame("watch-ordered", story);
                     }
                     last = last.max(revision);
                 }
@@ -251,7 +251,7 @@ impl Judge<'_> {
     }
 
     /// What existed when the stream began.
-    fn beginning(&self, anomalies: &mut Vec<Anomaly>) {
+    fn beginning(&mut self) {
         let Some(present) = &self.stream.present else {
             return;
         };
@@ -259,21 +259,19 @@ impl Judge<'_> {
         wanted.retain(|key, _| self.stream.scope.holds(*key));
         let found: BTreeMap<u64, Version> = present.iter().copied().collect();
         if found.len() != present.len() {
-            anomalies.push(self.blame("watch-unique", "a key twice in what existed at first"));
+            self.blame("watch-unique", "a key twice in what existed at first");
         }
         if found != wanted {
-            anomalies.push(self.blame(
-                "watch-resumable",
-                format!(
-                    "began with {found:?} at revision {}, where {wanted:?} existed",
-                    self.stream.from
-                ),
-            ));
+            let story = format!(
+                "began with {found:?} at revision {}, where {wanted:?} existed",
+                self.stream.from
+            );
+            self.blame("watch-resumable", story);
         }
     }
 
     /// Atomic, bookmarkable, reliable, resumable: nothing is missing up to where the stream came.
-    fn completeness(&self, anomalies: &mut Vec<Anomaly>) {
+    fn completeness(&mut self) {
         let events = self.stream.items.iter().filter_map(|item| match item {
             Item::Event { key, revision, .. } => Some((*revision, *key)),
             Item::Bookmark(_) => None,
@@ -288,7 +286,7 @@ impl Judge<'_> {
         let last = seen.last().map_or(0, |(revision, _)| *revision);
         // The last transaction may have been cut in two by the end of the stream.
         let until = bookmark.max(last.saturating_sub(1)).max(self.stream.until);
-        self.witnesses(until, anomalies);
+        self.witnesses(until);
         for change in self.ledger.between(self.stream.from, until) {
             if !self.stream.scope.holds(change.key) || seen.contains(&(change.revision, change.key))
             {
@@ -306,36 +304,32 @@ impl Judge<'_> {
             } else {
                 "watch-reliable"
             };
-            anomalies.push(self.blame(
-                kind,
-                format!(
-                    "never saw key {} at revision {}, and was at {until}",
-                    change.key, change.revision
-                ),
-            ));
+            let story = format!(
+                "never saw key {} at revision {}, and was at {until}",
+                change.key, change.revision
+            );
+            self.blame(kind, story);
         }
     }
 
     /// A change that nobody saw happen did not happen before the eyes of this stream.
-    fn witnesses(&self, until: u64, anomalies: &mut Vec<Anomaly>) {
+    fn witnesses(&mut self, until: u64) {
         let before = |placed: &&Placed| {
             self.stream.scope.holds(placed.change.key)
                 && self.stream.from <= placed.after
                 && placed.change.revision <= until
         };
         for Placed { after, change } in self.ledger.placed().iter().filter(before) {
-            anomalies.push(self.blame(
-                "watch-reliable",
-                format!(
-                    "never saw key {} become {:?}, which it did after revision {after} and not after {}, and was at {until}",
-                    change.key, change.value, change.revision
-                ),
-            ));
+            let story = format!(
+                "never saw key {} become {:?}, which it did after revision {after} and not after {}, and was at {until}",
+                change.key, change.value, change.revision
+            );
+            self.blame("watch-reliable", story);
         }
     }
 
     /// Previous and is-create.
-    fn kinds(&self, anomalies: &mut Vec<Anomaly>) {
+    fn kinds(&mut self) {
         for item in &self.stream.items {
             let Item::Event {
                 kind,
@@ -349,18 +343,15 @@ impl Judge<'_> {
             let before = self.ledger.before(key, revision);
             match (kind, before) {
                 (Kind::Deleted, Some(version)) if version.value != value => {
-                    anomalies.push(self.blame(
-                        "watch-previous",
-                        format!(
-                            "key {key} deleted at {revision} with value {value}; it had {version:?}"
-                        ),
-                    ));
+                    let story = format!(
+                        "key {key} deleted at {revision} with value {value}; it had {version:?}"
+                    );
+                    self.blame("watch-previous", story);
                 }
                 (Kind::Deleted | Kind::Modified, None) | (Kind::Added, Some(_)) => {
-                    anomalies.push(self.blame(
-                        "watch-is-create",
-                        format!("{kind:?} of key {key} at {revision}; before it was {before:?}"),
-                    ));
+                    let story =
+                        format!("{kind:?} of key {key} at {revision}; before it was {before:?}");
+                    self.blame("watch-is-create", story);
                 }
                 _ => {}
             }

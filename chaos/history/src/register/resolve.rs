@@ -36,28 +36,20 @@ pub fn resolve(history: &History, places: &[usize]) -> Resolved {
             Call::Write { value } => (None, value),
             Call::Cas { expected, value } => (Some(expected), value),
         };
+        let write = |revision| Step::Write {
+            over,
+            version: Version { value, revision },
+        };
         let step = match &operation.outcome {
             Outcome::Failed(_) => return None,
             Outcome::Done(Answer::Read(version)) => Step::Read(*version),
             Outcome::Done(Answer::Conflict) => Step::Refused {
                 over: over.unwrap_or(0),
             },
-            Outcome::Done(Answer::Written(revision)) => Step::Write {
-                over,
-                version: Version {
-                    value,
-                    revision: *revision,
-                },
-            },
+            Outcome::Done(Answer::Written(revision)) => write(*revision),
             Outcome::Indeterminate(_) if operation.call == Call::Read => return None,
             Outcome::Indeterminate(_) => match seen.get(&value) {
-                Some(revision) => Step::Write {
-                    over,
-                    version: Version {
-                        value,
-                        revision: *revision,
-                    },
-                },
+                Some(revision) => write(*revision),
                 None => Step::Unseen { over },
             },
         };

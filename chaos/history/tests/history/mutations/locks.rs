@@ -7,58 +7,23 @@ use pontoon_history::{Moment, Verdict};
 
 #[test]
 fn a_write_of_a_holder_that_lost_the_lock_is_found() {
+    let write = |holder, token| Deed::Write { holder, token };
     let good = [
         (10, Deed::Take { holder: 1 }),
-        (
-            11,
-            Deed::Write {
-                holder: 1,
-                token: 10,
-            },
-        ),
+        (11, write(1, 10)),
         (12, Deed::Take { holder: 2 }),
-        (
-            13,
-            Deed::Write {
-                holder: 2,
-                token: 12,
-            },
-        ),
+        (13, write(2, 12)),
         (14, Deed::Release { token: 12 }),
     ];
     assert_eq!(lock::check(&good), Verdict::Valid);
-    let with = |more: (u64, Deed)| lock::check(&[&good[..], &[more]].concat());
-    finds(
-        &with((
-            15,
-            Deed::Write {
-                holder: 2,
-                token: 12,
-            },
-        )),
-        "unfenced-write",
-    );
-    finds(
-        &with((16, Deed::Release { token: 10 })),
-        "released-by-another",
-    );
-    finds(
-        &with((13, Deed::Take { holder: 3 })),
-        "revision-given-twice",
-    );
-    let paused = lock::check(
-        &[
-            &good[..4],
-            &[(
-                20,
-                Deed::Write {
-                    holder: 1,
-                    token: 10,
-                },
-            )],
-        ]
-        .concat(),
-    );
+    for (more, kind) in [
+        ((15, write(2, 12)), "unfenced-write"),
+        ((16, Deed::Release { token: 10 }), "released-by-another"),
+        ((13, Deed::Take { holder: 3 }), "revision-given-twice"),
+    ] {
+        finds(&lock::check(&[&good[..], &[more]].concat()), kind);
+    }
+    let paused = lock::check(&[&good[..4], &[(20, write(1, 10))]].concat());
     finds(&paused, "unfenced-write");
 }
 
@@ -87,6 +52,7 @@ fn too_few_too_many_and_two_of_one_are_found() {
         identity,
         excused: Vec::new(),
     };
+    let judged = |sights: &[Sight]| availability::check(&[expected(false)], sights, &[]);
     let rolled = [
         sight(1, "a", "1", true, false),
         sight(2, "b", "2", true, false),
@@ -95,36 +61,24 @@ fn too_few_too_many_and_two_of_one_are_found() {
         sight(5, "a", "1", false, true),
         sight(6, "d", "4", true, false),
     ];
-    assert_eq!(
-        availability::check(&[expected(false)], &rolled, &[]),
-        Verdict::Valid
-    );
+    assert_eq!(judged(&rolled), Verdict::Valid);
     let with = |more: &[Sight]| [&rolled[..], more].concat();
     let fewer = with(&[
         sight(7, "b", "2", false, false),
         sight(8, "c", "3", false, false),
     ]);
-    finds(
-        &availability::check(&[expected(false)], &fewer, &[]),
-        "below-minimum",
-    );
+    finds(&judged(&fewer), "below-minimum");
     let mut excused = expected(false);
     excused.excused.push((Moment(70), Moment(80)));
     assert_eq!(availability::check(&[excused], &fewer, &[]), Verdict::Valid);
     let more = with(&[sight(7, "e", "5", true, false)]);
-    finds(
-        &availability::check(&[expected(false)], &more, &[]),
-        "above-maximum",
-    );
+    finds(&judged(&more), "above-maximum");
     // One that leaves counts where never more may run, and not where the next may begin beside it.
     let beside = with(&[
         sight(7, "b", "2", false, false),
         sight(7, "e", "5", true, false),
     ]);
-    finds(
-        &availability::check(&[expected(false)], &beside, &[]),
-        "above-maximum",
-    );
+    finds(&judged(&beside), "above-maximum");
     let mut rolling = expected(false);
     rolling.counts_leaving = false;
     assert_eq!(
@@ -133,21 +87,16 @@ fn too_few_too_many_and_two_of_one_are_found() {
     );
     let mut ended = beside.clone();
     ended[6].ended = true;
-    assert_eq!(
-        availability::check(&[expected(false)], &ended, &[]),
-        Verdict::Valid
-    );
+    assert_eq!(judged(&ended), Verdict::Valid);
     let mut moved = rolled.clone();
     moved[3].node = "node-2".to_owned();
-    finds(
-        &availability::check(&[expected(false)], &moved, &[]),
-        "moved",
-    );
+    finds(&judged(&moved), "moved");
     let twice = with(&[sight(7, "b", "9", false, false)]);
     finds(
         &availability::check(&[expected(true)], &twice, &[]),
         "identity-twice",
     );
+    let with_runs = |runs: &[Run]| availability::check(&[expected(true)], &rolled, runs);
     let run = |uid: &str, from, to| Run {
         pod: "b".to_owned(),
         uid: uid.to_owned(),
@@ -155,19 +104,11 @@ fn too_few_too_many_and_two_of_one_are_found() {
         to: Moment(to),
     };
     assert_eq!(
-        availability::check(
-            &[expected(true)],
-            &rolled,
-            &[run("2", 1, 9), run("8", 9, 20)]
-        ),
+        with_runs(&[run("2", 1, 9), run("8", 9, 20)]),
         Verdict::Valid
     );
     finds(
-        &availability::check(
-            &[expected(true)],
-            &rolled,
-            &[run("2", 1, 10), run("8", 9, 20)],
-        ),
+        &with_runs(&[run("2", 1, 10), run("8", 9, 20)]),
         "two-processes",
     );
     assert!(matches!(

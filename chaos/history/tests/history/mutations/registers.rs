@@ -156,22 +156,11 @@ fn values_and_versions_that_nobody_wrote_are_found() {
     let Some(Answer::Read(Some(version))) = history[read].answer().copied() else {
         unreachable!()
     };
-    for (changed, kind) in [
-        (
-            Version {
-                value: 1,
-                ..version
-            },
-            "value-from-nowhere",
-        ),
-        (
-            Version {
-                revision: version.revision + 1,
-                ..version
-            },
-            "version-differs",
-        ),
+    for (revision, value, kind) in [
+        (version.revision, 1, "value-from-nowhere"),
+        (version.revision + 1, version.value, "version-differs"),
     ] {
+        let changed = Version { revision, value };
         let mut history = history.clone();
         history[read].outcome = Outcome::Done(Answer::Read(Some(changed)));
         finds(&register::check(&history), kind);

@@ -4,11 +4,7 @@ use super::finds;
 use pontoon_history::{Moment, Operation, Outcome, Verdict, once, set};
 use std::collections::BTreeSet;
 
-fn set_operation(
-    call: set::Call,
-    at: u64,
-    outcome: Outcome<set::Answer>,
-) -> Operation<set::Call, set::Answer> {
+fn operation<C, A>(call: C, at: u64, outcome: Outcome<A>) -> Operation<C, A> {
     Operation {
         process: 0,
         key: 0,
@@ -20,6 +16,7 @@ fn set_operation(
 }
 
 pub fn sets() -> Vec<Operation<set::Call, set::Answer>> {
+    let read = |at, held| operation(set::Call::Read, at, Outcome::Done(set::Answer::Holds(held)));
     let mut history = Vec::new();
     let mut held = BTreeSet::new();
     for number in 0..100_u64 {
@@ -31,20 +28,12 @@ pub fn sets() -> Vec<Operation<set::Call, set::Answer>> {
         if number % 10 != 4 && number % 20 != 3 {
             held.insert(number);
         }
-        history.push(set_operation(set::Call::Add(number), number * 10, outcome));
+        history.push(operation(set::Call::Add(number), number * 10, outcome));
         if number % 7 == 0 {
-            history.push(set_operation(
-                set::Call::Read,
-                number * 10 + 6,
-                Outcome::Done(set::Answer::Holds(held.clone())),
-            ));
+            history.push(read(number * 10 + 6, held.clone()));
         }
     }
-    history.push(set_operation(
-        set::Call::Read,
-        5_000,
-        Outcome::Done(set::Answer::Holds(held)),
-    ));
+    history.push(read(5_000, held));
     history
 }
 
@@ -89,14 +78,6 @@ fn a_set_that_loses_invents_or_forgets_is_found() {
 
 #[test]
 fn what_is_made_twice_or_not_at_all_is_found() {
-    let operation = |call, at, outcome| Operation {
-        process: 0,
-        key: 0,
-        call,
-        invoked: Moment(at),
-        ended: Moment(at + 5),
-        outcome,
-    };
     let made = |token, outcome| operation(once::Call::Make(token), token * 10, outcome);
     let asked = [
         made(1, Outcome::Done(once::Answer::Made)),

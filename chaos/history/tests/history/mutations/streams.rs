@@ -23,59 +23,78 @@ fn streams() -> (Ledger, Stream) {
         for key in keys {
             let value = revision * 100 + key;
             ledger.attempt(key, value);
-            let before = held.get(&key).copied();
-            let (kind, value, change) = match before {
+            let (kind, value, change) = match held.get(&key).copied() {
                 Some(old) if random.random_ratio(1, 5) => {
                     held.remove(&key);
                     (Kind::Deleted, old, None)
                 }
-                _ => {
-                    held.insert(key, value);
-                    (
-                        if before.is_some() {
-                            Kind::Modified
-                        } else {
-                            Kind::Added
-                        },
-                        value,
-                        Some(value),
-                    )
-                }
-            };
-            ledger.learn(
-                Change {
-                    revision,
-                    key,
-                    value: change,
+                _ => match held.insert(key, value) {
+                    Some(_) => (Kind::Modified, value, Some(value)),
+                    None => (Kind::Added, value, Some(value)),
                 },
-                "writer",
-            );
-            items.push(Item::Event {
-                kind,
-                key,
-                value,
-                revision,
-            });
+            };
+            learn(&mut ledger, revision, key, change);
+            items.push(event(kind, key, value, revision));
         }
         if revision % 50 == 0 {
             items.push(Item::Bookmark(revision));
         }
     }
-    let stream = Stream {
-        name: "watcher 1".to_owned(),
-        scope: Scope::All,
-        from: 0,
-        present: None,
-        items,
-        until: 0,
-    };
-    (ledger, stream)
+    (ledger, stream_of("watcher 1", 0, items))
 }
 
 fn judged(change: impl FnOnce(&mut Stream)) -> Verdict {
     let (mut ledger, mut stream) = streams();
     change(&mut stream);
     watch::check(&mut ledger, &[stream])
+}
+
+fn stream_of(name: &str, from: u64, items: Vec<Item>) -> Stream {
+    Stream {
+        name: name.to_owned(),
+        scope: Scope::All,
+        from,
+        present: None,
+        items,
+        until: 0,
+    }
+}
+
+fn learn(ledger: &mut Ledger, revision: u64, key: u64, value: Option<u64>) {
+    let change = Change {
+        revision,
+        key,
+        value,
+    };
+    ledger.learn(change, "writer");
+}
+
+fn version(revision: u64, value: u64) -> Version {
+    Version { revision, value }
+}
+
+fn event(kind: Kind, key: u64, value: u64, revision: u64) -> Item {
+    Item::Event {
+        kind,
+        key,
+        value,
+        revision,
+    }
+}
+
+/// The version of key 1 at revision `after`, or a later one, was deleted.
+fn deletion(after: u64, exactly: bool) -> Unplaced {
+    Unplaced {
+        key: 1,
+        value: None,
+        after,
+        exactly,
+    }
+}
+
+#[track_caller]
+fn finds_in_stream(kind: &str, change: impl FnOnce(&mut Stream)) {
+    finds(&judged(change), kind);
 }
 
 fn revision_of(item: &Item) -> u64 {
@@ -113,71 +132,40 @@ fn good_streams_of_any_scope_and_beginning_are_valid() {
 #[test]
 fn each_broken_guarantee_of_a_stream_is_found_by_name() {
     let is_event = |item: &Item| matches!(item, Item::Event { .. });
-    finds(
-        &judged(|stream| {
-            stream.scope = Scope::Key(4);
-        }),
-        "watch-filter",
-    );
-    finds(&judged(|stream| stream.items.swap(20, 30)), "watch-ordered");
-    finds(
-        &judged(|stream| {
-            let again = stream.items[40];
-            stream.items.insert(41, again);
-        }),
-        "watch-unique",
-    );
-    finds(
-        &judged(|stream| {
-            let at = stream.items.iter().position(is_event).unwrap();
-            stream.items.remove(at + 30);
-        }),
-        "watch-reliable",
-    );
-    finds(
-        &judged(|stream| {
-            stream.items.drain(..5);
-        }),
-        "watch-resumable",
-    );
-    finds(
-        &judged(|stream| {
-            stream.from = 10;
-        }),
-        "watch-resumable",
-    );
-    finds(
-        &judged(|stream| {
-            stream
-                .items
-                .retain(|item| !is_event(item) || revision_of(item) < 290);
-        }),
-        "watch-bookmarkable",
-    );
-    finds(
-        &judged(|stream| {
-            stream.items.insert(0, Item::Bookmark(2));
-        }),
-        "watch-bookmarkable",
-    );
-    finds(
-        &judged(|stream| {
-            stream.items.truncate(100);
-            stream.until = 300;
-        }),
-        "watch-reliable",
-    );
-    finds(
-        &judged(|stream| {
-            let pair = stream.items.windows(2).position(|pair| {
-                is_event(&pair[0])
-                    && is_event(&pair[1])
-                    && revision_of(&pair[0]) == revision_of(&pair[1])
-            });
-            stream.items.remove(pair.unwrap());
-        }),
-        "watch-atomic",
-    );
+    finds_in_stream("watch-filter", |stream| stream.scope = Scope::Key(4));
+    finds_in_stream("watch-ordered", |stream| stream.items.swap(20, 30));
+    finds_in_stream("watch-unique", |stream| {
+        let again = stream.items[40];
+        stream.items.insert(41, again);
+    });
+    finds_in_stream("watch-reliable", |stream| {
+        let at = stream.items.iter().position(is_event).unwrap();
+        stream.items.remove(at + 30);
+    });
+    finds_in_stream("watch-resumable", |stream| {
+        stream.items.drain(..5);
+    });
+    finds_in_stream("watch-resumable", |stream| stream.from = 10);
+    finds_in_stream("watch-bookmarkable", |stream| {
+        stream
+            .items
+            .retain(|item| !is_event(item) || revision_of(item) < 290);
+    });
+    finds_in_stream("watch-bookmarkable", |stream| {
+        stream.items.insert(0, Item::Bookmark(2));
+    });
+    finds_in_stream("watch-reliable", |stream| {
+        stream.items.truncate(100);
+        stream.until = 300;
+    });
+    finds_in_stream("watch-atomic", |stream| {
+        let pair = stream.items.windows(2).position(|pair| {
+            is_event(&pair[0])
+                && is_event(&pair[1])
+                && revision_of(&pair[0]) == revision_of(&pair[1])
+        });
+        stream.items.remove(pair.unwrap());
+    });
     for (wanted, kind) in [
         (Kind::Deleted, "watch-previous"),
         (Kind::Added, "watch-is-create"),
@@ -197,19 +185,10 @@ fn each_broken_guarantee_of_a_stream_is_found_by_name() {
         });
         finds(&verdict, kind);
     }
-    finds(
-        &judged(|stream| {
-            stream.present = Some(vec![(
-                3,
-                Version {
-                    revision: 1,
-                    value: 3,
-                },
-            )])
-        }),
-        "value-from-nowhere",
-    );
-    finds(&judged(|stream| stream.from = 100), "watch-resumable");
+    finds_in_stream("value-from-nowhere", |stream| {
+        stream.present = Some(vec![(3, version(1, 3))])
+    });
+    finds_in_stream("watch-resumable", |stream| stream.from = 100);
 }
 
 #[test]
@@ -217,20 +196,10 @@ fn two_streams_that_tell_different_histories_are_found() {
     let (mut ledger, stream) = streams();
     ledger.attempt(3, 77_777);
     let mut other = stream.clone();
-    other.items.push(Item::Event {
-        kind: Kind::Modified,
-        key: 3,
-        value: 77_777,
-        revision: 301,
-    });
+    other.items.push(event(Kind::Modified, 3, 77_777, 301));
     let mut third = stream;
     ledger.attempt(3, 88_888);
-    third.items.push(Item::Event {
-        kind: Kind::Modified,
-        key: 3,
-        value: 88_888,
-        revision: 301,
-    });
+    third.items.push(event(Kind::Modified, 3, 88_888, 301));
     finds(
         &watch::check(&mut ledger, &[other, third]),
         "histories-differ",
@@ -243,44 +212,19 @@ fn forgotten(deletions: &[Unplaced]) -> (Ledger, [Stream; 2]) {
     let mut ledger = Ledger::default();
     for (revision, value) in [(5, 10), (9, 20)] {
         ledger.attempt(1, value);
-        let change = Change {
-            revision,
-            key: 1,
-            value: Some(value),
-        };
-        ledger.learn(change, "writer");
+        learn(&mut ledger, revision, 1, Some(value));
     }
     for deletion in deletions {
         ledger.learn_unplaced(*deletion);
     }
-    let stream = |name: &str, from, present, revision, value| Stream {
-        name: name.to_owned(),
-        scope: Scope::All,
-        from,
-        present,
-        items: vec![Item::Event {
-            kind: Kind::Added,
-            key: 1,
-            value,
-            revision,
-        }],
-        until: 0,
-    };
-    let streams = [
-        stream("early", 0, None, 5, 10),
-        stream("late", 7, Some(Vec::new()), 9, 20),
-    ];
-    (ledger, streams)
+    let early = stream_of("early", 0, vec![event(Kind::Added, 1, 10, 5)]);
+    let mut late = stream_of("late", 7, vec![event(Kind::Added, 1, 20, 9)]);
+    late.present = Some(Vec::new());
+    (ledger, [early, late])
 }
 
 #[test]
 fn an_absence_is_explained_by_a_deletion_that_nobody_saw_and_by_nothing_else() {
-    let deletion = |after, exactly| Unplaced {
-        key: 1,
-        value: None,
-        after,
-        exactly,
-    };
     let judged = |deletions: &[Unplaced]| {
         let (mut ledger, streams) = forgotten(deletions);
         watch::check(&mut ledger, &streams)
@@ -304,17 +248,13 @@ fn an_absence_is_explained_by_a_deletion_that_nobody_saw_and_by_nothing_else() {
     finds(&watch::check(&mut ledger, &[early, late]), "watch-reliable");
     let (mut ledger, streams) = forgotten(&[deletion(5, true)]);
     assert_eq!(watch::check(&mut ledger, &streams), Verdict::Valid);
-    let version = Version {
-        revision: 5,
-        value: 10,
-    };
     let list = List {
         name: "list 1".to_owned(),
         invoked: Moment(1),
         at: Some(8),
         pages: vec![Page {
             revision: 8,
-            items: vec![(1, version)],
+            items: vec![(1, version(5, 10))],
             remaining: None,
         }],
         end: End::Complete,
@@ -324,12 +264,7 @@ fn an_absence_is_explained_by_a_deletion_that_nobody_saw_and_by_nothing_else() {
 
 #[test]
 fn a_write_whose_answer_was_lost_explains_what_it_left_behind() {
-    let deletion = Unplaced {
-        key: 1,
-        value: None,
-        after: 5,
-        exactly: true,
-    };
+    let deletion = deletion(5, true);
     let write = Unplaced {
         key: 1,
         value: Some(15),
@@ -340,18 +275,7 @@ fn a_write_whose_answer_was_lost_explains_what_it_left_behind() {
         let (mut ledger, [early, mut gone]) = forgotten(unplaced);
         // One sees that the key is gone at 7, and another, from 8 on, that it is changed at 9.
         gone.items.clear();
-        let changed = Stream {
-            name: "later".to_owned(),
-            from: 8,
-            present: None,
-            items: vec![Item::Event {
-                kind: Kind::Modified,
-                key: 1,
-                value: 20,
-                revision: 9,
-            }],
-            ..gone.clone()
-        };
+        let changed = stream_of("later", 8, vec![event(Kind::Modified, 1, 20, 9)]);
         watch::check(&mut ledger, &[early, gone, changed])
     };
     assert_eq!(judged(&[deletion, write]), Verdict::Valid);
@@ -391,6 +315,7 @@ fn a_list_that_is_not_one_moment_is_found() {
         change(&mut list);
         paging::check(&mut ledger, &acknowledged, &[list])
     };
+    let finds_in_list = |kind: &str, change: &dyn Fn(&mut List)| finds(&judged(change), kind);
     assert_eq!(judged(&|_| ()), Verdict::Valid);
     assert_eq!(
         judged(&|list| {
@@ -399,39 +324,26 @@ fn a_list_that_is_not_one_moment_is_found() {
         }),
         Verdict::Valid
     );
-    finds(
-        &judged(&|list| list.pages[1].revision = 201),
-        "pages-of-several-moments",
-    );
-    finds(&judged(&|list| list.at = Some(150)), "wrong-past");
-    finds(&judged(&|list| list.invoked = Moment(3_000)), "stale-list");
-    finds(
-        &judged(&|list| {
-            let item = list.pages[0].items[0];
-            list.pages[1].items.push(item);
-        }),
-        "listed-twice",
-    );
-    finds(
-        &judged(&|list| {
-            list.pages[1].items.pop();
-        }),
-        "missing-in-list",
-    );
-    finds(
-        &judged(&|list| list.pages[0].remaining = Some(1)),
-        "wrong-remaining",
-    );
+    finds_in_list("pages-of-several-moments", &|list| {
+        list.pages[1].revision = 201
+    });
+    finds_in_list("wrong-past", &|list| list.at = Some(150));
+    finds_in_list("stale-list", &|list| list.invoked = Moment(3_000));
+    finds_in_list("listed-twice", &|list| {
+        let item = list.pages[0].items[0];
+        list.pages[1].items.push(item);
+    });
+    finds_in_list("missing-in-list", &|list| {
+        list.pages[1].items.pop();
+    });
+    finds_in_list("wrong-remaining", &|list| list.pages[0].remaining = Some(1));
     let (ledger, _) = paged();
     let later = ledger.state_at(300);
-    finds(
-        &judged(&|list| {
-            for page in &mut list.pages {
-                for (key, version) in &mut page.items {
-                    *version = later.get(key).copied().unwrap_or(*version);
-                }
+    finds_in_list("torn-list", &|list| {
+        for page in &mut list.pages {
+            for (key, version) in &mut page.items {
+                *version = later.get(key).copied().unwrap_or(*version);
             }
-        }),
-        "torn-list",
-    );
+        }
+    });
 }
