@@ -6,13 +6,15 @@ use crate::limits::{
 use anyhow::{Context as _, Result, anyhow};
 use futures::StreamExt as _;
 use pontoon_client::messages::StatusResponse;
+use pontoon_client::{Client, ClientError};
 use pontoon_identity::Kubeconfig;
+use pontoon_launcher::arguments::{self, Mode};
+use pontoon_launcher::{Daemon, retry, run, tail};
 use pontoon_nemesis::machines::Machines;
 use pontoon_workloads::Servers;
 use pontoon_workloads::objects::{body, options, target};
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -22,9 +24,9 @@ const LOG_FILTER: &str = "info,openraft=warn";
 
 /// Servers on machines, found as one cluster, and hollow nodes.
 pub(crate) struct Cluster {
-    /// Dropped before what it stands on.
-    nodes: Nodes,
-    readers: Readers,
+    /// The process that plays the nodes. It is dropped before what it stands on.
+    pub(crate) nodes: Daemon,
+    readers: Vec<Reader>,
     pub(crate) machines: Machines,
     program: PathBuf,
     kubeconfig: PathBuf,
@@ -34,44 +36,13 @@ pub(crate) struct Cluster {
     probes: u64,
 }
 
-/// The process that plays the nodes; ended when dropped.
-#[derive(Default)]
-struct Nodes {
-    process: Option<Child>,
-    starts: usize,
-}
+/// One who follows objects and does not read what it is told; ended when dropped.
+struct Reader(Child);
 
-impl Nodes {
-    fn kill(&mut self) {
-        if let Some(mut child) = self.process.take() {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
-impl Drop for Nodes {
+impl Drop for Reader {
     fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-/// Those who follow objects and do not read what they are told; ended when dropped.
-#[derive(Default)]
-struct Readers(Vec<Child>);
-
-impl Readers {
-    fn end(&mut self) {
-        for mut reader in self.0.drain(..) {
-            let _ = reader.kill();
-            let _ = reader.wait();
-        }
-    }
-}
-
-impl Drop for Readers {
-    fn drop(&mut self) {
-        self.end();
+        let _ = self.0.kill();
+        let _ = self.0.wait();
     }
 }
 
@@ -84,10 +55,10 @@ impl Cluster {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
-        let kubeconfig = machines.directory().join("admin.kubeconfig");
+        let kubeconfig = arguments::kubeconfig(machines.directory());
         let mut cluster = Self {
-            nodes: Nodes::default(),
-            readers: Readers::default(),
+            nodes: Daemon::new(machines.directory().join("nodes.log")),
+            readers: Vec::new(),
             machines,
             program,
             kubeconfig,
@@ -96,10 +67,10 @@ impl Cluster {
             probes: 0,
         };
         cluster.start(0)?;
-        let written = cluster.machines.machine(0).data().join("admin.kubeconfig");
+        let written = arguments::kubeconfig(&cluster.machines.machine(0).data());
         cluster.eventually("the first server answers", |cluster| {
             fs::copy(&written, &cluster.kubeconfig).map_err(|error| error.to_string())?;
-            cluster.status(0).map(|_| ())
+            cluster.status(0)
         })?;
         for number in 1..count {
             cluster.join(number)?;
@@ -120,60 +91,28 @@ impl Cluster {
 
     /// Starts hollow nodes unless they run.
     pub(crate) fn start_nodes(&mut self) -> Result<()> {
-        if self.nodes.process.is_some() {
+        if self.nodes.pid().is_some() {
             return Ok(());
         }
-        let directory = self.machines.directory();
-        let urls: Vec<String> = (0..self.machines.count())
-            .map(|number| self.url(number))
-            .collect();
-        let output = fs::OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(self.nodes_log())?;
+        let (home, servers) = (self.machines.directory(), self.urls().join(","));
         let mut command = self.machines.at_nodes(&self.program);
-        command
-            .args(["agent", "--runtime", "hollow", "--node-name", "node"])
-            .args(["--nodes", &NODES.to_string(), "--server", &urls.join(",")])
-            .arg("--token-file")
-            .arg(directory.join("tokens"))
-            .arg("--data-dir")
-            .arg(directory.join("nodes"))
-            .stdin(Stdio::null())
-            .stdout(output.try_clone()?)
-            .stderr(output);
-        self.nodes.process = Some(command.spawn().context("start the nodes")?);
-        self.nodes.starts += 1;
-        Ok(())
-    }
-
-    fn nodes_log(&self) -> PathBuf {
-        self.machines.directory().join("nodes.log")
+        command.args(arguments::hollow_nodes(home, NODES as usize, &servers));
+        Ok(self.nodes.start(&mut command)?)
     }
 
     /// Whether the nodes have said so as often as they were started.
     fn nodes_have_joined(&self) -> Result<(), String> {
-        let told = fs::read_to_string(self.nodes_log()).unwrap_or_default();
-        if told.matches("have joined").count() >= self.nodes.starts {
+        let told = self.nodes.log();
+        if told.matches("have joined").count() >= self.nodes.runs() as usize {
             return Ok(());
         }
         let last = told.lines().next_back().unwrap_or_default();
         Err(format!("the nodes have not joined: {last}"))
     }
 
-    /// Ends the nodes with everything on them.
-    pub(crate) fn kill_nodes(&mut self) {
-        self.nodes.kill();
-    }
-
-    /// Whether the nodes do not run.
-    pub(crate) fn nodes_are_gone(&self) -> bool {
-        self.nodes.process.is_none()
-    }
-
     /// A fresh token.
     fn token(&mut self, role: &str) -> Result<String> {
-        let told = self.administer(&["cluster", "token", "create", "--role", role])?;
+        let told = self.administer(&arguments::create_token(role))?;
         let token = told
             .split_whitespace()
             .find(|word| word.starts_with("pontoon."));
@@ -186,11 +125,16 @@ impl Cluster {
         format!("https://{}:6443", self.machines.address(number))
     }
 
+    fn urls(&self) -> Vec<String> {
+        (0..self.machines.count())
+            .map(|number| self.url(number))
+            .collect()
+    }
+
     /// Every server, for clients.
     pub(crate) fn servers(&self) -> Result<Servers> {
         let kubeconfig = Kubeconfig::read(&self.kubeconfig, None)?;
-        let urls = (0..self.machines.count()).map(|number| self.url(number));
-        Ok(Servers::new(kubeconfig, urls.collect()))
+        Ok(Servers::new(kubeconfig, self.urls()))
     }
 
     /// Starts a server on what its machine has.
@@ -198,39 +142,21 @@ impl Cluster {
         self.start_with(number, &[])
     }
 
-    fn start_with(&mut self, number: usize, more: &[String]) -> Result<()> {
-        let data = self.machines.machine(number).data();
+    fn start_with(&mut self, number: usize, more: &[&str]) -> Result<()> {
         let listen = format!("{}:6443", self.machines.address(number));
-        let mut arguments = vec![
-            "server".to_owned(),
-            "--data-dir".to_owned(),
-            data.display().to_string(),
-        ];
-        arguments.extend(["--listen".to_owned(), listen]);
-        arguments.extend([
-            "--snapshot-entries".to_owned(),
-            SNAPSHOT_ENTRIES.to_string(),
-        ]);
-        arguments.extend(["--history-seconds".to_owned(), HISTORY_SECONDS.to_string()]);
-        arguments.extend(["--log-filter".to_owned(), LOG_FILTER.to_owned()]);
-        arguments.extend_from_slice(more);
-        let program = self.program.clone();
-        self.machines
-            .machine_mut(number)
-            .start(&program, &arguments)
+        let machine = self.machines.machine_mut(number);
+        let mut words = arguments::serve(Mode::Server, &machine.data(), &listen, more);
+        words.push(format!("--snapshot-entries={SNAPSHOT_ENTRIES}"));
+        words.push(format!("--history-seconds={HISTORY_SECONDS}"));
+        words.push(format!("--log-filter={LOG_FILTER}"));
+        machine.start(&self.program, &words)
     }
 
     /// Makes an empty machine a member, by way of a server that answers.
     pub(crate) fn join(&mut self, number: usize) -> Result<()> {
         let token = self.token("server")?;
         let via = self.answering(number)?;
-        let join = [
-            "--join".to_owned(),
-            self.url(via),
-            "--token".to_owned(),
-            token,
-        ];
-        self.start_with(number, &join)?;
+        self.start_with(number, &["--join", &self.url(via), "--token", &token])?;
         self.votes(number)
     }
 
@@ -263,51 +189,33 @@ impl Cluster {
     /// Removes every member that is, or was, on a machine.
     fn remove_members(&mut self, number: usize) -> Result<()> {
         let (url, via) = (self.url(number), self.answering(number)?);
-        let mut ids = Vec::new();
-        self.eventually("a server says who is a member", |cluster| {
-            let members = cluster.status(via)?.members;
-            let own = members.iter().filter(|member| member.api == url);
-            ids = own.map(|member| member.id).collect();
-            Ok(())
-        })?;
-        for id in ids {
-            self.administer_but(number, &["cluster", "remove", &id.to_string()])?;
+        let status = self.eventually("a server says who is a member", |it| it.status(via))?;
+        for member in status.members.iter().filter(|member| member.api == url) {
+            self.administer_but(number, &["cluster", "remove", &member.id.to_string()])?;
         }
         Ok(())
     }
 
     /// A server other than `but` that answers.
     fn answering(&mut self, but: usize) -> Result<usize> {
-        let mut found = 0;
         self.eventually("a server answers", |cluster| {
             let mut why = String::new();
             for number in (0..cluster.machines.count()).filter(|number| *number != but) {
                 match cluster.status(number) {
-                    Ok(status) if status.leader_id != 0 => {
-                        found = number;
-                        return Ok(());
-                    }
+                    Ok(status) if status.leader_id != 0 => return Ok(number),
                     Ok(_) => why = "nobody leads".to_owned(),
                     Err(error) => why = error,
                 }
             }
             // Of a cluster of one there is no other.
-            if cluster.machines.count() == 1 {
-                Ok(())
-            } else {
-                Err(why)
-            }
-        })?;
-        Ok(found)
+            (cluster.machines.count() == 1).then_some(0).ok_or(why)
+        })
     }
 
     fn learn_member(&mut self, number: usize) -> Result<()> {
-        let mut id = 0;
-        self.eventually(&format!("server {number} says who it is"), |cluster| {
-            id = cluster.status(number)?.answered_by;
-            Ok(())
-        })?;
-        self.members.insert(number, id);
+        let what = format!("server {number} says who it is");
+        let status = self.eventually(&what, |cluster| cluster.status(number))?;
+        self.members.insert(number, status.answered_by);
         Ok(())
     }
 
@@ -325,23 +233,13 @@ impl Cluster {
         };
         let kubeconfig = match via {
             0 => self.kubeconfig.clone(),
-            _ => self.machines.machine(via).data().join("admin.kubeconfig"),
+            _ => arguments::kubeconfig(&self.machines.machine(via).data()),
         };
-        let mut told = String::new();
-        self.eventually(&format!("pontoon {}", words.join(" ")), |cluster| {
-            let output = Command::new(&cluster.program)
-                .args(words)
-                .arg("--kubeconfig")
-                .arg(&kubeconfig)
-                .output()
-                .map_err(|error| error.to_string())?;
-            if !output.status.success() {
-                return Err(String::from_utf8_lossy(&output.stderr).into_owned());
-            }
-            told = String::from_utf8_lossy(&output.stdout).into_owned();
-            Ok(())
-        })?;
-        Ok(told)
+        let mut command = Command::new(&self.program);
+        command.args(words).arg("--kubeconfig").arg(kubeconfig);
+        self.eventually(&format!("pontoon {}", words.join(" ")), |_| {
+            run(&mut command).map_err(|error| error.to_string())
+        })
     }
 
     /// Starts clients that follow all ConfigMaps and read nothing of it: their pipes fill, and then
@@ -356,21 +254,20 @@ impl Cluster {
                 .stdin(Stdio::null())
                 .stdout(Stdio::piped())
                 .stderr(Stdio::null());
-            self.readers
-                .0
-                .push(command.spawn().context("start a reader")?);
+            let reader = command.spawn().context("start a reader")?;
+            self.readers.push(Reader(reader));
         }
         Ok(())
     }
 
     /// How many of them are there.
     pub(crate) fn readers(&mut self) -> usize {
-        let states = self.readers.0.iter_mut().map(Child::try_wait);
+        let states = self.readers.iter_mut().map(|reader| reader.0.try_wait());
         states.filter(|state| matches!(state, Ok(None))).count()
     }
 
     pub(crate) fn end_readers(&mut self) {
-        self.readers.end();
+        self.readers.clear();
     }
 
     /// The newest term that any server knows.
@@ -381,18 +278,23 @@ impl Cluster {
 
     /// What a server says of the cluster.
     pub(crate) fn status(&self, number: usize) -> Result<StatusResponse, String> {
-        let handle = self.runtime.handle().clone();
-        let _inside = handle.enter();
-        let servers = self.servers().map_err(|error| format!("{error:#}"))?;
-        let client = servers
-            .client(number)
-            .map_err(|error| format!("{error:#}"))?;
-        let client = client.with_deadline(PROBE_DEADLINE);
-        let asked = async { tokio::time::timeout(PROBE_DEADLINE, client.status()).await };
-        match self.runtime.block_on(asked) {
-            Ok(answer) => answer.map_err(|error| error.to_string()),
-            Err(_) => Err("no answer in time".to_owned()),
-        }
+        let answer = self.probe(number, async |client| client.status().await)?;
+        answer.map_err(|error| error.to_string())
+    }
+
+    /// Makes one call to one server, and returns its answer if one comes in time.
+    fn probe<T>(
+        &self,
+        number: usize,
+        call: impl AsyncFnOnce(Client) -> Result<T, ClientError>,
+    ) -> Result<Result<T, ClientError>, String> {
+        let _inside = self.runtime.enter();
+        let client = self.servers().and_then(|servers| servers.client(number));
+        let client = client.map_err(|error| format!("{error:#}"))?;
+        let answer =
+            tokio::time::timeout(PROBE_DEADLINE, call(client.with_deadline(PROBE_DEADLINE)));
+        let answer = self.runtime.block_on(answer);
+        answer.map_err(|_| format!("server {number} does not answer"))
     }
 
     /// The machine whose server leads, as far as any says.
@@ -407,24 +309,14 @@ impl Cluster {
 
     /// Writes through the servers in turn until one acknowledges; gives the time that took.
     pub(crate) fn recover(&mut self, patience: Duration) -> Option<Duration> {
-        let handle = self.runtime.handle().clone();
-        let _inside = handle.enter();
         let since = Instant::now();
-        let servers = self.servers().ok()?;
         while since.elapsed() < patience {
             self.probes += 1;
             let number = usize::try_from(self.probes).unwrap_or(0) % self.machines.count();
-            let Ok(client) = servers.client(number) else {
-                continue;
-            };
-            let client = client.with_deadline(PROBE_DEADLINE);
             let text = self.probes.to_string();
-            let write = async {
-                let objects = vec![body("default", "probe", "probe", &text, None)];
-                tokio::time::timeout(PROBE_DEADLINE, client.apply(objects, "default", options()))
-                    .await
-            };
-            if matches!(self.runtime.block_on(write), Ok(Ok(_))) {
+            let objects = vec![body("default", "probe", "probe", &text, None)];
+            let write = async |client: Client| client.apply(objects, "default", options()).await;
+            if matches!(self.probe(number, write), Ok(Ok(_))) {
                 return Some(since.elapsed());
             }
             std::thread::sleep(LOOK);
@@ -434,8 +326,7 @@ impl Cluster {
 
     /// Writes `count` times through one server, several at once; gives how many were acknowledged.
     pub(crate) fn burst(&mut self, number: usize, count: u64) -> Result<usize> {
-        let handle = self.runtime.handle().clone();
-        let _inside = handle.enter();
+        let _inside = self.runtime.enter();
         let client = self.servers()?.client(number)?;
         let write = |turn: u64| {
             let client = client.clone();
@@ -455,21 +346,10 @@ impl Cluster {
 
     /// Whether a server answers a linearizable read.
     pub(crate) fn reads(&self, number: usize) -> Result<(), String> {
-        let handle = self.runtime.handle().clone();
-        let _inside = handle.enter();
-        let servers = self.servers().map_err(|error| format!("{error:#}"))?;
-        let client = servers
-            .client(number)
-            .map_err(|error| format!("{error:#}"))?;
-        let client = client.with_deadline(PROBE_DEADLINE);
-        let get = async {
-            tokio::time::timeout(PROBE_DEADLINE, client.get(target("default", "probe"), 0)).await
-        };
-        match self.runtime.block_on(get) {
-            Ok(Ok(_)) => Ok(()),
-            Ok(Err(error)) if error.is_not_found() => Ok(()),
-            Ok(Err(error)) => Err(format!("server {number}: {error}")),
-            Err(_) => Err(format!("server {number} does not answer")),
+        let get = async |client: Client| client.get(target("default", "probe"), 0).await;
+        match self.probe(number, get)? {
+            Err(error) if !error.is_not_found() => Err(format!("server {number}: {error}")),
+            _ => Ok(()),
         }
     }
 
@@ -481,45 +361,22 @@ impl Cluster {
     }
 
     /// Asks until it holds, for [`START_PATIENCE`].
-    pub(crate) fn eventually(
-        &mut self,
+    pub(crate) fn eventually<T>(
+        &self,
         what: &str,
-        mut probe: impl FnMut(&mut Self) -> Result<(), String>,
-    ) -> Result<()> {
-        let since = Instant::now();
-        loop {
-            match probe(self) {
-                Ok(()) => return Ok(()),
-                Err(why) if since.elapsed() > START_PATIENCE => {
-                    return Err(anyhow!(
-                        "{what}: not within {START_PATIENCE:?}: {why}\n{}",
-                        self.log_ends()
-                    ));
-                }
-                Err(_) => std::thread::sleep(LOOK),
-            }
-        }
+        mut probe: impl FnMut(&Self) -> Result<T, String>,
+    ) -> Result<T> {
+        retry(START_PATIENCE, LOOK, || probe(self)).map_err(|why| {
+            anyhow!(
+                "{what}: not within {START_PATIENCE:?}: {why}\n{}",
+                self.log_ends()
+            )
+        })
     }
 
     /// What a server wrote since the run began.
     pub(crate) fn log(&self, number: usize) -> String {
-        self.log_from(number, 0)
-    }
-
-    /// What a server wrote behind so many bytes.
-    pub(crate) fn log_from(&self, number: usize, start: u64) -> String {
-        let mut bytes = Vec::new();
-        if let Ok(mut file) = fs::File::open(self.machines.machine(number).log())
-            && file.seek(SeekFrom::Start(start)).is_ok()
-        {
-            let _ = file.read_to_end(&mut bytes);
-        }
-        String::from_utf8_lossy(&bytes).into_owned()
-    }
-
-    /// How much a server has written, in bytes.
-    pub(crate) fn log_length(&self, number: usize) -> u64 {
-        fs::metadata(self.machines.machine(number).log()).map_or(0, |found| found.len())
+        self.machines.machine(number).program.log()
     }
 
     /// The logs of everything that runs, by name.
@@ -527,22 +384,16 @@ impl Cluster {
         let mut logs: Vec<(String, String)> = (0..self.machines.count())
             .map(|number| (format!("server-{number}"), self.log(number)))
             .collect();
-        let nodes = fs::read_to_string(self.nodes_log());
-        logs.push(("nodes".to_owned(), nodes.unwrap_or_default()));
+        logs.push(("nodes".to_owned(), self.nodes.log()));
         logs
     }
 
     /// The last lines of each log.
     pub(crate) fn log_ends(&self) -> String {
-        let mut text = String::new();
-        for (name, log) in self.logs() {
-            let lines: Vec<&str> = log.lines().collect();
-            text.push_str(&format!(
-                "{name}:\n  {}\n",
-                lines[lines.len().saturating_sub(6)..].join("\n  ")
-            ));
-        }
-        text
+        let end = |(name, log): (String, String)| {
+            format!("{name}:\n  {}\n", tail(&log, 6).replace('\n', "\n  "))
+        };
+        self.logs().into_iter().map(end).collect()
     }
 
     /// Lines of logs that tell of a panic.

@@ -218,7 +218,7 @@ impl Kind {
                     .all(|number| holds(machines.machine_mut(*number)))
         };
         match self.entry().3 {
-            Ended => each(&|machine| !machine.is_running()),
+            Ended => each(&|machine| !machine.program.is_running()),
             Stopped => each(&|machine| machine.is_paused()),
             Clock => each(&|machine| machine.has_another_clock()),
             Frames => after.frames > before.frames,

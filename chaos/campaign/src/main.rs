@@ -23,10 +23,11 @@ mod steady;
 mod tally;
 mod usage;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use clap::Parser;
 use cluster::Cluster;
 use limits::PODS_RETURN_SECONDS;
+use pontoon_campaign::{Places, conclude, exit_code};
 use pontoon_report::{Fault, Run, page, summary};
 use schedule::Until;
 use std::path::{Path, PathBuf};
@@ -63,15 +64,8 @@ struct Arguments {
     /// twenty minutes on. An hour is 3600 seconds.
     #[arg(long, conflicts_with_all = ["rounds", "faults", "dense"])]
     steady: bool,
-    /// The program under test; the one beside this when not given.
-    #[arg(long, env = "PONTOON_BIN")]
-    program: Option<PathBuf>,
-    /// Where reports and histories go.
-    #[arg(long, default_value = "target/chaos")]
-    out: PathBuf,
-    /// Where servers' disks lie while the run lasts.
-    #[arg(long, default_value = "/tmp")]
-    ground: PathBuf,
+    #[command(flatten)]
+    places: Places,
     /// Prints the kinds of fault, and does nothing.
     #[arg(long)]
     list: bool,
@@ -96,29 +90,7 @@ fn main() -> ExitCode {
             true
         })
     };
-    match passed {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
-        Err(error) => {
-            eprintln!("error: {error:#}");
-            ExitCode::from(2)
-        }
-    }
-}
-
-fn program(arguments: &Arguments) -> Result<PathBuf> {
-    let path = match &arguments.program {
-        Some(path) => path.clone(),
-        None => std::env::current_exe()?.with_file_name("pontoon"),
-    };
-    let path = std::path::absolute(path)?;
-    if !path.exists() {
-        bail!(
-            "{} is not there: build the package pontoon as this was built, or set PONTOON_BIN",
-            path.display()
-        );
-    }
-    Ok(path)
+    exit_code(passed)
 }
 
 fn run(arguments: &Arguments) -> Result<bool> {
@@ -128,13 +100,9 @@ fn run(arguments: &Arguments) -> Result<bool> {
         true => Vec::new(),
         false => faults::chosen(&arguments.faults, arguments.servers)?,
     };
-    let mut cluster = Cluster::found(
-        &arguments.ground,
-        arguments.servers,
-        seed,
-        program(arguments)?,
-    )
-    .context("found the cluster")?;
+    let (ground, program) = (&arguments.places.ground, arguments.places.program()?);
+    let mut cluster =
+        Cluster::found(ground, arguments.servers, seed, program).context("found the cluster")?;
     let start = Instant::now();
     println!(
         "seed {seed}: {} servers answer; {} kinds of fault",
@@ -207,11 +175,8 @@ fn without_nodes(faults: &[Fault]) -> Vec<(f64, f64)> {
 fn build() -> String {
     let git = |words: &[&str]| {
         let here = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let output = Command::new("git").arg("-C").arg(here).args(words).output();
-        output
-            .ok()
-            .filter(|output| output.status.success())
-            .map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+        let output = pontoon_launcher::run(Command::new("git").arg("-C").arg(here).args(words));
+        output.ok().map(|text| text.trim().to_owned())
     };
     let commit = git(&["rev-parse", "--short", "HEAD"]).unwrap_or_else(|| "no commit".to_owned());
     let changed = git(&["status", "--porcelain", "--untracked-files=no"]);
@@ -261,6 +226,7 @@ fn write(
     cluster: &Cluster,
 ) -> Result<()> {
     let folder = arguments
+        .places
         .out
         .join(format!("{}-servers-seed-{}", report.servers, report.seed));
     std::fs::create_dir_all(&folder).with_context(|| format!("make {}", folder.display()))?;
@@ -298,14 +264,6 @@ fn write(
     for failure in &report.failures {
         println!("FAILED: {failure}");
     }
-    println!(
-        "{}: {}",
-        if report.failures.is_empty() {
-            "passed"
-        } else {
-            "failed"
-        },
-        folder.join("report.html").display()
-    );
+    conclude(report.failures.is_empty(), &folder.join("report.html"));
     Ok(())
 }

@@ -5,10 +5,11 @@
 //! they need.
 
 use crate::cluster::Cluster;
-use crate::limits::{RECOVERY_PATIENCE, ROTATION_PERIOD, USAGE_PERIOD};
+use crate::limits::{LOOK, RECOVERY_PATIENCE, ROTATION_PERIOD, USAGE_PERIOD};
 use crate::schedule::Scheduled;
 use crate::usage::{self, Usage};
-use anyhow::Result;
+use anyhow::{Result, anyhow};
+use pontoon_launcher::retry;
 use std::time::{Duration, Instant};
 
 /// Watches a cluster for so long.
@@ -43,7 +44,7 @@ fn watch(cluster: &mut Cluster, length: Duration, servers: &mut [Vec<Usage>]) ->
 fn restart(cluster: &mut Cluster) -> Result<()> {
     let count = cluster.machines.count();
     for number in 0..count {
-        if let Some(status) = cluster.machines.machine_mut(number).ended() {
+        if let Some(status) = cluster.machines.machine_mut(number).program.ended() {
             anyhow::bail!(
                 "server {number} ended by itself: {status}\n{}",
                 cluster.log_ends()
@@ -54,17 +55,13 @@ fn restart(cluster: &mut Cluster) -> Result<()> {
     for number in 0..count {
         cluster.start(number)?;
     }
-    let since = Instant::now();
-    while let Err(why) = cluster.all_caught_up() {
-        if since.elapsed() > RECOVERY_PATIENCE {
-            anyhow::bail!(
-                "after a restart of all servers: {why}\n{}",
-                cluster.log_ends()
-            );
-        }
-        std::thread::sleep(crate::limits::LOOK);
-    }
-    Ok(())
+    let caught_up = retry(RECOVERY_PATIENCE, LOOK, || cluster.all_caught_up());
+    caught_up.map_err(|why| {
+        anyhow!(
+            "after a restart of all servers: {why}\n{}",
+            cluster.log_ends()
+        )
+    })
 }
 
 fn tell(servers: &[Vec<Usage>]) {

@@ -7,6 +7,7 @@ use crate::cluster::Cluster;
 use crate::limits::{
     DISK_CEILING_BYTES, GROWTH_BYTES, GROWTH_PERCENT, GROWTH_SAMPLES, MEMORY_CEILING_BYTES,
 };
+use pontoon_launcher::procfs;
 use std::path::Path;
 
 /// One of the amounts in use.
@@ -23,8 +24,7 @@ impl Usage {
     /// Of a server that runs.
     pub(crate) fn of(cluster: &Cluster, number: usize) -> Option<Self> {
         let machine = cluster.machines.machine(number);
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", machine.process()?)).ok()?;
+        let status = procfs::read(machine.program.pid()?, "status");
         Some(Self {
             memory: resident(&status)?,
             disk: size_of(machine.disk().backing()),
@@ -34,11 +34,7 @@ impl Usage {
 
 /// Resident memory, as `/proc/PID/status` tells it.
 fn resident(status: &str) -> Option<u64> {
-    let line = status
-        .lines()
-        .find_map(|line| line.strip_prefix("VmRSS:"))?;
-    let kilobytes: u64 = line.split_whitespace().next()?.parse().ok()?;
-    Some(kilobytes * 1_024)
+    Some(procfs::number(status, "VmRSS")? * 1_024)
 }
 
 /// All that is below a folder. Files come and go meanwhile.

@@ -63,6 +63,6 @@ fn extract(cluster: &Cluster, node: usize, image: &str) -> Result<Vec<u8>> {
     // debugfs succeeds even if its request fails.
     fs::write(image, "")?;
     let request = format!("dump /replica/image {image}");
-    pontoon_nemesis::ground::run(command("debugfs -R").args([&request, &disk]))?;
+    pontoon_launcher::run(command("debugfs -R").args([&request, &disk]))?;
     Ok(fs::read(image)?)
 }

@@ -94,5 +94,5 @@ pub fn command(line: &str) -> Command {
 
 /// Runs such a line, which must succeed, and returns its output.
 pub fn execute(line: &str) -> Result<String> {
-    pontoon_nemesis::ground::run(&mut command(line))
+    Ok(pontoon_launcher::run(&mut command(line))?)
 }

@@ -36,7 +36,7 @@ fn noted(directory: &Path) -> BTreeSet<String> {
 }
 
 fn of(process: u32) -> BTreeSet<String> {
-    let text = fs::read_to_string(format!("/proc/{process}/cgroup")).unwrap_or_default();
+    let text = pontoon_launcher::procfs::read(process, "cgroup");
     let paths = text.lines().filter_map(|line| line.split_once(":/"));
     paths.filter_map(|(_, path)| instance(path)).collect()
 }
@@ -49,9 +49,7 @@ fn instance(path: &str) -> Option<String> {
 }
 
 fn remove_tree(group: &Path) {
-    let entries = fs::read_dir(group).into_iter().flatten().flatten();
-    for entry in entries.filter(|entry| entry.path().is_dir()) {
-        remove_tree(&entry.path());
+    for directory in pontoon_launcher::leftovers::directories(group) {
+        let _ = fs::remove_dir(directory);
     }
-    let _ = fs::remove_dir(group);
 }

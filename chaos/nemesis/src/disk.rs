@@ -47,7 +47,6 @@ pub struct Wishes {
     full: AtomicBool,
     sync_millis: AtomicU64,
     injected: AtomicU64,
-    writes: AtomicU64,
     syncs: AtomicU64,
 }
 
@@ -93,13 +92,10 @@ impl Wishes {
         self.injected.load(Ordering::SeqCst)
     }
 
-    /// How many writes and syncs there were.
+    /// How many syncs there were.
     #[must_use]
-    pub fn counts(&self) -> (u64, u64) {
-        (
-            self.writes.load(Ordering::SeqCst),
-            self.syncs.load(Ordering::SeqCst),
-        )
+    pub fn syncs(&self) -> u64 {
+        self.syncs.load(Ordering::SeqCst)
     }
 }
 
@@ -177,7 +173,7 @@ impl Disk {
     pub fn lose_unsynced(&mut self) -> Result<Cut> {
         self.freeze();
         self.unmount()?;
-        let cut = passthrough::lock(&self.shared.journal).undo(&mut self.random);
+        let cut = crate::lock(&self.shared.journal).undo(&mut self.random);
         self.shared.wishes.frozen.store(false, Ordering::SeqCst);
         self.mount()?;
         Ok(cut)
@@ -189,7 +185,7 @@ impl Disk {
     /// When it cannot be unmounted, emptied or mounted.
     pub fn exchange(&mut self) -> Result<()> {
         self.unmount()?;
-        *passthrough::lock(&self.shared.journal) = journal::Journal::default();
+        *crate::lock(&self.shared.journal) = journal::Journal::default();
         for directory in [&self.backing, &self.backing.with_file_name("removed")] {
             std::fs::remove_dir_all(directory)
                 .and_then(|()| std::fs::create_dir(directory))

@@ -3,20 +3,16 @@
 //! A run that ends removes its own; a run that was killed is cleaned up by the next, which finds names of processes that are gone. Nothing
 //! else on the machine is touched.
 
-use anyhow::{Context as _, Result, bail};
-use nix::mount::{MntFlags, umount2};
+use anyhow::{Context as _, Result};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use pontoon_launcher::{leftovers, netns, procfs};
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// How the names of everything begin.
 const PREFIX: &str = "pontoon-chaos-";
-
-/// Where network namespaces have their names.
-const NAMESPACES: &str = "/run/netns";
 
 /// The directory and the namespaces of one run. Removed when dropped.
 #[derive(Debug)]
@@ -50,8 +46,7 @@ impl Ground {
     /// When `ip` does not do it.
     pub fn namespace(&self, label: &str) -> Result<String> {
         let name = format!("{}-{label}", self.name);
-        run(Command::new("ip").args(["netns", "add", &name]))?;
-        run(Command::new("ip").args(["-n", &name, "link", "set", "lo", "up"]))?;
+        netns::create(&name)?;
         Ok(name)
     }
 }
@@ -62,33 +57,13 @@ impl Drop for Ground {
     }
 }
 
-/// The file of a namespace.
-#[must_use]
-pub fn namespace_file(name: &str) -> PathBuf {
-    Path::new(NAMESPACES).join(name)
-}
-
-/// Runs a program that must succeed; gives what it wrote.
-///
-/// # Errors
-/// With what it complained about.
-pub fn run(command: &mut Command) -> Result<String> {
-    let output = command
-        .output()
-        .with_context(|| format!("start {command:?}"))?;
-    if !output.status.success() {
-        bail!("{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-}
-
 /// Removes what processes that are gone have left: namespaces anywhere, directories below `parent`.
 ///
 /// # Errors
 /// When `parent` cannot be read.
 pub fn sweep(parent: &Path) -> Result<()> {
     fs::create_dir_all(parent).with_context(|| format!("make {}", parent.display()))?;
-    for place in [Path::new(NAMESPACES), parent] {
+    for place in [Path::new(netns::DIRECTORY), parent] {
         let Ok(entries) = fs::read_dir(place) else {
             continue;
         };
@@ -112,7 +87,10 @@ fn owner(name: &str) -> Option<u32> {
 
 /// Ends the processes in the namespaces whose names begin with `name`, and removes those and `directory`.
 fn remove(name: &str, directory: &Path) {
-    let namespaces = fs::read_dir(NAMESPACES).into_iter().flatten().flatten();
+    let namespaces = fs::read_dir(netns::DIRECTORY)
+        .into_iter()
+        .flatten()
+        .flatten();
     for entry in namespaces {
         let own = entry.file_name().to_string_lossy().into_owned();
         if own != name && !own.starts_with(&format!("{name}-")) {
@@ -120,11 +98,9 @@ fn remove(name: &str, directory: &Path) {
         }
         end_processes_in(&entry.path());
         // What cannot be removed is found by the next sweep.
-        let _ = Command::new("ip").args(["netns", "del", &own]).output();
+        let _ = netns::remove(&own);
     }
-    for mount in mounts_below(directory) {
-        let _ = umount2(&mount, MntFlags::MNT_DETACH);
-    }
+    leftovers::unmount_below(directory);
     let hosts = fs::read_dir(directory).into_iter().flatten().flatten();
     hosts.for_each(|host| crate::control_groups::remove(&host.path()));
     let _ = fs::remove_dir_all(directory);
@@ -134,29 +110,7 @@ fn end_processes_in(namespace: &Path) {
     let Ok(inode) = fs::metadata(namespace).map(|metadata| metadata.ino()) else {
         return;
     };
-    let myself = i32::try_from(std::process::id()).unwrap_or(0);
-    for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let Some(pid) = entry
-            .file_name()
-            .to_str()
-            .and_then(|text| text.parse::<i32>().ok())
-        else {
-            continue;
-        };
-        let own = fs::metadata(entry.path().join("ns/net")).map(|metadata| metadata.ino());
-        if pid != myself && own.is_ok_and(|own| own == inode) {
-            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
-        }
+    for pid in procfs::others().filter(|pid| procfs::is_in_network(*pid, inode)) {
+        let _ = kill(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
     }
-}
-
-fn mounts_below(directory: &Path) -> Vec<PathBuf> {
-    let table = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    let points = table.lines().filter_map(|line| line.split(' ').nth(1));
-    let mut below: Vec<PathBuf> = points
-        .map(PathBuf::from)
-        .filter(|point| point.starts_with(directory))
-        .collect();
-    below.reverse();
-    below
 }

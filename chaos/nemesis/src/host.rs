@@ -2,18 +2,19 @@
 //! boot id. Its files are a plain directory, so a power cut loses none of them.
 
 use crate::control_groups;
-use crate::ground::{Ground, run};
-use crate::limits::{END_PATIENCE, IDLE_POLL};
-use crate::machines::{FAKETIME, inside};
+use crate::ground::Ground;
+use crate::limits::END_PATIENCE;
+use crate::machines::{FAKETIME, has_another_clock, inside};
+use crate::switch::Switch;
 use anyhow::{Context as _, Result, ensure};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use pontoon_launcher::{Daemon, netns, procfs, run};
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Instant;
+use std::process::Command;
 
 /// Process 1: it reaps orphans, and ends with its program. An empty `/run` keeps the program from
 /// the real machine's systemd and firewalld.
@@ -40,35 +41,62 @@ pub struct Host {
     address: Ipv4Addr,
     router: Ipv4Addr,
     /// The parent of its process 1.
-    running: Option<Child>,
+    running: Daemon,
     power_cuts: u32,
 }
 
-impl Host {
-    /// A machine that is off. `namespace` has its `eth0`, with `address` in a /24.
+/// Machines on one switch. Fields are dropped in this order.
+#[derive(Debug)]
+pub struct Rack {
+    /// By port of the switch.
+    pub hosts: Vec<Host>,
+    /// The switch between them.
+    pub switch: Switch,
+    /// What they stand on.
+    pub ground: Ground,
+}
+
+impl Rack {
+    /// Makes machines that are off. The last is the router, and the calling thread is in its
+    /// network from then on.
     ///
     /// # Errors
-    /// When its directory cannot be made.
-    pub fn new(
-        ground: &Ground,
-        name: &str,
-        namespace: String,
-        address: Ipv4Addr,
-        router: Ipv4Addr,
-    ) -> Result<Self> {
-        let directory = ground.directory().join(name);
-        fs::create_dir(&directory)?;
+    /// Without root.
+    pub fn new(parent: &Path, label: &str, names: &[&str]) -> Result<Self> {
+        let ground = Ground::new(&std::path::absolute(parent)?, label)?;
+        let namespaces = names.iter().map(|name| ground.namespace(name));
+        let namespaces = namespaces.collect::<Result<Vec<_>>>()?;
+        let (switch, router) = (Switch::new(&namespaces, 0)?, names.len() - 1);
+        netns::enter(&netns::file(&namespaces[router])).context("enter the clients' network")?;
+        let mut hosts = Vec::new();
+        for (port, namespace) in namespaces.into_iter().enumerate() {
+            let directory = ground.directory().join(names[port]);
+            fs::create_dir(&directory)?;
+            hosts.push(Host {
+                name: names[port].to_owned(),
+                running: Daemon::new(directory.join("log")),
+                directory,
+                namespace,
+                address: address(port),
+                router: address(router),
+                power_cuts: 0,
+            });
+        }
         Ok(Self {
-            name: name.to_owned(),
-            directory,
-            namespace,
-            address,
-            router,
-            running: None,
-            power_cuts: 0,
+            hosts,
+            switch,
+            ground,
         })
     }
+}
 
+/// The address that the switch gives to a port.
+#[must_use]
+pub fn address(port: usize) -> Ipv4Addr {
+    Ipv4Addr::new(10, 77, 0, u8::try_from(port + 1).expect("there are few"))
+}
+
+impl Host {
     /// Its name.
     #[must_use]
     pub fn name(&self) -> &str {
@@ -92,7 +120,7 @@ impl Host {
     /// # Errors
     /// When the program fails.
     pub fn run(&self, words: &[&str]) -> Result<String> {
-        run(inside(&self.namespace).args(words))
+        Ok(run(inside(&self.namespace).args(words))?)
     }
 
     /// Runs a program among its mounts, and returns the output.
@@ -102,9 +130,9 @@ impl Host {
     pub fn enter(&self, words: &[&str]) -> Result<String> {
         let init = self.processes().first().map(u32::to_string);
         let init = init.with_context(|| format!("{} is off", self.name))?;
-        run(Command::new("nsenter")
-            .args(["--mount", "--target", &init, "--"])
-            .args(words))
+        let mut command = Command::new("nsenter");
+        command.args(["--mount", "--target", &init, "--"]);
+        Ok(run(command.args(words))?)
     }
 
     /// Switches it on. After [`Host::set_clock`], the program gets libfaketime.
@@ -112,10 +140,8 @@ impl Host {
     /// # Errors
     /// When it is on, or cannot be started.
     pub fn boot(&mut self, program: &Path, arguments: &[String]) -> Result<()> {
-        ensure!(self.running.is_none(), "{} is on already", self.name);
+        ensure!(self.running.pid().is_none(), "{} is on already", self.name);
         self.set_address(self.address)?;
-        let mut log = fs::OpenOptions::new();
-        let log = log.create(true).append(true).open(self.file("log"))?;
         let mut command = inside(&self.namespace);
         command.args(["unshare", "--pid", "--ipc", "--uts", "--mount-proc"]);
         command.args(["--kill-child", "bash", "-ec", INIT]);
@@ -129,16 +155,12 @@ impl Host {
                 "FAKETIME_DONT_FAKE_MONOTONIC=1",
             ]);
         }
-        command.arg(program).args(arguments).stdin(Stdio::null());
-        command.stdout(log.try_clone()?).stderr(log);
-        self.running = Some(command.spawn().context("start nsenter")?);
-        Ok(())
+        Ok(self.running.start(command.arg(program).args(arguments))?)
     }
 
     /// Whether it is on and its program has ended.
     pub fn has_crashed(&mut self) -> bool {
-        let running = self.running.as_mut();
-        running.is_some_and(|it| !matches!(it.try_wait(), Ok(None)))
+        self.running.ended().is_some()
     }
 
     /// Cuts its power. The link goes first, so that no peer hears of a closed connection.
@@ -152,7 +174,7 @@ impl Host {
         let fresh = ground.namespace(&format!("{}-{}", self.name, self.power_cuts))?;
         self.run(&["ip", "link", "set", "eth0", "netns", &fresh])?;
         let old = std::mem::replace(&mut self.namespace, fresh);
-        run(Command::new("ip").args(["netns", "delete", &old])).map(drop)
+        Ok(netns::remove(&old)?)
     }
 
     /// Replaces its address, as a DHCP client does.
@@ -178,12 +200,8 @@ impl Host {
             Path::new(FAKETIME).exists(),
             "{FAKETIME} is not there: install Debian's package faketime"
         );
-        let is_faked = |process: &u32| {
-            let maps = fs::read_to_string(format!("/proc/{process}/maps"));
-            maps.is_ok_and(|maps| maps.contains(FAKETIME))
-        };
         ensure!(
-            self.running.is_none() || self.processes().iter().any(is_faked),
+            self.running.pid().is_none() || self.processes().into_iter().any(has_another_clock),
             "no process of {} has loaded libfaketime",
             self.name
         );
@@ -202,14 +220,13 @@ impl Host {
     /// Its processes, with process 1 first.
     fn processes(&self) -> Vec<u32> {
         let mut children: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        for process in entries.filter_map(|it| it.file_name().to_str()?.parse().ok()) {
+        for process in procfs::others() {
             if let Some(parent) = parent(process) {
                 children.entry(parent).or_default().push(process);
             }
         }
         let mut below = |process| children.remove(&process).unwrap_or_default();
-        let mut found = (self.running.as_ref()).map_or_else(Vec::new, |it| below(it.id()));
+        let mut found = self.running.pid().map_or_else(Vec::new, &mut below);
         let mut next = 0;
         while let Some(&process) = found.get(next) {
             found.extend(below(process));
@@ -225,16 +242,12 @@ impl Host {
             false => self.processes(),
         };
         let noted = control_groups::note(&self.directory, &processes);
-        if let Some(mut child) = self.running.take() {
+        if self.running.pid().is_some() {
             match processes.first() {
                 Some(init) => kill(Pid::from_raw(i32::try_from(*init)?), Signal::SIGKILL)?,
-                None => child.kill()?,
+                None => self.running.signal(Signal::SIGKILL),
             }
-            let since = Instant::now();
-            while child.try_wait()?.is_none() {
-                ensure!(since.elapsed() < END_PATIENCE, "{} does not end", self.name);
-                std::thread::sleep(IDLE_POLL);
-            }
+            self.running.await_end(END_PATIENCE)?;
         }
         control_groups::remove(&self.directory);
         noted
@@ -248,8 +261,5 @@ impl Drop for Host {
 }
 
 fn parent(process: u32) -> Option<u32> {
-    // After the name, which may hold anything, come the state and the parent.
-    let stat = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
-    let rest = stat.rsplit(')').next()?;
-    rest.split_whitespace().nth(1)?.parse().ok()
+    procfs::stat(process)?.get(1)?.parse().ok()
 }

@@ -23,3 +23,9 @@ pub mod host;
 pub mod limits;
 pub mod machines;
 pub mod switch;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

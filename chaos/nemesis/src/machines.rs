@@ -2,17 +2,14 @@
 //! of the switch are for those who talk to them: clients, and nodes that run pods.
 
 use crate::disk::{Cut, Disk};
-use crate::ground::{Ground, namespace_file};
+use crate::ground::Ground;
 use crate::limits::END_PATIENCE;
 use crate::switch::Switch;
 use anyhow::{Context as _, Result, bail};
-use nix::sched::{CloneFlags, setns};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
-use std::fs::{File, OpenOptions};
+use nix::sys::signal::Signal;
+use pontoon_launcher::{Daemon, netns, procfs};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::Instant;
+use std::process::Command;
 
 /// Where Debian's `faketime` has the library that tells programs another time.
 pub(crate) const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
@@ -32,15 +29,14 @@ pub struct Machines {
 /// One machine.
 #[derive(Debug)]
 pub struct Machine {
-    program: Option<Child>,
+    /// Its log has the output of all runs since the machine was made.
+    pub program: Daemon,
     disk: Disk,
     namespace: String,
-    log: PathBuf,
     /// What `FAKETIME` is for the next start: `+3600s`, `+0 x2`; empty for the true time.
     pub clock: String,
     /// Whether the program's own monotonic clock is wrong too: needed for another rate.
     pub monotonic_too: bool,
-    starts: u32,
 }
 
 impl Machines {
@@ -64,13 +60,11 @@ impl Machines {
         for (number, namespace) in namespaces.into_iter().enumerate() {
             let place = ground.directory().join(format!("disk-{number}"));
             machines.push(Machine {
-                program: None,
+                program: Daemon::new(ground.directory().join(format!("server-{number}.log"))),
                 disk: Disk::new(&place, seed.wrapping_mul(31).wrapping_add(number as u64))?,
                 namespace,
-                log: ground.directory().join(format!("server-{number}.log")),
                 clock: String::new(),
                 monotonic_too: false,
-                starts: 0,
             });
         }
         Ok(Self {
@@ -137,8 +131,7 @@ impl Machines {
     /// # Errors
     /// Without root.
     pub fn enter_clients(&self) -> Result<()> {
-        let file = File::open(namespace_file(&self.clients))?;
-        setns(file, CloneFlags::CLONE_NEWNET).context("enter the clients' network namespace")
+        netns::enter(&netns::file(&self.clients)).context("enter the clients' network namespace")
     }
 
     /// Cuts the power of these machines at one moment: programs end, and what was not synced is
@@ -166,11 +159,14 @@ impl Machines {
 /// A command that enters a network namespace. What it starts ends with the thread that started it,
 /// so that nothing outlives a killed run.
 pub(crate) fn inside(namespace: &str) -> Command {
-    let mut command = Command::new("nsenter");
+    let mut command = netns::command(&netns::file(namespace), "setpriv");
+    command.args(["--pdeathsig", "KILL", "--"]);
     command
-        .arg(format!("--net={}", namespace_file(namespace).display()))
-        .args(["--", "setpriv", "--pdeathsig", "KILL", "--"]);
-    command
+}
+
+/// Whether a process has loaded [`FAKETIME`].
+pub(crate) fn has_another_clock(process: u32) -> bool {
+    procfs::read(process, "maps").contains(FAKETIME)
 }
 
 impl Machine {
@@ -203,30 +199,11 @@ impl Machine {
         self.disk.remount()
     }
 
-    /// What the program wrote on its outputs since the machine was made.
-    #[must_use]
-    pub fn log(&self) -> &Path {
-        &self.log
-    }
-
-    /// How often a program was started.
-    #[must_use]
-    pub fn starts(&self) -> u32 {
-        self.starts
-    }
-
     /// Starts `program`, which must not run already.
     ///
     /// # Errors
     /// When it cannot be started, or one runs.
     pub fn start(&mut self, program: &Path, arguments: &[String]) -> Result<()> {
-        if self.is_running() {
-            bail!("{} runs already", self.namespace);
-        }
-        let log = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&self.log)?;
         let mut command = inside(&self.namespace);
         if !self.clock.is_empty() {
             if !Path::new(FAKETIME).exists() {
@@ -241,39 +218,7 @@ impl Machine {
                 &format!("DONT_FAKE_MONOTONIC={monotonic}"),
             ]);
         }
-        command.arg(program).args(arguments);
-        command
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log);
-        self.program = Some(
-            command
-                .spawn()
-                .with_context(|| format!("start {}", program.display()))?,
-        );
-        self.starts += 1;
-        Ok(())
-    }
-
-    /// Whether the program runs, paused or not.
-    pub fn is_running(&mut self) -> bool {
-        match &mut self.program {
-            Some(child) => matches!(child.try_wait(), Ok(None)),
-            None => false,
-        }
-    }
-
-    /// The program's process id, when it was started and not ended.
-    #[must_use]
-    pub fn process(&self) -> Option<u32> {
-        self.program.as_ref().map(Child::id)
-    }
-
-    /// How the program ended by itself, if it did.
-    pub fn ended(&mut self) -> Option<std::process::ExitStatus> {
-        self.program
-            .as_mut()
-            .and_then(|child| child.try_wait().ok().flatten())
+        Ok(self.program.start(command.arg(program).args(arguments))?)
     }
 
     /// Ends the program with SIGKILL and waits until it is gone.
@@ -281,62 +226,33 @@ impl Machine {
     /// # Errors
     /// When it does not end: it hangs in the kernel.
     pub fn kill(&mut self) -> Result<()> {
-        self.signal(Signal::SIGKILL);
-        let Some(mut child) = self.program.take() else {
-            return Ok(());
-        };
-        let since = Instant::now();
-        while child.try_wait()?.is_none() {
-            if since.elapsed() > END_PATIENCE {
-                bail!("{} does not end", self.namespace);
-            }
-            std::thread::sleep(std::time::Duration::from_millis(2));
+        if self.program.pid().is_some() {
+            self.program.stop(Signal::SIGKILL, END_PATIENCE)?;
         }
         Ok(())
     }
 
     /// Stops the program where it is.
     pub fn pause(&self) {
-        self.signal(Signal::SIGSTOP);
+        self.program.signal(Signal::SIGSTOP);
     }
 
     /// Lets it go on.
     pub fn resume(&self) {
-        self.signal(Signal::SIGCONT);
+        self.program.signal(Signal::SIGCONT);
     }
 
     /// Whether the program is stopped where it is.
     #[must_use]
     pub fn is_paused(&self) -> bool {
-        // After the name, which may hold anything, comes the state.
-        let stat = self.proc("stat");
-        let state = stat
-            .rsplit(')')
-            .next()
-            .and_then(|rest| rest.split_whitespace().next());
-        state == Some("T")
+        let stat = self.program.pid().and_then(procfs::stat);
+        stat.is_some_and(|fields| fields[0] == "T")
     }
 
     /// Whether the program has the library that tells it another time.
     #[must_use]
     pub fn has_another_clock(&self) -> bool {
-        self.proc("maps").contains(FAKETIME)
-    }
-
-    /// A file of /proc about the program; empty when there is none.
-    fn proc(&self, file: &str) -> String {
-        let id = self.program.as_ref().map(Child::id);
-        id.and_then(|id| std::fs::read_to_string(format!("/proc/{id}/{file}")).ok())
-            .unwrap_or_default()
-    }
-
-    fn signal(&self, signal: Signal) {
-        if let Some(child) = &self.program
-            && let Ok(pid) = i32::try_from(child.id())
-        {
-            // A program that has ended is not there to be signalled.
-            let _ = kill(Pid::from_raw(pid), signal);
-        }
+        self.program.pid().is_some_and(has_another_clock)
     }
 }
 

@@ -6,6 +6,7 @@
 mod tap;
 
 use crate::limits::{FRAME_BYTES, FRAMES_UNDER_WAY};
+use crate::lock;
 use anyhow::Result;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use rand::rngs::SmallRng;
@@ -15,7 +16,7 @@ use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::os::fd::AsFd as _;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard};
+use std::sync::{Arc, Condvar, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -262,11 +263,4 @@ impl Core {
             };
         }
     }
-}
-
-/// What is behind a lock, also after a thread panicked with it: rules and queues are whole at every moment.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex
-        .lock()
-        .unwrap_or_else(std::sync::PoisonError::into_inner)
 }

@@ -1,9 +1,10 @@
 //! What is done to servers really happens, and nothing of it stays behind. Needs root, `/dev/fuse` and `/dev/net/tun`.
 #![allow(clippy::unwrap_used)]
 
+use pontoon_launcher::{netns, read_log, retry};
 use pontoon_nemesis::damage::{Damage, damage};
 use pontoon_nemesis::disk::Disk;
-use pontoon_nemesis::ground::{Ground, namespace_file, sweep};
+use pontoon_nemesis::ground::{Ground, sweep};
 use pontoon_nemesis::machines::Machines;
 use pontoon_nemesis::switch::{Rule, Switch};
 use rand::SeedableRng;
@@ -15,7 +16,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-fn sync_directory(path: &Path) {
+#[track_caller]
+fn await_that(what: &str, mut holds: impl FnMut() -> bool) {
+    let (patience, pause) = (Duration::from_secs(20), Duration::from_millis(10));
+    retry(patience, pause, || holds().then_some(()).ok_or(what)).unwrap();
+}
+
+fn sync_path(path: &Path) {
     File::open(path).unwrap().sync_all().unwrap();
 }
 
@@ -29,8 +36,8 @@ fn a_power_cut_takes_what_was_not_synced_and_nothing_else() {
     kept.sync_all().unwrap();
     fs::create_dir(root.join("directory")).unwrap();
     fs::write(root.join("old"), "old").unwrap();
-    File::open(root.join("old")).unwrap().sync_all().unwrap();
-    sync_directory(&root);
+    sync_path(&root.join("old"));
+    sync_path(&root);
     // Shorter than a sector, so that nothing of it can stay torn.
     kept.write_all(b" and not").unwrap();
     File::create(root.join("unnamed"))
@@ -43,14 +50,9 @@ fn a_power_cut_takes_what_was_not_synced_and_nothing_else() {
     drop(kept);
     let cut = disk.lose_unsynced().unwrap();
     assert!(cut.lost >= 4, "{cut:?}");
-    let names: Vec<String> = {
-        let mut names: Vec<String> = fs::read_dir(&root)
-            .unwrap()
-            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-            .collect();
-        names.sort();
-        names
-    };
+    let entries = fs::read_dir(&root).unwrap();
+    let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name()).collect();
+    names.sort();
     assert_eq!(names, ["directory", "kept", "old"]);
     assert_eq!(fs::read_to_string(root.join("kept")).unwrap(), "synced");
     assert_eq!(fs::read_to_string(root.join("old")).unwrap(), "old");
@@ -66,13 +68,13 @@ fn what_was_in_a_directory_that_is_durably_gone_does_not_come_back_into_one_of_i
         fs::create_dir(&directory).unwrap();
         let path = directory.join("file");
         fs::write(&path, text).unwrap();
-        File::open(&path).unwrap().sync_all().unwrap();
-        sync_directory(&directory);
-        sync_directory(&root);
+        sync_path(&path);
+        sync_path(&directory);
+        sync_path(&root);
     };
     write("old");
     fs::remove_dir_all(&directory).unwrap();
-    sync_directory(&root);
+    sync_path(&root);
     write("new");
     disk.lose_unsynced().unwrap();
     assert_eq!(fs::read_to_string(directory.join("file")).unwrap(), "new");
@@ -88,8 +90,8 @@ fn some_power_cuts_tear_a_write_at_a_sector() {
     let mut disk = Disk::new(place.path(), 2).unwrap();
     let path = disk.mount_point().join("file");
     fs::write(&path, vec![b'a'; 4_096]).unwrap();
-    File::open(&path).unwrap().sync_all().unwrap();
-    sync_directory(disk.mount_point());
+    sync_path(&path);
+    sync_path(disk.mount_point());
     let mut torn = 0;
     for _ in 0..40 {
         let file = OpenOptions::new().write(true).open(&path).unwrap();
@@ -101,7 +103,7 @@ fn some_power_cuts_tear_a_write_at_a_sector() {
         assert_eq!((found.len(), stayed % 512), (4_096, 0));
         torn += usize::from(stayed > 0 && stayed < 4_096);
         fs::write(&path, vec![b'a'; 4_096]).unwrap();
-        File::open(&path).unwrap().sync_all().unwrap();
+        sync_path(&path);
     }
     assert!(torn > 0);
 }
@@ -113,7 +115,7 @@ fn a_failed_sync_is_not_made_good_by_the_next() {
     let path = disk.mount_point().join("file");
     let mut file = File::create(&path).unwrap();
     file.sync_all().unwrap();
-    sync_directory(disk.mount_point());
+    sync_path(disk.mount_point());
     file.write_all(b"lost").unwrap();
     disk.wishes().fail_syncs(true);
     assert!(file.sync_all().is_err());
@@ -147,12 +149,7 @@ fn a_full_disk_and_a_failing_one_say_so_until_healed() {
 
 /// A socket in a network namespace.
 fn socket(namespace: &str, address: &'static str) -> UdpSocket {
-    let file = File::open(namespace_file(namespace)).unwrap();
-    let thread = std::thread::spawn(move || {
-        nix::sched::setns(file, nix::sched::CloneFlags::CLONE_NEWNET).unwrap();
-        UdpSocket::bind(address).unwrap()
-    });
-    let socket = thread.join().unwrap();
+    let socket = netns::inside(&netns::file(namespace), || UdpSocket::bind(address)).unwrap();
     socket
         .set_read_timeout(Some(Duration::from_millis(300)))
         .unwrap();
@@ -175,11 +172,7 @@ fn await_datagram(socket: &UdpSocket, number: u8) {
 /// Waits until the switch has applied its rule to another frame.
 #[track_caller]
 fn await_stopped(switch: &Switch, before: u64) {
-    let since = Instant::now();
-    while switch.stopped() == before {
-        assert!(since.elapsed() < Duration::from_secs(20), "it passes");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    await_that("a frame is stopped", || switch.stopped() != before);
 }
 
 #[test]
@@ -196,6 +189,7 @@ fn the_switch_carries_cuts_one_way_delays_doubles_and_holds() {
         socket(&namespaces[1], "10.77.0.2:7000"),
     );
     let mut buffer = [0; 8];
+    let set_to_b = |rule: Rule| switch.set(0, 1, rule);
     let to_b = |byte: u8| assert_eq!(a.send_to(&[byte], "10.77.0.2:7000").unwrap(), 1);
     let to_a = |byte: u8| assert_eq!(b.send_to(&[byte], "10.77.0.1:7000").unwrap(), 1);
     // Until both know each other's hardware address, datagrams may be lost.
@@ -206,42 +200,30 @@ fn the_switch_carries_cuts_one_way_delays_doubles_and_holds() {
     });
     assert!(met);
     while b.recv(&mut buffer).is_ok() || a.recv(&mut buffer).is_ok() {}
-    switch.set(
-        0,
-        1,
-        Rule {
-            cut: true,
-            ..Rule::default()
-        },
-    );
+    set_to_b(Rule {
+        cut: true,
+        ..Rule::default()
+    });
     let stopped = switch.stopped();
     to_b(2);
     to_a(3);
     await_stopped(&switch, stopped);
     assert!(b.recv(&mut buffer).is_err() || buffer[0] == 1);
     await_datagram(&a, 3);
-    switch.set(
-        0,
-        1,
-        Rule {
-            delay: Duration::from_millis(100),
-            duplicate_percent: 100.0,
-            ..Rule::default()
-        },
-    );
+    set_to_b(Rule {
+        delay: Duration::from_millis(100),
+        duplicate_percent: 100.0,
+        ..Rule::default()
+    });
     let before = Instant::now();
     to_b(4);
     await_datagram(&b, 4);
     assert!(before.elapsed() >= Duration::from_millis(100));
     await_datagram(&b, 4);
-    switch.set(
-        0,
-        1,
-        Rule {
-            hold: true,
-            ..Rule::default()
-        },
-    );
+    set_to_b(Rule {
+        hold: true,
+        ..Rule::default()
+    });
     let stopped = switch.stopped();
     to_b(5);
     await_stopped(&switch, stopped);
@@ -261,20 +243,12 @@ fn what_a_killed_run_left_is_removed_by_the_next_and_nothing_else() {
     let own = format!("pontoon-chaos-{mine}-own");
     for name in [&left, &own] {
         fs::create_dir(parent.path().join(name)).unwrap();
-        let made = Command::new("ip")
-            .args(["netns", "add", name])
-            .status()
-            .unwrap();
-        assert!(made.success());
+        netns::create(name).unwrap();
     }
     sweep(parent.path()).unwrap();
-    assert!(!namespace_file(&left).exists() && !parent.path().join(&left).exists());
-    assert!(namespace_file(&own).exists() && parent.path().join(&own).exists());
-    let removed = Command::new("ip")
-        .args(["netns", "del", &own])
-        .status()
-        .unwrap();
-    assert!(removed.success());
+    assert!(!netns::file(&left).exists() && !parent.path().join(&left).exists());
+    assert!(netns::file(&own).exists() && parent.path().join(&own).exists());
+    netns::remove(&own).unwrap();
 }
 
 #[test]
@@ -288,21 +262,17 @@ fn a_machine_runs_pauses_and_loses_power_and_leaves_nothing() {
     let machine = machines.machine_mut(0);
     machine.clock = "+7200s".to_owned();
     machine.start(Path::new("/bin/sh"), &arguments).unwrap();
-    let ticks = |path: &Path| {
-        let mut text = String::new();
-        let _ = File::open(path).and_then(|mut file| file.read_to_string(&mut text));
-        text
+    let has_ticked = || match read_log(&path).lines().count() {
+        0 | 1 => Err(machine.program.log()),
+        _ => Ok(()),
     };
-    let since = Instant::now();
-    while ticks(&path).lines().count() < 2 {
-        assert!(
-            since.elapsed() < Duration::from_secs(20),
-            "{}",
-            fs::read_to_string(machine.log()).unwrap()
-        );
-        std::thread::sleep(Duration::from_millis(20));
-    }
-    let told: u64 = ticks(&path).lines().next().unwrap().parse().unwrap();
+    retry(
+        Duration::from_secs(20),
+        Duration::from_millis(20),
+        has_ticked,
+    )
+    .unwrap();
+    let told: u64 = read_log(&path).lines().next().unwrap().parse().unwrap();
     let true_time = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
         .unwrap()
@@ -313,16 +283,12 @@ fn a_machine_runs_pauses_and_loses_power_and_leaves_nothing() {
     );
     assert!(machine.has_another_clock());
     machine.pause();
-    let since = Instant::now();
-    while !machine.is_paused() {
-        assert!(since.elapsed() < Duration::from_secs(20), "it goes on");
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    await_that("it is paused", || machine.is_paused());
     machine.resume();
-    assert!(machine.is_running());
+    assert!(machine.program.is_running());
     let cut = machines.cut_power(&[0]).unwrap();
     assert!(cut.lost > 0 && !path.exists());
-    assert!(!machines.machine_mut(0).is_running());
+    assert!(!machines.machine_mut(0).program.is_running());
     drop(machines);
     assert!(!directory.exists());
 }

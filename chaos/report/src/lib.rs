@@ -59,6 +59,13 @@ pub struct Workload {
     pub operations: Vec<(f64, f64, End)>,
 }
 
+impl Workload {
+    fn count(&self, end: End) -> usize {
+        let operations = self.operations.iter();
+        operations.filter(|(_, _, own)| *own == end).count()
+    }
+}
+
 /// A run.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Run {
@@ -139,22 +146,15 @@ pub fn page(run: &Run) -> String {
 }
 
 fn row(html: &mut String, workload: &Workload) {
-    let count = |end| {
-        workload
-            .operations
-            .iter()
-            .filter(|(_, _, own)| *own == end)
-            .count()
-    };
     let class = if workload.valid { "passed" } else { "failed" };
     let _ = write!(
         html,
         "<tr><td>{}<td>{}<td>{}<td>{}<td>{}<td>{:.1}<td>{:.1}<td>{}<td class={class}><pre>{}</pre>",
         escaped(&workload.name),
         workload.operations.len(),
-        count(End::Done),
-        count(End::Failed),
-        count(End::Indeterminate),
+        workload.count(End::Done),
+        workload.count(End::Failed),
+        workload.count(End::Indeterminate),
         percentile(workload, 0.5),
         percentile(workload, 0.99),
         escaped(&workload.figures),
@@ -301,7 +301,7 @@ rect{fill:#e8b04a;opacity:.35}polyline{fill:none;stroke:#2a5caa;stroke-width:1.5
 mod tests {
     use super::*;
 
-    fn run() -> Run {
+    pub(crate) fn run() -> Run {
         Run {
             seed: 7,
             servers: 3,

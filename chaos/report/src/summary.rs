@@ -37,10 +37,7 @@ pub fn summary(run: &Run) -> Value {
         .workloads
         .iter()
         .map(|workload| {
-            let count = |end| {
-                let operations = workload.operations.iter();
-                operations.filter(|(_, _, own)| *own == end).count()
-            };
+            let count = |end| workload.count(end);
             let crossed: Map<String, Value> = kinds
                 .iter()
                 .map(|kind| ((*kind).to_owned(), json!(during(run, workload, kind))))
@@ -66,38 +63,24 @@ mod tests {
 
     #[test]
     fn operations_count_for_a_fault_that_they_overlap_and_that_had_an_effect() {
+        let mut run = crate::tests::run();
         let fault = |kind: &str, from, to, fired| Fault {
             kind: kind.to_owned(),
-            story: String::new(),
-            hit: 1,
             lost: 3,
             torn: 1,
             from,
             to,
-            alone: true,
             recovered_after: Some(1.0),
             fired,
+            ..run.faults[0].clone()
         };
+        run.faults = vec![
+            fault("kill", 10.0, 12.0, true),
+            fault("pause", 20.0, 22.0, false),
+        ];
+        run.failures.clear();
         let operation = |from: f64| (from, from + 0.5, End::Done);
-        let run = Run {
-            seed: 7,
-            servers: 3,
-            length: 60.0,
-            repeat: String::new(),
-            build: String::new(),
-            failures: Vec::new(),
-            faults: vec![
-                fault("kill", 10.0, 12.0, true),
-                fault("pause", 20.0, 22.0, false),
-            ],
-            workloads: vec![Workload {
-                name: "set".to_owned(),
-                valid: true,
-                verdict: "valid".to_owned(),
-                figures: String::new(),
-                operations: [1.0, 9.8, 11.0, 12.9, 13.1, 21.0].map(operation).into(),
-            }],
-        };
+        run.workloads[0].operations = [1.0, 9.8, 11.0, 12.9, 13.1, 21.0].map(operation).into();
         let summary = summary(&run);
         assert_eq!(summary["passed"], true);
         assert_eq!(

@@ -7,18 +7,19 @@ mod holds;
 mod manifests;
 
 use crate::limits::{DEPLOYMENT_PACE, PACE_OF_FAILURE, SETTLE_LOOK, SETTLE_PATIENCE};
-use crate::objects::{Servers, Stop, options, outcome};
+use crate::objects::{Servers, Worker, options, outcome};
 use crate::{Result, dots, witness};
 use holds::Holds;
 use manifests::{COMPLETIONS, template};
+use parking_lot::Mutex;
 use pontoon_client::api::{Patch, Selection};
 use pontoon_client::messages::Target;
 use pontoon_client::{Client, ClientError, DeleteOptions};
 use pontoon_history::{Anomaly, Outcome, Recorder, Verdict};
+use rand::RngExt;
 use rand::rngs::StdRng;
-use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 const NAMESPACE: &str = "controlled";
@@ -59,10 +60,6 @@ impl Controllers {
         }
     }
 
-    fn found(&self) -> MutexGuard<'_, Found> {
-        self.found.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes the namespace and what stays in it.
     ///
     /// # Errors
@@ -81,21 +78,17 @@ impl Controllers {
                 .patch(target("", "nodes", &node.name), patch, options())
                 .await?;
         }
-        client
-            .apply(manifests::standing(), NAMESPACE, options())
-            .await?;
-        Ok(())
+        servers.apply(NAMESPACE, manifests::standing()).await
     }
 
     /// Changes something now and then, and checks the counts of Jobs in between, until told to stop.
     ///
     /// # Errors
     /// When its client cannot be made, or the history is full.
-    pub async fn operator(&self, servers: &Servers, seed: u64, stop: &Stop) -> anyhow::Result<()> {
-        let client = servers.moving_client(0)?;
-        let mut random = StdRng::seed_from_u64(seed);
+    pub async fn operator(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
+        let (client, mut random) = (worker.moving_client()?, worker.random());
         let (mut due, mut number) = (Instant::now(), 0);
-        while !stop.said() {
+        while !worker.stop.said() {
             let ticket = self.calls.begin(0, 0, ())?;
             let done = if due <= Instant::now() {
                 number += 1;
@@ -123,7 +116,8 @@ impl Controllers {
             let succeeded = status["succeeded"].as_u64().unwrap_or(0);
             let too_few = succeeded < COMPLETIONS && !status["completionTime"].is_null();
             if succeeded > COMPLETIONS || too_few {
-                self.found()
+                self.found
+                    .lock()
                     .anomalies
                     .push(Anomaly::new("miscounted", format!("{name}: {status}")));
             }
@@ -135,10 +129,10 @@ impl Controllers {
     ///
     /// # Errors
     /// When its clients cannot be made, or it has seen too much.
-    pub async fn witness(&self, servers: &Servers, seed: u64, stop: &Stop) -> anyhow::Result<()> {
+    pub async fn witness(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
         let watch = |resource: &str| {
-            witness::watch(target("", resource, ""), servers, seed, stop, |seen| {
-                self.found().holds.take(&seen)
+            witness::watch(target("", resource, ""), &worker, |seen| {
+                self.found.lock().holds.take(&seen)
             })
         };
         tokio::try_join!(
@@ -157,7 +151,8 @@ impl Controllers {
         let (client, since) = (servers.moving_client(0)?, Instant::now());
         while let Err(error) = is_complete(&client).await {
             if since.elapsed() > SETTLE_PATIENCE {
-                self.found()
+                self.found
+                    .lock()
                     .anomalies
                     .push(Anomaly::new("unsettled", format!("{error:#}")));
                 break;
@@ -170,10 +165,7 @@ impl Controllers {
     /// The judgement.
     #[must_use]
     pub fn judge(self) -> Result {
-        let found = self
-            .found
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner);
+        let found = self.found.into_inner();
         let holdings = found.holds.holdings;
         let [jobs, cron, daemons, volumes] =
             ["job ", "cron ", "daemon ", "volume "].map(|kind| holdings.holders(kind));

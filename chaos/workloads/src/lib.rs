@@ -10,6 +10,7 @@
 
 pub mod append;
 pub mod churn;
+pub mod collections;
 pub mod controllers;
 pub mod kubernetes;
 pub mod limits;
@@ -20,9 +21,13 @@ pub mod register;
 pub mod set;
 mod witness;
 
-pub use objects::{Servers, Stop};
+pub use objects::{Servers, Stop, Worker};
 
-use pontoon_history::{Moment, Verdict};
+use pontoon_client::ClientError;
+use pontoon_history::{Moment, Operation, Outcome, Recorder, Verdict};
+use pontoon_report::End;
+use std::collections::BTreeMap;
+use std::time::Instant;
 
 /// One operation for the report.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,18 +37,7 @@ pub struct Dot {
     /// When its outcome was known.
     pub to: Moment,
     /// What became of it.
-    pub end: DotEnd,
-}
-
-/// What became of an operation.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DotEnd {
-    /// Done, or refused for a reason.
-    Done,
-    /// Certainly not done.
-    Failed,
-    /// Nobody knows.
-    Indeterminate,
+    pub end: End,
 }
 
 /// What a workload says at the end.
@@ -63,15 +57,51 @@ pub struct Result {
 
 /// Operations for the report.
 #[must_use]
-pub fn dots<C, A>(history: &[pontoon_history::Operation<C, A>]) -> Vec<Dot> {
-    let dot = |one: &pontoon_history::Operation<C, A>| Dot {
+pub fn dots<C, A>(history: &[Operation<C, A>]) -> Vec<Dot> {
+    let dot = |one: &Operation<C, A>| Dot {
         from: one.invoked,
         to: one.ended,
-        end: match one.outcome {
-            pontoon_history::Outcome::Done(_) => DotEnd::Done,
-            pontoon_history::Outcome::Failed(_) => DotEnd::Failed,
-            pontoon_history::Outcome::Indeterminate(_) => DotEnd::Indeterminate,
-        },
+        end: end_of(&one.outcome),
     };
     history.iter().map(dot).collect()
+}
+
+/// Records a call around its request. Returns whether it failed or its outcome is unknown.
+async fn record<C, A>(
+    recorder: &Recorder<C, A>,
+    process: u32,
+    key: u64,
+    call: C,
+    request: impl Future<Output = Outcome<A>>,
+) -> anyhow::Result<bool> {
+    let ticket = recorder.begin(process, key, call)?;
+    let outcome = request.await;
+    let failed = !matches!(outcome, Outcome::Done(_));
+    recorder.end(ticket, outcome);
+    Ok(failed)
+}
+
+/// The history of each key.
+fn by_key<C, A>(history: Vec<Operation<C, A>>) -> Vec<Vec<Operation<C, A>>> {
+    let mut keys: BTreeMap<u64, Vec<_>> = BTreeMap::new();
+    for one in history {
+        keys.entry(one.key).or_default().push(one);
+    }
+    keys.into_values().collect()
+}
+
+fn since_start(start: Instant) -> Moment {
+    Moment(u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX))
+}
+
+const fn end_of<A>(outcome: &Outcome<A>) -> End {
+    match outcome {
+        Outcome::Done(_) => End::Done,
+        Outcome::Failed(_) => End::Failed,
+        Outcome::Indeterminate(_) => End::Indeterminate,
+    }
+}
+
+fn end_of_error(error: &ClientError) -> End {
+    end_of(&objects::outcome::<()>(error))
 }

@@ -38,7 +38,7 @@ impl Cluster {
             let machine = self.machines.machine_mut(number);
             machine.disk().wishes().heal();
             machine.resume();
-            if machine.ended().is_some() {
+            if machine.program.ended().is_some() {
                 healed.ended.push(number);
             }
             let wrong_clock = !std::mem::take(&mut machine.clock).is_empty();
@@ -46,7 +46,7 @@ impl Cluster {
             if wrong_clock {
                 machine.kill()?;
             }
-            if machine.is_running() {
+            if machine.program.is_running() {
                 continue;
             }
             machine.kill()?;
@@ -65,7 +65,7 @@ impl Cluster {
     pub(crate) fn restart_ended(&mut self) -> Result<()> {
         for number in 0..self.machines.count() {
             let machine = self.machines.machine_mut(number);
-            if machine.ended().is_some() {
+            if machine.program.ended().is_some() {
                 machine.kill()?;
                 self.start(number)?;
             }
@@ -81,7 +81,7 @@ impl Cluster {
         let since = Instant::now();
         let mut serves = None;
         while serves.is_none() && since.elapsed() < DAMAGED_PATIENCE {
-            if self.machines.machine_mut(number).ended().is_some() {
+            if self.machines.machine_mut(number).program.ended().is_some() {
                 break;
             }
             if self.reads(number).is_ok() {
@@ -97,7 +97,7 @@ impl Cluster {
         let last = self.log(number);
         let last = last.lines().rev().find(|line| !line.trim().is_empty());
         let last: String = last.unwrap_or_default().chars().take(300).collect();
-        if self.machines.machine_mut(number).ended().is_some() {
+        if self.machines.machine_mut(number).program.ended().is_some() {
             healed.note = format!("it refused: {last}");
             if last.is_empty() {
                 let why = format!("damaged server {number} ended without a word");

@@ -5,7 +5,8 @@ use crate::cluster::Cluster;
 use crate::limits::{
     INSTALL_PATIENCE, LOOK, NODES_SPEAK, ROLLBACK_WRITES, SNAPSHOT_ENTRIES, STORMS, TRANSFERS,
 };
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
+use pontoon_launcher::run;
 use pontoon_nemesis::damage::{Damage, damage};
 use pontoon_nemesis::disk::Cut;
 use pontoon_nemesis::switch::Rule;
@@ -76,9 +77,9 @@ pub(crate) fn inject(kind: Kind, cluster: &mut Cluster, random: &mut StdRng) -> 
         }
         Kind::NodesCut => Ok(cut_nodes(cluster, &order)),
         Kind::NodesKill => {
-            cluster.kill_nodes();
+            cluster.nodes.kill();
             Ok(Injected {
-                done: cluster.nodes_are_gone(),
+                done: cluster.nodes.pid().is_none(),
                 ..injected("killed all nodes and what was on them".to_owned(), &[])
             })
         }
@@ -142,6 +143,8 @@ fn partition(kind: Kind, cluster: &Cluster, order: &[usize], leader: usize) -> S
     let switch = cluster.machines.switch();
     let middle = order.len() / 2;
     let (few, many) = order.split_at(middle);
+    let pairs_of = |&one: &usize| many.iter().map(move |&other| (one, other));
+    let pairs = few.iter().flat_map(pairs_of);
     match kind {
         Kind::IsolateLeader => {
             for other in order.iter().filter(|other| **other != leader) {
@@ -150,10 +153,7 @@ fn partition(kind: Kind, cluster: &Cluster, order: &[usize], leader: usize) -> S
             return format!("leader {leader} from all others");
         }
         Kind::OneWay => {
-            for (from, to) in few
-                .iter()
-                .flat_map(|from| many.iter().map(move |to| (*from, *to)))
-            {
+            for (from, to) in pairs {
                 switch.set(from, to, CUT);
             }
             return format!("nothing from {few:?} to {many:?}");
@@ -173,13 +173,8 @@ fn partition(kind: Kind, cluster: &Cluster, order: &[usize], leader: usize) -> S
     }
     // Of a bridge one hears both sides; of halves none does.
     let bridge = (kind == Kind::Bridge).then(|| many[0]);
-    for (one, other) in few
-        .iter()
-        .flat_map(|one| many.iter().map(move |other| (*one, *other)))
-    {
-        if Some(other) != bridge {
-            switch.set_both(one, other, CUT);
-        }
+    for (one, other) in pairs.filter(|(_, other)| Some(*other) != bridge) {
+        switch.set_both(one, other, CUT);
     }
     match bridge {
         Some(bridge) => format!("{few:?} from {many:?}, but for {bridge}"),
@@ -298,9 +293,7 @@ fn roll_back(cluster: &mut Cluster, number: usize) -> Result<Injected> {
     cluster.machines.machine_mut(number).kill()?;
     let backing = cluster.machines.machine(number).disk().backing().to_owned();
     let copy = backing.with_extension("older");
-    let mut cp = Command::new("cp");
-    cp.arg("-aT").arg(&backing).arg(&copy);
-    ensure!(cp.status()?.success(), "the disk cannot be copied");
+    run(Command::new("cp").arg("-aT").arg(&backing).arg(&copy))?;
     cluster.start(number)?;
     cluster.eventually("the copied server reads", |cluster| cluster.reads(number))?;
     let written = cluster.burst(number, ROLLBACK_WRITES)?;
@@ -347,7 +340,8 @@ fn storm(cluster: &mut Cluster, order: &[usize], leader: Option<usize>) -> Resul
         .filter(|other| *other != number)
         .collect();
     let by = leader.or(others.first().copied()).unwrap_or(0);
-    let begin = cluster.log_length(number);
+    let installed = |cluster: &Cluster| cluster.log(number).matches(INSTALLED).count();
+    let before = installed(cluster);
     let mut written = 0;
     let mut done = false;
     for _ in 0..STORMS {
@@ -362,7 +356,7 @@ fn storm(cluster: &mut Cluster, order: &[usize], leader: Option<usize>) -> Resul
             std::thread::sleep(LOOK);
             caught_up = cluster.reads(number).is_ok();
         }
-        done = cluster.log_from(number, begin).contains(INSTALLED);
+        done = installed(cluster) > before;
         if done || !caught_up {
             break;
         }

@@ -5,6 +5,7 @@ use crate::faults::{self, Plan};
 use crate::journal::between;
 use crate::limits::{FAULT, NODES, OVERLOAD_THREADS};
 use anyhow::{Context as _, Result, ensure};
+use pontoon_campaign::has_condition;
 use pontoon_history::outage::Kind;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -75,14 +76,7 @@ fn deaths(watched: &[u8]) -> usize {
     let nodes = serde_json::Deserializer::from_slice(watched).into_iter::<Value>();
     for node in nodes.map_while(Result::ok) {
         let name = node["metadata"]["name"].to_string();
-        let holds = |kind: &str| {
-            let mut all = node["status"]["conditions"]
-                .as_array()
-                .into_iter()
-                .flatten();
-            all.any(|it| it["type"] == kind && it["status"] == "True")
-        };
-        if holds("Ready") && !holds("Suspected") {
+        if has_condition(&node, "Ready") && !has_condition(&node, "Suspected") {
             dead.remove(&name);
         } else {
             count += usize::from(dead.insert(name));

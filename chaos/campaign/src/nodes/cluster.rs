@@ -6,10 +6,12 @@ use crate::oracle::Oracle;
 use crate::programs::ask;
 use crate::workloads::{SINGLETONS, manifest};
 use anyhow::{Context as _, Result, bail, ensure};
-use nix::sched::{CloneFlags, setns};
+use pontoon_campaign::first_panic;
 use pontoon_history::outage::{Diagnosis, History, Path};
-use pontoon_nemesis::ground::{Ground, namespace_file, run};
-use pontoon_nemesis::{host::Host, switch::Switch};
+use pontoon_launcher::arguments::{self, Mode};
+use pontoon_launcher::run;
+use pontoon_nemesis::host::{Host, Rack, address};
+use pontoon_nemesis::{ground::Ground, switch::Switch};
 use std::collections::BTreeSet;
 use std::fs;
 use std::net::Ipv4Addr;
@@ -19,9 +21,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-/// The ports of the switch after those of the nodes.
+/// The port of the switch after those of the nodes. The clients have the next one.
 const SERVER: usize = NODES;
-const CLIENTS: usize = NODES + 1;
 
 /// Fields are dropped in this order: machines, the switch, and what they stand on.
 pub(crate) struct Cluster {
@@ -38,33 +39,21 @@ pub(crate) struct Cluster {
     addresses: Arc<[AtomicU32; NODES]>,
 }
 
-/// The address that the switch gives to a port.
-pub(crate) fn address(port: usize) -> Ipv4Addr {
-    Ipv4Addr::new(10, 77, 0, u8::try_from(port + 1).expect("there are few"))
-}
-
 impl Cluster {
     /// Makes the machines. The calling thread is in the clients' network from then on.
     pub(crate) fn new(parent: &std::path::Path, program: PathBuf) -> Result<Self> {
-        let ground = Ground::new(&std::path::absolute(parent)?, "nodes")?;
         let nodes: Vec<String> = (1..=NODES).map(|number| format!("n{number}")).collect();
-        let names = || nodes.iter().map(String::as_str).chain(["server"]);
-        let namespaces = names().chain(["clients"]).map(|it| ground.namespace(it));
-        let namespaces = namespaces.collect::<Result<Vec<_>>>()?;
-        let switch = Switch::new(&namespaces, 0)?;
-        let clients = fs::File::open(namespace_file(&namespaces[CLIENTS]))?;
-        setns(clients, CloneFlags::CLONE_NEWNET).context("enter the clients' network")?;
-        let hosts = names().zip(namespaces).enumerate();
-        let hosts = hosts.map(|(port, (name, namespace))| {
-            Host::new(&ground, name, namespace, address(port), address(CLIENTS))
-        });
+        let names = nodes
+            .iter()
+            .map(String::as_str)
+            .chain(["server", "clients"]);
+        let mut rack = Rack::new(parent, "nodes", &Vec::from_iter(names))?;
+        rack.hosts.truncate(SERVER + 1);
         let paths = nodes.iter();
         let paths = paths.flat_map(|it| [Path::Service(it.clone()), Path::Ingress(it.clone())]);
-        let journal = ground.directory().join("journal");
+        let journal = rack.ground.directory().join("journal");
         fs::write(&journal, "")?;
         Ok(Self {
-            hosts: hosts.collect::<Result<_>>()?,
-            switch,
             oracle: Oracle::default(),
             fault_duration: FAULT,
             history: History {
@@ -75,18 +64,20 @@ impl Cluster {
             program,
             journal: journal::Reader::open(&journal)?,
             addresses: Arc::new(std::array::from_fn(|at| address(at).to_bits().into())),
-            ground,
+            hosts: rack.hosts,
+            switch: rack.switch,
+            ground: rack.ground,
         })
     }
 
     /// Starts the server and the nodes, and waits until they are ready.
     pub(crate) fn join(&mut self) -> Result<()> {
-        let data = self.hosts[SERVER].file("data").display().to_string();
+        let data = self.hosts[SERVER].file("data");
         let listen = format!("{}:6443", address(SERVER));
-        let words = ["server", "--data-dir", &data, "--listen", &listen].map(str::to_owned);
+        let words = arguments::serve(Mode::Server, &data, &listen, &[]);
         self.hosts[SERVER].boot(&self.program, &words)?;
         for node in 0..NODES {
-            let create = ["cluster", "token", "create", "--role", "agent"];
+            let create = arguments::create_token("agent");
             let token = self.eventually("the server answers", |it| it.pontoon(&create))?;
             fs::write(self.hosts[node].file("token"), token)?;
             self.boot(node)?;
@@ -132,25 +123,16 @@ impl Cluster {
             let mut command = Command::new("timeout");
             command.arg(QUERY_TIMEOUT.as_secs().to_string());
             command.arg(cli.get_program()).args(cli.get_args());
-            run(command.args(words.split(' ')))
+            Ok(run(command.args(words.split(' ')))?)
         })
     }
 
     pub(crate) fn boot(&mut self, node: usize) -> Result<()> {
         let host = &mut self.hosts[node];
-        let mut words = vec![
-            "agent".to_owned(),
-            format!("--server=https://{}:6443", address(SERVER)),
-            format!("--node-name={}", host.name()),
-        ];
-        for (flag, file) in [
-            ("token-file", "token"),
-            ("data-dir", "data"),
-            ("container-logs", "logs"),
-            ("kubelet-dir", "kubelet"),
-        ] {
-            words.push(format!("--{flag}={}", host.file(file).display()));
-        }
+        let server = format!("--server=https://{}:6443", address(SERVER));
+        let token = format!("--token-file={}", host.file("token").display());
+        let mut words = arguments::agent(host.name(), &host.file("data"), &[&server, &token]);
+        words.extend(arguments::node_directories(&host.file("")));
         let disk = host.file(crate::disks::DISK);
         if !disk.exists() {
             return host.boot(&self.program, &words);
@@ -173,12 +155,12 @@ impl Cluster {
         let mut command = Command::new("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]);
         command.arg(&self.program).args(words).arg("--kubeconfig");
-        command.arg(self.hosts[SERVER].file("data/admin.kubeconfig"));
+        command.arg(arguments::kubeconfig(&self.hosts[SERVER].file("data")));
         command
     }
 
     pub(crate) fn pontoon(&self, words: &[&str]) -> Result<String> {
-        run(&mut self.command(words))
+        Ok(run(&mut self.command(words))?)
     }
 
     /// Runs `pontoon why`, and records its answer or its error.
@@ -275,9 +257,7 @@ impl Cluster {
         for host in &self.hosts {
             let log = fs::read(host.file("log")).unwrap_or_default();
             fs::write(folder.join(format!("{}.log", host.name())), &log)?;
-            let log = String::from_utf8_lossy(&log);
-            let line = log.lines().find(|line| line.contains("panicked at"));
-            panics.extend(line.map(|line| format!("{}: {line}", host.name())));
+            panics.extend(first_panic(host.name(), &log));
         }
         Ok(panics)
     }

@@ -9,9 +9,10 @@ use crate::cluster::Cluster;
 use crate::journal::{between, now};
 use crate::limits::{DISK_BYTES, FULL_DISK, NODES};
 use anyhow::{Result, ensure};
+use pontoon_campaign::check_released;
 use pontoon_history::durability::{History, Observation};
 use pontoon_history::{Moment, Verdict};
-use pontoon_nemesis::ground::run;
+use pontoon_launcher::run;
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _, seq::SliceRandom as _};
 use serde_json::{Value, json};
@@ -98,11 +99,7 @@ impl Volumes {
             host.cut_power(&cluster.ground)?;
             self.histories[node].cuts.push((from, now()));
             let disk = host.file(DISK);
-            cluster.eventually("the kernel lets go of the disk", |_| {
-                let devices = run(Command::new("losetup").arg("--associated").arg(&disk))?;
-                ensure!(devices.is_empty(), "{devices}");
-                Ok(())
-            })?;
+            cluster.eventually("the kernel lets go of the disk", |_| check_released(&disk))?;
             cluster.boot(node)?;
         }
         cluster.eventually("the disk has room again", |cluster| {

@@ -4,12 +4,13 @@
 //! give it an arm in [`inject`] that fails when there was nothing to break. What the agent has set
 //! up is never put back here: that is the agent's work.
 
-use crate::cluster::{Cluster, address};
+use crate::cluster::Cluster;
 use crate::journal::{between, now};
 use crate::limits::{CLOCK_STEPS, LOOK, NODES, REPLACE_AFTER};
 use crate::workloads::SINGLETONS;
 use anyhow::{Context as _, Result, bail, ensure};
 use pontoon_history::outage::{Fault, Kind};
+use pontoon_nemesis::host::address;
 use pontoon_nemesis::{host::Host, switch::Rule};
 use rand::RngExt as _;
 use rand::rngs::SmallRng;

@@ -16,10 +16,11 @@ mod oracle;
 mod programs;
 mod workloads;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use clap::Parser;
 use cluster::Cluster;
 use journal::{between, now};
+use pontoon_campaign::{Places, conclude, exit_code};
 use pontoon_history::Verdict;
 use pontoon_history::outage::{History, Kind};
 use rand::{SeedableRng as _, rngs::SmallRng, seq::SliceRandom as _};
@@ -45,15 +46,8 @@ struct Arguments {
     /// Each kind at least once is demanded unless this is given.
     #[arg(long)]
     some: bool,
-    /// The program under test [default: the one beside this].
-    #[arg(long, env = "PONTOON_BIN")]
-    program: Option<PathBuf>,
-    /// Where logs, requests and the answers of `why` go.
-    #[arg(long, default_value = "target/chaos")]
-    out: PathBuf,
-    /// Where the machines' files lie while the run lasts.
-    #[arg(long, default_value = "/tmp")]
-    ground: PathBuf,
+    #[command(flatten)]
+    places: Places,
     #[command(subcommand)]
     instead: Option<Instead>,
 }
@@ -101,34 +95,19 @@ fn main() -> ExitCode {
             overload_seconds,
         }) => measure(&arguments, cuts.into(), overload_seconds).map(|()| true),
     };
-    match passed {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
-        Err(error) => {
-            eprintln!("error: {error:#}");
-            ExitCode::from(2)
-        }
-    }
+    exit_code(passed)
 }
 
 fn machines(arguments: &Arguments) -> Result<Cluster> {
-    let program = match &arguments.program {
-        Some(path) => std::path::absolute(path)?,
-        None => std::env::current_exe()?.with_file_name("pontoon"),
-    };
-    ensure!(
-        program.exists(),
-        "{} is not there: build the package pontoon as this was built, or set PONTOON_BIN",
-        program.display()
-    );
-    Cluster::new(&arguments.ground, program).context("make the machines")
+    let places = &arguments.places;
+    Cluster::new(&places.ground, places.program()?).context("make the machines")
 }
 
 fn measure(arguments: &Arguments, cuts: usize, overload_seconds: u64) -> Result<()> {
     let mut cluster = machines(arguments)?;
     let overload = Duration::from_secs(overload_seconds);
     let figures = (cluster.start()).and_then(|()| bench::measure(&mut cluster, cuts, overload));
-    cluster.keep(&arguments.out.join("nodes-bench"))?;
+    cluster.keep(&arguments.places.out.join("nodes-bench"))?;
     println!("{}", figures?);
     Ok(())
 }
@@ -145,7 +124,7 @@ fn campaign(arguments: &Arguments) -> Result<bool> {
     cluster.fault_duration = Duration::from_secs(arguments.fault_seconds);
     let ended = inject(&mut cluster, &kinds, seed, Duration::from_secs(seconds));
     cluster.read_journal()?;
-    let folder = arguments.out.join(format!("nodes-seed-{seed}"));
+    let folder = arguments.places.out.join(format!("nodes-seed-{seed}"));
     let mut failures = cluster.keep(&folder)?;
     failures.extend(ended.err().map(|error| format!("{error:#}")));
     let history = &cluster.history;
@@ -163,7 +142,7 @@ fn campaign(arguments: &Arguments) -> Result<bool> {
         history.diagnoses.len(),
         history.processes.len()
     );
-    Ok(conclude(&verdict, &failures, &folder))
+    Ok(judge(&verdict, &failures, &folder))
 }
 
 fn break_disks(arguments: &Arguments) -> Result<bool> {
@@ -175,20 +154,17 @@ fn break_disks(arguments: &Arguments) -> Result<bool> {
     let (mut cluster, mut volumes) = (machines(arguments)?, disks::Volumes::default());
     let ended = volumes.inject(&mut cluster, seed, Duration::from_secs(seconds));
     cluster.diagnose();
-    let folder = arguments.out.join(format!("disks-seed-{seed}"));
+    let folder = arguments.places.out.join(format!("disks-seed-{seed}"));
     let mut failures = cluster.keep(&folder)?;
     failures.extend(ended.err().map(|error| format!("{error:#}")));
     let verdict = volumes.check(&cluster, &folder)?;
     println!("{verdict}");
-    Ok(conclude(&verdict, &failures, &folder))
+    Ok(judge(&verdict, &failures, &folder))
 }
 
-fn conclude(verdict: &Verdict, failures: &[String], folder: &Path) -> bool {
+fn judge(verdict: &Verdict, failures: &[String], folder: &Path) -> bool {
     failures.iter().for_each(|it| println!("FAILED: {it}"));
-    let passed = verdict.is_valid() && failures.is_empty();
-    let word = if passed { "passed" } else { "failed" };
-    println!("{word}: {}", folder.display());
-    passed
+    conclude(verdict.is_valid() && failures.is_empty(), folder)
 }
 
 /// Each round has every kind once, in an order of its own.

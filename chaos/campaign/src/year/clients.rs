@@ -3,12 +3,13 @@
 use crate::checks::Writes;
 use crate::journal::{self, now};
 use crate::limits::{CLIENT_PERIOD, MACHINES, QUERY_TIMEOUT, REQUEST_PERIOD};
-use crate::machines::{MACHINE_SCRIPT, NAMES, address};
+use crate::machines::{MACHINE_SCRIPT, NAMES};
 use crate::programs::{ask, get};
 use anyhow::{Context as _, Result};
 use pontoon_history::Verdict;
 use pontoon_history::outage::{Diagnosis, Path};
-use pontoon_nemesis::ground::run;
+use pontoon_launcher::run;
+use pontoon_nemesis::host::address;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::process::{Command, Stdio};
@@ -70,7 +71,7 @@ impl Clients {
 
     /// Runs a command that waits for nothing.
     pub(crate) fn query(&self, words: &str) -> Result<String> {
-        run(&mut self.command(words, QUERY_TIMEOUT))
+        Ok(run(&mut self.command(words, QUERY_TIMEOUT))?)
     }
 
     pub(crate) fn json(&self, words: &str) -> Result<Value> {

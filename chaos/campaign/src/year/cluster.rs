@@ -4,18 +4,20 @@ use crate::checks::Disruption;
 use crate::clients::Clients;
 use crate::journal::{self, now};
 use crate::limits::{COMMAND_TIMEOUT, EVICTION_BYTES, MACHINES, PATIENCE, POLL_MAX, POLL_MIN};
-use crate::machines::{CLIENTS, Machines, NAMES, address, asset};
+use crate::machines::{CLIENTS, Machines, NAMES, asset};
 use crate::oracle::Oracle;
 use anyhow::{Context as _, Result, ensure};
+use pontoon_campaign::check_released;
 use pontoon_history::Moment;
 use pontoon_history::outage::{self, History};
-use pontoon_nemesis::ground::run;
+use pontoon_launcher::arguments;
+use pontoon_nemesis::host::address;
 use pontoon_release::internal::testing::{Publisher, wrapper};
 use std::fs;
 use std::io::Write as _;
 use std::ops::Range;
 use std::path::Path;
-use std::process::{Command, ExitStatus};
+use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -153,11 +155,7 @@ impl Cluster {
         self.disruption.power_offs.push((name.clone(), now()));
         self.disruption.causes.push(("Node", name));
         let disk = self.machines.hosts[machine].file("disk");
-        self.eventually("the kernel releases the disk", |_| {
-            let devices = run(Command::new("losetup").arg("--associated").arg(&disk))?;
-            ensure!(devices.is_empty(), "{devices}");
-            Ok(())
-        })
+        self.eventually("the kernel releases the disk", |_| check_released(&disk))
     }
 
     pub(crate) fn read_journal(&mut self) -> Result<()> {
@@ -229,7 +227,7 @@ impl Cluster {
     }
 
     fn token(&mut self, role: &str, machine: usize) -> Result<String> {
-        let create = format!("cluster token create --role {role}");
+        let create = arguments::create_token(role).join(" ");
         self.eventually("the server answers", |it| {
             it.copy_kubeconfig(machine)?;
             Ok(it.clients.query(&create)?.trim().to_owned())

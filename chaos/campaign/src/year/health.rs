@@ -3,20 +3,12 @@
 use crate::cluster::Cluster;
 use crate::journal::now;
 use crate::limits::{ANSWERS_IN_A_ROW, MACHINES};
-use crate::machines::{NAMES, address};
+use crate::machines::NAMES;
 use crate::programs::get;
 use anyhow::{Context as _, Result, ensure};
-use pontoon_nemesis::host::Host;
+use pontoon_campaign::{has_condition, items};
+use pontoon_nemesis::host::{Host, address};
 use serde_json::Value;
-
-pub(crate) fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
-}
-
-pub(crate) fn has_condition(object: &Value, kind: &str) -> bool {
-    let mut conditions = items(&object["status"]["conditions"]).iter();
-    conditions.any(|it| it["type"] == kind && it["status"] == "True")
-}
 
 impl Cluster {
     /// Waits until everything works, with the kubeconfig of this machine.

@@ -1,13 +1,13 @@
 //! The machines on their switch: power, disks and clocks. `year/machine.sh` runs inside each.
 
 use crate::limits::{DISK_BYTES, MACHINES};
-use anyhow::{Context as _, Result};
-use nix::sched::{CloneFlags, setns};
-use pontoon_nemesis::ground::{Ground, namespace_file, run};
-use pontoon_nemesis::{host::Host, switch::Switch};
+use anyhow::Result;
+use pontoon_campaign::first_panic;
+use pontoon_launcher::run;
+use pontoon_nemesis::host::{Host, Rack, address};
+use pontoon_nemesis::{ground::Ground, switch::Switch};
 use serde_json::json;
 use std::fs;
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -28,11 +28,6 @@ pub(crate) struct Machines {
     pub(crate) age: i64,
 }
 
-/// The address that the switch gives to a port.
-pub(crate) fn address(port: usize) -> Ipv4Addr {
-    Ipv4Addr::new(10, 77, 0, u8::try_from(port + 1).expect("there are few"))
-}
-
 pub(crate) fn registry() -> String {
     format!("{}:5000", address(REGISTRY))
 }
@@ -45,25 +40,11 @@ pub(crate) fn asset(name: &str) -> PathBuf {
 impl Machines {
     /// All are off. The calling thread is in the clients' network from then on.
     pub(crate) fn new(parent: &Path) -> Result<Self> {
-        let ground = Ground::new(&std::path::absolute(parent)?, "year")?;
-        let namespaces = NAMES.iter().map(|it| ground.namespace(it));
-        let namespaces = namespaces.collect::<Result<Vec<_>>>()?;
-        let switch = Switch::new(&namespaces, 0)?;
-        let clients = fs::File::open(namespace_file(&namespaces[CLIENTS]))?;
-        setns(clients, CloneFlags::CLONE_NEWNET).context("enter the clients' network")?;
-        let hosts = namespaces.into_iter().enumerate().map(|(port, namespace)| {
-            Host::new(
-                &ground,
-                NAMES[port],
-                namespace,
-                address(port),
-                address(CLIENTS),
-            )
-        });
+        let rack = Rack::new(parent, "year", &NAMES)?;
         let mut machines = Self {
-            hosts: hosts.collect::<Result<_>>()?,
-            _switch: switch,
-            ground,
+            hosts: rack.hosts,
+            _switch: rack.switch,
+            ground: rack.ground,
             age: 0,
         };
         machines.advance(0)?;
@@ -153,9 +134,7 @@ impl Machines {
                 };
                 let name = format!("{}.{file}", host.name());
                 fs::write(folder.join(&name), &log)?;
-                let log = String::from_utf8_lossy(&log);
-                let line = log.lines().find(|line| line.contains("panicked at"));
-                panics.extend(line.map(|line| format!("{name}: {line}")));
+                panics.extend(first_panic(&name, &log));
             }
         }
         Ok(panics)

@@ -24,7 +24,7 @@ use anyhow::{Context as _, Result, ensure};
 use checks::Disruption;
 use clap::{Parser, ValueEnum as _};
 use cluster::Cluster;
-use std::path::PathBuf;
+use pontoon_campaign::{Places, conclude, exit_code};
 use std::process::ExitCode;
 use std::time::Instant;
 use steps::{Kind, Step};
@@ -44,15 +44,8 @@ struct Arguments {
     /// Plays each kind once, in the given order.
     #[arg(long, conflicts_with = "steps")]
     each: bool,
-    /// The program under test [default: the one beside this].
-    #[arg(long, env = "PONTOON_BIN")]
-    program: Option<PathBuf>,
-    /// Where logs, requests and the answers of `why` go.
-    #[arg(long, default_value = "target/chaos")]
-    out: PathBuf,
-    /// Where the machines' files lie while the run lasts. The path must have no spaces.
-    #[arg(long, default_value = "/tmp")]
-    ground: PathBuf,
+    #[command(flatten)]
+    places: Places,
     #[command(subcommand)]
     instead: Option<Instead>,
 }
@@ -69,14 +62,7 @@ fn main() -> ExitCode {
         None => campaign(&arguments),
         Some(Instead::Pod(program)) => program.run().map(|()| true),
     };
-    match passed {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
-        Err(error) => {
-            eprintln!("error: {error:#}");
-            ExitCode::from(2)
-        }
-    }
+    exit_code(passed)
 }
 
 fn campaign(arguments: &Arguments) -> Result<bool> {
@@ -89,11 +75,9 @@ fn campaign(arguments: &Arguments) -> Result<bool> {
         true => steps::each_once(kinds, seed),
         false => steps::mixed(kinds, seed, arguments.steps.into()),
     };
-    let program = match &arguments.program {
-        Some(path) => path.clone(),
-        None => std::env::current_exe()?.with_file_name("pontoon"),
-    };
-    let mut cluster = Cluster::new(&arguments.ground, &program).context("make the machines")?;
+    let places = &arguments.places;
+    let mut cluster =
+        Cluster::new(&places.ground, &places.program()?).context("make the machines")?;
     println!(
         "seed {seed}, {} steps, in {}",
         steps.len(),
@@ -103,14 +87,11 @@ fn campaign(arguments: &Arguments) -> Result<bool> {
     if let Err(error) = &ended {
         println!("FAILED: {error:#}");
     }
-    let folder = arguments.out.join(format!("year-seed-{seed}"));
+    let folder = places.out.join(format!("year-seed-{seed}"));
     let panics = cluster.keep(&folder)?;
     panics.iter().for_each(|it| println!("FAILED: {it}"));
     println!("{}", cluster.oracle.summary(&cluster.history));
-    let passed = ended.is_ok() && panics.is_empty();
-    let word = if passed { "passed" } else { "failed" };
-    println!("{word}: {}", folder.display());
-    Ok(passed)
+    Ok(conclude(ended.is_ok() && panics.is_empty(), &folder))
 }
 
 fn play_all(cluster: &mut Cluster, steps: &[Step]) -> Result<()> {

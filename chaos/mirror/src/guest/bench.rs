@@ -95,5 +95,7 @@ fn attach_image(name: &str) -> Result<String> {
 
 fn tool(line: &str) -> Result<String> {
     let mut tool = command(&format!("{KERNEL}/bin/{line}"));
-    pontoon_nemesis::ground::run(tool.env("LD_LIBRARY_PATH", format!("{KERNEL}/lib")))
+    Ok(pontoon_launcher::run(
+        tool.env("LD_LIBRARY_PATH", format!("{KERNEL}/lib")),
+    )?)
 }

@@ -2,8 +2,9 @@
 
 use super::Shared;
 use super::journal::Undo;
+use crate::lock;
 use fuser::{
-    Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
+    FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
     OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
     ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
 };
@@ -14,7 +15,7 @@ use std::io;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 /// Attributes are asked for each time: a cut changes them behind the kernel's back.
@@ -63,12 +64,6 @@ impl Names {
             None => root.to_owned(),
         }
     }
-}
-
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex
-        .lock()
-        .unwrap_or_else(std::sync::PoisonError::into_inner)
 }
 
 fn attributes(number: u64, found: &Metadata) -> FileAttr {
@@ -132,6 +127,11 @@ impl Passthrough {
 
     fn note(&self, owner: u64, undo: Undo) {
         lock(&self.shared.journal).note(owner, undo);
+    }
+
+    fn note_name(&self, directory: &Path, path: PathBuf, is_directory: bool) -> io::Result<()> {
+        self.note(Self::inode(directory)?, Undo::Named { path, is_directory });
+        Ok(())
     }
 
     fn keep(&self, file: File) -> FileHandle {
@@ -198,18 +198,13 @@ impl Passthrough {
             .mode(mode)
             .open(&path)?;
         if !existed {
-            let undo = Undo::Named {
-                path,
-                is_directory: false,
-            };
-            self.note(Self::inode(&directory)?, undo);
+            self.note_name(&directory, path, false)?;
         }
         Ok((self.entry(parent, name)?, self.keep(file)))
     }
 
     fn do_write(&self, handle: FileHandle, offset: u64, data: &[u8]) -> io::Result<u32> {
         self.has_room()?;
-        self.shared.wishes.writes.fetch_add(1, Ordering::Relaxed);
         let file = self.file(handle)?;
         let found = file.metadata()?;
         let new_end = offset + data.len() as u64;
@@ -305,11 +300,7 @@ impl Passthrough {
         let path = directory.join(name);
         fs::create_dir(&path)?;
         fs::set_permissions(&path, fs::Permissions::from_mode(mode & 0o7777))?;
-        let undo = Undo::Named {
-            path,
-            is_directory: true,
-        };
-        self.note(Self::inode(&directory)?, undo);
+        self.note_name(&directory, path, true)?;
         self.entry(parent, name)
     }
 
@@ -328,11 +319,7 @@ impl Passthrough {
         let directory = self.path(parent);
         let path = directory.join(name);
         fs::hard_link(self.path(number), &path)?;
-        let undo = Undo::Named {
-            path,
-            is_directory: false,
-        };
-        self.note(Self::inode(&directory)?, undo);
+        self.note_name(&directory, path, false)?;
         self.entry(parent, name)
     }
 
@@ -359,22 +346,30 @@ impl Passthrough {
     }
 }
 
-macro_rules! answer {
-    ($reply:expr, $result:expr, $good:expr) => {
-        match $result {
-            Ok(value) => $good($reply, value),
-            Err(error) => $reply.error(Errno::from(error)),
-        }
-    };
+fn reply_empty(reply: ReplyEmpty, done: io::Result<()>) {
+    match done {
+        Ok(()) => reply.ok(),
+        Err(error) => reply.error(error.into()),
+    }
+}
+
+fn reply_entry(reply: ReplyEntry, found: io::Result<FileAttr>) {
+    match found {
+        Ok(found) => reply.entry(&TTL, &found, Generation(0)),
+        Err(error) => reply.error(error.into()),
+    }
+}
+
+fn reply_attributes(reply: ReplyAttr, number: INodeNo, found: io::Result<Metadata>) {
+    match found {
+        Ok(found) => reply.attr(&TTL, &attributes(number.0, &found)),
+        Err(error) => reply.error(error.into()),
+    }
 }
 
 impl Filesystem for Passthrough {
     fn lookup(&self, _request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        answer!(
-            reply,
-            self.entry(parent, name),
-            |reply: ReplyEntry, found| reply.entry(&TTL, &found, Generation(0))
-        );
+        reply_entry(reply, self.entry(parent, name));
     }
 
     fn getattr(
@@ -388,8 +383,7 @@ impl Filesystem for Passthrough {
             Some(file) => file.metadata(),
             None => fs::symlink_metadata(self.path(number)),
         };
-        answer!(reply, found, |reply: ReplyAttr, found| reply
-            .attr(&TTL, &attributes(number.0, &found)));
+        reply_attributes(reply, number, found);
     }
 
     fn setattr(
@@ -425,8 +419,7 @@ impl Filesystem for Passthrough {
             }
             fs::symlink_metadata(&path)
         };
-        answer!(reply, change(), |reply: ReplyAttr, found| reply
-            .attr(&TTL, &attributes(number.0, &found)));
+        reply_attributes(reply, number, change());
     }
 
     fn mkdir(
@@ -438,29 +431,15 @@ impl Filesystem for Passthrough {
         umask: u32,
         reply: ReplyEntry,
     ) {
-        answer!(
-            reply,
-            self.do_mkdir(parent, name, mode & !umask),
-            |reply: ReplyEntry, found| {
-                reply.entry(&TTL, &found, Generation(0));
-            }
-        );
+        reply_entry(reply, self.do_mkdir(parent, name, mode & !umask));
     }
 
     fn unlink(&self, _request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        answer!(
-            reply,
-            self.do_unlink(parent, name),
-            |reply: ReplyEmpty, ()| reply.ok()
-        );
+        reply_empty(reply, self.do_unlink(parent, name));
     }
 
     fn rmdir(&self, _request: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        answer!(
-            reply,
-            self.do_rmdir(parent, name),
-            |reply: ReplyEmpty, ()| reply.ok()
-        );
+        reply_empty(reply, self.do_rmdir(parent, name));
     }
 
     fn rename(
@@ -473,10 +452,9 @@ impl Filesystem for Passthrough {
         _flags: RenameFlags,
         reply: ReplyEmpty,
     ) {
-        answer!(
+        reply_empty(
             reply,
             self.do_rename((parent, name), (new_parent, new_name)),
-            |reply: ReplyEmpty, ()| reply.ok()
         );
     }
 
@@ -488,23 +466,14 @@ impl Filesystem for Passthrough {
         name: &OsStr,
         reply: ReplyEntry,
     ) {
-        answer!(
-            reply,
-            self.do_link(number, parent, name),
-            |reply: ReplyEntry, found| {
-                reply.entry(&TTL, &found, Generation(0));
-            }
-        );
+        reply_entry(reply, self.do_link(number, parent, name));
     }
 
     fn open(&self, _request: &Request, number: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
-        answer!(
-            reply,
-            self.do_open(number, flags.0),
-            |reply: ReplyOpen, handle| {
-                reply.opened(handle, FopenFlags::empty());
-            }
-        );
+        match self.do_open(number, flags.0) {
+            Ok(handle) => reply.opened(handle, FopenFlags::empty()),
+            Err(error) => reply.error(error.into()),
+        }
     }
 
     fn create(
@@ -517,13 +486,12 @@ impl Filesystem for Passthrough {
         _flags: i32,
         reply: ReplyCreate,
     ) {
-        answer!(
-            reply,
-            self.do_create(parent, name, mode & !umask),
-            |reply: ReplyCreate, (found, handle)| {
-                reply.created(&TTL, &found, Generation(0), handle, FopenFlags::empty());
+        match self.do_create(parent, name, mode & !umask) {
+            Ok((found, handle)) => {
+                reply.created(&TTL, &found, Generation(0), handle, FopenFlags::empty())
             }
-        );
+            Err(error) => reply.error(error.into()),
+        }
     }
 
     fn read(
@@ -551,8 +519,10 @@ impl Filesystem for Passthrough {
             buffer.truncate(filled);
             Ok(buffer)
         };
-        answer!(reply, read(), |reply: ReplyData, data: Vec<u8>| reply
-            .data(&data));
+        match read() {
+            Ok(data) => reply.data(&data),
+            Err(error) => reply.error(error.into()),
+        }
     }
 
     fn write(
@@ -567,11 +537,10 @@ impl Filesystem for Passthrough {
         _owner: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
-        answer!(
-            reply,
-            self.do_write(handle, offset, data),
-            |reply: ReplyWrite, size| reply.written(size)
-        );
+        match self.do_write(handle, offset, data) {
+            Ok(size) => reply.written(size),
+            Err(error) => reply.error(error.into()),
+        }
     }
 
     fn flush(
@@ -608,7 +577,7 @@ impl Filesystem for Passthrough {
         reply: ReplyEmpty,
     ) {
         let synced = self.file(handle).and_then(|file| self.do_sync(&file));
-        answer!(reply, synced, |reply: ReplyEmpty, ()| reply.ok());
+        reply_empty(reply, synced);
     }
 
     fn fsyncdir(
@@ -620,7 +589,7 @@ impl Filesystem for Passthrough {
         reply: ReplyEmpty,
     ) {
         let synced = File::open(self.path(number)).and_then(|directory| self.do_sync(&directory));
-        answer!(reply, synced, |reply: ReplyEmpty, ()| reply.ok());
+        reply_empty(reply, synced);
     }
 
     fn readdir(
@@ -631,8 +600,10 @@ impl Filesystem for Passthrough {
         offset: u64,
         mut reply: ReplyDirectory,
     ) {
-        let listed = self.do_list(number, offset, &mut reply);
-        answer!(reply, listed, |reply: ReplyDirectory, ()| reply.ok());
+        match self.do_list(number, offset, &mut reply) {
+            Ok(()) => reply.ok(),
+            Err(error) => reply.error(error.into()),
+        }
     }
 
     fn statfs(&self, _request: &Request, _number: INodeNo, reply: ReplyStatfs) {

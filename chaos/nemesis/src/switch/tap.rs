@@ -1,9 +1,8 @@
 //! TAP devices in other network namespaces.
 #![allow(unsafe_code)]
 
-use crate::ground::{namespace_file, run};
-use anyhow::{Context as _, Result, anyhow};
-use nix::sched::{CloneFlags, setns};
+use anyhow::{Context as _, Result};
+use pontoon_launcher::{netns, run};
 use std::fs::{File, OpenOptions};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -28,11 +27,7 @@ nix::ioctl_write_ptr_bad!(
 
 /// Makes `eth0` in `namespace` and brings it up with these addresses.
 pub(super) fn open(namespace: &str, hardware: [u8; 6], address: &str) -> Result<File> {
-    let path = namespace_file(namespace);
-    let place = File::open(&path).with_context(|| format!("open {}", path.display()))?;
-    // A thread of its own: it ends in the other namespace.
-    let device = std::thread::spawn(move || -> Result<File> {
-        setns(place, CloneFlags::CLONE_NEWNET)?;
+    let device = netns::inside(&netns::file(namespace), || -> Result<File> {
         let device = OpenOptions::new()
             .read(true)
             .write(true)
@@ -49,10 +44,7 @@ pub(super) fn open(namespace: &str, hardware: [u8; 6], address: &str) -> Result<
         unsafe { set_interface(device.as_raw_fd(), &raw const request) }
             .context("make a TAP device: that takes root")?;
         Ok(device)
-    });
-    let device = device
-        .join()
-        .map_err(|_| anyhow!("the thread that makes a TAP device panicked"))??;
+    })?;
     let hardware = hardware.map(|byte| format!("{byte:02x}")).join(":");
     let ip = |words: &[&str]| run(Command::new("ip").args(["-n", namespace]).args(words));
     ip(&["link", "set", "eth0", "address", &hardware])?;

@@ -3,9 +3,10 @@
 
 use crate::cluster::Cluster;
 use crate::limits::{MACHINES, ORACLE_ANSWERS};
-use crate::machines::{address, asset};
+use crate::machines::asset;
 use crate::programs::get;
 use anyhow::{Result, ensure};
+use pontoon_nemesis::host::address;
 
 impl Cluster {
     pub(super) fn delete_service(&mut self) -> Result<String> {

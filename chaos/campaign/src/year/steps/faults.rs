@@ -1,11 +1,12 @@
 //! Steps about the machines: their power, disks, names, clocks and firewalls.
 
 use crate::cluster::Cluster;
-use crate::health::has_condition;
 use crate::limits::{DAY_SECONDS, MACHINES, MAX_AGE_SECONDS, REQUEST_TIMEOUT};
-use crate::machines::{CLONE, NAMES, address};
+use crate::machines::{CLONE, NAMES};
 use anyhow::{Result, ensure};
+use pontoon_campaign::has_condition;
 use pontoon_identity::lifetime;
+use pontoon_nemesis::host::address;
 use serde_json::Value;
 use std::fs;
 use std::net::{SocketAddr, TcpStream};

@@ -1,13 +1,13 @@
 //! Steps about the site, its images and its data.
 
 use crate::cluster::Cluster;
-use crate::health::{has_condition, items};
 use crate::journal::now;
 use crate::limits::{EVICTION_BYTES, LARGE_IMAGE_BYTES, MACHINES};
 use crate::machines::{NAMES, REGISTRY, asset, registry};
 use anyhow::{Context as _, Result, ensure};
+use pontoon_campaign::{has_condition, items};
 use pontoon_history::Moment;
-use pontoon_nemesis::ground::run;
+use pontoon_launcher::run;
 use std::ops::Range;
 use std::process::Command;
 
@@ -19,7 +19,7 @@ impl Cluster {
         push.args(["--insecure-policy", "copy", "--dest-tls-verify=false"]);
         push.arg(format!("oci-archive:{}", self.machines.path("image.tar")));
         push.arg(format!("docker://{image}")).env("NO_PROXY", "*");
-        self.eventually("the registry takes the image", |_| run(&mut push))?;
+        self.eventually("the registry takes the image", |_| Ok(run(&mut push)?))?;
         self.roll_out(&image)
     }
 
