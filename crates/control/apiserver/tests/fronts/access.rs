@@ -1,12 +1,13 @@
 //! Callers with few rights, at the doors that scenes do not reach.
 
-use crate::suite::grpc::{Grpc, channel};
+use crate::exchange::said;
+use crate::suite::grpc::{Grpc, apply, channel, core_target, manifest, with_header};
 use crate::suite::rest::Rest;
 use crate::suite::stage::{map, pod};
-use crate::suite::{admin, server};
+use crate::suite::{admin, robot, server};
 use http::Method;
 use pontoon_apiserver::ApiServer;
-use pontoon_apiserver::authenticate::{Identity, account, agent};
+use pontoon_apiserver::authenticate::agent;
 use pontoon_wire::pontoon::v1 as wire;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -14,10 +15,6 @@ use tonic::{Code, Status};
 use wire::{cluster_client::ClusterClient, join_client::JoinClient, objects_client::ObjectsClient};
 
 const DEFAULT: &str = "/api/v1/namespaces/default";
-
-fn robot() -> Identity {
-    account("default", "robot")
-}
 
 fn rule(verb: &str, resource: &str) -> Value {
     json!({"verbs": [verb], "apiGroups": ["*"], "resources": [resource]})
@@ -37,57 +34,22 @@ fn grant(kind: &str, name: &str, rules: &[Value]) -> [Value; 2] {
     ]
 }
 
-fn manifest(objects: &[Value]) -> wire::ApplyRequest {
-    wire::ApplyRequest {
-        objects: objects
-            .iter()
-            .map(|object| object.to_string().into())
-            .collect(),
-        default_namespace: "default".into(),
-        ..Default::default()
-    }
-}
-
-async fn apply(server: &Arc<ApiServer>, who: Identity, objects: &[Value]) -> Result<(), Status> {
-    Grpc::new(server.clone(), who)
-        .objects
-        .apply(manifest(objects))
-        .await
-        .map(drop)
-}
-
 /// A server on which the robot has a Role with these rules.
 async fn stage(rules: &[Value]) -> Arc<ApiServer> {
     let server = server().await;
     let account =
         json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "robot"}});
     let [binding, role] = grant("Role", "own", rules);
-    apply(
-        &server,
-        admin(),
-        &[account, binding, role, pod("web"), map("a"), map("b")],
-    )
-    .await
-    .unwrap();
+    let objects = [account, binding, role, pod("web"), map("a"), map("b")];
+    apply(&server, admin(), &objects).await.unwrap();
     server
 }
 
-fn web(subresource: &str) -> Option<wire::Target> {
-    Some(wire::Target {
-        resource: "pods".into(),
-        namespace: "default".into(),
-        name: "web".into(),
-        subresource: subresource.into(),
-        ..Default::default()
-    })
-}
-
-fn with<T>(header: &'static str, value: &str, message: T) -> tonic::Request<T> {
-    let mut request = tonic::Request::new(message);
-    request
-        .metadata_mut()
-        .insert(header, value.parse().unwrap());
-    request
+fn get(name: &str) -> wire::GetRequest {
+    wire::GetRequest {
+        target: Some(core_target("pods", "default", name)),
+        at_revision: 0,
+    }
 }
 
 #[track_caller]
@@ -100,13 +62,8 @@ fn denied<T: std::fmt::Debug>(answer: Result<T, Status>, words: &str) {
 #[tokio::test]
 async fn an_apply_brings_a_role_with_its_binding_up_to_the_writers_rights() {
     let server = stage(&[rule("create", "*"), rule("escalate", "roles")]).await;
-    apply(
-        &server,
-        robot(),
-        &grant("Role", "less", &[rule("create", "pods")]),
-    )
-    .await
-    .unwrap();
+    let less = grant("Role", "less", &[rule("create", "pods")]);
+    apply(&server, robot(), &less).await.unwrap();
     // The robot may write this role, and may not bind it.
     let more = grant("Role", "more", &[rule("get", "secrets")]);
     denied(
@@ -129,39 +86,15 @@ async fn a_role_of_a_billion_rights_is_refused_without_comparing_them_all() {
 #[tokio::test]
 async fn the_right_to_a_stream_does_not_open_its_pod() {
     let mut objects = Grpc::new(stage(&[rule("*", "pods/exec")]).await, robot()).objects;
-    denied(
-        objects
-            .get(wire::GetRequest {
-                target: web("exec"),
-                at_revision: 0,
-            })
-            .await,
-        "cannot get",
-    );
-    denied(
-        objects
-            .list(wire::ListRequest {
-                target: web("exec"),
-                ..Default::default()
-            })
-            .await,
-        "cannot list",
-    );
-    denied(
-        objects
-            .watch(wire::WatchRequest {
-                target: web("exec"),
-                ..Default::default()
-            })
-            .await,
-        "cannot watch",
-    );
-    let deleted = objects
-        .delete(wire::DeleteRequest {
-            target: web("exec"),
-            ..Default::default()
-        })
-        .await;
+    let (mut list, mut watch) = (wire::ListRequest::default(), wire::WatchRequest::default());
+    let mut delete = wire::DeleteRequest::default();
+    for target in [&mut list.target, &mut watch.target, &mut delete.target] {
+        *target = get("web/exec").target;
+    }
+    denied(objects.get(get("web/exec")).await, "cannot get");
+    denied(objects.list(list).await, "cannot list");
+    denied(objects.watch(watch).await, "cannot watch");
+    let deleted = objects.delete(delete).await;
     assert_eq!(deleted.unwrap_err().code(), Code::Unimplemented);
 }
 
@@ -190,26 +123,16 @@ async fn a_repeated_apply_and_a_plan_show_nothing_without_the_right() {
     let server = stage(&[rule("*", "configmaps")]).await;
     let mut objects = Grpc::new(server.clone(), robot()).objects;
     let plan = objects
-        .plan(manifest(&[map("new")]))
+        .plan(manifest("default", &[map("new")]))
         .await
         .unwrap()
         .into_inner();
     assert_eq!((plan.pods.len(), plan.warnings.len()), (0, 1));
-    let request = || {
-        with(
-            "pontoon-request-id",
-            &"1".repeat(32),
-            manifest(&[map("a"), map("new")]),
-        )
-    };
+    let (id, both) = ("1".repeat(32), manifest("default", &[map("a"), map("new")]));
+    let request = || with_header("pontoon-request-id", &id, both.clone());
     objects.apply(request()).await.unwrap();
-    apply(
-        &server,
-        admin(),
-        &grant("Role", "own", &[rule("get", "pods")]),
-    )
-    .await
-    .unwrap();
+    let less = grant("Role", "own", &[rule("get", "pods")]);
+    apply(&server, admin(), &less).await.unwrap();
     denied(objects.apply(request()).await, "cannot patch");
 }
 
@@ -223,19 +146,16 @@ async fn a_token_opens_a_stream_of_calls_until_its_account_goes() {
     let issued = rest.post(&format!("{path}/token"), &json!({})).await.json();
     let bearer = format!("Bearer {}", issued["status"]["token"].as_str().unwrap());
     let channel = channel(server, None);
-    let renew = with("authorization", &bearer, wire::RenewRequest::default());
+    let renew = with_header("authorization", &bearer, wire::RenewRequest::default());
     let renewed = JoinClient::new(channel.clone()).renew(renew).await;
     assert_eq!(renewed.unwrap_err().code(), Code::Unauthenticated);
 
     let (send, calls) = futures::channel::mpsc::unbounded::<wire::Calls>();
     let opened = ObjectsClient::new(channel)
-        .exchange(with("authorization", &bearer, calls))
+        .exchange(with_header("authorization", &bearer, calls))
         .await;
     let mut answers = opened.unwrap().into_inner();
-    let verb = Some(wire::call::Verb::Get(wire::GetRequest {
-        target: web(""),
-        at_revision: 0,
-    }));
+    let verb = Some(wire::call::Verb::Get(get("web")));
     let get = wire::Calls {
         calls: vec![wire::Call {
             verb,
@@ -243,16 +163,9 @@ async fn a_token_opens_a_stream_of_calls_until_its_account_goes() {
         }],
     };
     send.unbounded_send(get.clone()).unwrap();
-    let said = answers
-        .message()
-        .await
-        .unwrap()
-        .unwrap()
-        .answers
-        .remove(0)
-        .said;
+    let said = said(&mut answers, 1).await;
     assert!(
-        matches!(said, Some(wire::answer::Said::Object(_))),
+        matches!(said[&0], wire::answer::Said::Object(_)),
         "{said:?}"
     );
     assert_eq!(rest.delete(&path).await.code, 200);
@@ -279,7 +192,7 @@ async fn administration_needs_its_own_verb_for_the_whole_cluster() {
         cluster.backup(wire::BackupRequest::default()).await,
         "administer resource \"backups\"",
     );
-    let as_bob = with("impersonate-user", "bob", wire::KeysRequest {});
+    let as_bob = with_header("impersonate-user", "bob", wire::KeysRequest {});
     denied(
         ClusterClient::new(channel(server, Some(admin())))
             .keys(as_bob)

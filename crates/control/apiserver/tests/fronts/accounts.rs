@@ -1,7 +1,7 @@
 //! Service accounts over REST: their tokens, and what these are good for.
 
 use crate::node::Agent;
-use crate::suite::rest::{Answer, Rest};
+use crate::suite::rest::{Answer, PODS, Rest};
 use crate::suite::{admin, server};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 const ACCOUNTS: &str = "/api/v1/namespaces/default/serviceaccounts";
-const PODS: &str = "/api/v1/namespaces/default/pods";
 const REVIEWS: &str = "/apis/authentication.k8s.io/v1";
 
 /// A server with the account `robot` and its pod `web` on the node `n1`.
@@ -87,27 +86,18 @@ async fn a_token_opens_what_is_its_pods_and_nothing_else() {
         refused.json()["message"],
         "forbidden: User \"system:serviceaccount:default:robot\" cannot get path \"/metrics\""
     );
-    let me = with(
-        &server,
-        &token,
-        Method::POST,
-        "/apis/authentication.k8s.io/v1/selfsubjectreviews",
-    )
-    .await;
+    let review = async |plural| {
+        let path = format!("{REVIEWS}/{plural}");
+        with(&server, &token, Method::POST, &path).await
+    };
+    let me = review("selfsubjectreviews").await;
     let user = me.json()["status"]["userInfo"].take();
     assert_eq!(user["username"], "system:serviceaccount:default:robot");
     assert_eq!(
         user["extra"]["authentication.kubernetes.io/pod-name"],
         json!(["web"])
     );
-    let other = with(
-        &server,
-        &token,
-        Method::POST,
-        "/apis/authentication.k8s.io/v1/tokenreviews",
-    )
-    .await;
-    assert_eq!(other.code, 403);
+    assert_eq!(review("tokenreviews").await.code, 403);
     assert_eq!(
         admin
             .delete(&format!("{PODS}/web?gracePeriodSeconds=0"))
@@ -169,15 +159,11 @@ async fn tokens_are_issued_and_reviewed_as_in_kubernetes() {
         .post(&format!("{ACCOUNTS}/absent/token"), &json!({}))
         .await;
     assert_eq!(absent.code, 404, "{}", absent.text);
-    let review = |spec: Value| {
+    let reviews = format!("{REVIEWS}/tokenreviews");
+    let review = async |spec: Value| {
         let review =
             json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": spec});
-        let admin = &admin;
-        async move {
-            admin
-                .post(&format!("{REVIEWS}/tokenreviews"), &review)
-                .await
-        }
+        admin.post(&reviews, &review).await
     };
     let token = token_of(&issued);
     let good = review(json!({"token": token, "audiences": ["vault", "other"]})).await;
@@ -197,10 +183,7 @@ async fn tokens_are_issued_and_reviewed_as_in_kubernetes() {
         (&Value::Null, &json!({}))
     );
     assert_eq!(review(json!({"token": ""})).await.code, 400);
-    assert_eq!(
-        admin.get(&format!("{REVIEWS}/tokenreviews")).await.code,
-        405
-    );
+    assert_eq!(admin.get(&reviews).await.code, 405);
 }
 
 #[tokio::test]

@@ -1,14 +1,12 @@
 //! The audit log under a policy, through both fronts.
 
-use crate::suite::grpc::Grpc;
+use crate::suite::grpc::apply;
+use crate::suite::rest::through_service;
 use crate::suite::stage::map;
 use crate::suite::{admin, server};
-use axum::body::Body;
 use pontoon_apiserver::audit::{AuditLog, Policy};
-use pontoon_apiserver::serve::Service;
-use pontoon_wire::pontoon::v1 as wire;
+use pontoon_fixtures::until;
 use serde_json::{Value, json};
-use std::time::Duration;
 
 const POLICY: &str = "
 apiVersion: audit.k8s.io/v1
@@ -27,19 +25,9 @@ async fn a_policy_chooses_the_requests_and_their_bodies() {
     let path = directory.path().join("audit.log");
     let policy = Policy::parse(POLICY.as_bytes()).unwrap();
     server.audit_to(AuditLog::open(&path).unwrap().with_policy(policy));
-    let service = Service::new(server.clone());
     let send = async |method: &str, path: &str, body: Value| {
-        let media = match method {
-            "PATCH" => "application/merge-patch+json",
-            _ => "application/json",
-        };
-        let request = (http::Request::builder().method(method))
-            .uri(path.replace('~', "/api/v1/namespaces/default"))
-            .header("content-type", media)
-            .extension(admin())
-            .body(Body::from(body.to_string()));
-        let status = service.answer(request.unwrap()).await.status();
-        assert!(status.is_success(), "{method} {path}: {status}");
+        let line = format!("{method} {path}").replace('~', "/api/v1/namespaces/default");
+        through_service(&server, admin(), &[], &line, body).await;
     };
     let secret = |name| {
         json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name},
@@ -52,27 +40,15 @@ async fn a_policy_chooses_the_requests_and_their_bodies() {
     send("PUT", "~/configmaps/a", map("a")).await;
     send("POST", "~/secrets", secret("s")).await;
     send("GET", "~/secrets/s", json!({})).await;
-    let objects = [map("b"), secret("t")].map(|object| object.to_string().into());
-    let manifest = wire::ApplyRequest {
-        objects: objects.into(),
-        default_namespace: "default".into(),
-        ..Default::default()
-    };
-    let mut grpc = Grpc::new(server, admin());
-    grpc.objects.apply(manifest).await.unwrap();
+    let objects = [map("b"), secret("t")];
+    apply(&server, admin(), &objects).await.unwrap();
     send("DELETE", "~/configmaps/b", json!({})).await;
 
-    let written = async {
-        loop {
-            let text = std::fs::read_to_string(&path).unwrap();
-            if text.contains(r#""verb":"delete""#) && text.ends_with('\n') {
-                return text;
-            }
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+    let written = async || {
+        let text = std::fs::read_to_string(&path).unwrap();
+        (text.contains(r#""verb":"delete""#) && text.ends_with('\n')).then_some(text)
     };
-    let text = tokio::time::timeout(Duration::from_secs(30), written).await;
-    let text = text.unwrap();
+    let text = until("the deletion is in the log", written).await;
     for left_out in ["hidden", "aGlkZGVu", "managedFields"] {
         assert!(!text.contains(left_out), "{text}");
     }

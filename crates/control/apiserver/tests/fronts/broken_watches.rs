@@ -1,17 +1,16 @@
 //! REST watches that resume from the revision of a transaction with several objects (ADR 60).
 
-use crate::suite::rest::Rest;
+use crate::suite::rest::{MAPS, Rest};
 use crate::suite::{admin, server_on};
 use futures::StreamExt as _;
 use http::Method;
 use pontoon_api::Revision;
+use pontoon_fixtures::{Store as _, raise_level};
 use pontoon_state::level::LEVEL;
-use pontoon_state::records::{Member, Record as _, Wish};
 use pontoon_state::{Command, Key, Replica as _, Solo, Transaction, encode};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const BOOKMARKS: &str = "allowWatchBookmarks=true";
 
 /// A server whose last transaction has created the ConfigMaps `a`, `b` and `c`.
@@ -25,16 +24,7 @@ impl Written {
     async fn new(bytes_each: usize) -> Self {
         let store = Solo::new();
         let rest = Rest::new(server_on(store.clone()).await, admin());
-        let member = Member {
-            wish: Wish::Voter,
-            peer_address: String::new(),
-            api_address: String::new(),
-            version: String::new(),
-            level: LEVEL,
-            since: String::new(),
-        };
-        let joins = Transaction::default().put(Member::key("1"), member.encoded("1"));
-        store.propose(joins).await.unwrap().committed().unwrap();
+        store.commit(raise_level(LEVEL));
         let key = |name| Key::new("configmaps", "default", name);
         let mut all = Transaction::default();
         for name in ["a", "b", "c"] {
@@ -42,7 +32,7 @@ impl Written {
             let map = json!({"metadata": metadata, "data": {"text": "x".repeat(bytes_each)}});
             all = all.put(key(name), encode(&map).unwrap());
         }
-        store.propose(all).await.unwrap().committed().unwrap();
+        store.commit(all);
         let revision = store.view().get(&key("a")).unwrap().revision.0;
         Self {
             store,

@@ -1,6 +1,6 @@
 //! Calls that share one stream: each is answered as if it had come alone.
 
-use crate::suite::grpc::channel;
+use crate::suite::grpc::{channel, core_target};
 use crate::suite::{admin, server};
 use futures::{StreamExt as _, stream};
 use pontoon_wire::pontoon::v1 as wire;
@@ -10,15 +10,6 @@ use tonic::Code;
 use wire::objects_client::ObjectsClient;
 use wire::{answer::Said, call::Verb};
 
-fn target(name: &str) -> Option<wire::Target> {
-    Some(wire::Target {
-        resource: "configmaps".into(),
-        namespace: "default".into(),
-        name: name.into(),
-        ..Default::default()
-    })
-}
-
 pub fn create(number: u64, id: &str, name: &str) -> wire::Call {
     let object = json!({"metadata": {"name": name}, "data": {"n": "0"}});
     wire::Call {
@@ -26,7 +17,7 @@ pub fn create(number: u64, id: &str, name: &str) -> wire::Call {
         request_id: id.into(),
         trace: String::new(),
         verb: Some(Verb::Create(wire::CreateRequest {
-            target: target(""),
+            target: Some(core_target("configmaps", "default", "")),
             json: object.to_string().into(),
             options: None,
         })),
@@ -37,7 +28,7 @@ fn get(number: u64, name: &str) -> wire::Call {
     wire::Call {
         number,
         verb: Some(Verb::Get(wire::GetRequest {
-            target: target(name),
+            target: Some(core_target("configmaps", "default", name)),
             at_revision: 0,
         })),
         ..Default::default()
@@ -74,9 +65,7 @@ async fn calls_are_answered_under_their_numbers_and_fail_alone() {
     };
     let (sender, calls) = tokio::sync::mpsc::channel(1);
     sender.send(first).await.unwrap();
-    let calls = stream::unfold(calls, |mut calls| async move {
-        Some((calls.recv().await?, calls))
-    });
+    let calls = tokio_stream::wrappers::ReceiverStream::new(calls);
     let mut answers = objects.exchange(calls.boxed()).await.unwrap().into_inner();
     let first = said(&mut answers, 3).await;
     let Said::Written(made) = &first[&7] else {

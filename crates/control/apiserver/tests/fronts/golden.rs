@@ -78,19 +78,7 @@ async fn the_recorded_answers_of_kubernetes_hold() {
         }
         checked += 1;
         let (method, path, body) = request(&case);
-        let media = if method == Method::PATCH {
-            "application/merge-patch+json"
-        } else {
-            "application/json"
-        };
-        let answer = rest
-            .send(
-                method,
-                &path,
-                &[("content-type", media)],
-                &whole(name, body),
-            )
-            .await;
+        let answer = rest.send_json(method, &path, &whole(name, body)).await;
         let fields = |causes: &Value| -> Vec<Value> {
             let mut fields: Vec<Value> = causes
                 .as_array()

@@ -1,27 +1,40 @@
 //! What only the gRPC front has: the atomic apply, kinds, cluster status, health without a
 //! certificate.
 
-use crate::suite::grpc::{Grpc, channel, failure};
+use crate::suite::grpc::{Grpc, channel, core_target, failure, manifest, value};
+use crate::suite::stage::namespace;
 use crate::suite::{admin, server, server_on};
+use pontoon_fixtures::Edit as _;
 use pontoon_state::{Replica as _, Solo};
 use pontoon_wire::pontoon::v1 as wire;
 use serde_json::{Value, json};
-use tonic::Code;
+use std::sync::Arc;
+use tonic::{Code, Status};
 use wire::applied::Action;
+use wire::patch_request::Type;
 
-fn request(objects: &[Value]) -> wire::ApplyRequest {
-    wire::ApplyRequest {
-        objects: objects
-            .iter()
-            .map(|object| object.to_string().into())
-            .collect(),
-        default_namespace: String::new(),
-        options: None,
-    }
+async fn with_store() -> (Grpc, Arc<Solo>) {
+    let store = Solo::new();
+    (Grpc::new(server_on(store.clone()).await, admin()), store)
 }
 
-fn namespace(name: &str) -> Value {
-    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+/// The first object of an apply, as it was written.
+fn first(applied: &wire::ApplyResponse) -> Value {
+    value(applied.results[0].object.as_ref().unwrap())
+}
+
+async fn plan(client: &mut Grpc, objects: &[Value]) -> Result<wire::PlanResponse, Status> {
+    let answer = client.objects.plan(manifest("", objects)).await;
+    Ok(answer?.into_inner())
+}
+
+fn patch_of(target: wire::Target, how: Type, patch: &Value) -> wire::PatchRequest {
+    wire::PatchRequest {
+        target: Some(target),
+        r#type: how.into(),
+        patch: patch.to_string().into(),
+        options: None,
+    }
 }
 
 fn map(namespace: &str, name: &str, data: &Value) -> Value {
@@ -30,11 +43,10 @@ fn map(namespace: &str, name: &str, data: &Value) -> Value {
 
 #[tokio::test]
 async fn a_plan_tells_what_apply_would_do_and_what_becomes_of_pods_and_writes_nothing() {
-    let store = Solo::new();
-    let mut client = Grpc::new(server_on(store.clone()).await, admin()).objects;
+    let (mut client, store) = with_store().await;
     let before = store.view().revision();
     let all = [namespace("shop"), map("shop", "a", &json!({"k": "1"}))];
-    let planned = client.plan(request(&all)).await.unwrap().into_inner();
+    let planned = plan(&mut client, &all).await.unwrap();
     assert_eq!(planned.results.len(), 2);
     assert!(
         planned
@@ -53,20 +65,19 @@ async fn a_plan_tells_what_apply_would_do_and_what_becomes_of_pods_and_writes_no
     assert_eq!(planned.revision, before.0);
     assert_eq!(store.view().revision(), before);
 
-    client.apply(request(&all)).await.unwrap();
-    let again = client.plan(request(&all)).await.unwrap().into_inner();
+    client.apply(&all).await.unwrap();
+    let again = plan(&mut client, &all).await.unwrap();
     assert!(again.pods.is_empty() && again.complete);
 
     let mut broken = namespace("shop");
     broken["metadata"]["name"] = json!("Not A Name");
-    let refused = client.plan(request(&[broken])).await.unwrap_err();
+    let refused = plan(&mut client, &[broken]).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument, "{refused:?}");
 }
 
 #[tokio::test]
 async fn an_apply_takes_thousands_of_objects_and_says_how_many_are_too_many() {
-    let store = Solo::new();
-    let mut client = Grpc::new(server_on(store.clone()).await, admin()).objects;
+    let (client, store) = with_store().await;
     let before = store.view().revision();
     let maps = |count: usize| -> Vec<Value> {
         let names = (0..count).map(|number| format!("m{number}"));
@@ -74,13 +85,9 @@ async fn an_apply_takes_thousands_of_objects_and_says_how_many_are_too_many() {
             .map(|name| map("default", &name, &json!({})))
             .collect()
     };
-    let many = client
-        .apply(request(&maps(3_000)))
-        .await
-        .unwrap()
-        .into_inner();
+    let many = client.apply(&maps(3_000)).await.unwrap();
     assert_eq!((many.results.len(), many.revision), (3_000, before.0 + 1));
-    let refused = client.apply(request(&maps(10_001))).await.unwrap_err();
+    let refused = client.apply(&maps(10_001)).await.unwrap_err();
     assert_eq!(
         refused.message(),
         "10001 objects cannot be applied at once: at most 10000 are allowed; apply them in several parts"
@@ -94,7 +101,7 @@ async fn an_apply_takes_thousands_of_objects_and_says_how_many_are_too_many() {
             )
         })
         .collect();
-    let refused = client.apply(request(&large)).await.unwrap_err();
+    let refused = client.apply(&large).await.unwrap_err();
     let (start, end) = (
         "20 objects cannot be applied at once: ",
         "; apply them in several parts",
@@ -106,7 +113,7 @@ async fn an_apply_takes_thousands_of_objects_and_says_how_many_are_too_many() {
     );
     // Parts do not help an object that is too large by itself.
     let huge = map("default", "huge", &json!({"k": "\"".repeat(900_000)}));
-    let refused = client.apply(request(&[huge])).await.unwrap_err();
+    let refused = client.apply(&[huge]).await.unwrap_err();
     assert!(
         refused
             .message()
@@ -117,15 +124,14 @@ async fn an_apply_takes_thousands_of_objects_and_says_how_many_are_too_many() {
 
 #[tokio::test]
 async fn an_apply_of_many_objects_is_one_revision_or_nothing() {
-    let store = Solo::new();
-    let mut client = Grpc::new(server_on(store.clone()).await, admin()).objects;
+    let (client, store) = with_store().await;
     let before = store.view().revision();
     let all = [
         map("shop", "a", &json!({"k": "1", "l": "2"})),
         namespace("shop"),
         map("shop", "b", &json!({"k": "1"})),
     ];
-    let applied = client.apply(request(&all)).await.unwrap().into_inner();
+    let applied = client.apply(&all).await.unwrap();
     let actions = |applied: &wire::ApplyResponse| {
         applied
             .results
@@ -140,7 +146,7 @@ async fn an_apply_of_many_objects_is_one_revision_or_nothing() {
         "three objects, one revision"
     );
 
-    let again = client.apply(request(&all)).await.unwrap().into_inner();
+    let again = client.apply(&all).await.unwrap();
     assert_eq!(actions(&again), [Action::Unchanged; 3]);
     assert_eq!(store.view().revision().0, applied.revision);
 
@@ -148,12 +154,10 @@ async fn an_apply_of_many_objects_is_one_revision_or_nothing() {
         map("shop", "a", &json!({"k": "3"})),
         map("shop", "c", &json!({})),
     ];
-    let changed = client.apply(request(&changed)).await.unwrap().into_inner();
+    let changed = client.apply(&changed).await.unwrap();
     assert_eq!(actions(&changed), [Action::Configured, Action::Created]);
-    let a: Value =
-        serde_json::from_slice(&changed.results[0].object.as_ref().unwrap().json).unwrap();
     assert_eq!(
-        a["data"],
+        first(&changed)["data"],
         json!({"k": "3"}),
         "what is no longer applied is removed"
     );
@@ -163,19 +167,19 @@ async fn an_apply_of_many_objects_is_one_revision_or_nothing() {
         map("shop", "d", &json!({"k": "v"})),
         map("shop", "Not a name", &json!({})),
     ];
-    let refused = client.apply(request(&bad)).await.unwrap_err();
+    let refused = client.apply(&bad).await.unwrap_err();
     assert_eq!(
         (refused.code(), failure(&refused).code()),
         (Code::InvalidArgument, 422)
     );
     assert_eq!(store.view().revision(), before, "nothing is changed");
     let unknown = json!({"apiVersion": "v1", "kind": "Widget", "metadata": {"name": "x"}});
-    let refused = client.apply(request(&[unknown])).await.unwrap_err();
+    let refused = client.apply(&[unknown]).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     // Of many objects it must be said which.
     assert!(refused.message().starts_with("Widget/x: "), "{refused:?}");
     let nowhere = client
-        .apply(request(&[map("nowhere", "x", &json!({}))]))
+        .apply(&[map("nowhere", "x", &json!({}))])
         .await
         .unwrap_err();
     assert_eq!(nowhere.code(), Code::NotFound);
@@ -183,7 +187,7 @@ async fn an_apply_of_many_objects_is_one_revision_or_nothing() {
 
 #[tokio::test]
 async fn an_apply_keeps_what_others_set_and_removes_dropped_containers() {
-    let mut client = Grpc::new(server().await, admin()).objects;
+    let mut client = Grpc::new(server().await, admin());
     let deployment = |containers: Value| {
         json!({
             "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"},
@@ -194,29 +198,16 @@ async fn an_apply_keeps_what_others_set_and_removes_dropped_containers() {
         })
     };
     let two = json!([{"name": "a", "image": "host", "env": [{"name": "X", "value": "1"}, {"name": "Y", "value": "2"}]}, {"name": "b", "image": "host"}]);
-    client.apply(request(&[deployment(two)])).await.unwrap();
-    let patch = wire::PatchRequest {
-        target: Some(wire::Target {
-            group: "apps".into(),
-            resource: "deployments".into(),
-            namespace: "default".into(),
-            name: "web".into(),
-            subresource: "scale".into(),
-            ..Default::default()
-        }),
-        r#type: wire::patch_request::Type::Merge.into(),
-        patch: json!({"spec": {"replicas": 5}}).to_string().into(),
-        options: None,
+    client.apply(&[deployment(two)]).await.unwrap();
+    let scale = wire::Target {
+        group: "apps".into(),
+        ..core_target("deployments", "default", "web/scale")
     };
-    client.patch(patch).await.unwrap();
+    let patch = patch_of(scale, Type::Merge, &json!({"spec": {"replicas": 5}}));
+    client.objects.patch(patch).await.unwrap();
     let one = json!([{"name": "a", "image": "host", "env": [{"name": "Y", "value": "3"}]}]);
-    let applied = client
-        .apply(request(&[deployment(one)]))
-        .await
-        .unwrap()
-        .into_inner();
-    let object: Value =
-        serde_json::from_slice(&applied.results[0].object.as_ref().unwrap().json).unwrap();
+    let applied = client.apply(&[deployment(one)]).await.unwrap();
+    let object = first(&applied);
     assert_eq!(
         object["spec"]["replicas"], 5,
         "a field the file does not have is another's"
@@ -230,12 +221,10 @@ async fn an_apply_keeps_what_others_set_and_removes_dropped_containers() {
 
 #[tokio::test]
 async fn an_apply_takes_away_one_of_two_gates_and_keeps_both_protocols_of_a_port() {
-    let mut client = Grpc::new(server().await, admin()).objects;
-    let mut applied = async |object: &Value| {
-        let answer = client.apply(request(std::slice::from_ref(object))).await;
-        let result = answer.unwrap().into_inner().results.remove(0);
-        let object: Value = serde_json::from_slice(&result.object.clone().unwrap().json).unwrap();
-        (result.action(), object)
+    let client = Grpc::new(server().await, admin());
+    let applied = async |object: &Value| {
+        let applied = client.apply(std::slice::from_ref(object)).await.unwrap();
+        (applied.results[0].action(), first(&applied))
     };
     let pod = |gates: Value| {
         json!({
@@ -259,23 +248,13 @@ async fn an_apply_takes_away_one_of_two_gates_and_keeps_both_protocols_of_a_port
 
 #[tokio::test]
 async fn a_server_side_apply_conflicts_with_another_manager_unless_it_is_forced() {
-    use wire::patch_request::Type::{self, Apply, ForcedApply};
+    use wire::patch_request::Type::{Apply, ForcedApply};
     let mut client = Grpc::new(server().await, admin()).objects;
-    let patch = |manager: &str, how: Type| wire::PatchRequest {
-        target: Some(wire::Target {
-            resource: "configmaps".into(),
-            namespace: "default".into(),
-            name: "a".into(),
-            ..Default::default()
-        }),
-        r#type: how.into(),
-        patch: map("default", "a", &json!({"by": manager}))
-            .to_string()
-            .into(),
-        options: Some(wire::WriteOptions {
-            field_manager: manager.into(),
-            ..Default::default()
-        }),
+    let patch = |manager: &str, how: Type| {
+        let target = core_target("configmaps", "default", "a");
+        let mut patch = patch_of(target, how, &map("default", "a", &json!({"by": manager})));
+        patch.options.get_or_insert_default().field_manager = manager.into();
+        patch
     };
     let nameless = client.patch(patch("", Apply)).await.unwrap_err();
     assert_eq!(nameless.code(), Code::InvalidArgument);
@@ -293,35 +272,18 @@ async fn a_server_side_apply_conflicts_with_another_manager_unless_it_is_forced(
 
 #[tokio::test]
 async fn an_apply_takes_back_its_own_annotations_and_finalizers_and_no_others() {
-    let mut client = Grpc::new(server().await, admin()).objects;
-    let with = |meta: Value| {
-        let mut object = map("default", "a", &json!({}));
-        for (name, value) in meta.as_object().unwrap() {
-            object["metadata"][name] = value.clone();
-        }
-        object
-    };
+    let mut client = Grpc::new(server().await, admin());
+    let with = |meta: Value| map("default", "a", &json!({})).with(json!({"metadata": meta}));
     let own =
         json!({"annotations": {"own": "1"}, "finalizers": ["example.com/one", "example.com/two"]});
-    client.apply(request(&[with(own)])).await.unwrap();
-    let patch = wire::PatchRequest {
-        target: Some(wire::Target {
-            resource: "configmaps".into(),
-            namespace: "default".into(),
-            name: "a".into(),
-            ..Default::default()
-        }),
-        r#type: wire::patch_request::Type::Strategic.into(),
-        patch: json!({"metadata": {"annotations": {"another": "2"}, "finalizers": ["example.com/another"]}})
-            .to_string()
-            .into(),
-        options: None,
-    };
-    client.patch(patch).await.unwrap();
+    client.apply(&[with(own)]).await.unwrap();
+    let others = json!({"metadata": {"annotations": {"another": "2"}, "finalizers": ["example.com/another"]}});
+    let target = core_target("configmaps", "default", "a");
+    let patch = patch_of(target, Type::Strategic, &others);
+    client.objects.patch(patch).await.unwrap();
     let less = with(json!({"finalizers": ["example.com/two"]}));
-    let applied = client.apply(request(&[less])).await.unwrap().into_inner();
-    let object: Value =
-        serde_json::from_slice(&applied.results[0].object.as_ref().unwrap().json).unwrap();
+    let applied = client.apply(&[less]).await.unwrap();
+    let object = first(&applied);
     let meta = &object["metadata"];
     assert_eq!(meta["annotations"]["another"], "2", "{meta}");
     assert_eq!(meta["annotations"].get("own"), None, "{meta}");
@@ -379,11 +341,7 @@ async fn nobody_sees_anything_but_health() {
 #[tokio::test]
 async fn a_bad_object_is_refused_before_the_verbs() {
     let mut client = Grpc::new(server().await, admin()).objects;
-    let target = Some(wire::Target {
-        resource: "configmaps".into(),
-        namespace: "default".into(),
-        ..Default::default()
-    });
+    let target = Some(core_target("configmaps", "default", ""));
     for (json, code, reason) in [
         ("{".to_owned(), Code::InvalidArgument, "BadRequest"),
         (String::new(), Code::InvalidArgument, "BadRequest"),
@@ -425,9 +383,7 @@ fn list_of(resource: &str, limit: u32) -> wire::ListRequest {
     wire::ListRequest {
         target: Some(wire::Target {
             version: "v1".into(),
-            resource: resource.into(),
-            namespace: "default".into(),
-            ..wire::Target::default()
+            ..core_target(resource, "default", "")
         }),
         label_selector: "listed".into(),
         limit,
@@ -452,7 +408,7 @@ async fn a_client_with_default_limits_lists_ten_thousand_pods() {
                 "spec": {"containers": [{"name": "web", "image": "web:1"}]},
             })
         }));
-        client.apply(request(&pods)).await.unwrap();
+        client.apply(manifest("", &pods)).await.unwrap();
     }
     let (mut next, mut listed) = (list_of("pods", 10_000), Vec::new());
     loop {

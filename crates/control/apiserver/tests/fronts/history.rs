@@ -6,16 +6,15 @@ mod folder;
 mod namesakes;
 mod undo;
 
-use crate::suite::grpc::channel;
-use crate::suite::rest::Rest;
-use crate::suite::{admin, server_among};
-use axum::body::Body;
+use crate::suite::grpc::{Grpc, channel, core_target};
+use crate::suite::rest::{MAPS, Rest, through_service};
+use crate::suite::stage::namespace;
+use crate::suite::{admin, robot, server_among};
 use pontoon_apiserver::ApiServer;
-use pontoon_apiserver::authenticate::{Identity, account, administrator, agent};
-use pontoon_apiserver::serve::Service;
+use pontoon_apiserver::authenticate::{Identity, administrator, agent};
+use pontoon_fixtures::{Store as _, raise_level};
 use pontoon_objects::traffic;
-use pontoon_state::records::{Member, Record as _, Wish};
-use pontoon_state::{Command, Key, Replica as _, Solo, Transaction, encode};
+use pontoon_state::{Command, Key, Replica as _, Solo, Transaction};
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_world::manual::{self, ManualClock};
 use serde_json::{Value, json};
@@ -23,9 +22,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tonic::transport::Channel;
 use tonic::{Code, Status};
-use wire::{history_client::HistoryClient, objects_client::ObjectsClient};
+use wire::history_client::HistoryClient;
 
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const HOUR: Duration = Duration::from_secs(3600);
 
 struct Stage {
@@ -56,99 +54,68 @@ impl Stage {
 
     /// Applies objects as the administrator, and gives the revision.
     async fn apply(&self, objects: &[Value]) -> u64 {
-        let request = wire::ApplyRequest {
-            objects: objects.iter().map(|it| it.to_string().into()).collect(),
-            ..Default::default()
-        };
-        let mut client = ObjectsClient::new(channel(self.server.clone(), Some(admin())))
-            .max_decoding_message_size(pontoon_wire::MAX_MESSAGE_BYTES);
-        client.apply(request).await.unwrap().into_inner().revision
+        let client = Grpc::new(self.server.clone(), admin());
+        client.apply(objects).await.unwrap().revision
     }
 
     /// A request through the whole front, which must succeed. A PATCH is a merge patch.
     async fn send(&self, who: &Identity, headers: &[(&str, &str)], line: &str, body: Value) -> u64 {
-        let (method, path) = line.split_once(' ').unwrap();
-        let media = if method == "PATCH" {
-            "application/merge-patch+json"
-        } else {
-            "application/json"
-        };
-        let request = http::Request::builder()
-            .method(method)
-            .uri(path)
-            .header("content-type", media);
-        let request = headers
-            .iter()
-            .fold(request, |it, (name, value)| it.header(*name, *value));
-        let request = request
-            .extension(who.clone())
-            .body(Body::from(body.to_string()));
-        let answer = Service::new(self.server.clone())
-            .answer(request.unwrap())
-            .await;
-        assert!(answer.status().is_success(), "{line}: {}", answer.status());
+        through_service(&self.server, who.clone(), headers, line, body).await;
         self.store.view().revision().0
+    }
+
+    async fn delete(&self, path: &str) -> u64 {
+        let line = format!("DELETE {path}");
+        self.send(&admin(), &[], &line, json!({})).await
     }
 
     /// Each change in one line.
     async fn listed(&self, who: Identity) -> Vec<String> {
-        let listed = self
-            .history(who)
-            .list(wire::HistoryRequest::default())
-            .await;
-        let lines = listed
-            .unwrap()
-            .into_inner()
-            .changes
-            .into_iter()
-            .map(|change| {
-                let objects = change
-                    .objects
-                    .iter()
-                    .map(|it| format!("{} {}/{}", it.action, it.r#type, it.name));
-                format!(
-                    "{}, {}: {}",
-                    change.user,
-                    change.command,
-                    objects.collect::<Vec<_>>().join(", ")
-                )
-            });
+        let request = wire::HistoryRequest::default();
+        let listed = self.history(who).list(request).await.unwrap().into_inner();
+        let lines = listed.changes.into_iter().map(|change| {
+            let objects = change.objects.iter();
+            let objects = objects.map(|it| format!("{} {}/{}", it.action, it.r#type, it.name));
+            let objects = Vec::from_iter(objects).join(", ");
+            format!("{}, {}: {objects}", change.user, change.command)
+        });
         lines.collect()
     }
 
     fn stored(&self, resource: &str, namespace: &str, name: &str) -> Option<Value> {
-        let key = Key::new(resource, namespace, name);
-        self.store.view().get(&key).map(|it| it.value().unwrap())
+        self.store.value(&Key::new(resource, namespace, name))
+    }
+
+    fn object(&self, [resource, namespace, name]: [&str; 3]) -> Value {
+        self.stored(resource, namespace, name).unwrap()
     }
 
     /// Changes an object as a controller does.
-    async fn control(&self, key: [&str; 3], change: impl FnOnce(&mut Value)) {
-        let mut object = self.stored(key[0], key[1], key[2]).unwrap();
-        change(&mut object);
-        let put =
-            Transaction::default().put(Key::new(key[0], key[1], key[2]), encode(&object).unwrap());
-        self.store.propose(put).await.unwrap();
+    fn control(&self, key: [&str; 3], change: impl FnOnce(&mut Value)) {
+        self.store.edit(&Key::new(key[0], key[1], key[2]), change);
     }
 
-    /// Removes the objects that controllers would, and compacts the store.
-    async fn collect(&self, goes: impl Fn(&Key) -> bool) {
+    /// Removes the objects that controllers would.
+    async fn remove(&self, goes: impl Fn(&Key) -> bool) {
         let view = self.store.view();
         let keys = view.iter().map(|it| it.key.clone()).filter(|key| goes(key));
         let all = keys.fold(Transaction::default(), Transaction::delete);
         self.store.propose(all).await.unwrap();
-        self.store
-            .submit(Command::Compact(self.store.view().revision()))
-            .await
-            .unwrap();
+    }
+
+    /// Removes them, and compacts the store.
+    async fn collect(&self, goes: impl Fn(&Key) -> bool) {
+        self.remove(goes).await;
+        let compact = Command::Compact(self.store.view().revision());
+        self.store.submit(compact).await.unwrap();
     }
 
     /// Whether a service of `shop` is refused the gateway's ports, once the rules are in force.
-    async fn is_refused_its_port(&self, name: &str) -> bool {
+    fn is_refused_its_port(&self, name: &str) -> bool {
         let record = pontoon_routes::tenancy::Record::Enforced;
         let key = traffic::key(&record.name());
-        let put = Transaction::default().put(key, encode(&record.object()).unwrap());
-        self.store.propose(put).await.unwrap();
-        let service = self.stored("services", "shop", name).unwrap();
+        self.store.put_at(key, record.object());
+        let service = self.object(["services", "shop", name]);
         traffic::ports::refusal(&self.store.view(), &service).is_some()
     }
 
@@ -179,22 +146,13 @@ impl Stage {
         let located = history
             .locate(wire::LocateTimeRequest { time, ago: true })
             .await?;
-        let target = wire::Target {
-            resource: "configmaps".into(),
-            namespace: namespace.into(),
-            ..Default::default()
-        };
         let request = wire::RecallRequest {
-            target: Some(target),
+            target: Some(core_target("configmaps", namespace, "")),
             time: located.into_inner().time,
             ..Default::default()
         };
-        let items = history
-            .recall(request)
-            .await?
-            .into_inner()
-            .items
-            .into_iter();
+        let recalled = history.recall(request).await?.into_inner();
+        let items = recalled.items.into_iter();
         let value =
             |json: &[u8]| serde_json::from_slice::<Value>(json).unwrap()["data"]["k"].take();
         Ok(items
@@ -203,16 +161,12 @@ impl Stage {
     }
 }
 
-fn robot() -> Identity {
-    account("default", "robot")
+fn is_of_shop(key: &Key) -> bool {
+    &*key.namespace == "shop" || &*key.name == "shop"
 }
 
 fn map(name: &str, value: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"k": value}})
-}
-
-fn namespace(name: &str) -> Value {
-    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
 }
 
 fn within(namespace: &str, mut object: Value) -> Value {
@@ -235,20 +189,16 @@ async fn the_requests_of_one_run_are_one_change_and_a_session_never_joins_two_us
             ("kubectl-command", "kubectl apply"),
         ]
     };
-    stage.send(&ann, &run("1"), &post, map("a", "1")).await;
-    stage.send(&bob, &run("1"), &post, map("b", "1")).await;
-    stage.send(&ann, &run("2"), &post, map("c", "1")).await;
-    stage
-        .send(&ann, &run("1"), &format!("PATCH {MAPS}/b"), map("b", "2"))
-        .await;
-    stage
-        .send(
-            &bob,
-            &[("user-agent", "curl/8")],
-            &format!("DELETE {MAPS}"),
-            json!({}),
-        )
-        .await;
+    let (patch, delete) = (format!("PATCH {MAPS}/b"), format!("DELETE {MAPS}"));
+    for (who, headers, line, body) in [
+        (&ann, &run("1")[..], &post, map("a", "1")),
+        (&bob, &run("1"), &post, map("b", "1")),
+        (&ann, &run("2"), &post, map("c", "1")),
+        (&ann, &run("1"), &patch, map("b", "2")),
+        (&bob, &[("user-agent", "curl/8")], &delete, json!({})),
+    ] {
+        stage.send(who, headers, line, body).await;
+    }
     let expected = [
         "bob, curl: deleted configmap/a, deleted configmap/b, deleted configmap/c",
         "ann, kubectl apply: created configmap/a, changed configmap/b",
@@ -279,44 +229,23 @@ async fn nodes_operators_statuses_leases_and_dry_runs_are_left_out_and_tools_in_
     let (post, named) = (format!("POST {MAPS}"), json!({"metadata": {"name": "n"}}));
     let leases = "POST /apis/coordination.k8s.io/v1/namespaces/default/leases";
     let status = json!({"status": {"conditions": [{"type": "Odd", "status": "True"}]}});
-    stage
-        .send(&agent("n"), &[], "POST /api/v1/nodes", named.clone())
-        .await;
-    stage
-        .send(&admin(), &[], "PATCH /api/v1/nodes/n/status", status)
-        .await;
-    stage.send(&admin(), &[], leases, named).await;
-    stage
-        .send(
-            &admin(),
-            &[],
-            &format!("{post}?dryRun=All"),
-            map("dry", "1"),
-        )
-        .await;
-    let operator = [("user-agent", "manager/v0")];
-    stage
-        .send(&in_pod, &operator, &post, map("theirs", "1"))
-        .await;
-    stage
-        .send(&in_pod, &operator, &format!("DELETE {MAPS}"), json!({}))
-        .await;
-    stage
-        .send(
-            &in_pod,
-            &[("user-agent", "Helm/4.2.0")],
-            &post,
-            map("released", "1"),
-        )
-        .await;
-    stage
-        .send(
-            &in_pod,
-            &operator,
-            "DELETE /api/v1/namespaces/shop",
-            json!({}),
-        )
-        .await;
+    for (who, line, body) in [
+        (agent("n"), "POST /api/v1/nodes", named.clone()),
+        (admin(), "PATCH /api/v1/nodes/n/status", status),
+        (admin(), leases, named),
+        (admin(), &format!("{post}?dryRun=All"), map("dry", "1")),
+    ] {
+        stage.send(&who, &[], line, body).await;
+    }
+    for (tool, line, body) in [
+        ("manager/v0", post.as_str(), map("theirs", "1")),
+        ("manager/v0", &format!("DELETE {MAPS}"), json!({})),
+        ("Helm/4.2.0", &post, map("released", "1")),
+        ("manager/v0", "DELETE /api/v1/namespaces/shop", json!({})),
+    ] {
+        let headers = [("user-agent", tool)];
+        stage.send(&in_pod, &headers, line, body).await;
+    }
     let expected = [
         "system:serviceaccount:ci:runner, manager: deleted namespace/shop",
         "system:serviceaccount:ci:runner, helm: created configmap/released",
@@ -333,9 +262,7 @@ async fn the_roles_of_the_present_decide_and_do_not_open_an_earlier_namespace_of
         .await;
     stage.clock.advance(HOUR);
     stage.rest.delete("/api/v1/namespaces/shop").await;
-    stage
-        .collect(|key| &*key.namespace == "shop" || &*key.name == "shop")
-        .await;
+    stage.collect(is_of_shop).await;
     stage.clock.advance(HOUR);
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s"}});
     let objects = [
@@ -415,16 +342,7 @@ async fn objects_are_read_at_a_time_for_seven_days_and_then_the_changes_go() {
 #[tokio::test]
 async fn beside_an_older_server_nothing_is_recorded_and_the_history_says_why() {
     let stage = Stage::new().await;
-    let old = Member {
-        wish: Wish::Voter,
-        peer_address: String::new(),
-        api_address: String::new(),
-        version: String::new(),
-        level: 4,
-        since: String::new(),
-    };
-    let put = Transaction::default().put(Member::key("1"), old.encoded("1"));
-    stage.store.propose(put).await.unwrap();
+    stage.store.commit(raise_level(4));
     stage.apply(&[map("a", "1")]).await;
     assert_eq!(
         stage.store.history().journal().extent().unwrap().began,

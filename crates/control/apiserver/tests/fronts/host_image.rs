@@ -1,33 +1,16 @@
 //! `image: host` at both fronts, for a user with the built-in role `admin`.
 
-use crate::suite::grpc::Grpc;
-use crate::suite::rest::{Answer, Rest};
-use crate::suite::stage::{deployment, map, pod};
-use crate::suite::{admin, server_on};
+use crate::suite::grpc::apply;
+use crate::suite::rest::{Answer, MAPS, PODS, Rest};
+use crate::suite::stage::{deployment, map, namespace, pod};
+use crate::suite::{admin, robot, server_on};
 use pontoon_apiserver::ApiServer;
-use pontoon_apiserver::authenticate::{Identity, account};
-use pontoon_state::{Key, Replica as _, Solo, Transaction, encode};
-use pontoon_wire::pontoon::v1 as wire;
-use serde_json::{Value, json};
+use pontoon_fixtures::{Edit as _, Store as _};
+use pontoon_state::{Key, Solo};
+use serde_json::json;
 use std::sync::Arc;
 
 const HOW: &str = "kubectl label namespace default pontoon/host-image=allowed";
-const MERGE: &str = "application/merge-patch+json";
-const PODS: &str = "/api/v1/namespaces/default/pods";
-
-fn robot() -> Identity {
-    account("default", "robot")
-}
-
-async fn apply(server: &Arc<ApiServer>, who: Identity, objects: &[Value]) -> Result<(), String> {
-    let request = wire::ApplyRequest {
-        objects: objects.iter().map(|one| one.to_string().into()).collect(),
-        default_namespace: "default".into(),
-        ..Default::default()
-    };
-    let applied = Grpc::new(server.clone(), who).objects.apply(request).await;
-    applied.map(drop).map_err(|status| status.message().into())
-}
 
 async fn stage(store: Arc<Solo>) -> Arc<ApiServer> {
     let server = server_on(store).await;
@@ -66,8 +49,8 @@ async fn a_new_cluster_refuses_the_image_at_every_door_until_the_namespace_allow
         format!("{web}/scale"),
         |replicas| json!({"spec": {"replicas": replicas}}),
     );
-    refused(&rest.patch(&scale, MERGE, &to(3)).await);
-    assert_eq!(rest.patch(&scale, MERGE, &to(1)).await.code, 200);
+    refused(&rest.merge(&scale, &to(3)).await);
+    assert_eq!(rest.merge(&scale, &to(1)).await.code, 200);
     let mut changed = deployment("web");
     changed["spec"]["template"]["spec"]["containers"][0]["command"] = json!(["id"]);
     let forced = format!("{web}?fieldManager=own&force=true");
@@ -78,21 +61,13 @@ async fn a_new_cluster_refuses_the_image_at_every_door_until_the_namespace_allow
     );
 
     let both = [map("first"), deployment("own")];
-    assert!(
-        apply(&server, robot(), &both)
-            .await
-            .unwrap_err()
-            .contains(HOW)
-    );
-    let first = rest
-        .get("/api/v1/namespaces/default/configmaps/first")
-        .await;
+    let refusal = apply(&server, robot(), &both).await.unwrap_err();
+    assert!(refusal.message().contains(HOW));
+    let first = rest.get(&format!("{MAPS}/first")).await;
     assert_eq!(first.code, 404);
 
-    let allowing = [json!({
-        "apiVersion": "v1", "kind": "Namespace",
-        "metadata": {"name": "default", "labels": {"pontoon/host-image": "allowed"}},
-    })];
+    let labels = json!({"pontoon/host-image": "allowed"});
+    let allowing = [namespace("default").set("/metadata/labels", labels)];
     apply(&server, robot(), &allowing).await.unwrap_err();
     apply(&server, admin(), &allowing).await.unwrap();
     apply(&server, robot(), &both).await.unwrap();
@@ -104,12 +79,11 @@ async fn a_store_that_was_in_use_gets_no_restriction_from_a_start() {
         (Key::new("configmaps", "default", "old"), map("old")),
         (
             Key::new("namespaces", "", "kube-system"),
-            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-system"}}),
+            namespace("kube-system"),
         ),
     ] {
         let store = Solo::new();
-        let put = Transaction::default().put(key, encode(&old).unwrap());
-        store.propose(put).await.unwrap().committed().unwrap();
+        store.put_at(key, old);
         let rest = Rest::new(stage(store).await, robot());
         assert_eq!(rest.post(PODS, &pod("own")).await.code, 201);
     }

@@ -6,9 +6,10 @@ use crate::suite::{admin, server_on};
 use pontoon_api::NodeName;
 use pontoon_apiserver::ApiServer;
 use pontoon_apiserver::authenticate::agent;
+use pontoon_fixtures::Store as _;
 use pontoon_identity::{Authorities, Credentials};
 use pontoon_state::records::REVOCATIONS;
-use pontoon_state::{Key, Replica as _, Solo, Transaction};
+use pontoon_state::{Key, Solo};
 use pontoon_wire::internal::node::v1::{self as wire, image_sharing_client::ImageSharingClient};
 use pontoon_wire::internal::pontoon::v1::{ImageQuery, image_lookups_client::ImageLookupsClient};
 use pontoon_world::World;
@@ -18,52 +19,28 @@ use tonic::Code;
 
 const NAME: &str = "ex.org/a:1";
 
-async fn put(store: &Solo, resource: &str, name: &str, object: Value) {
-    let put = Transaction::default().put(
-        Key::new(resource, "", name),
-        pontoon_state::encode(&object).unwrap(),
-    );
-    assert!(store.propose(put).await.unwrap().committed().is_ok());
+fn put_record(store: &Solo, resource: &str, name: &str, record: Value) {
+    store.put_at(Key::new(resource, "", name), json!({"record": record}));
 }
 
-async fn put_record(store: &Solo, resource: &str, name: &str, record: Value) {
-    put(
-        store,
-        resource,
-        name,
-        json!({"metadata": {"name": name}, "record": record}),
-    )
-    .await;
-}
-
-async fn set_holders(store: &Solo, nodes: &[&str]) {
+fn set_holders(store: &Solo, nodes: &[&str]) {
     let record = json!({"versions": [{"digest": "1", "architecture": "x86_64", "nodes": nodes}]});
-    put_record(store, "backupimages.pontoon", NAME, record).await;
+    put_record(store, "backupimages.pontoon", NAME, record);
 }
 
 /// Three nodes, of which `n1` has the image and `n3` is revoked.
 async fn cluster() -> (Arc<Solo>, Arc<ApiServer>) {
     let store = Solo::new();
-    put_record(
-        &store,
-        "loadedimages.pontoon",
-        NAME,
-        json!({"digests": {"amd64": "1"}}),
-    )
-    .await;
-    put_record(
-        &store,
-        REVOCATIONS,
-        "node/n3",
-        json!({"before": "2999-01-01T00:00:00Z"}),
-    )
-    .await;
-    set_holders(&store, &["n1"]).await;
+    let loaded = json!({"digests": {"amd64": "1"}});
+    put_record(&store, "loadedimages.pontoon", NAME, loaded);
+    let revocation = json!({"before": "2999-01-01T00:00:00Z"});
+    put_record(&store, REVOCATIONS, "node/n3", revocation);
+    set_holders(&store, &["n1"]);
     for name in ["n1", "n2", "n3"] {
         let mut node = crate::node::node(name);
         node["metadata"]["uid"] = name.into();
         node["metadata"]["labels"]["kubernetes.io/arch"] = "amd64".into();
-        put(&store, "nodes", name, node).await;
+        store.put(node);
     }
     (store.clone(), server_on(store).await)
 }
@@ -104,7 +81,7 @@ async fn an_overdue_only_copy_is_at_risk_until_a_second_node_has_it() {
         (1, true, Some("True")),
         (2, false, Some("False")),
     ] {
-        set_holders(&store, &["n1", "n2"][..copies]).await;
+        set_holders(&store, &["n1", "n2"][..copies]);
         holder
             .get_repairs(wire::ImageRepairsRequest { is_overdue })
             .await

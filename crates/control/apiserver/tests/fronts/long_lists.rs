@@ -1,29 +1,24 @@
 //! Lists with more pods than a server unpacks at once.
 
 use crate::suite::front::{Collection, Front as _, Query};
-use crate::suite::rest::Rest;
+use crate::suite::rest::{PODS, Rest};
 use crate::suite::stage::{next, pod};
 use crate::suite::{admin, server_on};
-use pontoon_state::{Key, Replica as _, Solo, Transaction, encode};
+use pontoon_fixtures::Store as _;
+use pontoon_state::{Key, Solo};
 use serde_json::Value;
-
-const PODS: &str = "/api/v1/namespaces/default/pods";
 
 async fn with_pods() -> (Rest, Vec<String>) {
     let store = Solo::new();
     let rest = Rest::new(server_on(store.clone()).await, admin());
     let names: Vec<_> = (0..600).map(|number| format!("p{number:03}")).collect();
     for name in &names {
-        let put = Transaction::default().put(
-            Key::new("pods", "default", name),
-            encode(&pod(name)).unwrap(),
-        );
-        store.propose(put).await.unwrap().committed().unwrap();
+        store.put_at(Key::new("pods", "default", name), pod(name));
     }
     (rest, names)
 }
 
-fn names_in(list: &Value) -> Vec<&str> {
+pub fn names_in(list: &Value) -> Vec<&str> {
     let items = list
         .get("rows")
         .unwrap_or(&list["items"])
@@ -45,7 +40,7 @@ async fn every_shape_and_a_watch_have_each_pod_once() {
         assert_eq!(list["kind"], kind);
         assert_eq!(names_in(&list), names);
     }
-    let pods = Collection::core("pods", "default");
+    let pods = Collection::new("pods", "default");
     let mut watching = rest.watch(&pods, &Query::default(), 0).await;
     for name in names {
         assert_eq!(next(&mut watching).await.object["metadata"]["name"], name);

@@ -29,32 +29,12 @@ mod streams;
 mod suite;
 mod tls;
 
-use suite::stage::Stage;
-
-async fn rest() -> Stage {
-    let store = pontoon_state::Solo::new();
-    let server = suite::server_on(store.clone()).await;
-    Stage {
-        front: Box::new(suite::rest::Rest::new(server, suite::admin())),
-        store,
-    }
-}
-
-async fn grpc() -> Stage {
-    let store = pontoon_state::Solo::new();
-    let server = suite::server_on(store.clone()).await;
-    Stage {
-        front: Box::new(suite::grpc::Grpc::new(server, suite::admin())),
-        store,
-    }
-}
-
 mod over_rest {
     use crate::suite;
-    crate::behaviours!(crate::rest);
+    crate::behaviours!(suite::stage::Stage::over_rest);
 }
 
 mod over_grpc {
     use crate::suite;
-    crate::behaviours!(crate::grpc);
+    crate::behaviours!(suite::stage::Stage::new);
 }

@@ -5,12 +5,10 @@ mod reports;
 mod sessions;
 pub mod tunnels;
 
-use crate::suite::front::Collection;
-use crate::suite::grpc::{Grpc, channel};
-use crate::suite::{admin, server_on};
+use crate::suite::grpc::channel;
+use crate::suite::stage::Stage;
 use pontoon_apiserver::ApiServer;
 use pontoon_apiserver::authenticate::agent;
-use pontoon_state::Solo;
 use pontoon_wire::node::v1 as wire;
 use pontoon_wire::node::v1::nodes_client::NodesClient;
 use serde_json::{Value, json};
@@ -69,6 +67,13 @@ impl Agent {
         Self::try_start(server, name).await.unwrap()
     }
 
+    /// Starts, and reads everything that is present.
+    pub async fn ready(server: &Arc<ApiServer>, name: &str) -> Self {
+        let mut agent = Self::start(server, name).await;
+        agent.synced().await;
+        agent
+    }
+
     pub async fn try_start(server: &Arc<ApiServer>, name: &str) -> Result<Self, tonic::Status> {
         Self::describing(server, name, &node(name)).await
     }
@@ -122,12 +127,30 @@ impl Agent {
     }
 
     pub async fn send(&self, message: Up) {
-        self.up
-            .send(wire::Up {
-                message: Some(message),
-            })
-            .await
-            .unwrap();
+        let message = Some(message);
+        self.up.send(wire::Up { message }).await.unwrap();
+    }
+
+    pub async fn send_conditions(&self, conditions: Value) {
+        let conditions = conditions.to_string().into();
+        self.send(Up::Heartbeat(wire::Heartbeat { conditions }))
+            .await;
+    }
+
+    pub async fn send_events(&self, events: &[Value]) {
+        let events = events.iter().map(|it| it.to_string().into()).collect();
+        self.send(Up::Events(wire::EventBatch { events })).await;
+    }
+
+    /// Reads until the server ends the session.
+    pub async fn ended(&mut self) -> tonic::Status {
+        loop {
+            match self.down.message().await {
+                Ok(Some(_)) => {}
+                Ok(None) => panic!("it ended without a reason"),
+                Err(status) => return status,
+            }
+        }
     }
 
     /// The message that reports on a pod.
@@ -147,12 +170,10 @@ impl Agent {
         }
     }
 
+    /// Returns when the report is acknowledged.
     pub async fn report(&mut self, pod: &Value, status: Value, removed: bool) {
         let report = Self::report_of(pod, status, removed);
         self.up.send(report).await.unwrap();
-    }
-
-    pub async fn acked(&mut self) {
         loop {
             if let Down::StatusAck(ack) = self.next().await {
                 assert_eq!(ack.sequence, 7);
@@ -160,10 +181,11 @@ impl Agent {
             }
         }
     }
-}
 
-pub fn pods() -> Collection {
-    Collection::core("pods", "default")
+    /// Messages are taken in order: the ack of this report says that the earlier ones are done.
+    pub async fn report_running(&mut self, pod: &Value) {
+        self.report(pod, json!({"phase": "Running"}), false).await;
+    }
 }
 
 pub fn pod(name: &str, node: &str) -> Value {
@@ -176,8 +198,10 @@ pub fn pod(name: &str, node: &str) -> Value {
     })
 }
 
-pub async fn cluster() -> (Arc<ApiServer>, Grpc) {
-    let server = server_on(Solo::new()).await;
-    let front = Grpc::new(server.clone(), admin());
-    (server, front)
+/// A server, the pod `p` as it was created, and the agent of its node `n1`.
+pub async fn with_pod() -> (Stage, Value, Agent) {
+    let stage = Stage::new().await;
+    let created = stage.pods().made(pod("p", "n1")).await;
+    let agent = Agent::ready(&stage.server, "n1").await;
+    (stage, created, agent)
 }

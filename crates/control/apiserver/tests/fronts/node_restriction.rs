@@ -2,16 +2,16 @@
 
 use crate::node::{Agent, node, pod};
 use crate::suite::rest::Rest;
-use crate::suite::{admin, server_on};
+use crate::suite::{admin, robot, server_on};
 use http::Method;
 use pontoon_apiserver::ApiServer;
-use pontoon_apiserver::authenticate::{Identity, account, agent};
-use pontoon_state::records::{Member, Record as _, Wish};
-use pontoon_state::{Replica as _, Solo, Transaction, level};
+use pontoon_apiserver::authenticate::{Identity, agent};
+use pontoon_fixtures::Store as _;
+use pontoon_state::records::{Member, Wish};
+use pontoon_state::{Solo, level};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-const MERGE: &str = "application/merge-patch+json";
 const DEFAULT: &str = "/api/v1/namespaces/default";
 
 const RESERVED: [&str; 6] = [
@@ -45,8 +45,7 @@ async fn stage() -> (Arc<ApiServer>, Rest) {
         level: level::LEVEL,
         since: String::new(),
     };
-    let put = Transaction::default().put(Member::key("1"), member.encoded("1"));
-    store.propose(put).await.unwrap();
+    store.put_record("1", &member);
     let server = server_on(store).await;
     let rest = Rest::new(server.clone(), admin());
     let binding = json!({
@@ -88,9 +87,7 @@ async fn a_node_changes_only_what_describes_its_machine() {
     let (server, admin) = stage().await;
     let own = Rest::new(server, agent("n1"));
     let patch = async |part: &str, change: Value| {
-        let answer = own
-            .patch(&format!("/api/v1/nodes/n1{part}"), MERGE, &change)
-            .await;
+        let answer = own.merge(&format!("/api/v1/nodes/n1{part}"), &change).await;
         (answer.code, answer.json()["message"].to_string())
     };
     let label = |key: &str, value: Value| json!({"metadata": {"labels": {key: value}}});
@@ -101,7 +98,7 @@ async fn a_node_changes_only_what_describes_its_machine() {
         let stored = admin.get("/api/v1/nodes/n1").await.json();
         assert_eq!(stored["metadata"]["labels"].get(key), None);
         admin
-            .patch("/api/v1/nodes/n1", MERGE, &label(key, json!("true")))
+            .merge("/api/v1/nodes/n1", &label(key, json!("true")))
             .await;
         assert_eq!(patch("", label(key, Value::Null)).await.0, 403, "{key}");
     }
@@ -170,7 +167,7 @@ async fn a_session_goes_on_without_what_the_node_may_not_have_and_says_so() {
     assert!(!stored.to_string().contains("RegistrationRestricted"));
     described["status"]["addresses"] = at("198.51.100.1");
     let shared = json!({"status": {"addresses": at("198.51.100.1")}});
-    admin.patch("/api/v1/nodes/n1/status", MERGE, &shared).await;
+    admin.merge("/api/v1/nodes/n1/status", &shared).await;
     let stored = registered("n1", &described).await;
     assert_eq!(stored["status"]["addresses"], at("198.51.100.1"));
     assert_eq!(restriction(&stored)["status"], "False");
@@ -191,7 +188,6 @@ async fn a_pod_has_only_addresses_that_are_its_nodes_to_give() {
         for field in ["podIP", "hostIP"] {
             let status = json!({field: address, format!("{field}s"): [{"ip": address}]});
             session.report(&pod, status.clone(), false).await;
-            session.acked().await;
             let stored = admin.get(&path).await.json();
             assert_eq!(
                 stored["status"][field] == address,
@@ -199,7 +195,7 @@ async fn a_pod_has_only_addresses_that_are_its_nodes_to_give() {
                 "{field} {address}"
             );
             let patched = rest
-                .patch(&format!("{path}/status"), MERGE, &json!({"status": status}))
+                .merge(&format!("{path}/status"), &json!({"status": status}))
                 .await;
             assert_eq!(patched.code == 200, is_own, "{field} {address}");
         }
@@ -227,34 +223,16 @@ async fn no_role_lets_a_node_touch_what_belongs_to_others() {
         here("persistentvolumeclaims/data/status"),
     );
     let csi = "/apis/storage.k8s.io/v1/csinodes".to_owned();
+    let label = json!({"metadata": {"labels": {"a": "b"}}});
+    let phase = |phase: &str| status(json!({"phase": phase}));
     let (post, patch, delete) = (&Method::POST, &Method::PATCH, &Method::DELETE);
     for (method, path, body, is_allowed) in [
-        (
-            patch,
-            "/api/v1/nodes/n2".into(),
-            json!({"metadata": {"labels": {"a": "b"}}}),
-            false,
-        ),
+        (patch, "/api/v1/nodes/n2".into(), label.clone(), false),
         (delete, "/api/v1/nodes/n1".into(), json!({}), false),
         (post, here("pods"), pod("new", "n1"), false),
-        (
-            patch,
-            here("pods/own"),
-            json!({"metadata": {"labels": {"a": "b"}}}),
-            false,
-        ),
-        (
-            patch,
-            here("pods/other/status"),
-            status(json!({"phase": "Failed"})),
-            false,
-        ),
-        (
-            patch,
-            here("pods/own/status"),
-            status(json!({"phase": "Running"})),
-            true,
-        ),
+        (patch, here("pods/own"), label, false),
+        (patch, here("pods/other/status"), phase("Failed"), false),
+        (patch, here("pods/own/status"), phase("Running"), true),
         (post, tokens.clone(), json!({"spec": {}}), false),
         (post, tokens.clone(), token("other", json!([])).await, false),
         (
@@ -264,12 +242,7 @@ async fn no_role_lets_a_node_touch_what_belongs_to_others() {
             false,
         ),
         (post, tokens, token("own", json!([])).await, true),
-        (
-            patch,
-            claim.clone(),
-            status(json!({"phase": "Lost"})),
-            false,
-        ),
+        (patch, claim.clone(), phase("Lost"), false),
         (
             patch,
             claim,
@@ -285,14 +258,8 @@ async fn no_role_lets_a_node_touch_what_belongs_to_others() {
         (delete, here("pods/other"), json!({}), false),
         (post, here("pods/own/eviction"), eviction("own"), true),
     ] {
-        let media = if method == patch {
-            MERGE
-        } else {
-            "application/json"
-        };
-        let headers = [("content-type", media)];
         let answer = own
-            .send(method.clone(), &path, &headers, body.to_string())
+            .send_json(method.clone(), &path, &body.to_string())
             .await;
         let expected = if is_allowed { 200..=201 } else { 403..=403 };
         assert!(
@@ -317,7 +284,7 @@ async fn nobody_asks_for_the_certificate_of_an_administrator_a_server_or_another
         Rest::new(server.clone(), who).post(path, &body).await.code
     };
     let (users, nodes) = ("kube-apiserver-client", "kube-apiserver-client-kubelet");
-    let (robot, n1) = (|| account("default", "robot"), || agent("n1"));
+    let n1 = || agent("n1");
     for (who, signer, subject, code) in [
         (robot(), users, "/O=dev/CN=ann", 201),
         (admin(), users, "/O=dev/O=system:masters/CN=ann", 403),

@@ -1,16 +1,15 @@
 //! Writes with an id: done once, answered as they were, and nobody else's.
 
-use crate::suite::grpc::channel;
-use crate::suite::rest::{Answer, Rest};
-use crate::suite::{admin, server, server_on};
+use crate::suite::grpc::{channel, manifest, with_header};
+use crate::suite::rest::{Answer, JSON, MAPS, MERGE, Rest};
+use crate::suite::stage::{Stage, deployment};
+use crate::suite::{admin, server};
 use http::Method;
 use pontoon_apiserver::authenticate::administrator;
-use pontoon_state::{Command, Replica as _, Solo};
 use pontoon_wire::pontoon::v1 as wire;
 use serde_json::{Value, json};
 use wire::objects_client::ObjectsClient;
 
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const ID: &str = "0123456789abcdef0123456789abcdef";
 
 async fn send(
@@ -26,7 +25,7 @@ async fn send(
 }
 
 async fn json(rest: &Rest, method: Method, path: &str, id: &str, body: Value) -> Answer {
-    send(rest, method, path, "application/json", id, body).await
+    send(rest, method, path, JSON, id, body).await
 }
 
 fn map(name: &str) -> Value {
@@ -109,20 +108,14 @@ async fn a_repeated_patch_update_scale_or_deletion_does_nothing_more_and_never_c
 #[tokio::test]
 async fn a_scale_is_answered_as_a_scale() {
     let rest = Rest::new(server().await, admin());
-    let made = rest
-        .post(
-            "/apis/apps/v1/namespaces/default/deployments",
-            &crate::suite::stage::deployment("web"),
-        )
-        .await;
+    let deployments = "/apis/apps/v1/namespaces/default/deployments";
+    let made = rest.post(deployments, &deployment("web")).await;
     assert_eq!(made.code, 201, "{}", made.text);
     let path = "/apis/apps/v1/namespaces/default/deployments/web/scale";
-    let merge = "application/merge-patch+json";
     let more = json!({"spec": {"replicas": 5}});
-    let first = send(&rest, Method::PATCH, path, merge, ID, more.clone()).await;
-    rest.patch(path, merge, &json!({"spec": {"replicas": 1}}))
-        .await;
-    let again = send(&rest, Method::PATCH, path, merge, ID, more).await;
+    let first = send(&rest, Method::PATCH, path, MERGE, ID, more.clone()).await;
+    rest.merge(path, &json!({"spec": {"replicas": 1}})).await;
+    let again = send(&rest, Method::PATCH, path, MERGE, ID, more).await;
     assert_eq!((again.code, again.json()), (200, first.json()));
     assert_eq!(first.json()["kind"], "Scale");
     assert_eq!(rest.get(path).await.json()["spec"]["replicas"], 1);
@@ -163,13 +156,11 @@ async fn an_id_counts_for_one_caller_one_verb_and_one_object() {
 
 #[tokio::test]
 async fn what_is_compacted_is_still_known_to_be_done() {
-    let store = Solo::new();
-    let rest = Rest::new(server_on(store.clone()).await, admin());
-    json(&rest, Method::POST, MAPS, ID, map("x")).await;
-    rest.post(MAPS, &map("y")).await;
-    let compact = Command::Compact(store.view().revision());
-    store.submit(compact).await.unwrap();
-    let again = json(&rest, Method::POST, MAPS, ID, map("x")).await;
+    let stage = Stage::new().await;
+    json(&stage.rest, Method::POST, MAPS, ID, map("x")).await;
+    stage.rest.post(MAPS, &map("y")).await;
+    stage.compact().await;
+    let again = json(&stage.rest, Method::POST, MAPS, ID, map("x")).await;
     assert_eq!(
         (again.code, &again.json()["reason"]),
         (410, &json!("Expired"))
@@ -185,19 +176,9 @@ async fn what_is_compacted_is_still_known_to_be_done() {
 async fn an_apply_of_a_file_is_one_request() {
     let server = server().await;
     let mut objects = ObjectsClient::new(channel(server, Some(admin())));
-    let object = |name: &str, value: &str| {
-        let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"k": value}});
-        bytes::Bytes::from(body.to_string())
-    };
-    let mut apply = async |id: &str, sent: Vec<bytes::Bytes>| {
-        let mut request = tonic::Request::new(wire::ApplyRequest {
-            objects: sent,
-            default_namespace: "default".into(),
-            options: None,
-        });
-        request
-            .metadata_mut()
-            .insert("pontoon-request-id", id.parse().unwrap());
+    let object = |name: &str, value: &str| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"k": value}});
+    let mut apply = async |id: &str, sent: Vec<Value>| {
+        let request = with_header("pontoon-request-id", id, manifest("default", &sent));
         objects
             .apply(request)
             .await

@@ -3,7 +3,8 @@
 use crate::exchange::{create, said};
 use crate::suite::front::{Collection, Front as _, Query};
 use crate::suite::grpc::channel;
-use crate::suite::{admin, grpc::Grpc, parts, rest::Rest, server_on};
+use crate::suite::rest::{MAPS, Rest};
+use crate::suite::{admin, grpc::Grpc, parts, server_on};
 use futures::StreamExt as _;
 use pontoon_api::Revision;
 use pontoon_apiserver::{ApiServer, LocalServer, Parts};
@@ -121,27 +122,19 @@ async fn rest_grpc_and_the_exchange_give_the_cause() {
         (Some(Outage::NoQuorum), json!([{"reason": "NoQuorum"}])),
         (Some(Outage::DiskFull), json!([{"reason": "DiskFull"}])),
     ] {
-        let store = Arc::new(RefusesWrites(solo.clone(), outage, false.into()));
-        let server = ApiServer::new(Parts {
-            replica: store.clone(),
-            ..parts(solo.clone())
-        })
-        .unwrap();
-        server.recover_with(store);
+        let (server, _) = refusing(&solo, outage);
         let (rest, mut grpc) = (
             Rest::new(server.clone(), admin()),
             Grpc::new(server, admin()),
         );
         let (maps, map) = (
-            Collection::core("configmaps", "default"),
+            Collection::new("configmaps", "default"),
             json!({"metadata": {"name": "a"}}),
         );
 
-        let answer = rest
-            .post("/api/v1/namespaces/default/configmaps", &map)
-            .await;
+        let answer = rest.post(MAPS, &map).await;
         assert_eq!(answer.headers("retry-after").is_empty(), outage.is_some());
-        let single = grpc.create(&maps, "", "", &map, false).await.unwrap_err();
+        let single = grpc.create(&maps, "", &map, false).await.unwrap_err();
         let calls = tokio_stream::once(wire::Calls {
             calls: vec![create(1, "", "a")],
         });
@@ -159,7 +152,7 @@ async fn rest_grpc_and_the_exchange_give_the_cause() {
             // By this, clients know that nothing was done.
             assert_eq!(status["details"]["retryAfterSeconds"], 1);
         }
-        let missing = grpc.get(&maps, "a", "").await.unwrap_err();
+        let missing = grpc.get(&maps, "a").await.unwrap_err();
         assert_eq!(missing.status["details"]["causes"], Value::Null);
     }
 }
@@ -185,16 +178,15 @@ async fn a_list_of_the_past_fails_with_its_task() {
 async fn server_to_cut_off() -> (Arc<ApiServer>, Arc<RefusesWrites>) {
     let solo = Solo::new();
     server_on(solo.clone()).await;
-    let store = Arc::new(RefusesWrites(
-        solo.clone(),
-        Some(Outage::NoQuorum),
-        false.into(),
-    ));
-    let server = ApiServer::new(Parts {
-        replica: store.clone(),
-        ..parts(solo)
-    })
-    .unwrap();
+    refusing(&solo, Some(Outage::NoQuorum))
+}
+
+/// A second server over a bootstrapped store, whose writes fail.
+fn refusing(solo: &Arc<Solo>, outage: Option<Outage>) -> (Arc<ApiServer>, Arc<RefusesWrites>) {
+    let store = Arc::new(RefusesWrites(solo.clone(), outage, false.into()));
+    let mut parts = parts(solo.clone());
+    parts.replica = store.clone();
+    let server = ApiServer::new(parts).unwrap();
     server.recover_with(store.clone());
     (server, store)
 }
@@ -206,7 +198,7 @@ async fn watches_end_and_are_refused_while_the_server_is_cut_off() {
         Rest::new(server.clone(), admin()),
         Grpc::new(server, admin()),
     );
-    let (maps, all) = (Collection::core("configmaps", "default"), Query::default());
+    let (maps, all) = (Collection::new("configmaps", "default"), Query::default());
     let (from, wait) = (store.view().revision().0, Duration::from_secs(5));
     for _ in 0..2 {
         store.2.store(false, Ordering::SeqCst);

@@ -1,17 +1,15 @@
 //! Answers in Kubernetes' protobuf encoding.
 
-use crate::suite::rest::Rest;
-use crate::suite::{admin, server, server_on};
+use crate::suite::rest::{MAPS, Rest};
+use crate::suite::stage::{Stage, map};
+use crate::suite::{admin, server};
 use bytes::{Buf as _, Bytes};
 use http::Method;
 use http_body_util::BodyExt as _;
 use pontoon_api::decode::{self, PROTOBUF};
 use pontoon_api::internal::protobuf::encode;
-use pontoon_state::{Command, Replica as _, Solo};
 use prost::Message as _;
 use serde_json::{Value, json};
-
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 #[derive(prost::Message)]
 struct WatchEvent {
@@ -29,8 +27,7 @@ struct RawExtension {
 
 async fn with_config_map() -> (Rest, Value) {
     let rest = Rest::new(server().await, admin());
-    let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}, "data": {"k": "v"}});
-    let created = rest.post(MAPS, &body).await;
+    let created = rest.post(MAPS, &map("x")).await;
     assert_eq!(created.code, 201, "{}", created.text);
     (rest, created.json())
 }
@@ -138,18 +135,14 @@ async fn a_long_list_comes_in_chunks() {
 
 #[tokio::test]
 async fn a_watch_from_a_compacted_revision_ends_with_an_error_event() {
-    let store = Solo::new();
-    let rest = Rest::new(server_on(store.clone()).await, admin());
-    let path = format!("{MAPS}?watch=1&resourceVersion={}", store.view().revision());
+    let stage = Stage::new().await;
+    let path = format!("{MAPS}?watch=1&resourceVersion={}", stage.revision());
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}});
-    assert_eq!(rest.post(MAPS, &map).await.code, 201);
-    let compact = Command::Compact(store.view().revision());
-    store.submit(compact).await.unwrap();
+    assert_eq!(stage.rest.post(MAPS, &map).await.code, 201);
+    stage.compact().await;
     for shape in ["", ";as=PartialObjectMetadata;g=meta.k8s.io;v=v1"] {
-        let accept = format!("{PROTOBUF}{shape}");
-        let response = rest
-            .open(Method::GET, &path, &[("accept", accept.as_str())], "")
-            .await;
+        let headers = [("accept", &*format!("{PROTOBUF}{shape}"))];
+        let response = stage.rest.open(Method::GET, &path, &headers, "").await;
         let mut data = response.into_body().collect().await.unwrap().to_bytes();
         let length = data.get_u32() as usize;
         assert_eq!(length, data.len());

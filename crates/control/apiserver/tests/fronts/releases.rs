@@ -6,7 +6,8 @@ use pontoon_api::sleep::internal::{read_state, write_state};
 use pontoon_api::sleep::{Stage, State};
 use pontoon_apiserver::authenticate::agent;
 use pontoon_apiserver::{ApiServer, Others, PeerPath};
-use pontoon_state::{Key, Replica as _, Solo, Transaction};
+use pontoon_fixtures::Store as _;
+use pontoon_state::{Key, Replica as _, Solo};
 use pontoon_wire::internal::CAPABILITIES;
 use pontoon_wire::internal::node::v1 as wire;
 use pontoon_wire::node::v1 as released;
@@ -106,11 +107,6 @@ fn forward(uid: &str) -> wire::ForwardTunnel {
         pod_uid: uid.into(),
         port: 0,
     }
-}
-
-async fn put(store: &Solo, key: Key, object: &Value) {
-    let put = Transaction::default().put(key, pontoon_state::encode(object).unwrap());
-    store.propose(put).await.unwrap().committed().unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -223,7 +219,7 @@ impl Others for OlderServer {
 async fn an_older_server_is_asked_in_its_own_form() {
     let (store, world) = (Solo::new(), pontoon_world::World::real());
     let server = server_among(store.clone(), world, Arc::new(OlderServer)).await;
-    put(&store, Key::new("nodes", "", "n1"), &node()).await;
+    store.put(node());
     let gaps = ask_for_usage(&server, &store).await.unwrap();
     assert!(gaps.contains(r#"pod_uid: "/past""#), "{gaps}");
 }
@@ -277,7 +273,7 @@ async fn a_call_and_a_note_both_confirm_sleep_whatever_the_message_says() {
         .json();
     made["status"] = json!({"conditions": conditions});
     let key = Key::new("deployments.apps", "default", "web");
-    put(&store, key.clone(), &made).await;
+    store.put_at(key.clone(), made);
 
     let client = |identity| NodesClient::new(channel(server.clone(), Some(identity)));
     let report = wire::SleepReport {
@@ -298,7 +294,7 @@ async fn a_call_and_a_note_both_confirm_sleep_whatever_the_message_says() {
     };
     client(agent("n3")).tell(note).await.unwrap();
 
-    let mut stored = store.view().get(&key).unwrap().value().unwrap();
+    let mut stored = store.value(&key).unwrap();
     conditions = serde_json::from_value(stored["status"]["conditions"].take()).unwrap();
     conditions[0].message = None;
     assert_eq!(read_state(&conditions), Some(asking(&["n2"])));

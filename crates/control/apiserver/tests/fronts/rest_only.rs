@@ -1,25 +1,30 @@
 //! The REST front in process, without TLS: an identity is put into each request as the acceptor
 //! would.
 
-use crate::suite::rest::Rest;
+use crate::long_lists::names_in;
+use crate::suite::rest::{JSON, MAPS, MERGE, PODS, Rest};
 use crate::suite::stage::deployment;
 use crate::suite::{admin, server};
 use http::Method;
 use serde_json::{Value, json};
 
+/// Whether a list has an entry of this name.
+fn has_named(list: &Value, name: &str) -> bool {
+    list.as_array().unwrap().iter().any(|it| it["name"] == name)
+}
+
 #[tokio::test]
 async fn an_object_is_created_read_listed_changed_and_deleted() {
     let rest = Rest::new(server().await, admin());
+    let path = &format!("{MAPS}/x");
     let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x", "labels": {"a": "b"}}, "data": {"k": "v"}});
-    let created = rest
-        .post("/api/v1/namespaces/default/configmaps", &body)
-        .await;
+    let created = rest.post(MAPS, &body).await;
     assert_eq!(created.code, 201, "{}", created.text);
     let version = created.json()["metadata"]["resourceVersion"]
         .as_str()
         .unwrap()
         .to_owned();
-    let got = rest.get("/api/v1/namespaces/default/configmaps/x").await;
+    let got = rest.get(path).await;
     assert_eq!((got.code, got.json()), (200, created.json()));
     let listed = rest
         .get("/api/v1/configmaps?labelSelector=a%3Db")
@@ -41,28 +46,20 @@ async fn an_object_is_created_read_listed_changed_and_deleted() {
 
     let mut changed = got.json();
     changed["data"]["k"] = "w".into();
-    let updated = rest
-        .put("/api/v1/namespaces/default/configmaps/x", &changed)
-        .await;
+    let updated = rest.put(path, &changed).await;
     assert_eq!(updated.code, 200, "{}", updated.text);
     assert_ne!(
         updated.json()["metadata"]["resourceVersion"],
         version.as_str()
     );
-    let stale = rest
-        .put("/api/v1/namespaces/default/configmaps/x", &changed)
-        .await;
+    let stale = rest.put(path, &changed).await;
     assert_eq!(stale.code, 409);
     assert_eq!(
         stale.json()["message"],
         "Operation cannot be fulfilled on configmaps \"x\": the object has been modified; please apply your changes to the latest version and try again"
     );
     let patched = rest
-        .patch(
-            "/api/v1/namespaces/default/configmaps/x",
-            "application/merge-patch+json",
-            &json!({"data": {"k": null, "l": "m"}}),
-        )
+        .merge(path, &json!({"data": {"k": null, "l": "m"}}))
         .await;
     assert_eq!(
         patched.json()["data"],
@@ -70,19 +67,10 @@ async fn an_object_is_created_read_listed_changed_and_deleted() {
         "{}",
         patched.text
     );
-    let deleted = rest.delete("/api/v1/namespaces/default/configmaps/x").await;
-    assert_eq!(
-        (deleted.code, deleted.json()["status"].clone()),
-        (200, json!("Success")),
-        "{}",
-        deleted.text
-    );
-    assert_eq!(
-        rest.get("/api/v1/namespaces/default/configmaps/x")
-            .await
-            .code,
-        404
-    );
+    let deleted = rest.delete(path).await;
+    let got = (deleted.code, &*deleted.field("status"));
+    assert_eq!(got, (200, "Success"), "{}", deleted.text);
+    assert_eq!(rest.get(path).await.code, 404);
 }
 
 #[tokio::test]
@@ -112,22 +100,9 @@ async fn discovery_and_openapi_say_what_kubectl_needs() {
     let rest = Rest::new(server().await, admin());
     assert_eq!(rest.get("/version").await.json()["minor"], "36");
     let groups = rest.get("/apis").await.json();
-    assert!(
-        groups["groups"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .any(|group| group["name"] == "apps"),
-        "{groups}"
-    );
+    assert!(has_named(&groups["groups"], "apps"), "{groups}");
     let list = rest.get("/apis/apps/v1").await.json();
-    assert!(
-        list["resources"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .any(|found| found["name"] == "deployments/scale")
-    );
+    assert!(has_named(&list["resources"], "deployments/scale"));
     let accept =
         "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json";
     let aggregated = rest.accepting("/apis", accept).await;
@@ -165,13 +140,7 @@ async fn discovery_and_openapi_say_what_kubectl_needs() {
         patch["x-kubernetes-group-version-kind"]["kind"],
         "Deployment"
     );
-    assert!(
-        patch["parameters"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .any(|parameter| parameter["name"] == "fieldValidation")
-    );
+    assert!(has_named(&patch["parameters"], "fieldValidation"));
     let protobuf = "application/com.github.proto-openapi.spec.v3@v1.0+protobuf";
     assert_eq!(rest.accepting("/openapi/v3", protobuf).await.code, 406);
 }
@@ -204,7 +173,7 @@ async fn tables_metadata_and_yaml_are_made_on_request() {
     let made = rest
         .send(
             Method::POST,
-            "/api/v1/namespaces/default/configmaps",
+            MAPS,
             &[("content-type", "application/yaml")],
             "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: from-yaml}\ndata: {a: b}\n",
         )
@@ -215,7 +184,6 @@ async fn tables_metadata_and_yaml_are_made_on_request() {
 #[tokio::test]
 async fn bad_bodies_get_a_precise_answer_and_change_nothing() {
     let rest = Rest::new(server().await, admin());
-    let path = "/api/v1/namespaces/default/configmaps";
     let before = rest.get("/api/v1/configmaps").await.json()["metadata"]["resourceVersion"].clone();
     let bomb = (1..30).fold("a0: &a0 [x]\n".to_owned(), |text, level| {
         format!(
@@ -228,106 +196,66 @@ async fn bad_bodies_get_a_precise_answer_and_change_nothing() {
         "{\"a\":".repeat(5_000),
         "1".to_owned() + &"}".repeat(5_000)
     );
-    let json = "application/json";
-    let yaml = "application/yaml";
-    for (name, media, body, code, reason) in [
-        ("not JSON", json, "{".to_owned(), 400, "BadRequest"),
-        ("an array", json, "[]".to_owned(), 400, "BadRequest"),
-        ("empty", json, String::new(), 400, "BadRequest"),
-        ("nul bytes", json, "\0\u{1}".to_owned(), 400, "BadRequest"),
-        ("deep nesting", json, deep, 400, "BadRequest"),
+    let refuses = async |name: &str, media: &str, body: &str, code: u16, reason: &str| {
+        let headers = [("content-type", media)];
+        let answer = rest.send(Method::POST, MAPS, &headers, body).await;
+        let got = (answer.code, &*answer.field("reason"));
+        assert_eq!(got, (code, reason), "{name}: {}", answer.text);
+        assert_eq!(answer.json()["status"], "Failure", "{name}");
+    };
+    for (name, body) in [
+        ("not JSON", "{"),
+        ("an array", "[]"),
+        ("empty", ""),
+        ("nul bytes", "\0\u{1}"),
+        ("deep nesting", &deep),
         (
             "another kind",
-            json,
-            r#"{"apiVersion":"v1","kind":"Secret","metadata":{"name":"x"}}"#.into(),
-            400,
-            "BadRequest",
+            r#"{"apiVersion":"v1","kind":"Secret","metadata":{"name":"x"}}"#,
         ),
         (
             "another version",
-            json,
-            r#"{"apiVersion":"v2","kind":"ConfigMap","metadata":{"name":"x"}}"#.into(),
-            400,
-            "BadRequest",
+            r#"{"apiVersion":"v2","kind":"ConfigMap","metadata":{"name":"x"}}"#,
         ),
         (
             "wrong type",
-            json,
-            r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"x"},"data":[]}"#.into(),
-            400,
-            "BadRequest",
+            r#"{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"x"},"data":[]}"#,
         ),
-        (
-            "metadata of the wrong type",
-            json,
-            r#"{"metadata":7}"#.into(),
-            400,
-            "BadRequest",
-        ),
-        (
-            "illegal name",
-            json,
-            r#"{"metadata":{"name":"A b"}}"#.into(),
-            422,
-            "Invalid",
-        ),
-        ("no name", json, r#"{"metadata":{}}"#.into(), 422, "Invalid"),
+        ("metadata of the wrong type", r#"{"metadata":7}"#),
         (
             "another namespace",
-            json,
-            r#"{"metadata":{"name":"x","namespace":"other"}}"#.into(),
-            400,
-            "BadRequest",
-        ),
-        ("YAML alias bomb", yaml, bomb, 400, "BadRequest"),
-        ("malformed YAML", yaml, "a: [".into(), 400, "BadRequest"),
-        (
-            "oversized body",
-            json,
-            "x".repeat(3 << 20 | 1),
-            413,
-            "RequestEntityTooLarge",
-        ),
-        (
-            "unknown media type",
-            "text/plain",
-            "x".into(),
-            415,
-            "UnsupportedMediaType",
+            r#"{"metadata":{"name":"x","namespace":"other"}}"#,
         ),
     ] {
-        let answer = rest
-            .send(Method::POST, path, &[("content-type", media)], &body)
-            .await;
-        assert_eq!(
-            (answer.code, answer.json()["reason"].clone()),
-            (code, json!(reason)),
-            "{name}: {}",
-            answer.text
-        );
-        assert_eq!(answer.json()["status"], "Failure", "{name}");
+        refuses(name, JSON, body, 400, "BadRequest").await;
     }
+    for (name, body) in [
+        ("illegal name", r#"{"metadata":{"name":"A b"}}"#),
+        ("no name", r#"{"metadata":{}}"#),
+    ] {
+        refuses(name, JSON, body, 422, "Invalid").await;
+    }
+    for (name, body) in [("YAML alias bomb", &*bomb), ("malformed YAML", "a: [")] {
+        refuses(name, "application/yaml", body, 400, "BadRequest").await;
+    }
+    let (oversized, plain) = ("x".repeat(3 << 20 | 1), "text/plain");
+    refuses("oversized", JSON, &oversized, 413, "RequestEntityTooLarge").await;
+    refuses("unknown media", plain, "x", 415, "UnsupportedMediaType").await;
     let big = json!({
         "metadata": {"name": "x"},
         "spec": {"containers": [{"name": "c", "image": "host", "env": [{"name": "A", "value": "x".repeat(1_600_000)}]}]},
     });
-    let answer = rest.post("/api/v1/namespaces/default/pods", &big).await;
-    assert_eq!(
-        (answer.code, answer.json()["reason"].clone()),
-        (413, json!("RequestEntityTooLarge")),
-        "{}",
-        answer.text
-    );
+    let answer = rest.post(PODS, &big).await;
+    let got = (answer.code, &*answer.field("reason"));
+    assert_eq!(got, (413, "RequestEntityTooLarge"), "{}", answer.text);
     let nowhere = rest
         .post(
             "/api/v1/namespaces/nowhere/configmaps",
             &json!({"metadata": {"name": "x"}}),
         )
         .await;
-    assert_eq!(
-        (nowhere.code, nowhere.json()["message"].clone()),
-        (404, json!("namespaces \"nowhere\" not found"))
-    );
+    let got = (nowhere.code, &*nowhere.field("message"));
+    assert_eq!(got, (404, "namespaces \"nowhere\" not found"));
     assert_eq!(
         rest.get("/api/v1/configmaps").await.json()["metadata"]["resourceVersion"],
         before
@@ -337,22 +265,18 @@ async fn bad_bodies_get_a_precise_answer_and_change_nothing() {
 #[tokio::test]
 async fn unknown_and_duplicate_fields_obey_field_validation() {
     let rest = Rest::new(server().await, admin());
-    let path = "/api/v1/namespaces/default/configmaps";
     let body = r#"{"metadata":{"name":"x"},"datta":{},"data":{"a":"1","a":"2"}}"#;
-    let strict = rest
-        .send(
-            Method::POST,
-            &format!("{path}?fieldValidation=Strict"),
-            &[],
-            body,
-        )
-        .await;
+    let post = async |validation: &str, body: &str| {
+        let path = format!("{MAPS}?fieldValidation={validation}");
+        rest.send(Method::POST, &path, &[], body).await
+    };
+    let strict = post("Strict", body).await;
     assert_eq!(strict.code, 400);
     assert_eq!(
         strict.json()["message"],
         "ConfigMap in version \"v1\" cannot be handled as a ConfigMap: strict decoding error: unknown field \"datta\", duplicate field \"data.a\""
     );
-    let warned = rest.send(Method::POST, path, &[], body).await;
+    let warned = rest.send(Method::POST, MAPS, &[], body).await;
     assert_eq!(warned.code, 201, "{}", warned.text);
     assert_eq!(
         warned.headers("warning"),
@@ -362,36 +286,20 @@ async fn unknown_and_duplicate_fields_obey_field_validation() {
         ]
     );
     let body = body.replace("\"x\"", "\"y\"");
-    let ignored = rest
-        .send(
-            Method::POST,
-            &format!("{path}?fieldValidation=Ignore"),
-            &[],
-            &body,
-        )
-        .await;
+    let ignored = post("Ignore", &body).await;
     assert_eq!((ignored.code, ignored.headers("warning").len()), (201, 0));
-    let odd = rest
-        .send(
-            Method::POST,
-            &format!("{path}?fieldValidation=Maybe"),
-            &[],
-            &body,
-        )
-        .await;
+    let odd = post("Maybe", &body).await;
     assert_eq!(odd.code, 422, "{}", odd.text);
 }
 
 #[tokio::test]
 async fn text_in_another_encoding_is_refused_where_it_begins() {
     let rest = Rest::new(server().await, admin());
-    let path = "/api/v1/namespaces/default/configmaps";
     let latin = b"{\"metadata\": {\"name\": \"x\"}, \"data\": {\"city\": \"K\xf6ln\"}}".to_vec();
-    let merge = "application/merge-patch+json";
     for (method, path, media) in [
-        (Method::POST, path, "application/json"),
-        (Method::POST, path, "application/yaml"),
-        (Method::PATCH, "/api/v1/namespaces/default", merge),
+        (Method::POST, MAPS, JSON),
+        (Method::POST, MAPS, "application/yaml"),
+        (Method::PATCH, "/api/v1/namespaces/default", MERGE),
     ] {
         let headers = [("content-type", media)];
         let answer = rest.send(method, path, &headers, latin.clone()).await;
@@ -414,16 +322,12 @@ async fn an_update_needs_the_name_in_its_body() {
 async fn a_list_comes_in_pages_of_one_revision() {
     let rest = Rest::new(server().await, admin());
     for name in ["a", "b", "c", "d", "e"] {
-        rest.post(
-            "/api/v1/namespaces/default/configmaps",
-            &json!({"metadata": {"name": name}}),
-        )
-        .await;
+        rest.post(MAPS, &json!({"metadata": {"name": name}})).await;
     }
     let first = rest.get("/api/v1/configmaps?limit=2").await.json();
     assert_eq!(first["metadata"]["remainingItemCount"], 3);
     rest.delete("/api/v1/namespaces/default/configmaps/d").await;
-    let mut names: Vec<Value> = names_of(&first);
+    let mut names = names_in(&first).join(" ");
     let mut page = first.clone();
     while let Some(token) = page["metadata"]["continue"].as_str() {
         page = rest
@@ -434,18 +338,9 @@ async fn a_list_comes_in_pages_of_one_revision() {
             page["metadata"]["resourceVersion"],
             first["metadata"]["resourceVersion"]
         );
-        names.extend(names_of(&page));
+        names = format!("{names} {}", names_in(&page).join(" "));
     }
-    assert_eq!(names, ["a", "b", "c", "d", "e"]);
-}
-
-fn names_of(list: &Value) -> Vec<Value> {
-    list["items"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|item| item["metadata"]["name"].clone())
-        .collect()
+    assert_eq!(names, "a b c d e");
 }
 
 #[tokio::test]
@@ -519,49 +414,35 @@ async fn the_bytes_of_a_watch_are_lines_of_json_and_end_in_time() {
 #[tokio::test]
 async fn revisions_that_make_no_sense_are_refused() {
     let rest = Rest::new(server().await, admin());
-    for (query, code, reason) in [
-        ("resourceVersionMatch=Exact", 422, "Invalid"),
-        (
-            "resourceVersionMatch=Exact&resourceVersion=0",
-            422,
-            "Invalid",
-        ),
-        (
-            "resourceVersionMatch=Sometimes&resourceVersion=1",
-            422,
-            "Invalid",
-        ),
-        ("sendInitialEvents=true", 422, "Invalid"),
-        ("watch=1&sendInitialEvents=true", 422, "Invalid"),
-        (
-            "watch=1&resourceVersionMatch=NotOlderThan&resourceVersion=1",
-            422,
-            "Invalid",
-        ),
-        ("resourceVersion=abc", 400, "BadRequest"),
-        ("limit=many", 400, "BadRequest"),
-        ("continue=eyJ9", 400, "BadRequest"),
-        ("labelSelector=%zz", 400, "BadRequest"),
-    ] {
+    let invalid = [
+        "resourceVersionMatch=Exact",
+        "resourceVersionMatch=Exact&resourceVersion=0",
+        "resourceVersionMatch=Sometimes&resourceVersion=1",
+        "sendInitialEvents=true",
+        "watch=1&sendInitialEvents=true",
+        "watch=1&resourceVersionMatch=NotOlderThan&resourceVersion=1",
+    ];
+    let malformed = [
+        "resourceVersion=abc",
+        "limit=many",
+        "continue=eyJ9",
+        "labelSelector=%zz",
+    ];
+    let invalid = invalid.map(|query| (query, (422, "Invalid")));
+    let malformed = malformed.map(|query| (query, (400, "BadRequest")));
+    for (query, expected) in invalid.into_iter().chain(malformed) {
         let answer = rest.get(&format!("/api/v1/namespaces?{query}")).await;
-        assert_eq!(
-            (answer.code, answer.json()["reason"].clone()),
-            (code, json!(reason)),
-            "{query}: {}",
-            answer.text
-        );
+        let got = (answer.code, &*answer.field("reason"));
+        assert_eq!(got, expected, "{query}: {}", answer.text);
     }
-    assert_eq!(rest.get("/api/v1/namespaces?limit=-1").await.code, 200);
-    assert_eq!(
-        rest.get("/api/v1/namespaces?resourceVersion=1").await.code,
-        200
-    );
-    assert_eq!(
-        rest.get("/api/v1/namespaces/default?resourceVersion=1")
-            .await
-            .code,
-        200
-    );
+    for tail in [
+        "?limit=-1",
+        "?resourceVersion=1",
+        "/default?resourceVersion=1",
+    ] {
+        let answer = rest.get(&format!("/api/v1/namespaces{tail}")).await;
+        assert_eq!(answer.code, 200, "{tail}");
+    }
 }
 
 #[tokio::test]
@@ -576,8 +457,8 @@ async fn methods_that_a_path_does_not_have_are_refused() {
         (Method::POST, "/version"),
         (Method::POST, "/api/v1/configmaps"),
         (Method::DELETE, "/api/v1/namespaces"),
-        (Method::PUT, "/api/v1/namespaces/default/configmaps"),
-        (Method::PATCH, "/api/v1/namespaces/default/configmaps"),
+        (Method::PUT, MAPS),
+        (Method::PATCH, MAPS),
         (Method::POST, "/livez"),
     ] {
         assert_eq!(
@@ -586,16 +467,10 @@ async fn methods_that_a_path_does_not_have_are_refused() {
             "{method} {path}"
         );
     }
-    assert_eq!(
-        rest.accepting("/api/v1/namespaces", "application/cbor")
-            .await
-            .code,
-        406
-    );
-    assert_eq!(
-        rest.accepting("/api/v1/namespaces", "text/html").await.code,
-        406
-    );
+    for media in ["application/cbor", "text/html"] {
+        let answer = rest.accepting("/api/v1/namespaces", media).await;
+        assert_eq!(answer.code, 406, "{media}");
+    }
     assert_eq!(rest.get("/metrics").await.code, 200);
     assert!(
         rest.get("/").await.json()["paths"]
@@ -624,7 +499,6 @@ fn protobuf(version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
 #[tokio::test]
 async fn bodies_in_protobuf_are_taken_for_objects_and_options_and_answered_in_json() {
     let rest = Rest::new(server().await, admin());
-    let path = "/api/v1/namespaces/default/configmaps";
     let headers = [
         ("content-type", "application/vnd.kubernetes.protobuf"),
         (
@@ -632,58 +506,39 @@ async fn bodies_in_protobuf_are_taken_for_objects_and_options_and_answered_in_js
             "application/vnd.kubernetes.protobuf,application/json",
         ),
     ];
+    let send = async |method, rest_of_path: &str, body: Vec<u8>| {
+        let path = format!("{MAPS}{rest_of_path}");
+        rest.send(method, &path, &headers, body).await
+    };
     let named = field(1, &field(1, b"x"));
     let data = field(2, &[field(1, b"k"), field(2, b"v")].concat());
     let body = protobuf("v1", "ConfigMap", &[named.clone(), data].concat());
-    let created = rest.send(Method::POST, path, &headers, body).await;
+    let created = send(Method::POST, "", body).await;
     assert_eq!(created.code, 201, "{}", created.text);
     assert_eq!(created.headers("content-type"), ["application/json"]);
     assert_eq!(created.json()["data"], json!({"k": "v"}));
 
     // Field 9 of a ConfigMap is one that this server does not know.
     let newer = protobuf("v1", "ConfigMap", &[named, field(9, b"v")].concat());
-    let replaced = rest
-        .send(Method::PUT, &format!("{path}/x"), &headers, newer.clone())
-        .await;
+    let replaced = send(Method::PUT, "/x", newer.clone()).await;
     assert_eq!(replaced.code, 200, "{}", replaced.text);
     assert_eq!(
         replaced.headers("warning"),
         ["299 - \"unknown field \\\"protobuf field 9\\\"\""]
     );
-    let strict = rest
-        .send(
-            Method::PUT,
-            &format!("{path}/x?fieldValidation=Strict"),
-            &headers,
-            newer,
-        )
-        .await;
+    let strict = send(Method::PUT, "/x?fieldValidation=Strict", newer).await;
     assert_eq!(strict.code, 400, "{}", strict.text);
 
     let elsewhere = protobuf("v1", "Secret", b"");
-    assert_eq!(
-        rest.send(Method::POST, path, &headers, elsewhere)
-            .await
-            .code,
-        400
-    );
-    assert_eq!(
-        rest.send(Method::POST, path, &headers, b"{}".to_vec())
-            .await
-            .code,
-        400
-    );
+    assert_eq!(send(Method::POST, "", elsewhere).await.code, 400);
+    assert_eq!(send(Method::POST, "", b"{}".to_vec()).await.code, 400);
 
     // Preconditions: of another uid.
     let options = protobuf("apps/v1", "DeleteOptions", &field(2, &field(1, b"other")));
-    let kept = rest
-        .send(Method::DELETE, &format!("{path}/x"), &headers, options)
-        .await;
+    let kept = send(Method::DELETE, "/x", options).await;
     assert_eq!(kept.code, 409, "{}", kept.text);
     let options = protobuf("v1", "DeleteOptions", &field(4, b"Background"));
-    let deleted = rest
-        .send(Method::DELETE, &format!("{path}/x"), &headers, options)
-        .await;
+    let deleted = send(Method::DELETE, "/x", options).await;
     assert_eq!(deleted.code, 200, "{}", deleted.text);
 }
 
@@ -692,12 +547,8 @@ async fn who_takes_cbor_only_is_told_what_there_is() {
     let rest = Rest::new(server().await, admin());
     let only = [("accept", "application/cbor")];
     let answer = rest.send(Method::GET, "/api/v1/pods", &only, "").await;
-    assert_eq!(
-        (answer.code, answer.json()["reason"].clone()),
-        (406, json!("NotAcceptable")),
-        "{}",
-        answer.text
-    );
+    let got = (answer.code, &*answer.field("reason"));
+    assert_eq!(got, (406, "NotAcceptable"), "{}", answer.text);
 }
 
 #[tokio::test]

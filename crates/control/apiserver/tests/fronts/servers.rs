@@ -1,8 +1,7 @@
 //! Several servers over one store: an agent has its session with one of them, and all of them reach it.
 
 use crate::node::{Agent, tunnels::pods_are_reached};
-use crate::suite::grpc::Grpc;
-use crate::suite::{admin, server_among};
+use crate::suite::server_among;
 use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -108,42 +107,33 @@ pub async fn three() -> (Arc<Solo>, [Arc<ApiServer>; 3], Servers) {
 #[tokio::test]
 async fn pods_are_reached_through_a_server_that_does_not_have_their_node() {
     let (_solo, [first, _, third], _) = three().await;
-    let front = Grpc::new(first.clone(), admin());
-    pods_are_reached(&first, &third, &front).await;
+    pods_are_reached(&first, &third).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_heartbeat_at_any_server_reaches_the_leader() {
     let (solo, [first, second, third], _) = three().await;
-    let mut agent = Agent::start(&third, "n1").await;
-    agent.synced().await;
+    let agent = Agent::ready(&third, "n1").await;
     assert_eq!(first.liveness().last("n1"), None);
     let began = Instant::now();
-    let heard = |server: &Arc<ApiServer>, after: Duration| {
-        let liveness = server.liveness();
-        async move {
-            while liveness.last("n1").is_none_or(|last| last < after) {
+    let heard = async |server: &Arc<ApiServer>, after: Duration| {
+        let heard = async {
+            while server.liveness().last("n1").is_none_or(|last| last < after) {
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
-        }
+        };
+        tokio::time::timeout(Duration::from_secs(3), heard).await
     };
-    let limit = Duration::from_secs(3);
-    tokio::time::timeout(limit, heard(&first, Duration::ZERO))
-        .await
-        .unwrap();
+    heard(&first, Duration::ZERO).await.unwrap();
     // Without another sign nothing more is told; with one it is.
     tokio::time::sleep(Duration::from_secs(20)).await;
     assert!(first.liveness().last("n1").unwrap() < Duration::from_secs(5));
-    let beat = wire::up::Message::Heartbeat(wire::Heartbeat::default());
+    let beat = Up::Heartbeat(wire::Heartbeat::default());
     agent.send(beat).await;
-    tokio::time::timeout(limit, heard(&first, began.elapsed()))
-        .await
-        .unwrap();
+    heard(&first, began.elapsed()).await.unwrap();
     // A new leader is told everything from the beginning, with its age.
     solo.set_leadership(led_by(Some(2)));
-    tokio::time::timeout(limit, heard(&second, Duration::ZERO))
-        .await
-        .unwrap();
+    heard(&second, Duration::ZERO).await.unwrap();
     let (old, new) = (first.liveness().last("n1"), second.liveness().last("n1"));
     let apart = old.unwrap().abs_diff(new.unwrap());
     assert!(apart < Duration::from_millis(10), "{apart:?}");
@@ -215,30 +205,21 @@ async fn a_node_learns_when_all_nodes_have_a_change_of_services() {
 #[tokio::test(start_paused = true)]
 async fn a_server_that_is_cut_off_sends_its_agents_away_and_takes_none() {
     let (solo, [_, _, third], all) = three().await;
-    let mut agent = Agent::start(&third, "n1").await;
-    agent.synced().await;
+    let mut agent = Agent::ready(&third, "n1").await;
     // An election is nothing to run away from.
     solo.set_leadership(led_by(None));
     tokio::time::sleep(Duration::from_secs(3)).await;
     solo.set_leadership(led_by(Some(1)));
     tokio::time::sleep(Duration::from_secs(10)).await;
-    agent
-        .send(wire::up::Message::Heartbeat(wire::Heartbeat::default()))
-        .await;
+    agent.send(Up::Heartbeat(wire::Heartbeat::default())).await;
     let away = all.lock().remove(&1);
     let began = Instant::now();
-    let ended = loop {
-        match agent.down.message().await {
-            Ok(Some(_)) => {}
-            Ok(None) => panic!("it ended without a reason"),
-            Err(status) => break status,
-        }
-    };
+    let ended = agent.ended().await;
     assert_eq!(ended.code(), Code::Unavailable, "{ended:?}");
     assert!(began.elapsed() < Duration::from_secs(10));
     let refused = Agent::try_start(&third, "n1").await.err().unwrap();
     assert_eq!(refused.code(), Code::Unavailable, "{refused:?}");
     all.lock().extend(away.map(|server| (1, server)));
     tokio::time::sleep(Duration::from_secs(3)).await;
-    Agent::start(&third, "n1").await.synced().await;
+    Agent::ready(&third, "n1").await;
 }

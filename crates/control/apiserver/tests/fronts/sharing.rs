@@ -1,16 +1,15 @@
 //! What one caller can take of a server, and what stays for the others.
 
-use crate::node::{Agent, cluster, pod, pods};
-use crate::streams::{serving, session};
-use crate::suite::front::Front as _;
+use crate::node::{Agent, pod};
+use crate::streams::serving;
 use crate::suite::grpc::Grpc;
-use crate::suite::rest::Rest;
-use crate::suite::stage::map;
+use crate::suite::rest::{JSON, MAPS, MERGE, Rest, request};
+use crate::suite::stage::{Stage, map};
 use crate::suite::{admin, server};
 use axum::body::Body;
 use bytes::Bytes;
 use futures::{FutureExt as _, StreamExt as _};
-use http::{Method, Request, Response};
+use http::{Method, Response};
 use pontoon_apiserver::ApiServer;
 use pontoon_apiserver::authenticate::{Identity, account};
 use pontoon_apiserver::limits::{
@@ -26,8 +25,6 @@ use tokio::time::Instant;
 use tonic::{Code, Status};
 
 const DEFAULT: &str = "/api/v1/namespaces/default";
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
-const JSON: &str = "application/json";
 const GRPC: &str = "application/grpc";
 
 /// Lets the service accounts of the namespaces `a` and `b` edit `default`.
@@ -37,12 +34,8 @@ async fn with_teams(server: &Arc<ApiServer>) {
         "metadata": {"name": "teams"}, "roleRef": {"kind": "ClusterRole", "name": "edit"},
         "subjects": [team("a"), team("b")],
     });
-    create(
-        server,
-        "rbac.authorization.k8s.io/v1/namespaces/default/rolebindings",
-        &binding,
-    )
-    .await;
+    let path = "rbac.authorization.k8s.io/v1/namespaces/default/rolebindings";
+    create(server, path, &binding).await;
 }
 
 async fn create(server: &Arc<ApiServer>, path: &str, object: &Value) -> Value {
@@ -61,16 +54,8 @@ fn unfinished(
     begun: Vec<u8>,
 ) -> impl Future<Output = Response<Body>> + use<> {
     let body = futures::stream::iter([Ok::<_, Infallible>(Bytes::from(begun))]);
-    let request = Request::builder()
-        .method(method)
-        .uri(path)
-        .header("content-type", media);
-    let mut request = request
-        .body(Body::from_stream(body.chain(futures::stream::pending())))
-        .unwrap();
-    if let Some(who) = who {
-        request.extensions_mut().insert(who);
-    }
+    let body = Body::from_stream(body.chain(futures::stream::pending()));
+    let request = request(who, method, path, &[("content-type", media)], body);
     let service = Service::new(server.clone());
     async move { service.answer(request).await }
 }
@@ -96,11 +81,7 @@ async fn a_write_without_the_right_is_refused_before_its_body_has_come() {
     for (method, path, media) in [
         (Method::POST, "/configmaps", JSON),
         (Method::PUT, "/configmaps/a", JSON),
-        (
-            Method::PATCH,
-            "/configmaps/a",
-            "application/merge-patch+json",
-        ),
+        (Method::PATCH, "/configmaps/a", MERGE),
         (
             Method::PATCH,
             "/configmaps/a",
@@ -280,32 +261,24 @@ async fn a_flow_schema_takes_effect_on_both_fronts_once_its_level_exists() {
 
 #[tokio::test(start_paused = true)]
 async fn a_team_with_its_share_of_streams_is_told_so_over_spdy_too_and_others_get_theirs() {
-    let (server, front) = cluster().await;
-    with_teams(&server).await;
+    let stage = Stage::new().await;
+    with_teams(&stage.server).await;
     let mut pod = pod("p", "n1");
     pod["spec"]["containers"][0]["image"] = "example.test/a".into();
-    front.create(&pods(), "", "", &pod, false).await.unwrap();
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
-    let nodes = agent.nodes.clone();
-    let (opened, _acked) = session(agent);
-    serving(
-        nodes,
-        opened,
-        false,
-        |send| async move { send.closed().await },
-    );
+    stage.pods().made(pod).await;
+    let agent = Agent::ready(&stage.server, "n1").await;
+    let _acked = serving(agent, false, |send| async move { send.closed().await });
     let log = format!("{DEFAULT}/pods/p/log?follow=true");
     let mut kept = Vec::new();
     for number in 0..300 {
-        let rest = Rest::new(server.clone(), account("a", &number.to_string()));
+        let rest = stage.rest_as(account("a", &number.to_string()));
         kept.push(rest.open(Method::GET, &log, &[], "").await);
     }
     kept.retain(|answer| answer.status() == 200);
     assert_eq!(kept.len(), 236);
     let spdy = [("connection", "Upgrade"), ("upgrade", "SPDY/3.1")];
     for part in ["exec?command=ls&stdout=1", "attach?stdout=1", "portforward"] {
-        let rest = Rest::new(server.clone(), account("a", "x"));
+        let rest = stage.rest_as(account("a", "x"));
         let answer = rest
             .send(Method::POST, &format!("{DEFAULT}/pods/p/{part}"), &spdy, "")
             .await;
@@ -316,9 +289,7 @@ async fn a_team_with_its_share_of_streams_is_told_so_over_spdy_too_and_others_ge
         );
     }
     for other in [account("b", "x"), admin()] {
-        let answer = Rest::new(server.clone(), other)
-            .open(Method::GET, &log, &[], "")
-            .await;
+        let answer = stage.rest_as(other).open(Method::GET, &log, &[], "").await;
         assert_eq!(answer.status(), 200);
     }
 }

@@ -10,18 +10,15 @@ use pontoon_api::usage::{Report, Reports as _};
 use pontoon_apiserver::ApiServer;
 use pontoon_apiserver::authenticate::{Identity, account};
 use pontoon_apiserver::gauges::Gauges;
+use pontoon_fixtures::until;
 use pontoon_types::internal::signals::{Gap, Signals};
 use pontoon_wire::internal::pontoon::v1::{SignalsRequest, diagnostics_client::DiagnosticsClient};
 use pontoon_wire::node::v1::up::Message as Up;
 use serde_json::json;
 use std::sync::Arc;
-use std::time::Duration;
-use tokio::time::{sleep, timeout};
 
 const CORE: &str = "/api/v1/namespaces/default";
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
-const PATIENCE: Duration = Duration::from_secs(30);
-const POLL: Duration = Duration::from_millis(50);
 
 async fn read(server: &Arc<ApiServer>, reader: Identity) -> Signals {
     let mut client = DiagnosticsClient::new(channel(server.clone(), Some(reader)));
@@ -51,12 +48,8 @@ async fn a_denied_call_is_shown_at_every_server_until_a_role_allows_it() {
     assert_eq!(caller.post(reviews, &review).await.code, 201);
     assert_eq!(caller.get(&format!("{CORE}/secrets/key")).await.code, 403);
 
-    let shared = Box::pin(async {
-        while read(&second, admin()).await.denials.is_empty() {
-            sleep(POLL).await;
-        }
-    });
-    timeout(PATIENCE, shared).await.unwrap();
+    let is_shared = async || !read(&second, admin()).await.denials.is_empty();
+    Box::pin(until("the denial is shared", is_shared)).await;
     let denials = read(&second, admin()).await.denials;
     let calls: Vec<_> = denials
         .iter()
@@ -88,16 +81,10 @@ async fn a_denied_call_is_shown_at_every_server_until_a_role_allows_it() {
 #[tokio::test]
 async fn unreadable_signals_do_not_lose_the_usage() {
     let server = server().await;
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
+    let agent = Agent::ready(&server, "n1").await;
     let mut report = json!(Report::default());
     report["signals"] = json!({"routes": "of a later release"});
     agent.send(Up::Usage(report.to_string().into())).await;
     let gauges = Gauges::new(server);
-    let kept = async {
-        while gauges.of("n1").is_none() {
-            sleep(POLL).await;
-        }
-    };
-    timeout(PATIENCE, kept).await.unwrap();
+    until("the usage is kept", async || gauges.of("n1").is_some()).await;
 }

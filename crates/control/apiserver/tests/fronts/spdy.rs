@@ -1,9 +1,8 @@
 //! exec, attach and port-forward over SPDY, by a client that sends what client-go sends.
 
-use crate::node::{Agent, cluster, pod, pods};
+use crate::node::with_pod;
 use crate::streams::session;
 use crate::suite::admin;
-use crate::suite::front::Front as _;
 use bytes::BufMut as _;
 use pontoon_apiserver::ApiServer;
 use pontoon_apiserver::limits::SPDY_OPEN_TIMEOUT;
@@ -33,11 +32,7 @@ const ALL: &str =
 
 /// A server with the pod `p`, and the number of commands that its node has started.
 async fn stage() -> (Arc<ApiServer>, Arc<AtomicUsize>) {
-    let (server, front) = cluster().await;
-    let created = front.create(&pods(), "", "", &pod("p", "n1"), false).await;
-    created.unwrap();
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
+    let (stage, _, agent) = with_pod().await;
     let nodes = agent.nodes.clone();
     let (mut opened, _) = session(agent);
     let commands = Arc::new(AtomicUsize::new(0));
@@ -50,7 +45,7 @@ async fn stage() -> (Arc<ApiServer>, Arc<AtomicUsize>) {
             tokio::spawn(echo(nodes.clone(), open));
         }
     });
-    (server, commands)
+    (stage.server, commands)
 }
 
 /// Repeats the input, and ends with it. A command says `bye` on stderr and fails then.

@@ -1,21 +1,17 @@
 //! Streams from nodes and to clients: readers that stop, streams that break, and WebSocket.
 
-use crate::node::{Agent, cluster, pod, pods, tunnels::answer_tunnels};
+use crate::node::{Agent, tunnels::answer_tunnels, with_pod};
 use crate::suite::admin;
-use crate::suite::front::{Collection, Front as _};
 use crate::suite::grpc::channel;
-use crate::suite::rest::Rest;
+use crate::suite::stage::Stage;
 use axum::body::Body;
 use futures::{SinkExt as _, StreamExt as _};
 use http::{Method, StatusCode};
-use pontoon_apiserver::ApiServer;
 use pontoon_apiserver::serve::{Service, serve_stream};
 use pontoon_wire::TUNNEL_ENDS;
 use pontoon_wire::node::v1 as wire;
-use pontoon_wire::node::v1::nodes_client::NodesClient;
 use pontoon_wire::pontoon::v1 as client;
 use serde_json::{Value, json};
-use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::DuplexStream;
 use tokio::sync::mpsc;
@@ -24,7 +20,6 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest as _;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::{self, Message};
 use tokio_tungstenite::{WebSocketStream, client_async};
-use tonic::transport::Channel;
 use tonic::{Code, Request};
 use wire::down::Message as Down;
 use wire::tunnel_frame::Frame;
@@ -35,15 +30,17 @@ fn frame(frame: Frame) -> wire::TunnelFrame {
     wire::TunnelFrame { frame: Some(frame) }
 }
 
-/// Opens tunnels as an agent does; `speak` sends the frames of each.
+/// Opens tunnels as an agent does; `speak` sends the frames of each. Gives the acknowledgements.
 pub fn serving<F>(
-    nodes: NodesClient<Channel>,
-    mut opened: mpsc::Receiver<wire::OpenTunnel>,
+    agent: Agent,
     says_how: bool,
     speak: impl Fn(mpsc::Sender<wire::TunnelFrame>) -> F + Send + 'static,
-) where
+) -> mpsc::Receiver<u64>
+where
     F: Future<Output = ()> + Send + 'static,
 {
+    let nodes = agent.nodes.clone();
+    let (mut opened, acked) = session(agent);
     tokio::spawn(async move {
         while let Some(open) = opened.recv().await {
             let (send, frames) = mpsc::channel(16);
@@ -61,6 +58,7 @@ pub fn serving<F>(
             });
         }
     });
+    acked
 }
 
 /// Reads an agent's session: tunnels go to the receiver, and acknowledgements too.
@@ -83,32 +81,27 @@ pub fn session(mut agent: Agent) -> (mpsc::Receiver<wire::OpenTunnel>, mpsc::Rec
 
 #[tokio::test(start_paused = true)]
 async fn sixty_readers_that_stop_hold_up_nobody() {
-    let (server, front) = cluster().await;
-    let created = front.create(&pods(), "", "", &pod("p", "n1"), false).await;
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
-    let (nodes, up) = (agent.nodes.clone(), agent.up.clone());
-    let (opened, mut acked) = session(agent);
+    let (stage, created, agent) = with_pod().await;
+    let up = agent.up.clone();
     // As an agent does that has its tunnels on the session's connection.
-    serving(nodes, opened, false, |send| async move {
+    let mut acked = serving(agent, false, |send| async move {
         let chunk = bytes::Bytes::from(vec![b'x'; 32 << 10]);
         while send.send(frame(Frame::Stdout(chunk.clone()))).await.is_ok() {}
     });
-    let rest = Rest::new(server.clone(), admin());
     let mut unread = Vec::new();
     for _ in 0..60 {
-        let answer = rest.open(Method::GET, LOG, &[], "").await;
+        let answer = stage.rest.open(Method::GET, LOG, &[], "").await;
         assert_eq!(answer.status(), StatusCode::OK);
         unread.push(answer);
     }
     // Time goes on only when nothing else can: everything that may be sent is sent.
     tokio::time::sleep(Duration::from_secs(60)).await;
-    let report = Agent::report_of(&created.unwrap(), json!({"phase": "Running"}), false);
+    let report = Agent::report_of(&created, json!({"phase": "Running"}), false);
     up.send(report).await.unwrap();
     let ack = tokio::time::timeout(Duration::from_secs(1), acked.recv()).await;
     assert_eq!(ack.expect("the session goes on"), Some(7));
     // One who reads is served beside them.
-    let answer = rest.open(Method::GET, LOG, &[], "").await;
+    let answer = stage.rest.open(Method::GET, LOG, &[], "").await;
     let mut body = answer.into_body().into_data_stream();
     let mut read = 0;
     while read < 8 << 20 {
@@ -121,26 +114,17 @@ async fn sixty_readers_that_stop_hold_up_nobody() {
 async fn speaking<F>(
     says_how: bool,
     speak: impl Fn(mpsc::Sender<wire::TunnelFrame>) -> F + Send + 'static,
-) -> (Arc<ApiServer>, Rest)
+) -> Stage
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let (server, front) = cluster().await;
-    front
-        .create(&pods(), "", "", &pod("p", "n1"), false)
-        .await
-        .unwrap();
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
-    let nodes = agent.nodes.clone();
-    let (opened, _) = session(agent);
-    serving(nodes, opened, says_how, speak);
-    let rest = Rest::new(server.clone(), admin());
-    (server, rest)
+    let (stage, _, agent) = with_pod().await;
+    serving(agent, says_how, speak);
+    stage
 }
 
 /// A node whose logs are one line, and then end as `says_how` and `last` have it.
-async fn logging(says_how: bool, last: Option<Frame>) -> (Arc<ApiServer>, Rest) {
+async fn logging(says_how: bool, last: Option<Frame>) -> Stage {
     speaking(says_how, move |send| {
         let frames = [Some(Frame::Stdout("half\n".into())), last.clone()];
         async move {
@@ -166,13 +150,13 @@ async fn read_all(body: Body) -> (String, bool) {
 
 #[tokio::test(start_paused = true)]
 async fn a_log_that_breaks_off_is_an_error_to_whoever_reads_it() {
-    let (server, rest) = logging(true, None).await;
-    let answer = rest.open(Method::GET, LOG, &[], "").await;
+    let stage = logging(true, None).await;
+    let answer = stage.rest.open(Method::GET, LOG, &[], "").await;
     assert_eq!(answer.status(), StatusCode::OK);
     let (text, whole) = read_all(answer.into_body()).await;
     assert!(text.starts_with("half\n"), "{text}");
     assert!(!whole, "the body is aborted");
-    let mut pods = client::pods_client::PodsClient::new(channel(server, Some(admin())));
+    let mut pods = client::pods_client::PodsClient::new(channel(stage.server, Some(admin())));
     let request = client::LogsRequest {
         pod: "p".into(),
         ..Default::default()
@@ -187,8 +171,8 @@ async fn a_log_that_breaks_off_is_an_error_to_whoever_reads_it() {
 #[tokio::test(start_paused = true)]
 async fn a_whole_log_ends_well_whichever_way_its_agent_ends_tunnels() {
     for (says_how, last) in [(true, Some(Frame::ExitCode(0))), (false, None)] {
-        let (_, rest) = logging(says_how, last).await;
-        let answer = rest.open(Method::GET, LOG, &[], "").await;
+        let stage = logging(says_how, last).await;
+        let answer = stage.rest.open(Method::GET, LOG, &[], "").await;
         assert_eq!(
             read_all(answer.into_body()).await,
             ("half\n".to_owned(), true)
@@ -198,15 +182,15 @@ async fn a_whole_log_ends_well_whichever_way_its_agent_ends_tunnels() {
 
 #[tokio::test(start_paused = true)]
 async fn a_server_that_stops_breaks_logs_off() {
-    let (server, rest) = speaking(true, |send| async move {
+    let stage = speaking(true, |send| async move {
         let half = frame(Frame::Stdout("half\n".into()));
         send.send(half).await.unwrap();
         send.closed().await;
     })
     .await;
     let path = format!("{LOG}?follow=true");
-    let answer = rest.open(Method::GET, &path, &[], "").await;
-    server.end();
+    let answer = stage.rest.open(Method::GET, &path, &[], "").await;
+    stage.server.end();
     assert!(!read_all(answer.into_body()).await.1, "the body is aborted");
 }
 
@@ -214,16 +198,13 @@ type Socket = WebSocketStream<DuplexStream>;
 
 /// Opens a WebSocket; gives the subprotocol that was chosen.
 async fn open(
-    server: &Arc<ApiServer>,
+    stage: &Stage,
     path: &str,
     protocols: &str,
 ) -> Result<(Socket, Option<String>), tungstenite::Error> {
     let (ours, theirs) = tokio::io::duplex(1 << 16);
-    tokio::spawn(serve_stream(
-        Service::new(server.clone()),
-        theirs,
-        Some(admin()),
-    ));
+    let service = Service::new(stage.server.clone());
+    tokio::spawn(serve_stream(service, theirs, Some(admin())));
     let mut request = format!("ws://server{path}").into_client_request().unwrap();
     if !protocols.is_empty() {
         let protocols = protocols.parse().unwrap();
@@ -239,6 +220,14 @@ async fn open(
     ))
 }
 
+/// The status with which the server refuses a WebSocket.
+async fn refusal(stage: &Stage, path: &str, protocols: &str) -> StatusCode {
+    match open(stage, path, protocols).await {
+        Err(tungstenite::Error::Http(refused)) => refused.status(),
+        _ => panic!("{path} is not refused"),
+    }
+}
+
 /// The next message that is not one of the protocol's own.
 async fn next(socket: &mut Socket) -> Message {
     let next = tokio::time::timeout(Duration::from_secs(10), socket.next()).await;
@@ -247,21 +236,15 @@ async fn next(socket: &mut Socket) -> Message {
 
 #[tokio::test]
 async fn a_watch_over_websocket_is_one_event_a_message() {
-    let (server, front) = cluster().await;
-    let maps = Collection::core("configmaps", "default");
+    let stage = Stage::new().await;
+    let maps = stage.maps();
     let named =
         |name: &str| json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
-    front
-        .create(&maps, "", "", &named("first"), false)
-        .await
-        .unwrap();
+    maps.made(named("first")).await;
     let path = "/api/v1/namespaces/default/configmaps?watch=true&fieldSelector=metadata.name!=kube-root-ca.crt";
-    let (mut socket, protocol) = open(&server, path, "base64.binary.k8s.io").await.unwrap();
+    let (mut socket, protocol) = open(&stage, path, "base64.binary.k8s.io").await.unwrap();
     assert_eq!(protocol.as_deref(), Some("base64.binary.k8s.io"));
-    front
-        .create(&maps, "", "", &named("second"), false)
-        .await
-        .unwrap();
+    maps.made(named("second")).await;
     for name in ["first", "second"] {
         let Message::Text(text) = next(&mut socket).await else {
             panic!("events are text")
@@ -271,7 +254,7 @@ async fn a_watch_over_websocket_is_one_event_a_message() {
         assert_eq!(event["object"]["metadata"]["name"], name);
     }
     // A server that stops says goodbye.
-    server.end();
+    stage.server.end();
     let Message::Close(Some(close)) = next(&mut socket).await else {
         panic!("the server says goodbye")
     };
@@ -280,7 +263,7 @@ async fn a_watch_over_websocket_is_one_event_a_message() {
 
 #[tokio::test]
 async fn what_is_refused_over_http_is_refused_over_websocket() {
-    let (server, _) = cluster().await;
+    let stage = Stage::new().await;
     for (path, code) in [
         ("/api/v1/nothings?watch=true", 404),
         ("/api/v1/configmaps?watch=true&labelSelector=((", 400),
@@ -290,16 +273,13 @@ async fn what_is_refused_over_http_is_refused_over_websocket() {
             404,
         ),
     ] {
-        let Err(tungstenite::Error::Http(refused)) = open(&server, path, "").await else {
-            panic!("{path} is not refused")
-        };
-        assert_eq!(refused.status(), code, "{path}");
+        assert_eq!(refusal(&stage, path, "").await, code, "{path}");
     }
 }
 
 #[tokio::test]
 async fn logs_over_websocket_are_bytes_or_base64() {
-    let (server, _) = logging(true, Some(Frame::ExitCode(0))).await;
+    let stage = logging(true, Some(Frame::ExitCode(0))).await;
     for (protocols, first, text) in [
         ("", Message::binary(""), Message::binary("half\n")),
         (
@@ -313,7 +293,7 @@ async fn logs_over_websocket_are_bytes_or_base64() {
             Message::text("aGFsZgo="),
         ),
     ] {
-        let (mut socket, protocol) = open(&server, LOG, protocols).await.unwrap();
+        let (mut socket, protocol) = open(&stage, LOG, protocols).await.unwrap();
         assert_eq!(protocol.as_deref().unwrap_or(""), protocols);
         assert_eq!(next(&mut socket).await, first);
         assert_eq!(next(&mut socket).await, text);
@@ -321,8 +301,8 @@ async fn logs_over_websocket_are_bytes_or_base64() {
             matches!(next(&mut socket).await, Message::Close(Some(close)) if close.code == CloseCode::Normal)
         );
     }
-    let (server, _) = logging(true, None).await;
-    let (mut socket, _) = open(&server, LOG, "").await.unwrap();
+    let stage = logging(true, None).await;
+    let (mut socket, _) = open(&stage, LOG, "").await.unwrap();
     next(&mut socket).await;
     next(&mut socket).await;
     let Message::Close(Some(close)) = next(&mut socket).await else {
@@ -333,16 +313,10 @@ async fn logs_over_websocket_are_bytes_or_base64() {
 
 #[tokio::test]
 async fn a_command_runs_over_websocket_as_kubectl_asks_for_it() {
-    let (server, front) = cluster().await;
-    front
-        .create(&pods(), "", "", &pod("p", "n1"), false)
-        .await
-        .unwrap();
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
+    let (stage, _, agent) = with_pod().await;
     tokio::spawn(answer_tunnels(agent));
     let path = "/api/v1/namespaces/default/pods/p/exec?command=echo&command=hi&stdin=true&stdout=true&stderr=true";
-    let (mut socket, protocol) = open(&server, path, "v5.channel.k8s.io, v4.channel.k8s.io")
+    let (mut socket, protocol) = open(&stage, path, "v5.channel.k8s.io, v4.channel.k8s.io")
         .await
         .unwrap();
     assert_eq!(protocol.as_deref(), Some("v5.channel.k8s.io"));
@@ -360,10 +334,7 @@ async fn a_command_runs_over_websocket_as_kubectl_asks_for_it() {
     assert_eq!(status["details"]["causes"][0]["message"], "3");
     assert!(matches!(next(&mut socket).await, Message::Close(_)));
     let without = "/api/v1/namespaces/default/pods/p/exec?command=ls";
-    let Err(tungstenite::Error::Http(refused)) = open(&server, without, "").await else {
-        panic!("a command without streams is refused")
-    };
-    assert_eq!(refused.status(), 400);
+    assert_eq!(refusal(&stage, without, "").await, 400);
 }
 
 #[tokio::test]
@@ -374,17 +345,11 @@ async fn a_port_is_forwarded_over_websocket_as_kubectl_asks_for_it() {
         \xf9\x5b\x04\x4a\xab\x4c\x16\x06\x40\x92\xb3\x08\x12\x5b\x99\xa0\x54\xcc\x68\x00\x4e\x87\x25\x45\xa9\x89\xb9\xd0\xa2\x86\x35\x15\
         \x14\x11\x00\x00\x00\x00\xff\xff";
     const DATA: &[u8] = b"\x80\x03\x00\x01\x00\x00\x00\x16\x00\x00\x00\x03\x00\x00\x00\x00\x00\x00\x22\x4b\x2b\xa8\x94\x4a\x04\x00\x00\x00\xff\xff";
-    let (server, front) = cluster().await;
-    front
-        .create(&pods(), "", "", &pod("p", "n1"), false)
-        .await
-        .unwrap();
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
+    let (stage, _, agent) = with_pod().await;
     tokio::spawn(answer_tunnels(agent));
     let path = "/api/v1/namespaces/default/pods/p/portforward";
     let offered = "SPDY/3.1+portforward.k8s.io";
-    let (mut socket, protocol) = open(&server, path, offered).await.unwrap();
+    let (mut socket, protocol) = open(&stage, path, offered).await.unwrap();
     assert_eq!(protocol.as_deref(), Some(offered));
     for (open, stream) in [(ERROR, 1), (DATA, 3)] {
         socket.send(Message::binary(open)).await.unwrap();
@@ -402,16 +367,10 @@ async fn a_port_is_forwarded_over_websocket_as_kubectl_asks_for_it() {
 
 #[tokio::test]
 async fn ports_that_a_request_names_have_channels_of_their_own() {
-    let (server, front) = cluster().await;
-    front
-        .create(&pods(), "", "", &pod("p", "n1"), false)
-        .await
-        .unwrap();
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
+    let (stage, _, agent) = with_pod().await;
     tokio::spawn(answer_tunnels(agent));
     let path = "/api/v1/namespaces/default/pods/p/portforward?ports=80";
-    let (mut socket, _) = open(&server, path, "v4.channel.k8s.io").await.unwrap();
+    let (mut socket, _) = open(&stage, path, "v4.channel.k8s.io").await.unwrap();
     for channel in [0, 1] {
         let port = Message::binary(vec![channel, 80, 0]);
         assert_eq!(next(&mut socket).await, port);
@@ -420,9 +379,5 @@ async fn ports_that_a_request_names_have_channels_of_their_own() {
     socket.send(ping.clone()).await.unwrap();
     assert_eq!(next(&mut socket).await, ping);
     let path = "/api/v1/namespaces/default/pods/p/portforward?ports=x";
-    let Err(tungstenite::Error::Http(refused)) = open(&server, path, "v4.channel.k8s.io").await
-    else {
-        panic!("a port that is none is refused")
-    };
-    assert_eq!(refused.status(), 400);
+    assert_eq!(refusal(&stage, path, "v4.channel.k8s.io").await, 400);
 }

@@ -1,13 +1,13 @@
 //! What the tests of both fronts share.
-#![allow(dead_code, reason = "each test program uses its part")]
 
 pub mod behaviour;
 pub mod front;
 pub mod grpc;
+pub mod objects;
 pub mod rest;
 pub mod stage;
 
-use pontoon_apiserver::authenticate::administrator;
+use pontoon_apiserver::authenticate::{account, administrator};
 use pontoon_apiserver::authorize::BuiltIn;
 use pontoon_apiserver::planner::{Fate, Forecast, PodForecast};
 use pontoon_apiserver::{ApiServer, Others, Parts, Planner, bootstrap};
@@ -23,9 +23,7 @@ pub async fn server() -> Arc<ApiServer> {
 }
 
 pub async fn server_on(replica: Arc<Solo>) -> Arc<ApiServer> {
-    let server = ApiServer::new(parts(replica)).unwrap();
-    bootstrap(&server).await.unwrap();
-    server
+    server_among(replica, World::real(), Arc::new(pontoon_apiserver::Alone)).await
 }
 
 /// A server that is one of several.
@@ -85,4 +83,8 @@ impl Planner for Scripted {
 
 pub fn admin() -> Identity {
     administrator("admin")
+}
+
+pub fn robot() -> Identity {
+    account("default", "robot")
 }

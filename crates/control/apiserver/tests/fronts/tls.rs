@@ -144,17 +144,11 @@ async fn metrics_show_certificates_and_an_unavailable_extension_until_it_is_dele
     let port = port_of(server.clone()).await;
     let rest = Rest::new(server, crate::suite::admin());
     let until = async |series: &str, is_there: bool| {
-        let seen = async {
-            loop {
-                let (code, text) = port.get(Some(&port.admin), b"h2", "/metrics").await;
-                if code == 200 && text.contains(series) == is_there {
-                    return;
-                }
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
+        let seen = async || {
+            let (code, text) = port.get(Some(&port.admin), b"h2", "/metrics").await;
+            code == 200 && text.contains(series) == is_there
         };
-        let seen = tokio::time::timeout(Duration::from_secs(30), Box::pin(seen));
-        assert!(seen.await.is_ok(), "{series}");
+        Box::pin(pontoon_fixtures::until(series, seen)).await;
     };
     let within_a_week = r#"apiserver_client_certificate_expiration_seconds_bucket{le="604800"} 0"#;
     until(within_a_week, true).await;

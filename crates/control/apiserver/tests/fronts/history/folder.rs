@@ -27,18 +27,10 @@ impl Stage {
         self.stored("configmaps", namespace, name).is_some()
     }
 
-    fn web(&self) -> Value {
-        self.stored(WEB[0], WEB[1], WEB[2]).unwrap()
-    }
-
-    async fn put_memory(&self, record: Value) {
-        let key = Key::new(
-            memory::RESOURCE,
-            "",
-            record["metadata"]["name"].as_str().unwrap(),
-        );
-        let put = Transaction::default().put(key, encode(&record).unwrap());
-        self.store.propose(put).await.unwrap();
+    fn put_memory(&self, record: Value) {
+        let name = record["metadata"]["name"].as_str().unwrap();
+        let key = Key::new(memory::RESOURCE, "", name);
+        self.store.put_at(key, record);
     }
 }
 
@@ -74,7 +66,7 @@ async fn an_object_that_a_team_blocks_holds_up_no_other_namespace_and_no_right()
             within("shop", role.clone()),
         ];
         assert_eq!(stage.pass(&first).await, [""; 0]);
-        stage.control(SITE, block).await;
+        stage.control(SITE, block);
         let second = [of_shop("site"), of_shop("new"), map("new", "1")];
         let problems = stage.pass(&second).await;
         assert!(
@@ -138,21 +130,14 @@ async fn forged_marks_stop_neither_correction_nor_pruning() {
             json!({"pontoon/set-member": "shop/own configmaps/shop/site", ROLLED_BACK: "yes"});
     };
     stage.pass(&[of_shop("site")]).await;
-    stage.control(SITE, forge).await;
+    stage.control(SITE, forge);
     assert_eq!(stage.pass(&[of_shop("site")]).await, [""; 0]);
-    assert_eq!(
-        stage.stored(SITE[0], SITE[1], SITE[2]).unwrap()["data"]["k"],
-        "file"
-    );
-    stage.control(SITE, forge).await;
+    assert_eq!(stage.object(SITE)["data"]["k"], "file");
+    stage.control(SITE, forge);
     let owners = json!([{"apiVersion": "v1", "kind": "Secret", "name": "s", "uid": "s"}]);
-    stage
-        .control(SITE, |it| it["metadata"]["ownerReferences"] = owners)
-        .await;
+    stage.control(SITE, |it| it["metadata"]["ownerReferences"] = owners);
     assert!(stage.pass(&[]).await[0].contains("another object owns it"));
-    stage
-        .control(SITE, |it| it["metadata"]["ownerReferences"] = json!([]))
-        .await;
+    stage.control(SITE, |it| it["metadata"]["ownerReferences"] = json!([]));
     assert_eq!(stage.pass(&[]).await, [""; 0]);
     assert!(!stage.has_map("shop", "site"));
 }
@@ -161,7 +146,7 @@ async fn forged_marks_stop_neither_correction_nor_pruning() {
 async fn an_object_that_was_never_applied_is_not_pruned() {
     let stage = Stage::new().await;
     stage.apply(&[namespace("shop"), of_shop("site")]).await;
-    stage.control(SITE, seal).await;
+    stage.control(SITE, seal);
     assert_eq!(stage.pass(&[of_shop("site")]).await.len(), 1);
     assert_eq!(stage.pass(&[]).await, [""; 0]);
     assert!(stage.has_map("shop", "site"));
@@ -177,15 +162,15 @@ async fn only_a_real_rollback_of_the_manifests_own_template_is_left_alone() {
     ] {
         let stage = Stage::new().await;
         let begun = migration::next_records(&stage.store.view()).last().unwrap();
-        stage.put_memory(begun).await;
+        stage.put_memory(begun);
         stage.pass(&[web("new")]).await;
         let go_back = |it: &mut Value| {
             *it.pointer_mut(IMAGE).unwrap() = "old".into();
             it["metadata"]["annotations"][ROLLED_BACK] = "it crashed".into();
         };
-        stage.control(WEB, go_back).await;
+        stage.control(WEB, go_back);
         if let Some(image) = failed_image {
-            let mut failed = stage.web()["spec"]["template"].take();
+            let mut failed = stage.object(WEB)["spec"]["template"].take();
             let restored = serde_json::from_value(failed.clone()).unwrap();
             failed["spec"]["containers"][0]["image"] = image.into();
             let rollback = Rollback {
@@ -197,10 +182,10 @@ async fn only_a_real_rollback_of_the_manifests_own_template_is_left_alone() {
             };
             let view = stage.store.view();
             let edit = rollback.remember(&view, view.find(WEB[0], WEB[1], WEB[2]).unwrap());
-            stage.put_memory(edit.unwrap().after.unwrap()).await;
+            stage.put_memory(edit.unwrap().after.unwrap());
         }
         assert_eq!(stage.pass(&[web(in_file)]).await, [""; 0]);
-        assert_eq!(stage.web().pointer(IMAGE).unwrap(), expected);
+        assert_eq!(stage.object(WEB).pointer(IMAGE).unwrap(), expected);
     }
 }
 
@@ -224,11 +209,11 @@ async fn a_correction_lends_a_team_no_right_of_an_administrator() {
         let container = &mut it["spec"]["template"]["spec"]["containers"][0];
         (container["image"], container["args"]) = ("own".into(), json!(["own"]));
     };
-    stage.control(WEB, prepare).await;
+    stage.control(WEB, prepare);
     let problems = stage.pass(&objects).await;
     assert!(
         problems[0].contains("fields that others have set"),
         "{problems:?}"
     );
-    assert!(stage.is_refused_its_port("web").await);
+    assert!(stage.is_refused_its_port("web"));
 }

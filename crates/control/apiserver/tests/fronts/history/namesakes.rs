@@ -2,19 +2,13 @@
 
 use super::*;
 use crate::suite::front::{Collection, Front, Query};
-use crate::suite::grpc::Grpc;
 use futures::StreamExt as _;
 
 impl Stage {
     /// Gives the revision of the deletion.
     pub(super) async fn remove_shop(&self) -> u64 {
-        let line = "DELETE /api/v1/namespaces/shop";
-        let revision = self.send(&admin(), &[], line, json!({})).await;
-        let view = self.store.view();
-        let keys = view.iter().map(|it| it.key.clone());
-        let gone = keys.filter(|key| &*key.namespace == "shop" || &*key.name == "shop");
-        let all = gone.fold(Transaction::default(), Transaction::delete);
-        self.store.propose(all).await.unwrap();
+        let revision = self.delete("/api/v1/namespaces/shop").await;
+        self.remove(is_of_shop).await;
         revision
     }
 
@@ -27,9 +21,9 @@ impl Stage {
     }
 
     /// Afterwards the namespace's own revision does not tell when it was created.
-    async fn label_shop(&self) {
+    fn label_shop(&self) {
         let label = |it: &mut Value| it["metadata"]["labels"]["seen"] = "yes".into();
-        self.control(["namespaces", "", "shop"], label).await;
+        self.control(["namespaces", "", "shop"], label);
     }
 
     fn fronts_of_robot(&self) -> [Box<dyn Front>; 2] {
@@ -42,40 +36,28 @@ impl Stage {
 
 #[tokio::test]
 async fn no_revision_or_token_opens_an_earlier_namespace() {
-    let (stage, maps) = (Stage::new().await, Collection::core("configmaps", "shop"));
-    let at = |at| Query {
-        at,
-        ..Query::default()
-    };
+    let (stage, maps) = (Stage::new().await, Collection::new("configmaps", "shop"));
     let earlier = stage.open_shop(["a", "b"]).await;
-    let mut paged = Query {
-        limit: 1,
-        ..Query::default()
-    };
+    let mut paged = Query::page(1, "");
     paged.token = stage.rest.list(&maps, &paged).await.unwrap().token;
     stage.remove_shop().await;
     let own = stage.open_shop(["c", "d"]).await;
-    stage.label_shop().await;
+    stage.label_shop();
     for front in stage.fronts_of_robot() {
-        for query in [&at(earlier), &paged] {
+        for query in [&Query::at(earlier), &paged] {
             assert_eq!(front.list(&maps, query).await.unwrap_err().code(), 410);
         }
         for from in [earlier - 1, earlier] {
-            let mut watching = front.watch(&maps, &at(0), from).await;
+            let mut watching = front.watch(&maps, &Query::at(0), from).await;
             assert_eq!(watching.next().await.unwrap().unwrap_err().code(), 410);
         }
         assert_eq!(
-            front.list(&maps, &at(own)).await.unwrap().names(),
+            front.list(&maps, &Query::at(own)).await.unwrap().names(),
             ["c", "d"]
         );
     }
     let get = wire::GetRequest {
-        target: Some(wire::Target {
-            resource: "configmaps".into(),
-            namespace: "shop".into(),
-            name: "a".into(),
-            ..Default::default()
-        }),
+        target: Some(core_target("configmaps", "shop", "a")),
         at_revision: earlier,
     };
     for (who, sees) in [(robot(), false), (admin(), true)] {
@@ -86,7 +68,7 @@ async fn no_revision_or_token_opens_an_earlier_namespace() {
 
 #[tokio::test]
 async fn an_open_watch_does_not_go_on_in_a_later_namespace() {
-    let (stage, maps) = (Stage::new().await, Collection::core("configmaps", "shop"));
+    let (stage, maps) = (Stage::new().await, Collection::new("configmaps", "shop"));
     for front in stage.fronts_of_robot() {
         stage.apply(&[namespace("shop")]).await;
         stage.grant("shop", &["watch"], &["configmaps"]).await;
@@ -108,7 +90,7 @@ async fn the_history_hides_a_namespace_that_went_in_the_same_second() {
     stage.clock.advance(moment * 2);
     stage.remove_shop().await;
     stage.open_shop(["c", "d"]).await;
-    stage.label_shop().await;
+    stage.label_shop();
     assert_eq!(
         stage.listed(robot()).await,
         ["admin, tonic apply: created configmap/c, created configmap/d"]

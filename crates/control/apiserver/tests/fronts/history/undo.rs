@@ -29,22 +29,29 @@ impl Stage {
             conflicts: conflicts.into(),
             ..Default::default()
         };
-        self.history(admin())
-            .undo(request)
-            .await
-            .unwrap()
-            .into_inner()
+        let answer = self.history(admin()).undo(request).await;
+        answer.unwrap().into_inner()
+    }
+
+    /// An undo that conflicts may refuse.
+    async fn try_undo(&self, revision: u64) -> wire::UndoResponse {
+        self.undo_with(revision, Conflicts::Refuse).await
     }
 
     /// An undo that must be written.
     async fn undo(&self, revision: u64) -> wire::UndoResponse {
-        let answer = self.undo_with(revision, Conflicts::Refuse).await;
+        let answer = self.try_undo(revision).await;
         assert_ne!(answer.revision, 0, "{answer:?}");
         answer
     }
 
     fn value(&self, name: &str) -> Option<Value> {
         Some(self.stored("configmaps", "default", name)?["data"]["k"].take())
+    }
+
+    /// The values of the ConfigMaps `a` and `b`.
+    fn values(&self) -> [Option<Value>; 2] {
+        [self.value("a"), self.value("b")]
     }
 }
 
@@ -81,8 +88,7 @@ async fn an_apply_is_undone_in_one_transaction_around_what_controllers_did_and_c
     let stage = Stage::new().await;
     let (image, mut web) = ("/spec/template/spec/containers/0/image", deployment("web"));
     stage.apply(&[web.clone(), map("a", "1")]).await;
-    let managers =
-        stage.stored(WEB[0], WEB[1], WEB[2]).unwrap()["metadata"]["managedFields"].take();
+    let managers = stage.object(WEB)["metadata"]["managedFields"].take();
     *web.pointer_mut(image).unwrap() = "new".into();
     web["metadata"]["labels"] = json!({"added": "yes"});
     let revision = stage.apply(&[web, map("a", "2"), map("b", "1")]).await;
@@ -90,11 +96,11 @@ async fn an_apply_is_undone_in_one_transaction_around_what_controllers_did_and_c
         web["spec"]["replicas"] = 9.into();
         web["metadata"]["annotations"]["theirs"] = "1".into();
     };
-    stage.control(WEB, scale).await;
+    stage.control(WEB, scale);
     stage.collect(|_| false).await;
 
     assert_eq!(stage.undo(0).await.revision, revision + 2);
-    let web = stage.stored(WEB[0], WEB[1], WEB[2]).unwrap();
+    let web = stage.object(WEB);
     assert_eq!(web.pointer(image).unwrap(), "host");
     assert_eq!(
         (&web["spec"]["replicas"], &web["metadata"]["labels"]),
@@ -102,26 +108,17 @@ async fn an_apply_is_undone_in_one_transaction_around_what_controllers_did_and_c
     );
     assert_eq!(web["metadata"]["annotations"]["theirs"], "1");
     assert_eq!(web["metadata"]["managedFields"], managers);
+    assert_eq!(stage.values(), [Some(json!("1")), None]);
     assert_eq!(
-        [stage.value("a"), stage.value("b")],
-        [Some(json!("1")), None]
-    );
-    assert_eq!(
-        stage.undo_with(revision, Conflicts::Refuse).await.revision,
+        stage.try_undo(revision).await.revision,
         0,
         "nothing is left"
     );
 
     assert_eq!(stage.undo(0).await.change.unwrap().undoes, revision);
-    assert_eq!(
-        [stage.value("a"), stage.value("b")],
-        [Some(json!("2")), Some(json!("1"))]
-    );
+    assert_eq!(stage.values(), [Some(json!("2")), Some(json!("1"))]);
     stage.undo(revision).await;
-    assert_eq!(
-        [stage.value("a"), stage.value("b")],
-        [Some(json!("1")), None]
-    );
+    assert_eq!(stage.values(), [Some(json!("1")), None]);
 }
 
 #[tokio::test]
@@ -130,12 +127,12 @@ async fn an_acknowledgement_blocks_no_undo_and_is_undone_only_by_its_revision() 
     let (bob, patch) = (administrator("bob"), format!("PATCH {MAPS}/a"));
     let ack = |text: &str| json!({"metadata": {"annotations": {ACKNOWLEDGED: text}}});
     let annotations =
-        || stage.stored("configmaps", "default", "a").unwrap()["metadata"]["annotations"].clone();
+        || stage.object(["configmaps", "default", "a"])["metadata"]["annotations"].clone();
     stage.apply(&[map("a", "1")]).await;
     let revision = stage.apply(&[map("a", "2")]).await;
     let first = stage.send(&bob, &[], &patch, ack("1")).await;
     let second = stage.send(&bob, &[], &patch, ack("2")).await;
-    assert_eq!(stage.undo_with(first, Conflicts::Refuse).await.revision, 0);
+    assert_eq!(stage.try_undo(first).await.revision, 0);
     stage.undo(second).await;
     stage.apply(&[map("pontoon-acknowledgements", "")]).await;
 
@@ -149,7 +146,7 @@ async fn an_acknowledgement_blocks_no_undo_and_is_undone_only_by_its_revision() 
     let later = stage.send(&bob, &[], &patch, mixed).await;
     stage.send(&bob, &[], &patch, ack("4")).await;
     assert_eq!(
-        said(&stage.undo_with(revision, Conflicts::Refuse).await, "a"),
+        said(&stage.try_undo(revision).await, "a"),
         format!("bob has changed it since, in revision {later}")
     );
 }
@@ -163,7 +160,7 @@ async fn a_later_change_is_a_conflict_until_it_is_undone_skipped_or_overwritten(
     let later = stage
         .send(&bob, &[], &patch, json!({"data": {"other": "1"}}))
         .await;
-    let refused = stage.undo_with(revision, Conflicts::Refuse).await;
+    let refused = stage.try_undo(revision).await;
     assert_eq!(
         said(&refused, "a"),
         format!("bob has changed it since, in revision {later}")
@@ -180,7 +177,7 @@ async fn a_later_change_is_a_conflict_until_it_is_undone_skipped_or_overwritten(
     stage.undo_with(revision, Conflicts::Overwrite).await;
     assert_eq!(values(), ["1", "1"]);
     assert_eq!(
-        stage.stored("configmaps", "default", "a").unwrap()["data"]["other"],
+        stage.object(["configmaps", "default", "a"])["data"]["other"],
         "1"
     );
     stage.undo(0).await;
@@ -226,9 +223,7 @@ async fn roles_and_quotas_hold_and_a_right_to_scale_undoes_a_scale() {
     let mut web = deployment("web");
     web["spec"]["template"]["spec"]["containers"][0]["image"] = "web".into();
     stage.apply(&[map("a", "1"), web]).await;
-    let deleted = stage
-        .send(&admin(), &[], &format!("DELETE {MAPS}/a"), json!({}))
-        .await;
+    let deleted = stage.delete(&format!("{MAPS}/a")).await;
     let refused = stage.undo_as(robot(), 0).await.unwrap_err();
     assert!(
         refused
@@ -245,28 +240,13 @@ async fn roles_and_quotas_hold_and_a_right_to_scale_undoes_a_scale() {
         {"verbs": ["get"], "apiGroups": ["apps"], "resources": ["deployments"]},
         {"verbs": ["patch"], "apiGroups": ["apps"], "resources": ["deployments/scale"]},
     ]});
-    stage
-        .send(
-            &admin(),
-            &[],
-            "PATCH /apis/rbac.authorization.k8s.io/v1/namespaces/default/roles/r",
-            rules,
-        )
-        .await;
+    let role = "PATCH /apis/rbac.authorization.k8s.io/v1/namespaces/default/roles/r";
+    stage.send(&admin(), &[], role, rules).await;
     let scale = json!({"spec": {"replicas": 0}});
-    stage
-        .send(
-            &robot(),
-            &[],
-            &format!("PATCH {DEPLOYMENTS}/web/scale"),
-            scale,
-        )
-        .await;
+    let line = format!("PATCH {DEPLOYMENTS}/web/scale");
+    stage.send(&robot(), &[], &line, scale).await;
     stage.undo_as(robot(), 0).await.unwrap();
-    assert_eq!(
-        stage.stored(WEB[0], WEB[1], WEB[2]).unwrap()["spec"]["replicas"],
-        2
-    );
+    assert_eq!(stage.object(WEB)["spec"]["replicas"], 2);
 }
 
 /// A namespace with one of everything that needs care, deleted; gives the revision of that.
@@ -290,45 +270,37 @@ async fn deleted_shop(stage: &Stage) -> u64 {
     let finish = |job: &mut Value| {
         job["status"] = json!({"conditions": [{"type": "Complete", "status": "True"}]})
     };
-    stage.control(["jobs.batch", "shop", "done"], finish).await;
-    let uid = stage.stored(WEB[0], "shop", "web").unwrap()["metadata"]["uid"].take();
+    stage.control(["jobs.batch", "shop", "done"], finish);
+    let uid = stage.object([WEB[0], "shop", "web"])["metadata"]["uid"].take();
     let owners = json!([{"apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": uid, "controller": true}]);
     let mut set = deployment("set");
     set["kind"] = "ReplicaSet".into();
     for (resource, mut object) in [("configmaps", map("owned", "1")), ("replicasets.apps", set)] {
         object["metadata"]["ownerReferences"] = owners.clone();
-        let key = Key::new(
-            resource,
-            "shop",
-            object["metadata"]["name"].as_str().unwrap(),
-        );
+        let name = object["metadata"]["name"].as_str().unwrap();
+        let key = Key::new(resource, "shop", name);
         object["metadata"]["uid"] = resource.into();
-        let put = Transaction::default().put(key, encode(&within("shop", object)).unwrap());
-        stage.store.propose(put).await.unwrap();
+        stage.store.put_at(key, object);
     }
-    stage
-        .send(&admin(), &[], "DELETE /api/v1/namespaces/shop", json!({}))
-        .await
+    stage.delete("/api/v1/namespaces/shop").await
 }
 
 #[tokio::test]
 async fn a_namespace_comes_back_with_its_objects_once_it_is_gone() {
     let stage = Stage::new().await;
     let revision = deleted_shop(&stage).await;
-    let address = stage.stored("services", "shop", "free").unwrap()["spec"]["clusterIP"].take();
-    let early = stage.undo_with(0, Conflicts::Refuse).await;
+    let address = stage.object(["services", "shop", "free"])["spec"]["clusterIP"].take();
+    let early = stage.try_undo(0).await;
     assert_eq!(
         (early.revision, early.awaited),
         (0, vec!["namespace/shop".to_owned()])
     );
-    stage
-        .collect(|key| &*key.namespace == "shop" || &*key.name == "shop")
-        .await;
+    stage.collect(is_of_shop).await;
     stage.apply(&[service("thief", 30002)]).await;
 
     let undone = stage.undo(revision).await;
     assert!(!undone.more);
-    let stored = |resource, name| stage.stored(resource, "shop", name).unwrap();
+    let stored = |resource, name| stage.object([resource, "shop", name]);
     let free = stored("services", "free");
     assert_eq!(
         (
@@ -352,7 +324,7 @@ async fn a_namespace_comes_back_with_its_objects_once_it_is_gone() {
         [&json!("kept"), &Value::Null]
     );
     assert!(kept["metadata"]["annotations"]["pv.kubernetes.io/bind-completed"].is_null());
-    let volume = stage.stored("persistentvolumes", "", "kept").unwrap();
+    let volume = stage.object(["persistentvolumes", "", "kept"]);
     assert_eq!(volume["spec"]["claimRef"]["uid"], kept["metadata"]["uid"]);
     assert!(said(&undone, "lost").contains("DATA IS GONE"));
     assert_eq!(
@@ -367,7 +339,7 @@ async fn a_namespace_is_not_taken_back_with_what_others_put_into_it() {
     let stage = Stage::new().await;
     let revision = stage.apply(&[namespace("shop")]).await;
     stage.apply(&[within("shop", map("theirs", "1"))]).await;
-    let refused = stage.undo_with(revision, Conflicts::Refuse).await;
+    let refused = stage.try_undo(revision).await;
     assert!(said(&refused, "shop").starts_with("configmap/theirs has been created in it"));
     assert_eq!(refused.revision, 0);
 }
@@ -392,7 +364,7 @@ async fn a_definition_comes_back_with_its_objects() {
         .await;
     assert!(!stage.undo(0).await.more);
     assert_eq!(
-        stage.stored("widgets.example.com", "default", "w").unwrap()["spec"]["size"],
+        stage.object(["widgets.example.com", "default", "w"])["spec"]["size"],
         3
     );
 }
@@ -405,29 +377,19 @@ async fn what_cannot_be_changed_back_is_replaced_or_named() {
     stage
         .apply(&[map("a", "1"), service("old", 30001), job("j")])
         .await;
-    let (run, services) = (
-        [("kubectl-session", "1")],
-        "/api/v1/namespaces/default/services",
-    );
-    stage
-        .send(&admin(), &run, &format!("PATCH {MAPS}/a"), sealed)
-        .await;
-    stage
-        .send(&admin(), &run, &format!("DELETE {services}/old"), json!({}))
-        .await;
-    let revision = stage
-        .send(
-            &admin(),
-            &run,
-            &format!("POST {services}"),
-            service("new", 30001),
-        )
-        .await;
+    let send = async |line: String, body| {
+        let run = [("kubectl-session", "1")];
+        stage.send(&admin(), &run, &line, body).await
+    };
+    let services = "/api/v1/namespaces/default/services";
+    send(format!("PATCH {MAPS}/a"), sealed).await;
+    send(format!("DELETE {services}/old"), json!({})).await;
+    let revision = send(format!("POST {services}"), service("new", 30001)).await;
     assert!(stage.undo(revision).await.more);
     assert!(!stage.undo(revision).await.more);
     assert_eq!(stage.value("a"), Some(json!("1")));
     assert_eq!(
-        stage.stored("services", "default", "old").unwrap()["spec"]["ports"][0]["nodePort"],
+        stage.object(["services", "default", "old"])["spec"]["ports"][0]["nodePort"],
         30001
     );
 
@@ -438,7 +400,7 @@ async fn what_cannot_be_changed_back_is_replaced_or_named() {
     stage
         .send(&admin(), &[], bind, json!({"spec": {"volumeName": "v"}}))
         .await;
-    let refused = stage.undo_with(0, Conflicts::Refuse).await;
+    let refused = stage.try_undo(0).await;
     assert!(
         said(&refused, "c").starts_with("it cannot have its old values"),
         "{refused:?}"
@@ -478,18 +440,10 @@ async fn a_namespace_that_is_too_large_for_one_transaction_comes_back_with_its_w
         let name = format!("m{number}");
         let mut large = within("shop", map(&name, ""));
         large["padding"] = "x".repeat(1_000_000).into();
-        let put = Transaction::default().put(
-            Key::new("configmaps", "shop", &name),
-            encode(&large).unwrap(),
-        );
-        stage.store.propose(put).await.unwrap();
+        stage.store.put(large);
     }
-    let revision = stage
-        .send(&admin(), &[], "DELETE /api/v1/namespaces/shop", json!({}))
-        .await;
-    stage
-        .collect(|key| &*key.namespace == "shop" || &*key.name == "shop")
-        .await;
+    let revision = stage.delete("/api/v1/namespaces/shop").await;
+    stage.collect(is_of_shop).await;
     let counts = || ["configmaps", WEB[0]].map(|it| stage.store.view().count(it, Some("shop")));
     assert_eq!((stage.undo(revision).await.more, counts()), (true, [7, 0]));
     assert_eq!((stage.undo(revision).await.more, counts()), (false, [9, 1]));

@@ -1,9 +1,8 @@
 //! How a session begins and ends, and what it brings to the node.
 
-use super::{Agent, cluster, node, pod, pods};
-use crate::suite::front::{Collection, Front as _};
-use crate::suite::server_on;
-use pontoon_state::Solo;
+use super::{Agent, node, pod};
+use crate::suite::server;
+use crate::suite::stage::{Stage, service};
 use pontoon_wire::node::v1 as wire;
 use serde_json::{Value, json};
 use tonic::Code;
@@ -13,55 +12,35 @@ use wire::up::Message as Up;
 
 #[tokio::test]
 async fn a_session_brings_the_nodes_pods_and_every_service() {
-    let (server, front) = cluster().await;
-    front
-        .create(&pods(), "", "", &pod("mine", "n1"), false)
-        .await
-        .unwrap();
-    front
-        .create(&pods(), "", "", &pod("other", "n2"), false)
-        .await
-        .unwrap();
-    let mut agent = Agent::start(&server, "n1").await;
+    let stage = Stage::new().await;
+    stage.pods().made(pod("mine", "n1")).await;
+    stage.pods().made(pod("other", "n2")).await;
+    let mut agent = Agent::start(&stage.server, "n1").await;
     assert_eq!(agent.welcome.dns_address, "10.96.0.10");
     assert_eq!(agent.welcome.pod_cidr, "10.244.0.0/24");
     let (assigned, services) = agent.synced().await;
     assert_eq!(assigned.len(), 1);
     assert_eq!(assigned[0]["metadata"]["name"], "mine");
     assert_eq!(services, ["default/kubernetes"]);
-    let stored = front
-        .get(&Collection::core("nodes", ""), "n1", "")
-        .await
-        .unwrap();
+    let stored = stage.nodes().stored("n1").await;
     assert_eq!(stored["spec"]["podCIDR"], "10.244.0.0/24");
     assert_eq!(stored["spec"].get("taints"), None, "it is ready");
     assert_eq!(stored["status"]["capacity"]["cpu"], "2");
     assert_eq!(stored["status"]["conditions"][0]["type"], "Ready");
-    assert!(server.liveness().last("n1").is_some());
-    let mut second = Agent::start(&server, "n2").await;
+    assert!(stage.server.liveness().last("n1").is_some());
+    let mut second = Agent::start(&stage.server, "n2").await;
     assert_eq!(second.welcome.pod_cidr, "10.244.1.0/24");
     assert_eq!(second.synced().await.0.len(), 1);
 
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"a": "b"}});
-    front
-        .create(
-            &Collection::core("configmaps", "default"),
-            "",
-            "",
-            &map,
-            false,
-        )
-        .await
-        .unwrap();
+    stage.maps().made(map).await;
     let Down::Assign(again) = agent.next().await else {
         panic!("no Assign after a reference came")
     };
     let reference: Value = serde_json::from_slice(&again.references[0]).unwrap();
     assert_eq!(reference["data"]["a"], "b");
-    front
-        .delete(&pods(), "mine", &json!({"gracePeriodSeconds": 0}))
-        .await
-        .unwrap();
+    let at_once = json!({"gracePeriodSeconds": 0});
+    stage.pods().delete_with("mine", &at_once).await.unwrap();
     let Down::Unassign(gone) = agent.next().await else {
         panic!("no Unassign")
     };
@@ -70,102 +49,69 @@ async fn a_session_brings_the_nodes_pods_and_every_service() {
         "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4", "endpoints": [], "ports": [],
         "metadata": {"name": "web-1", "labels": {"kubernetes.io/service-name": "web"}},
     });
-    let slices = Collection {
-        group: "discovery.k8s.io",
-        version: "v1",
-        resource: "endpointslices",
-        namespace: "default".into(),
-    };
-    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}});
-    front
-        .create(
-            &Collection::core("services", "default"),
-            "",
-            "",
-            &service,
-            false,
-        )
-        .await
-        .unwrap();
+    let slices = stage.objects("endpointslices.discovery.k8s.io", "default");
+    let services = stage.objects("services", "default");
+    services.made(service("web", json!({}))).await;
     let mut update = async || match agent.next().await {
         Down::Service(update) => (update.deleted, update.slices.len()),
         other => panic!("{other:?}"),
     };
     assert_eq!(update().await, (false, 0));
-    front.create(&slices, "", "", &slice, false).await.unwrap();
+    slices.made(slice).await;
     assert_eq!(update().await, (false, 1));
-    front
-        .delete(&Collection::core("services", "default"), "web", &json!({}))
-        .await
-        .unwrap();
+    services.delete("web").await.unwrap();
     assert_eq!(update().await, (true, 0));
 }
 
 #[tokio::test]
 async fn a_newer_session_ends_the_older() {
-    let (server, _) = cluster().await;
-    let mut older = Agent::start(&server, "n1").await;
-    older.synced().await;
-    let mut newer = Agent::start(&server, "n1").await;
-    newer.synced().await;
-    let ended = loop {
-        match older.down.message().await {
-            Ok(Some(_)) => {}
-            Ok(None) => panic!("it ended without a reason"),
-            Err(status) => break status,
-        }
-    };
-    assert_eq!(ended.code(), Code::Aborted);
+    let stage = Stage::new().await;
+    let mut older = Agent::ready(&stage.server, "n1").await;
+    let _newer = Agent::ready(&stage.server, "n1").await;
+    assert_eq!(older.ended().await.code(), Code::Aborted);
 }
 
 #[tokio::test]
 async fn a_node_that_was_taken_for_silent_is_ready_again_with_its_next_heartbeat() {
-    let (server, front) = cluster().await;
-    let mut agent = Agent::start(&server, "n1").await;
-    agent.synced().await;
-    let nodes = Collection::core("nodes", "");
-    let mut stored = front.get(&nodes, "n1", "").await.unwrap();
+    let stage = Stage::new().await;
+    let mut agent = Agent::ready(&stage.server, "n1").await;
+    let nodes = stage.nodes();
+    let mut stored = nodes.stored("n1").await;
     stored["status"]["conditions"][0]["status"] = json!("Unknown");
-    front.update(&nodes, "n1", "status", &stored).await.unwrap();
+    nodes.update("n1/status", &stored).await.unwrap();
     agent.send(Up::Heartbeat(wire::Heartbeat::default())).await;
-    // Messages are taken in order: the answer to a later one says that these are done.
-    let created = front
-        .create(&pods(), "", "", &pod("p", "n1"), false)
-        .await
-        .unwrap();
-    agent
-        .report(&created, json!({"phase": "Running"}), false)
-        .await;
-    agent.acked().await;
-    let stored = front.get(&nodes, "n1", "").await.unwrap();
+    let created = stage.pods().made(pod("p", "n1")).await;
+    agent.report_running(&created).await;
+    let stored = nodes.stored("n1").await;
     assert_eq!(stored["status"]["conditions"][0]["status"], "True");
 }
 
 #[tokio::test]
 async fn a_refused_renewal_shows_only_while_the_node_is_silent() {
-    let (server, front) = cluster().await;
-    Agent::start(&server, "n1").await.synced().await;
-    let nodes = Collection::core("nodes", "");
+    let stage = Stage::new().await;
+    Agent::ready(&stage.server, "n1").await;
+    let nodes = stage.nodes();
     let refuse = async || {
-        server.nodes().report_refused_renewal("n1", "revoked").await;
-        front.get(&nodes, "n1", "").await.unwrap()
+        let service = stage.server.nodes();
+        service.report_refused_renewal("n1", "revoked").await;
+        nodes.stored("n1").await
     };
     let mut stored = refuse().await;
     assert!(!stored.to_string().contains("RenewalRefused"));
     stored["status"]["conditions"][0]["status"] = json!("Unknown");
-    front.update(&nodes, "n1", "status", &stored).await.unwrap();
+    nodes.update("n1/status", &stored).await.unwrap();
     let stored = refuse().await;
     assert_eq!(
         stored["status"]["conditions"][0]["reason"],
         "RenewalRefused"
     );
-    Agent::start(&server, "n1").await.synced().await;
+    Agent::ready(&stage.server, "n1").await;
     assert!(!refuse().await.to_string().contains("RenewalRefused"));
 }
 
 #[tokio::test]
 async fn a_second_boot_is_refused_only_while_the_first_answers() {
-    let server = server_on(Solo::new()).await;
+    let server = server().await;
     let [first, second] = ["first", "second"].map(|boot_id| {
         let mut node = node("n1");
         node["status"]["nodeInfo"] = json!({"bootID": boot_id});

@@ -1,10 +1,10 @@
 //! Logs, exec and port-forward through a node's session.
 
-use super::{Agent, cluster, pod, pods};
-use crate::suite::admin;
-use crate::suite::front::Front as _;
+use super::{Agent, pod};
+use crate::suite::front::{Collection, Front as _};
 use crate::suite::grpc::{Grpc, channel};
-use crate::suite::rest::Rest;
+use crate::suite::rest::{PODS, Rest};
+use crate::suite::{admin, server};
 use pontoon_apiserver::ApiServer;
 use pontoon_wire::node::v1 as wire;
 use pontoon_wire::pontoon::v1 as client;
@@ -22,49 +22,41 @@ pub async fn answer_tunnels(mut agent: Agent) {
             continue;
         };
         let (send, frames) = mpsc::channel(16);
-        let frame = |frame| wire::TunnelFrame { frame: Some(frame) };
-        send.send(frame(Frame::Open(open.tunnel_id))).await.unwrap();
-        let mut input = agent
-            .nodes
-            .tunnel(ReceiverStream::new(frames))
-            .await
-            .unwrap()
-            .into_inner();
+        let say = async |frame| {
+            let frame = wire::TunnelFrame { frame: Some(frame) };
+            send.send(frame).await.unwrap();
+        };
+        say(Frame::Open(open.tunnel_id)).await;
+        let answer = agent.nodes.tunnel(ReceiverStream::new(frames)).await;
+        let mut input = answer.unwrap().into_inner();
         match open.request.unwrap() {
             wire::open_tunnel::Request::Logs(logs) if logs.previous => {
-                send.send(frame(Frame::Error(
+                say(Frame::Error(
                     "previous terminated container \"c\" not found".into(),
-                )))
-                .await
-                .unwrap();
+                ))
+                .await;
             }
             wire::open_tunnel::Request::Logs(logs) => {
                 let text = format!("{} {}\n", logs.container, logs.tail_lines.unwrap_or(-1));
-                send.send(frame(Frame::Stdout(text.into()))).await.unwrap();
-                send.send(frame(Frame::ExitCode(0))).await.unwrap();
+                say(Frame::Stdout(text.into())).await;
+                say(Frame::ExitCode(0)).await;
             }
             wire::open_tunnel::Request::Exec(exec) => {
-                send.send(frame(Frame::Stdout(exec.command.join(" ").into())))
-                    .await
-                    .unwrap();
+                say(Frame::Stdout(exec.command.join(" ").into())).await;
                 while let Some(next) = input.message().await.unwrap() {
                     match next.frame.unwrap() {
-                        Frame::Stdin(bytes) => {
-                            send.send(frame(Frame::Stderr(bytes))).await.unwrap()
-                        }
+                        Frame::Stdin(bytes) => say(Frame::Stderr(bytes)).await,
                         Frame::StdinClosed(_) => break,
                         other => panic!("{other:?}"),
                     }
                 }
-                send.send(frame(Frame::ExitCode(3))).await.unwrap();
+                say(Frame::ExitCode(3)).await;
             }
             other @ wire::open_tunnel::Request::Images(_) => panic!("{other:?}"),
             wire::open_tunnel::Request::Forward(_) => {
                 while let Some(next) = input.message().await.unwrap() {
                     match next.frame.unwrap() {
-                        Frame::Stdin(bytes) => {
-                            send.send(frame(Frame::Stdout(bytes))).await.unwrap()
-                        }
+                        Frame::Stdin(bytes) => say(Frame::Stdout(bytes)).await,
                         _ => break,
                     }
                 }
@@ -78,35 +70,30 @@ pub async fn answer_tunnels(mut agent: Agent) {
 
 #[tokio::test]
 async fn logs_exec_and_port_forward_go_through_the_nodes_session() {
-    let (server, front) = cluster().await;
-    pods_are_reached(&server, &server, &front).await;
+    let server = server().await;
+    pods_are_reached(&server, &server).await;
 }
 
 /// Asks one server for pods whose node has its session with another, or with the same.
-pub async fn pods_are_reached(asked: &Arc<ApiServer>, holder: &Arc<ApiServer>, front: &Grpc) {
-    front
-        .create(&pods(), "", "", &pod("p", "n1"), false)
-        .await
-        .unwrap();
-    front
-        .create(&pods(), "", "", &pod("lost", "n9"), false)
-        .await
-        .unwrap();
-    let mut agent = Agent::start(holder, "n1").await;
-    agent.synced().await;
+pub async fn pods_are_reached(asked: &Arc<ApiServer>, holder: &Arc<ApiServer>) {
+    let front = Grpc::new(asked.clone(), admin());
+    for pod in [pod("p", "n1"), pod("lost", "n9")] {
+        let pods = Collection::new("pods", "default");
+        front.create(&pods, "", &pod, false).await.unwrap();
+    }
+    let agent = Agent::ready(holder, "n1").await;
     let agent = tokio::spawn(answer_tunnels(agent));
     let rest = Rest::new(asked.clone(), admin());
-    let path = "/api/v1/namespaces/default/pods";
-    let logs = rest.get(&format!("{path}/p/log?tailLines=5")).await;
+    let logs = rest.get(&format!("{PODS}/p/log?tailLines=5")).await;
     assert_eq!((logs.code, logs.text.as_str()), (200, "c 5\n"));
-    let previous = rest.get(&format!("{path}/p/log?previous=true")).await;
+    let previous = rest.get(&format!("{PODS}/p/log?previous=true")).await;
     assert_eq!(previous.code, 400, "{}", previous.text);
     assert_eq!(
-        rest.get(&format!("{path}/p/log?container=nope")).await.code,
+        rest.get(&format!("{PODS}/p/log?container=nope")).await.code,
         400
     );
-    assert_eq!(rest.get(&format!("{path}/lost/log")).await.code, 503);
-    let exec = rest.get(&format!("{path}/p/exec?command=ls")).await;
+    assert_eq!(rest.get(&format!("{PODS}/lost/log")).await.code, 503);
+    let exec = rest.get(&format!("{PODS}/p/exec?command=ls")).await;
     assert_eq!(exec.code, 400, "{}", exec.text);
     // kubectl asks in this way after a refusal, and shows only this answer.
     for (asked, code) in [
@@ -114,7 +101,7 @@ pub async fn pods_are_reached(asked: &Arc<ApiServer>, holder: &Arc<ApiServer>, f
         ("p/exec?command=ls&container=nope", 400),
         ("p/exec?command=ls", 400),
     ] {
-        let url = format!("{path}/{asked}");
+        let url = format!("{PODS}/{asked}");
         let exec = rest.post(&url, &Value::Null).await;
         assert_eq!(exec.code, code, "{asked}: {}", exec.text);
     }
@@ -132,11 +119,8 @@ pub async fn pods_are_reached(asked: &Arc<ApiServer>, holder: &Arc<ApiServer>, f
         client::exec_input::Input::StdinClosed(true),
     ];
     let inputs = inputs.map(|input| client::ExecInput { input: Some(input) });
-    let mut output = pods
-        .exec(tokio_stream::iter(inputs))
-        .await
-        .unwrap()
-        .into_inner();
+    let answer = pods.exec(tokio_stream::iter(inputs)).await;
+    let mut output = answer.unwrap().into_inner();
     let mut seen = Vec::new();
     while let Some(next) = output.message().await.unwrap() {
         seen.push(next.output.unwrap());
@@ -162,11 +146,8 @@ pub async fn pods_are_reached(asked: &Arc<ApiServer>, holder: &Arc<ApiServer>, f
         client::forward_data::Data::Closed(true),
     ];
     let inputs = inputs.map(|data| client::ForwardData { data: Some(data) });
-    let mut output = pods
-        .port_forward(tokio_stream::iter(inputs))
-        .await
-        .unwrap()
-        .into_inner();
+    let answer = pods.port_forward(tokio_stream::iter(inputs)).await;
+    let mut output = answer.unwrap().into_inner();
     let first = output.message().await.unwrap().unwrap();
     assert_eq!(
         first.data,

@@ -8,25 +8,16 @@ use std::pin::Pin;
 #[derive(Debug, Clone)]
 pub struct Collection {
     pub group: &'static str,
-    pub version: &'static str,
     pub resource: &'static str,
     pub namespace: String,
 }
 
 impl Collection {
-    pub fn core(resource: &'static str, namespace: &str) -> Self {
+    /// `resource` is `pods`, or `deployments.apps` with a group. The version is `v1`.
+    pub fn new(resource: &'static str, namespace: &str) -> Self {
+        let (resource, group) = resource.split_once('.').unwrap_or((resource, ""));
         Self {
-            group: "",
-            version: "v1",
-            resource,
-            namespace: namespace.into(),
-        }
-    }
-
-    pub fn apps(resource: &'static str, namespace: &str) -> Self {
-        Self {
-            group: "apps",
-            version: "v1",
+            group,
             resource,
             namespace: namespace.into(),
         }
@@ -42,6 +33,31 @@ pub struct Query {
     pub token: String,
     /// Exactly this revision.
     pub at: u64,
+}
+
+impl Query {
+    pub fn selecting(labels: &'static str, fields: &'static str) -> Self {
+        Self {
+            labels,
+            fields,
+            ..Self::default()
+        }
+    }
+
+    pub fn page(limit: u32, token: &str) -> Self {
+        Self {
+            limit,
+            token: token.into(),
+            ..Self::default()
+        }
+    }
+
+    pub fn at(at: u64) -> Self {
+        Self {
+            at,
+            ..Self::default()
+        }
+    }
 }
 
 /// A page.
@@ -61,6 +77,8 @@ impl Shown {
             .collect()
     }
 }
+
+pub type Reply<T = Value> = Result<T, Failure>;
 
 /// An error, as its Status.
 #[derive(Debug)]
@@ -84,6 +102,12 @@ impl Failure {
     }
 }
 
+/// The code of a request that must have failed.
+#[track_caller]
+pub fn code<T: std::fmt::Debug>(reply: Reply<T>) -> u64 {
+    reply.unwrap_err().code()
+}
+
 /// One event of a watch.
 #[derive(Debug)]
 pub struct Seen {
@@ -102,41 +126,23 @@ pub enum Change {
     Strategic(Value),
 }
 
-/// A front, as its clients see it.
+/// A front, as its clients see it. A name is `web`, or `web/scale` with a subresource.
 #[async_trait::async_trait]
 pub trait Front: Send + Sync {
     async fn create(
         &self,
         collection: &Collection,
         name: &str,
-        part: &str,
         body: &Value,
         dry_run: bool,
-    ) -> Result<Value, Failure>;
-    async fn get(&self, collection: &Collection, name: &str, part: &str) -> Result<Value, Failure>;
-    async fn list(&self, collection: &Collection, query: &Query) -> Result<Shown, Failure>;
-    async fn update(
-        &self,
-        collection: &Collection,
-        name: &str,
-        part: &str,
-        body: &Value,
-    ) -> Result<Value, Failure>;
-    async fn patch(
-        &self,
-        collection: &Collection,
-        name: &str,
-        part: &str,
-        change: &Change,
-    ) -> Result<Value, Failure>;
+    ) -> Reply;
+    async fn get(&self, collection: &Collection, name: &str) -> Reply;
+    async fn list(&self, collection: &Collection, query: &Query) -> Reply<Shown>;
+    async fn update(&self, collection: &Collection, name: &str, body: &Value) -> Reply;
+    async fn patch(&self, collection: &Collection, name: &str, change: &Change) -> Reply;
     /// `options` are DeleteOptions.
-    async fn delete(
-        &self,
-        collection: &Collection,
-        name: &str,
-        options: &Value,
-    ) -> Result<(), Failure>;
-    async fn delete_all(&self, collection: &Collection, labels: &str) -> Result<usize, Failure>;
+    async fn delete(&self, collection: &Collection, name: &str, options: &Value) -> Reply<()>;
+    async fn delete_all(&self, collection: &Collection, labels: &str) -> Reply<usize>;
     /// From the present (0) with its end marked by a bookmark, or after a revision.
     async fn watch(&self, collection: &Collection, query: &Query, from: u64) -> Watching;
 }

@@ -1,6 +1,6 @@
 //! A client that speaks gRPC to the server through a pipe.
 
-use super::front::{Change, Collection, Failure, Front, Query, Seen, Shown, Watching};
+use super::front::{Change, Collection, Failure, Front, Query, Reply, Seen, Shown, Watching};
 use futures::StreamExt as _;
 use hyper_util::rt::TokioIo;
 use pontoon_apiserver::ApiServer;
@@ -40,6 +40,12 @@ impl Grpc {
             objects: objects.max_decoding_message_size(pontoon_wire::MAX_MESSAGE_BYTES),
         }
     }
+
+    /// Applies objects without a default namespace.
+    pub async fn apply(&self, objects: &[Value]) -> Result<wire::ApplyResponse, Status> {
+        let answer = self.objects.clone().apply(manifest("", objects)).await;
+        Ok(answer?.into_inner())
+    }
 }
 
 pub fn failure(status: &Status) -> Failure {
@@ -52,24 +58,60 @@ pub fn failure(status: &Status) -> Failure {
     }
 }
 
-fn target(collection: &Collection, name: &str, part: &str) -> Option<wire::Target> {
+/// A target of the core group that leaves the version to the server. `name` may be `web/exec`.
+pub fn core_target(resource: &str, namespace: &str, name: &str) -> wire::Target {
+    let (name, subresource) = name.split_once('/').unwrap_or((name, ""));
+    wire::Target {
+        resource: resource.into(),
+        namespace: namespace.into(),
+        name: name.into(),
+        subresource: subresource.into(),
+        ..Default::default()
+    }
+}
+
+fn target(collection: &Collection, name: &str) -> Option<wire::Target> {
     Some(wire::Target {
         group: collection.group.into(),
-        version: collection.version.into(),
-        resource: collection.resource.into(),
-        namespace: collection.namespace.clone(),
-        name: name.into(),
-        subresource: part.into(),
+        version: "v1".into(),
+        ..core_target(collection.resource, &collection.namespace, name)
     })
 }
 
-fn value(object: &wire::Object) -> Value {
+pub fn manifest(default_namespace: &str, objects: &[Value]) -> wire::ApplyRequest {
+    wire::ApplyRequest {
+        objects: objects.iter().map(bytes).collect(),
+        default_namespace: default_namespace.into(),
+        options: None,
+    }
+}
+
+/// Applies objects over a new connection, with `default` as the default namespace.
+pub async fn apply(
+    server: &Arc<ApiServer>,
+    who: Identity,
+    objects: &[Value],
+) -> Result<(), Status> {
+    let mut client = Grpc::new(server.clone(), who).objects;
+    client.apply(manifest("default", objects)).await.map(drop)
+}
+
+pub fn with_header<T>(header: &'static str, value: &str, message: T) -> tonic::Request<T> {
+    let (mut request, value) = (tonic::Request::new(message), value.parse().unwrap());
+    request.metadata_mut().insert(header, value);
+    request
+}
+
+fn reply<T>(answer: Result<tonic::Response<T>, Status>) -> Reply<T> {
+    Ok(answer.map_err(|status| failure(&status))?.into_inner())
+}
+
+pub fn value(object: &wire::Object) -> Value {
     serde_json::from_slice(&object.json).unwrap()
 }
 
-fn written(answer: Result<tonic::Response<wire::WriteResponse>, Status>) -> Result<Value, Failure> {
-    let answer = answer.map_err(|status| failure(&status))?.into_inner();
-    Ok(answer.object.map_or(Value::Null, |object| value(&object)))
+fn written(answer: Result<tonic::Response<wire::WriteResponse>, Status>) -> Reply {
+    Ok(reply(answer)?.object.as_ref().map_or(Value::Null, value))
 }
 
 fn bytes(value: &Value) -> bytes::Bytes {
@@ -82,53 +124,39 @@ impl Front for Grpc {
         &self,
         collection: &Collection,
         name: &str,
-        part: &str,
         body: &Value,
         dry_run: bool,
-    ) -> Result<Value, Failure> {
+    ) -> Reply {
         let options = Some(wire::WriteOptions {
             dry_run,
             ..Default::default()
         });
         let request = wire::CreateRequest {
-            target: target(collection, name, part),
+            target: target(collection, name),
             json: bytes(body),
             options,
         };
         written(self.objects.clone().create(request).await)
     }
 
-    async fn get(&self, collection: &Collection, name: &str, part: &str) -> Result<Value, Failure> {
+    async fn get(&self, collection: &Collection, name: &str) -> Reply {
         let request = wire::GetRequest {
-            target: target(collection, name, part),
+            target: target(collection, name),
             at_revision: 0,
         };
-        let object = self
-            .objects
-            .clone()
-            .get(request)
-            .await
-            .map_err(|status| failure(&status))?
-            .into_inner();
-        Ok(value(&object))
+        Ok(value(&reply(self.objects.clone().get(request).await)?))
     }
 
-    async fn list(&self, collection: &Collection, query: &Query) -> Result<Shown, Failure> {
+    async fn list(&self, collection: &Collection, query: &Query) -> Reply<Shown> {
         let request = wire::ListRequest {
-            target: target(collection, "", ""),
+            target: target(collection, ""),
             label_selector: query.labels.into(),
             field_selector: query.fields.into(),
             limit: query.limit,
             continue_token: query.token.clone(),
             at_revision: query.at,
         };
-        let list = self
-            .objects
-            .clone()
-            .list(request)
-            .await
-            .map_err(|status| failure(&status))?
-            .into_inner();
+        let list = reply(self.objects.clone().list(request).await)?;
         Ok(Shown {
             items: list.items.iter().map(value).collect(),
             revision: list.revision,
@@ -137,28 +165,16 @@ impl Front for Grpc {
         })
     }
 
-    async fn update(
-        &self,
-        collection: &Collection,
-        name: &str,
-        part: &str,
-        body: &Value,
-    ) -> Result<Value, Failure> {
+    async fn update(&self, collection: &Collection, name: &str, body: &Value) -> Reply {
         let request = wire::UpdateRequest {
-            target: target(collection, name, part),
+            target: target(collection, name),
             json: bytes(body),
             options: None,
         };
         written(self.objects.clone().update(request).await)
     }
 
-    async fn patch(
-        &self,
-        collection: &Collection,
-        name: &str,
-        part: &str,
-        change: &Change,
-    ) -> Result<Value, Failure> {
+    async fn patch(&self, collection: &Collection, name: &str, change: &Change) -> Reply {
         use wire::patch_request::Type;
         let (how, body) = match change {
             Change::Json(body) => (Type::Json, body),
@@ -166,7 +182,7 @@ impl Front for Grpc {
             Change::Strategic(body) => (Type::Strategic, body),
         };
         let request = wire::PatchRequest {
-            target: target(collection, name, part),
+            target: target(collection, name),
             r#type: how.into(),
             patch: bytes(body),
             options: None,
@@ -174,15 +190,10 @@ impl Front for Grpc {
         written(self.objects.clone().patch(request).await)
     }
 
-    async fn delete(
-        &self,
-        collection: &Collection,
-        name: &str,
-        options: &Value,
-    ) -> Result<(), Failure> {
+    async fn delete(&self, collection: &Collection, name: &str, options: &Value) -> Reply<()> {
         let text = |value: &Value| value.as_str().unwrap_or("").to_owned();
         let request = wire::DeleteRequest {
-            target: target(collection, name, ""),
+            target: target(collection, name),
             grace_period_seconds: options["gracePeriodSeconds"].as_i64(),
             propagation_policy: text(&options["propagationPolicy"]),
             uid: text(&options["preconditions"]["uid"]),
@@ -192,32 +203,22 @@ impl Front for Grpc {
             dry_run: !options["dryRun"].is_null(),
             ..Default::default()
         };
-        self.objects
-            .clone()
-            .delete(request)
-            .await
-            .map(|_| ())
-            .map_err(|status| failure(&status))
+        reply(self.objects.clone().delete(request).await).map(drop)
     }
 
-    async fn delete_all(&self, collection: &Collection, labels: &str) -> Result<usize, Failure> {
+    async fn delete_all(&self, collection: &Collection, labels: &str) -> Reply<usize> {
         let request = wire::DeleteRequest {
-            target: target(collection, "", ""),
+            target: target(collection, ""),
             label_selector: labels.into(),
             ..Default::default()
         };
-        let answer = self
-            .objects
-            .clone()
-            .delete(request)
-            .await
-            .map_err(|status| failure(&status))?;
-        Ok(answer.into_inner().objects.len())
+        let answer = reply(self.objects.clone().delete(request).await)?;
+        Ok(answer.objects.len())
     }
 
     async fn watch(&self, collection: &Collection, query: &Query, from: u64) -> Watching {
         let request = wire::WatchRequest {
-            target: target(collection, "", ""),
+            target: target(collection, ""),
             label_selector: query.labels.into(),
             field_selector: query.fields.into(),
             from_revision: from,

@@ -1,14 +1,21 @@
 //! A client that calls the REST front in process.
 
-use super::front::{Change, Collection, Failure, Front, Query, Seen, Shown, Watching};
+use super::front::{Change, Collection, Failure, Front, Query, Reply, Seen, Shown, Watching};
+use super::stage::version;
 use axum::body::Body;
 use futures::StreamExt as _;
 use http::{HeaderMap, Method, Request};
 use http_body_util::BodyExt as _;
+use pontoon_apiserver::serve::Service;
 use pontoon_apiserver::{ApiServer, rest};
 use pontoon_identity::Identity;
 use serde_json::{Value, json};
 use std::sync::Arc;
+
+pub const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+pub const PODS: &str = "/api/v1/namespaces/default/pods";
+pub const JSON: &str = "application/json";
+pub const MERGE: &str = "application/merge-patch+json";
 
 pub struct Rest {
     server: Arc<ApiServer>,
@@ -25,6 +32,11 @@ pub struct Answer {
 impl Answer {
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or_else(|error| panic!("{error}: {}", self.text))
+    }
+
+    /// A text at the top of the JSON, such as the `reason` of a Status.
+    pub fn field(&self, name: &str) -> String {
+        self.json()[name].as_str().unwrap_or_default().to_owned()
     }
 
     pub fn headers(&self, name: &str) -> Vec<&str> {
@@ -66,14 +78,8 @@ impl Rest {
         headers: &[(&str, &str)],
         body: impl AsRef<[u8]>,
     ) -> http::Response<Body> {
-        let mut request = Request::builder().method(method).uri(path);
-        for (name, value) in headers {
-            request = request.header(*name, *value);
-        }
-        let mut request = request.body(Body::from(body.as_ref().to_vec())).unwrap();
-        if let Some(identity) = &self.identity {
-            request.extensions_mut().insert(identity.clone());
-        }
+        let body = Body::from(body.as_ref().to_vec());
+        let request = request(self.identity.clone(), method, path, headers, body);
         rest::handle(self.server.clone(), request).await
     }
 
@@ -103,34 +109,27 @@ impl Rest {
             .await
     }
 
+    /// A PATCH is a merge patch.
+    pub async fn send_json(&self, method: Method, path: &str, body: &str) -> Answer {
+        let headers = [("content-type", media_of(&method))];
+        self.send(method, path, &headers, body).await
+    }
+
     pub async fn post(&self, path: &str, body: &Value) -> Answer {
-        self.send(
-            Method::POST,
-            path,
-            &[("content-type", "application/json")],
-            body.to_string(),
-        )
-        .await
+        self.send_json(Method::POST, path, &body.to_string()).await
     }
 
     pub async fn put(&self, path: &str, body: &Value) -> Answer {
-        self.send(
-            Method::PUT,
-            path,
-            &[("content-type", "application/json")],
-            body.to_string(),
-        )
-        .await
+        self.send_json(Method::PUT, path, &body.to_string()).await
+    }
+
+    pub async fn merge(&self, path: &str, body: &Value) -> Answer {
+        self.patch(path, MERGE, body).await
     }
 
     pub async fn patch(&self, path: &str, media: &str, body: &Value) -> Answer {
-        self.send(
-            Method::PATCH,
-            path,
-            &[("content-type", media)],
-            &body.to_string(),
-        )
-        .await
+        let (headers, body) = ([("content-type", media)], body.to_string());
+        self.send(Method::PATCH, path, &headers, body).await
     }
 
     pub async fn delete(&self, path: &str) -> Answer {
@@ -139,7 +138,7 @@ impl Rest {
 }
 
 impl Answer {
-    fn result(self) -> Result<Value, Failure> {
+    fn result(self) -> Reply {
         if self.code < 300 {
             return Ok(self.json());
         }
@@ -149,16 +148,55 @@ impl Answer {
     }
 }
 
+/// A request with its caller's identity, as the acceptor hands it on.
+pub fn request(
+    who: Option<Identity>,
+    method: Method,
+    path: &str,
+    headers: &[(&str, &str)],
+    body: Body,
+) -> Request<Body> {
+    let mut request = Request::builder().method(method).uri(path);
+    for (name, value) in headers {
+        request = request.header(*name, *value);
+    }
+    if let Some(identity) = who {
+        request = request.extension(identity);
+    }
+    request.body(body).unwrap()
+}
+
+/// Sends a request such as `GET /api` by way of the audit log and the history. It must succeed.
+pub async fn through_service(
+    server: &Arc<ApiServer>,
+    who: Identity,
+    headers: &[(&str, &str)],
+    line: &str,
+    body: Value,
+) {
+    let (method, path) = line.split_once(' ').unwrap();
+    let method = method.parse().unwrap();
+    let headers = [&[("content-type", media_of(&method))], headers].concat();
+    let request = request(Some(who), method, path, &headers, body.to_string().into());
+    let status = Service::new(server.clone()).answer(request).await.status();
+    assert!(status.is_success(), "{line}: {status}");
+}
+
+fn media_of(method: &Method) -> &'static str {
+    if method == Method::PATCH { MERGE } else { JSON }
+}
+
 fn escape(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
+fn selectors(query: &Query) -> String {
+    let (labels, fields) = (escape(query.labels), escape(query.fields));
+    format!("labelSelector={labels}&fieldSelector={fields}")
+}
+
 fn parameters(query: &Query) -> String {
-    let mut text = format!(
-        "labelSelector={}&fieldSelector={}",
-        escape(query.labels),
-        escape(query.fields)
-    );
+    let mut text = selectors(query);
     if query.limit > 0 {
         text += &format!("&limit={}", query.limit);
     }
@@ -171,23 +209,17 @@ fn parameters(query: &Query) -> String {
     text
 }
 
-fn path(collection: &Collection, name: &str, part: &str) -> String {
-    let root = if collection.group.is_empty() {
-        format!("/api/{}", collection.version)
-    } else {
-        format!("/apis/{}/{}", collection.group, collection.version)
+fn path(collection: &Collection, name: &str) -> String {
+    let mut path = match collection.group {
+        "" => "/api/v1".to_owned(),
+        group => format!("/apis/{group}/v1"),
     };
-    let within = if collection.namespace.is_empty() {
-        String::new()
-    } else {
-        format!("/namespaces/{}", collection.namespace)
-    };
-    let mut path = format!("{root}{within}/{}", collection.resource);
-    for segment in [name, part]
-        .into_iter()
-        .filter(|segment| !segment.is_empty())
-    {
-        path = format!("{path}/{segment}");
+    if !collection.namespace.is_empty() {
+        path += &format!("/namespaces/{}", collection.namespace);
+    }
+    path += &format!("/{}", collection.resource);
+    if !name.is_empty() {
+        path += &format!("/{name}");
     }
     path
 }
@@ -198,42 +230,24 @@ impl Front for Rest {
         &self,
         collection: &Collection,
         name: &str,
-        part: &str,
         body: &Value,
         dry_run: bool,
-    ) -> Result<Value, Failure> {
+    ) -> Reply {
         let dry = if dry_run { "&dryRun=All" } else { "" };
-        self.post(
-            &format!(
-                "{}?fieldValidation=Strict{dry}",
-                path(collection, name, part)
-            ),
-            body,
-        )
-        .await
-        .result()
+        let path = format!("{}?fieldValidation=Strict{dry}", path(collection, name));
+        self.post(&path, body).await.result()
     }
 
-    async fn get(&self, collection: &Collection, name: &str, part: &str) -> Result<Value, Failure> {
-        Rest::get(self, &path(collection, name, part))
-            .await
-            .result()
+    async fn get(&self, collection: &Collection, name: &str) -> Reply {
+        Rest::get(self, &path(collection, name)).await.result()
     }
 
-    async fn list(&self, collection: &Collection, query: &Query) -> Result<Shown, Failure> {
-        let list = Rest::get(
-            self,
-            &format!("{}?{}", path(collection, "", ""), parameters(query)),
-        )
-        .await
-        .result()?;
+    async fn list(&self, collection: &Collection, query: &Query) -> Reply<Shown> {
+        let path = format!("{}?{}", path(collection, ""), parameters(query));
+        let list = Rest::get(self, &path).await.result()?;
         Ok(Shown {
             items: list["items"].as_array().unwrap().clone(),
-            revision: list["metadata"]["resourceVersion"]
-                .as_str()
-                .unwrap()
-                .parse()
-                .unwrap(),
+            revision: version(&list),
             token: list["metadata"]["continue"]
                 .as_str()
                 .unwrap_or("")
@@ -242,57 +256,29 @@ impl Front for Rest {
         })
     }
 
-    async fn update(
-        &self,
-        collection: &Collection,
-        name: &str,
-        part: &str,
-        body: &Value,
-    ) -> Result<Value, Failure> {
-        self.put(&path(collection, name, part), body).await.result()
+    async fn update(&self, collection: &Collection, name: &str, body: &Value) -> Reply {
+        self.put(&path(collection, name), body).await.result()
     }
 
-    async fn patch(
-        &self,
-        collection: &Collection,
-        name: &str,
-        part: &str,
-        change: &Change,
-    ) -> Result<Value, Failure> {
+    async fn patch(&self, collection: &Collection, name: &str, change: &Change) -> Reply {
         let (media, body) = match change {
             Change::Json(body) => ("application/json-patch+json", body),
-            Change::Merge(body) => ("application/merge-patch+json", body),
+            Change::Merge(body) => (MERGE, body),
             Change::Strategic(body) => ("application/strategic-merge-patch+json", body),
         };
-        Rest::patch(self, &path(collection, name, part), media, body)
+        Rest::patch(self, &path(collection, name), media, body)
             .await
             .result()
     }
 
-    async fn delete(
-        &self,
-        collection: &Collection,
-        name: &str,
-        options: &Value,
-    ) -> Result<(), Failure> {
-        let headers = [("content-type", "application/json")];
-        self.send(
-            Method::DELETE,
-            &path(collection, name, ""),
-            &headers,
-            &options.to_string(),
-        )
-        .await
-        .result()
-        .map(|_| ())
+    async fn delete(&self, collection: &Collection, name: &str, options: &Value) -> Reply<()> {
+        let (path, options) = (path(collection, name), options.to_string());
+        let answer = self.send_json(Method::DELETE, &path, &options).await;
+        answer.result().map(drop)
     }
 
-    async fn delete_all(&self, collection: &Collection, labels: &str) -> Result<usize, Failure> {
-        let path = format!(
-            "{}?labelSelector={}",
-            path(collection, "", ""),
-            escape(labels)
-        );
+    async fn delete_all(&self, collection: &Collection, labels: &str) -> Reply<usize> {
+        let path = format!("{}?labelSelector={}", path(collection, ""), escape(labels));
         let list = Rest::delete(self, &path).await.result()?;
         Ok(list["items"].as_array().unwrap().len())
     }
@@ -304,12 +290,8 @@ impl Front for Rest {
         } else {
             format!("resourceVersion={from}")
         };
-        let query = format!(
-            "labelSelector={}&fieldSelector={}",
-            escape(query.labels),
-            escape(query.fields)
-        );
-        let path = format!("{}?watch=1&{start}&{query}", path(collection, "", ""));
+        let query = selectors(query);
+        let path = format!("{}?watch=1&{start}&{query}", path(collection, ""));
         let response = self.open(Method::GET, &path, &[], "").await;
         let ok = response.status().is_success();
         let mut body = response.into_body().into_data_stream();
@@ -326,7 +308,7 @@ impl Front for Rest {
                         yield Err(Failure { status: object });
                         continue;
                     }
-                    let revision = object["metadata"]["resourceVersion"].as_str().unwrap().parse().unwrap();
+                    let revision = version(&object);
                     yield Ok(Seen { kind, object, revision });
                 }
             }

@@ -1,19 +1,29 @@
 //! What behaviours stand on: a front and the store behind it, and objects to use.
 
 use super::front::{Collection, Front, Seen, Watching};
+use super::grpc::Grpc;
+use super::objects::Objects;
+use super::rest::Rest;
+use super::{admin, server_on};
 use futures::StreamExt as _;
-use pontoon_state::{Replica as _, Solo};
+use pontoon_apiserver::ApiServer;
+use pontoon_fixtures::Edit as _;
+use pontoon_identity::Identity;
+use pontoon_state::{Command, Replica as _, Solo};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// A front and the store behind it.
+/// A server, its store, and an administrator's clients.
 pub struct Stage {
-    pub front: Box<dyn Front>,
     pub store: Arc<Solo>,
+    pub server: Arc<ApiServer>,
+    pub rest: Rest,
+    /// What [`Stage::objects`] speak to.
+    front: Arc<dyn Front>,
 }
 
-pub fn maps() -> Collection {
-    Collection::core("configmaps", "default")
+pub fn namespace(name: &str) -> Value {
+    json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
 }
 
 pub fn map(name: &str) -> Value {
@@ -21,9 +31,7 @@ pub fn map(name: &str) -> Value {
 }
 
 pub fn labelled(name: &str, value: &str) -> Value {
-    let mut map = map(name);
-    map["metadata"]["labels"] = json!({"tier": value});
-    map
+    map(name).set("/metadata/labels/tier", value)
 }
 
 pub fn pod(name: &str) -> Value {
@@ -34,11 +42,8 @@ pub fn pod(name: &str) -> Value {
 }
 
 pub fn service(name: &str, spec: Value) -> Value {
-    let mut service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": {"ports": [{"port": 80}]}});
-    for (member, value) in spec.as_object().unwrap() {
-        service["spec"][member] = value.clone();
-    }
-    service
+    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": {"ports": [{"port": 80}]}});
+    service.with(json!({"spec": spec}))
 }
 
 pub fn deployment(name: &str) -> Value {
@@ -55,11 +60,51 @@ pub fn deployment(name: &str) -> Value {
 }
 
 impl Stage {
-    pub async fn made(&self, collection: &Collection, body: Value) -> Value {
-        self.front
-            .create(collection, "", "", &body, false)
-            .await
-            .unwrap_or_else(|error| panic!("{}", error.status))
+    /// Its objects are reached over gRPC.
+    pub async fn new() -> Self {
+        let store = Solo::new();
+        let server = server_on(store.clone()).await;
+        Self {
+            rest: Rest::new(server.clone(), admin()),
+            front: Arc::new(Grpc::new(server.clone(), admin())),
+            store,
+            server,
+        }
+    }
+
+    pub async fn over_rest() -> Self {
+        let mut stage = Self::new().await;
+        stage.front = Arc::new(stage.rest_as(admin()));
+        stage
+    }
+
+    pub fn rest_as(&self, who: Identity) -> Rest {
+        Rest::new(self.server.clone(), who)
+    }
+
+    pub fn objects(&self, resource: &'static str, namespace: &str) -> Objects {
+        Objects {
+            front: self.front.clone(),
+            collection: Collection::new(resource, namespace),
+        }
+    }
+
+    pub fn maps(&self) -> Objects {
+        self.objects("configmaps", "default")
+    }
+
+    pub fn pods(&self) -> Objects {
+        self.objects("pods", "default")
+    }
+
+    pub fn nodes(&self) -> Objects {
+        self.objects("nodes", "")
+    }
+
+    /// Forgets all revisions but the newest.
+    pub async fn compact(&self) {
+        let compact = Command::Compact(self.store.view().revision());
+        self.store.submit(compact).await.unwrap();
     }
 
     pub fn revision(&self) -> u64 {

@@ -17,13 +17,8 @@ impl Stage {
         stage
     }
 
-    async fn delete(&self, path: &str) -> u64 {
-        self.send(&admin(), &[], &format!("DELETE {path}"), json!({}))
-            .await
-    }
-
     fn uid(&self, resource: &str, name: &str) -> Value {
-        self.stored(resource, "shop", name).unwrap()["metadata"]["uid"].take()
+        self.object([resource, "shop", name])["metadata"]["uid"].take()
     }
 }
 
@@ -41,26 +36,20 @@ async fn a_service_gets_port_80_back_only_if_it_had_it() {
             format!("{SHOP}/services/{name}"),
         );
         stage.send(&who, &[], &post, balancer(name, 80)).await;
-        stage
-            .send(
-                &robot(),
-                &[],
-                &format!("PATCH {path}"),
-                balancer(name, 8081),
-            )
-            .await;
+        let (patch, moved) = (format!("PATCH {path}"), balancer(name, 8081));
+        stage.send(&robot(), &[], &patch, moved).await;
         stage.undo(0).await;
-        assert_eq!(stage.is_refused_its_port(name).await, is_refused);
+        assert_eq!(stage.is_refused_its_port(name), is_refused);
 
         // A team with a right to the status can write the first form.
         let mut entry = json!({"ports": [{"port": 80, "protocol": "TCP"}]});
         entry[if is_refused { "hostname" } else { "ip" }] = "192.0.2.1".into();
         let serve = |it: &mut Value| it["status"] = json!({"loadBalancer": {"ingress": [entry]}});
-        stage.control(["services", "shop", name], serve).await;
+        stage.control(["services", "shop", name], serve);
         stage.delete(&path).await;
         stage.collect(|key| key.name.starts_with("excuse/")).await;
         stage.undo(0).await;
-        assert_eq!(stage.is_refused_its_port(name).await, is_refused);
+        assert_eq!(stage.is_refused_its_port(name), is_refused);
     }
 }
 
@@ -89,13 +78,11 @@ async fn a_claim_gets_the_volume_that_it_had_and_none_that_it_only_named() {
         });
         stage.apply(&[volume]).await;
         let release = |it: &mut Value| it["status"]["phase"] = "Released".into();
-        stage
-            .control(["persistentvolumes", "", name], release)
-            .await;
+        stage.control(["persistentvolumes", "", name], release);
     }
     let undone = stage.undo(stage.remove_shop().await).await;
     for (name, _) in cases {
-        let volume = stage.stored("persistentvolumes", "", name).unwrap();
+        let volume = stage.object(["persistentvolumes", "", name]);
         let is_reserved = volume["spec"]["claimRef"]["uid"] == stage.uid(CLAIMS, name);
         assert_eq!(is_reserved, name == "own");
         assert_eq!(said(&undone, name).contains("comes back"), is_reserved);
@@ -139,23 +126,19 @@ async fn with_database() -> Stage {
         it["status"]["acceptedNames"] = it["spec"]["names"].clone();
         it["status"]["conditions"] = json!([{"type": "Established", "status": "True"}]);
     };
-    stage
-        .control(
-            [pontoon_custom::definitions::RESOURCE, "", DATABASES],
-            establish,
-        )
-        .await;
+    let definitions = pontoon_custom::definitions::RESOURCE;
+    stage.control([definitions, "", DATABASES], establish);
     for (dependent, owner) in [(CLAIMS, DATABASES), (DATABASES, CLAIMS)] {
-        let owner = stage.stored(owner, "shop", "db").unwrap();
+        let owner = stage.object([owner, "shop", "db"]);
         let owners = json!([{"apiVersion": owner["apiVersion"], "kind": owner["kind"], "name": "db", "uid": owner["metadata"]["uid"]}]);
         let adopt = |it: &mut Value| it["metadata"]["ownerReferences"] = owners;
-        stage.control([dependent, "shop", "db"], adopt).await;
+        stage.control([dependent, "shop", "db"], adopt);
     }
     let operate = |it: &mut Value| {
         it["metadata"]["generation"] = 2.into();
         it["status"] = json!({"primary": "db-2", "observedGeneration": 1});
     };
-    stage.control([DATABASES, "shop", "db"], operate).await;
+    stage.control([DATABASES, "shop", "db"], operate);
     stage
 }
 
@@ -169,13 +152,13 @@ async fn owners_come_back_in_any_order_and_a_status_with_the_right_to_write_it()
         stage.collect(|key| &*key.name == "db").await;
         stage.undo_as(who, 0).await.unwrap();
         for (dependent, owner) in [(CLAIMS, DATABASES), (DATABASES, CLAIMS)] {
-            let dependent = stage.stored(dependent, "shop", "db").unwrap();
+            let dependent = stage.object([dependent, "shop", "db"]);
             assert_eq!(
                 dependent["metadata"]["ownerReferences"][0]["uid"],
                 stage.uid(owner, "db")
             );
         }
-        let database = stage.stored(DATABASES, "shop", "db").unwrap();
+        let database = stage.object([DATABASES, "shop", "db"]);
         assert_eq!(database["status"]["primary"], primary);
         assert_eq!(database["metadata"]["generation"], generation);
     }

@@ -1,91 +1,58 @@
 //! Objects from creation to change: names, namespaces, dry runs.
 
-use crate::suite::front::{Change, Collection};
-use crate::suite::stage::{Stage, map, maps, version};
+use crate::suite::front::{Change, code};
+use crate::suite::stage::{Stage, map, namespace, version};
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 pub async fn an_object_lives_from_create_to_delete(stage: Stage) {
-    let created = stage.made(&maps(), map("x")).await;
+    let maps = stage.maps();
+    let created = maps.made(map("x")).await;
     assert!(!created["metadata"]["uid"].as_str().unwrap().is_empty());
     assert_eq!(created["metadata"]["namespace"], "default");
-    assert_eq!(stage.front.get(&maps(), "x", "").await.unwrap(), created);
-    let again = stage
-        .front
-        .create(&maps(), "", "", &map("x"), false)
-        .await
-        .unwrap_err();
+    assert_eq!(maps.stored("x").await, created);
+    let again = maps.create(&map("x")).await.unwrap_err();
     assert_eq!(
         (again.code(), again.reason(), again.message()),
         (409, "AlreadyExists", "configmaps \"x\" already exists")
     );
     let mut changed = created.clone();
     changed["data"]["k"] = json!("w");
-    let updated = stage
-        .front
-        .update(&maps(), "x", "", &changed)
-        .await
-        .unwrap();
+    let updated = maps.update("x", &changed).await.unwrap();
     assert!(version(&updated) > version(&created));
-    let stale = stage
-        .front
-        .update(&maps(), "x", "", &changed)
-        .await
-        .unwrap_err();
+    let stale = maps.update("x", &changed).await.unwrap_err();
     assert_eq!((stale.code(), stale.reason()), (409, "Conflict"));
     assert!(
         stale
             .message()
             .ends_with("please apply your changes to the latest version and try again")
     );
-    stage.front.delete(&maps(), "x", &json!({})).await.unwrap();
-    let gone = stage.front.get(&maps(), "x", "").await.unwrap_err();
+    maps.delete("x").await.unwrap();
+    let gone = maps.get("x").await.unwrap_err();
     assert_eq!(
         (gone.code(), gone.message()),
         (404, "configmaps \"x\" not found")
     );
-    assert_eq!(
-        stage
-            .front
-            .delete(&maps(), "x", &json!({}))
-            .await
-            .unwrap_err()
-            .code(),
-        404
-    );
+    assert_eq!(code(maps.delete("x").await), 404);
 }
 
 pub async fn an_update_that_changes_nothing_keeps_the_revision(stage: Stage) {
-    let created = stage.made(&maps(), map("x")).await;
-    let updated = stage
-        .front
-        .update(&maps(), "x", "", &created)
-        .await
-        .unwrap();
+    let maps = stage.maps();
+    let created = maps.made(map("x")).await;
+    let updated = maps.update("x", &created).await.unwrap();
     assert_eq!(updated, created);
-    let mut blind = created.clone();
-    blind["metadata"]
-        .as_object_mut()
-        .unwrap()
-        .remove("resourceVersion");
-    assert_eq!(
-        stage.front.update(&maps(), "x", "", &blind).await.unwrap(),
-        created
-    );
+    let no_version = json!({"metadata": {"resourceVersion": null}});
+    let blind = created.clone().with(no_version);
+    assert_eq!(maps.update("x", &blind).await.unwrap(), created);
     let same = Change::Merge(json!({"data": {"k": "v"}}));
-    assert_eq!(
-        stage.front.patch(&maps(), "x", "", &same).await.unwrap(),
-        created
-    );
+    assert_eq!(maps.patch("x", &same).await.unwrap(), created);
     assert_eq!(stage.revision(), version(&created));
 }
 
 pub async fn an_update_never_renames(stage: Stage) {
-    stage.made(&maps(), map("x")).await;
-    let renamed = stage
-        .front
-        .update(&maps(), "x", "", &map("y"))
-        .await
-        .unwrap_err();
+    let maps = stage.maps();
+    maps.made(map("x")).await;
+    let renamed = maps.update("x", &map("y")).await.unwrap_err();
     assert_eq!(renamed.code(), 400);
     assert_eq!(
         renamed.message(),
@@ -93,28 +60,11 @@ pub async fn an_update_never_renames(stage: Stage) {
     );
     let mut other = map("x");
     other["metadata"]["uid"] = json!("not-it");
-    assert_eq!(
-        stage
-            .front
-            .update(&maps(), "x", "", &other)
-            .await
-            .unwrap_err()
-            .code(),
-        409
-    );
-    let leases = Collection {
-        group: "coordination.k8s.io",
-        version: "v1",
-        resource: "leases",
-        namespace: "default".into(),
-    };
+    assert_eq!(code(maps.update("x", &other).await), 409);
+    let leases = stage.objects("leases.coordination.k8s.io", "default");
     let lease = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "l"}, "spec": {}});
-    stage.made(&leases, lease.clone()).await;
-    let blind = stage
-        .front
-        .update(&leases, "l", "", &lease)
-        .await
-        .unwrap_err();
+    leases.made(lease.clone()).await;
+    let blind = leases.update("l", &lease).await.unwrap_err();
     assert_eq!(blind.code(), 422);
     assert_eq!(
         blind.message(),
@@ -123,52 +73,40 @@ pub async fn an_update_never_renames(stage: Stage) {
 }
 
 pub async fn an_update_creates_only_objects_of_a_few_kinds(stage: Stage) {
-    let leases = Collection {
-        group: "coordination.k8s.io",
-        version: "v1",
-        resource: "leases",
-        namespace: "default".into(),
-    };
+    let maps = stage.maps();
+    let leases = stage.objects("leases.coordination.k8s.io", "default");
     let lease =
         json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "l"}});
-    let made = stage
-        .front
-        .update(&leases, "l", "", &lease)
-        .await
-        .unwrap_or_else(|error| panic!("{}", error.status));
-    assert_eq!(stage.front.get(&leases, "l", "").await.unwrap(), made);
-    stage.front.delete(&leases, "l", &json!({})).await.unwrap();
-    let classes = Collection {
-        group: "node.k8s.io",
-        version: "v1",
-        resource: "runtimeclasses",
-        namespace: String::new(),
-    };
+    let made = leases.update("l", &lease).await.unwrap();
+    assert_eq!(leases.stored("l").await, made);
+    leases.delete("l").await.unwrap();
+    let classes = stage.objects("runtimeclasses.node.k8s.io", "");
     let class = json!({"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "c"}, "handler": "process"});
-    stage.front.update(&classes, "c", "", &class).await.unwrap();
+    classes.update("c", &class).await.unwrap();
     // Who had seen it learns that it is gone.
-    let late = stage.front.update(&leases, "l", "", &made).await;
+    let late = leases.update("l", &made).await;
     assert_eq!(late.unwrap_err().code(), 404);
-    let missing = stage.front.update(&maps(), "x", "", &map("x")).await;
+    let missing = maps.update("x", &map("x")).await;
     assert_eq!(missing.unwrap_err().code(), 404);
 }
 
 pub async fn an_update_of_a_service_account_needs_no_version(stage: Stage) {
-    let accounts = Collection::core("serviceaccounts", "default");
+    let accounts = stage.objects("serviceaccounts", "default");
     let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "a"}});
-    stage.made(&accounts, account.clone()).await;
+    accounts.made(account.clone()).await;
     let mut labelled = account;
     labelled["metadata"]["labels"] = json!({"a": "b"});
-    let updated = stage.front.update(&accounts, "a", "", &labelled).await;
+    let updated = accounts.update("a", &labelled).await;
     assert_eq!(updated.unwrap()["metadata"]["labels"], json!({"a": "b"}));
 }
 
 pub async fn a_patch_moves_no_identity_and_no_time(stage: Stage) {
-    let made = stage.made(&maps(), map("x")).await;
+    let maps = stage.maps();
+    let made = maps.made(map("x")).await;
     let patch = |metadata: Value| Change::Merge(json!({"metadata": metadata}));
     for time in [Value::Null, json!("2001-01-01T00:00:00Z")] {
         let change = patch(json!({"creationTimestamp": time}));
-        let patched = stage.front.patch(&maps(), "x", "", &change).await.unwrap();
+        let patched = maps.patch("x", &change).await.unwrap();
         assert_eq!(patched, made);
     }
     for (field, value) in [
@@ -176,11 +114,7 @@ pub async fn a_patch_moves_no_identity_and_no_time(stage: Stage) {
         ("deletionTimestamp", "2001-01-01T00:00:00Z"),
     ] {
         let change = patch(json!({field: value}));
-        let refused = stage
-            .front
-            .patch(&maps(), "x", "", &change)
-            .await
-            .unwrap_err();
+        let refused = maps.patch("x", &change).await.unwrap_err();
         let cause = &refused.status["details"]["causes"][0]["field"];
         assert_eq!(
             (refused.code(), cause),
@@ -190,12 +124,10 @@ pub async fn a_patch_moves_no_identity_and_no_time(stage: Stage) {
 }
 
 pub async fn names_are_generated(stage: Stage) {
+    let maps = stage.maps();
     let mut body = map("x");
     body["metadata"] = json!({"generateName": "job-"});
-    let (one, other) = (
-        stage.made(&maps(), body.clone()).await,
-        stage.made(&maps(), body).await,
-    );
+    let (one, other) = (maps.made(body.clone()).await, maps.made(body).await);
     let name = |object: &Value| object["metadata"]["name"].as_str().unwrap().to_owned();
     assert!(
         name(&one).starts_with("job-") && name(&one).len() == 9,
@@ -205,110 +137,48 @@ pub async fn names_are_generated(stage: Stage) {
 }
 
 pub async fn nothing_is_created_in_a_namespace_that_is_missing_or_going(stage: Stage) {
-    let nowhere = Collection::core("configmaps", "nowhere");
-    let missing = stage
-        .front
-        .create(&nowhere, "", "", &map("x"), false)
-        .await
-        .unwrap_err();
+    let nowhere = stage.objects("configmaps", "nowhere");
+    let missing = nowhere.create(&map("x")).await.unwrap_err();
     assert_eq!(
         (missing.code(), missing.message()),
         (404, "namespaces \"nowhere\" not found")
     );
-    let namespaces = Collection::core("namespaces", "");
-    stage
-        .made(
-            &namespaces,
-            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "going"}}),
-        )
-        .await;
-    stage
-        .front
-        .delete(&namespaces, "going", &json!({}))
-        .await
-        .unwrap();
-    let going = stage.front.get(&namespaces, "going", "").await.unwrap();
+    let namespaces = stage.objects("namespaces", "");
+    namespaces.made(namespace("going")).await;
+    namespaces.delete("going").await.unwrap();
+    let going = namespaces.stored("going").await;
     assert_eq!(going["status"]["phase"], "Terminating");
-    let refused = stage
-        .front
-        .create(
-            &Collection::core("configmaps", "going"),
-            "",
-            "",
-            &map("x"),
-            false,
-        )
-        .await
-        .unwrap_err();
+    let inside = stage.objects("configmaps", "going");
+    let refused = inside.create(&map("x")).await.unwrap_err();
     assert_eq!((refused.code(), refused.reason()), (403, "Forbidden"));
     assert_eq!(
         refused.status["details"]["causes"][0]["reason"],
         "NamespaceTerminating"
     );
-    let immortal = stage
-        .front
-        .delete(&namespaces, "default", &json!({}))
-        .await
-        .unwrap_err();
+    let immortal = namespaces.delete("default").await.unwrap_err();
     assert_eq!((immortal.code(), immortal.reason()), (403, "Forbidden"));
     let mut empty = going;
     empty["spec"]["finalizers"] = json!([]);
-    stage
-        .front
-        .update(&namespaces, "going", "finalize", &empty)
-        .await
-        .unwrap();
-    assert_eq!(
-        stage
-            .front
-            .get(&namespaces, "going", "")
-            .await
-            .unwrap_err()
-            .code(),
-        404
-    );
+    namespaces.update("going/finalize", &empty).await.unwrap();
+    assert_eq!(code(namespaces.get("going").await), 404);
 }
 
 pub async fn a_dry_run_answers_and_stores_nothing(stage: Stage) {
+    let maps = stage.maps();
     let before = stage.revision();
-    let dry = stage
-        .front
-        .create(&maps(), "", "", &map("x"), true)
-        .await
-        .unwrap();
+    let dry = maps.create_dry_run(&map("x")).await.unwrap();
     assert_eq!(dry["metadata"]["name"], "x");
     assert_eq!(stage.revision(), before);
-    stage.made(&maps(), map("x")).await;
-    assert_eq!(
-        stage
-            .front
-            .create(&maps(), "", "", &map("x"), true)
-            .await
-            .unwrap_err()
-            .code(),
-        409
-    );
-    stage
-        .front
-        .delete(&maps(), "x", &json!({"dryRun": ["All"]}))
-        .await
-        .unwrap();
-    stage.front.get(&maps(), "x", "").await.unwrap();
+    maps.made(map("x")).await;
+    assert_eq!(code(maps.create_dry_run(&map("x")).await), 409);
+    let dry_run = json!({"dryRun": ["All"]});
+    maps.delete_with("x", &dry_run).await.unwrap();
+    maps.stored("x").await;
 }
 
 pub async fn what_is_not_served_is_404(stage: Stage) {
-    let nothing = Collection::core("widgets", "default");
-    assert_eq!(
-        stage.front.get(&nothing, "x", "").await.unwrap_err().code(),
-        404
-    );
-    assert_eq!(
-        stage
-            .front
-            .get(&maps(), "x", "status")
-            .await
-            .unwrap_err()
-            .code(),
-        404
-    );
+    let maps = stage.maps();
+    let nothing = stage.objects("widgets", "default");
+    assert_eq!(code(nothing.get("x").await), 404);
+    assert_eq!(code(maps.get("x/status").await), 404);
 }

@@ -1,15 +1,12 @@
 //! What admission makes of pods.
 
-use crate::suite::front::{Change, Collection};
+use crate::suite::front::Change;
 use crate::suite::stage::{Stage, pod};
 use serde_json::json;
 
-fn pods() -> Collection {
-    Collection::core("pods", "default")
-}
-
 pub async fn a_pod_is_given_what_kubernetes_admission_gives(stage: Stage) {
-    let made = stage.made(&pods(), pod("x")).await;
+    let pods = stage.pods();
+    let made = pods.made(pod("x")).await;
     let spec = &made["spec"];
     assert_eq!(spec["serviceAccountName"], "default");
     assert_eq!(spec["serviceAccount"], "default");
@@ -29,45 +26,43 @@ pub async fn a_pod_is_given_what_kubernetes_admission_gives(stage: Stage) {
     for member in ["priority", "preemptionPolicy", "tolerations"] {
         sent["spec"].as_object_mut().unwrap().remove(member);
     }
-    let replaced = stage.front.update(&pods(), "x", "", &sent).await.unwrap();
+    let replaced = pods.update("x", &sent).await.unwrap();
     assert_eq!(replaced["spec"], made["spec"]);
     let label = Change::Merge(json!({"metadata": {"labels": {"a": "b"}}}));
-    let patched = stage.front.patch(&pods(), "x", "", &label).await.unwrap();
+    let patched = pods.patch("x", &label).await.unwrap();
     assert_eq!(patched["spec"], made["spec"]);
 }
 
 pub async fn a_pod_needs_the_service_account_that_it_names(stage: Stage) {
+    let pods = stage.pods();
     let mut body = pod("x");
     body["spec"]["serviceAccountName"] = json!("robot");
-    let refused = stage.front.create(&pods(), "", "", &body, false).await;
-    let refused = refused.unwrap_err();
+    let refused = pods.create(&body).await.unwrap_err();
     assert_eq!(refused.code(), 403);
     assert_eq!(
         refused.message(),
         "pods \"x\" is forbidden: error looking up service account default/robot: serviceaccount \"robot\" not found"
     );
-    let accounts = Collection::core("serviceaccounts", "default");
+    let accounts = stage.objects("serviceaccounts", "default");
     let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "robot"}, "imagePullSecrets": [{"name": "s"}]});
-    stage.made(&accounts, account).await;
-    let made = stage.made(&pods(), body).await;
+    accounts.made(account).await;
+    let made = pods.made(body).await;
     assert_eq!(made["spec"]["imagePullSecrets"], json!([{"name": "s"}]));
 }
 
 pub async fn a_pods_classes_say_its_priority_and_overhead_or_refuse_it(stage: Stage) {
-    let classes = Collection {
-        group: "node.k8s.io",
-        ..Collection::core("runtimeclasses", "")
-    };
+    let pods = stage.pods();
+    let classes = stage.objects("runtimeclasses.node.k8s.io", "");
     let class = json!({
         "apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass", "metadata": {"name": "vm"}, "handler": "vm",
         "overhead": {"podFixed": {"memory": "64Mi"}},
         "scheduling": {"nodeSelector": {"vm": "yes"}, "tolerations": [{"key": "vm", "operator": "Exists"}]},
     });
-    stage.made(&classes, class).await;
+    classes.made(class).await;
     let mut body = pod("x");
     body["spec"]["runtimeClassName"] = json!("vm");
     body["spec"]["priorityClassName"] = json!("system-cluster-critical");
-    let made = stage.made(&pods(), body).await;
+    let made = pods.made(body).await;
     assert_eq!(made["spec"]["priority"], 2_000_000_000);
     assert_eq!(made["spec"]["overhead"], json!({"memory": "64Mi"}));
     assert_eq!(made["spec"]["nodeSelector"], json!({"vm": "yes"}));
@@ -93,12 +88,11 @@ pub async fn a_pods_classes_say_its_priority_and_overhead_or_refuse_it(stage: St
     ] {
         let mut body = pod("y");
         body["spec"][member] = value;
-        let refused = stage.front.create(&pods(), "", "", &body, false).await;
-        let refused = refused.unwrap_err();
+        let refused = pods.create(&body).await.unwrap_err();
         assert_eq!((refused.code(), refused.message()), (403, expected));
     }
     let mut body = pod("y");
     body["spec"]["overhead"] = json!({"cpu": "-1"});
-    let refused = stage.front.create(&pods(), "", "", &body, false).await;
+    let refused = pods.create(&body).await;
     assert_eq!(refused.unwrap_err().code(), 422);
 }

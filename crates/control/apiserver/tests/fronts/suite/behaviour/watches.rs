@@ -1,17 +1,15 @@
 //! Watches.
 
 use crate::suite::front::{Change, Query};
-use crate::suite::stage::{Stage, labelled, map, maps, next, version};
+use crate::suite::stage::{Stage, labelled, map, next, version};
 use serde_json::json;
 
 pub async fn a_watch_sees_every_change_in_order(stage: Stage) {
-    stage.made(&maps(), labelled("a", "web")).await;
-    stage.made(&maps(), map("other")).await;
-    let web = Query {
-        labels: "tier=web",
-        ..Query::default()
-    };
-    let mut watching = stage.front.watch(&maps(), &web, 0).await;
+    let maps = stage.maps();
+    maps.made(labelled("a", "web")).await;
+    maps.made(map("other")).await;
+    let web = Query::selecting("tier=web", "");
+    let mut watching = maps.watch(&web, 0).await;
     let first = next(&mut watching).await;
     assert_eq!(
         (first.kind.as_str(), &first.object["metadata"]["name"]),
@@ -20,39 +18,16 @@ pub async fn a_watch_sees_every_change_in_order(stage: Stage) {
     let mark = next(&mut watching).await;
     assert_eq!(mark.kind, "BOOKMARK");
     let start = mark.revision;
-    stage.made(&maps(), labelled("b", "web")).await;
-    stage.made(&maps(), labelled("c", "db")).await;
-    stage
-        .front
-        .patch(
-            &maps(),
-            "c",
-            "",
-            &Change::Merge(json!({"metadata": {"labels": {"tier": "web"}}})),
-        )
-        .await
-        .unwrap();
-    stage
-        .front
-        .patch(
-            &maps(),
-            "a",
-            "",
-            &Change::Merge(json!({"data": {"k": "w"}})),
-        )
-        .await
-        .unwrap();
-    stage
-        .front
-        .patch(
-            &maps(),
-            "b",
-            "",
-            &Change::Merge(json!({"metadata": {"labels": null}})),
-        )
-        .await
-        .unwrap();
-    stage.front.delete(&maps(), "a", &json!({})).await.unwrap();
+    maps.made(labelled("b", "web")).await;
+    maps.made(labelled("c", "db")).await;
+    for (name, patch) in [
+        ("c", json!({"metadata": {"labels": {"tier": "web"}}})),
+        ("a", json!({"data": {"k": "w"}})),
+        ("b", json!({"metadata": {"labels": null}})),
+    ] {
+        maps.patch(name, &Change::Merge(patch)).await.unwrap();
+    }
+    maps.delete("a").await.unwrap();
     let expected = [
         ("ADDED", "b"),
         ("ADDED", "c"),
@@ -60,7 +35,7 @@ pub async fn a_watch_sees_every_change_in_order(stage: Stage) {
         ("DELETED", "b"),
         ("DELETED", "a"),
     ];
-    let mut resumed = stage.front.watch(&maps(), &web, start).await;
+    let mut resumed = maps.watch(&web, start).await;
     for watching in [&mut watching, &mut resumed] {
         let mut last = start;
         for (kind, name) in expected {
