@@ -1,11 +1,12 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
 use pontoon_api::NodeName;
+use pontoon_fixtures::Store as _;
 use pontoon_identity::authority::node_request;
-use pontoon_identity::{JoinToken, Pin, Role};
+use pontoon_identity::{JoinToken, Pin, Role, Target};
 use pontoon_state::level::{self, LEVEL};
 use pontoon_state::records::{self, Token};
-use pontoon_state::{Key, Progress, Solo};
+use pontoon_state::{Progress, Solo};
 use pontoon_world::manual::{ManualClock, world};
 use std::time::Duration;
 
@@ -90,6 +91,22 @@ async fn office() -> Office {
 }
 
 impl Office {
+    fn put_node(&self, name: &str) {
+        let node =
+            serde_json::json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}});
+        self.replica.put(node);
+    }
+
+    async fn revoke(&self, target: Target) {
+        let wanted = Revoke {
+            target,
+            reason: String::new(),
+            expires: None,
+        };
+        let admin = pontoon_identity::users::administrator("root");
+        self.registrar.revoke(&wanted, &admin).await.unwrap();
+    }
+
     async fn token(&self, role: Role, node_name: &str) -> String {
         let wanted = Wanted {
             role,
@@ -208,14 +225,8 @@ async fn what_is_wrong_with_a_token_is_said() {
 async fn an_id_is_never_given_again() {
     let office = office().await;
     let token = office.token(Role::Server, "").await;
-    assert_eq!(
-        office
-            .server(&token, FIRST, "10.0.0.2")
-            .await
-            .unwrap()
-            .member,
-        2
-    );
+    let first = office.server(&token, FIRST, "10.0.0.2").await.unwrap();
+    assert_eq!(first.member, 2);
     office.registrar.dismiss(2, false).await.unwrap();
     let back = office.server(&token, FIRST, "10.0.0.2").await.unwrap_err();
     assert!(
@@ -223,14 +234,8 @@ async fn an_id_is_never_given_again() {
         "{back}"
     );
     let token = office.token(Role::Server, "").await;
-    assert_eq!(
-        office
-            .server(&token, SECOND, "10.0.0.2")
-            .await
-            .unwrap()
-            .member,
-        3
-    );
+    let second = office.server(&token, SECOND, "10.0.0.2").await.unwrap();
+    assert_eq!(second.member, 3);
 }
 
 #[tokio::test]
@@ -357,19 +362,7 @@ async fn an_agent_gets_a_certificate_for_the_node_that_its_token_allows() {
         "a token works only once"
     );
     // A name that is taken needs a token that says so.
-    let node =
-        serde_json::json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "edge-3"}});
-    let put = Transaction::default().put(
-        Key::new("nodes", "", "edge-3"),
-        pontoon_state::encode(&node).unwrap(),
-    );
-    office
-        .replica
-        .propose(put)
-        .await
-        .unwrap()
-        .committed()
-        .unwrap();
+    office.put_node("edge-3");
     let any = office.token(Role::Agent, "").await;
     let error = office.agent(&any, FIRST, "edge-3").await.unwrap_err();
     assert!(error.contains("there is a node edge-3 already"), "{error}");
@@ -510,10 +503,7 @@ async fn a_machine_that_is_replaced_has_no_way_back_to_its_name() {
     let office = office().await;
     let used = office.token(Role::Agent, "").await;
     let joined = office.agent(&used, FIRST, "n1").await.unwrap();
-    let node = serde_json::json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}});
-    let node = pontoon_state::encode(&node).unwrap();
-    let put = Transaction::default().put(Key::new("nodes", "", "n1"), node);
-    office.registrar.commit(put).await.unwrap().unwrap();
+    office.put_node("n1");
     office.clock.advance(Duration::from_secs(600));
     let renewed = office.renew(&joined).await.unwrap();
     assert!(!office.is_replaced(&joined) && !office.is_replaced(&renewed));
@@ -564,19 +554,12 @@ async fn a_join_also_replaces_a_machine_of_which_the_cluster_has_no_trace() {
             .unwrap()
             .is_empty()
     );
-    let forget = Transaction::default().delete(records::Revocation::key("node/n1"));
-    office.registrar.commit(forget).await.unwrap().unwrap();
+    office.replica.remove(records::Revocation::key("node/n1"));
     office.clock.advance(DAY);
     let token = office.token(Role::Agent, "").await;
     let second = office.agent(&token, SECOND, "n1").await.unwrap();
     assert!(office.is_replaced(&first) && !office.is_replaced(&second));
 
-    let revoke = Revoke {
-        target: pontoon_identity::Target::Node("n1".into()),
-        reason: String::new(),
-        expires: None,
-    };
-    let admin = pontoon_identity::users::administrator("root");
-    office.registrar.revoke(&revoke, &admin).await.unwrap();
+    office.revoke(Target::Node("n1".into())).await;
     assert!(office.renew(&second).await.is_err() && !office.is_replaced(&second));
 }

@@ -126,21 +126,17 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::alerts::tests::secret;
+    use pontoon_fixtures::Store as _;
     use pontoon_leader::internal::Runner;
     use pontoon_objects::internal::trial::Trial;
-    use pontoon_state::records::Record as _;
-    use pontoon_state::{Solo, Transaction};
+    use pontoon_state::Solo;
 
     #[tokio::test]
     async fn a_trial_sends_neither_alerts_nor_heartbeats() {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let (store, address) = (Solo::new(), listener.local_addr().unwrap());
-        let put = Transaction::default().put(
-            Trial::key(Trial::NAME),
-            Trial::default().encoded(Trial::NAME),
-        );
-        store.propose(put).await.unwrap();
+        store.put_record(Trial::NAME, &Trial::default());
         let mut task = AlertTask::new(Alerts {
             replica: Runner::new(store).current_term().unwrap(),
             world: pontoon_world::World::real(),

@@ -80,7 +80,8 @@ impl Strays {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use pontoon_state::{Key, Replica as _, Solo, Transaction, encode};
+    use pontoon_fixtures::Store as _;
+    use pontoon_state::{Key, Replica as _, Solo};
     use serde_json::json;
     use std::sync::Arc;
 
@@ -89,9 +90,7 @@ mod tests {
         let (store, mut strays) = (Solo::new(), Strays::default());
         for name in nodes.chars().map(String::from) {
             let status = json!({"addresses": [{"type": "InternalIP", "address": "192.0.2.1"}]});
-            let node = encode(&json!({"metadata": {"name": name}, "status": status})).unwrap();
-            let put = Transaction::default().put(Key::of::<Node>("", &name), node);
-            futures::executor::block_on(store.propose(put)).unwrap();
+            store.put_at(Key::of::<Node>("", &name), json!({"status": status}));
         }
         for name in names.chars().map(String::from) {
             let sighting = Sighting {

@@ -1,10 +1,10 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
 use crate::server_record;
+use pontoon_fixtures::{Store as _, object};
 use pontoon_identity::{KeySource, Keyring, Secret};
-use pontoon_state::{Key, Replica as _, Solo, Transaction, encode};
+use pontoon_state::{Replica as _, Solo};
 use pontoon_world::manual::{self, ManualClock};
-use serde_json::json;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
@@ -53,13 +53,8 @@ impl Server {
     }
 
     fn write(&self, name: &str) {
-        let secret =
-            json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "uid": name}});
-        let put = Transaction::default().put(
-            Key::new("secrets", "default", name),
-            encode(&secret).unwrap(),
-        );
-        futures::executor::block_on(self.store.propose(put)).unwrap();
+        let secret = object("v1", "Secret", &format!("default/{name}"));
+        self.store.put(secret);
     }
 
     /// Lets time pass and has the server look; gives how many backups it has then.

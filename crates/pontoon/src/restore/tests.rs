@@ -2,8 +2,8 @@
 use super::*;
 use crate::server_record::Found;
 use pontoon_archive::{Authority, Object, Writer};
-use pontoon_state::records::Record as _;
-use pontoon_state::{Solo, WatchEnd, encode, records};
+use pontoon_fixtures::Store as _;
+use pontoon_state::{Solo, WatchEnd, records};
 use serde_json::json;
 
 fn written(count: usize) -> Arc<View> {
@@ -16,13 +16,11 @@ fn written(count: usize) -> Arc<View> {
         level: 1,
         since: String::new(),
     };
-    let put = Transaction::default().put(Member::key("3"), member.encoded("3"));
-    futures::executor::block_on(solo.propose(put)).unwrap();
+    solo.put_record("3", &member);
     for n in 0..count {
         let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": format!("n{n}"), "uid": format!("u{n}")}});
         let key = Key::new("configmaps", "default", &format!("n{n}"));
-        let put = Transaction::default().put(key, encode(&object).unwrap());
-        futures::executor::block_on(solo.propose(put)).unwrap();
+        solo.put_at(key, object);
     }
     solo.view()
 }
@@ -279,9 +277,7 @@ fn entangled() -> Arc<View> {
         ("jobs.batch", "a", json!({"spec": {"template": {}}})),
     ] {
         object["metadata"] = json!({"name": "x", "uid": resource});
-        let put = Transaction::default()
-            .put(Key::new(resource, namespace, "x"), encode(&object).unwrap());
-        futures::executor::block_on(solo.propose(put)).unwrap();
+        solo.put_at(Key::new(resource, namespace, "x"), object);
     }
     solo.view()
 }

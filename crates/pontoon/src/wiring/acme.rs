@@ -236,9 +236,9 @@ impl Store for Leading {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use pontoon_fixtures::Store as _;
     use pontoon_objects::internal::trial::Trial;
-    use pontoon_state::records::Record as _;
-    use pontoon_state::{Solo, Transaction};
+    use pontoon_state::Solo;
 
     #[tokio::test]
     async fn a_trial_never_runs_the_driver() {
@@ -252,11 +252,7 @@ mod tests {
         let driver = Driver::new(Box::new(leading), World::real());
         let mut task = Acme { driver, replica };
         assert_ne!(task.step().await.unwrap(), Next::ON_CHANGE);
-        let put = Transaction::default().put(
-            Trial::key(Trial::NAME),
-            Trial::default().encoded(Trial::NAME),
-        );
-        store.propose(put).await.unwrap();
+        store.put_record(Trial::NAME, &Trial::default());
         assert_eq!(task.step().await.unwrap(), Next::ON_CHANGE);
     }
 }

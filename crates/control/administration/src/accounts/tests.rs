@@ -1,9 +1,9 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
 use jiff::Timestamp;
-use pontoon_state::{Solo, encode};
+use pontoon_fixtures::{Store as _, raise_level, typed};
+use pontoon_state::Solo;
 use pontoon_world::manual::{ManualClock, SeededEntropy};
-use serde_json::from_value;
 use std::time::Duration;
 
 struct Stage {
@@ -13,7 +13,7 @@ struct Stage {
 }
 
 impl Stage {
-    async fn new() -> Self {
+    fn new() -> Self {
         let clock = Arc::new(ManualClock::new(
             Timestamp::from_second(1_800_000_000).unwrap(),
         ));
@@ -24,32 +24,22 @@ impl Stage {
             solo,
             clock,
         };
-        stage.put("serviceaccounts", "robot", "a", json!({})).await;
+        stage.put("serviceaccounts", "robot", "a", json!({}));
         stage
     }
 
     /// Writes an object of the namespace `shop`.
-    async fn put(&self, resource: &str, name: &str, uid: &str, spec: Value) {
-        let object = json!({
-            "metadata": {"name": name, "namespace": "shop", "uid": uid}, "spec": spec,
-        });
-        let put =
-            Transaction::default().put(Key::new(resource, "shop", name), encode(&object).unwrap());
-        self.solo.propose(put).await.unwrap().committed().unwrap();
+    fn put(&self, resource: &str, name: &str, uid: &str, spec: Value) {
+        let object = json!({"metadata": {"uid": uid}, "spec": spec});
+        self.solo.put_at(Key::new(resource, "shop", name), object);
     }
 
-    async fn delete(&self, resource: &str, name: &str) {
-        let delete = Transaction::default().delete(Key::new(resource, "shop", name));
-        self.solo
-            .propose(delete)
-            .await
-            .unwrap()
-            .committed()
-            .unwrap();
+    fn delete(&self, resource: &str, name: &str) {
+        self.solo.remove(Key::new(resource, "shop", name));
     }
 
     async fn issue(&self, spec: Value) -> Result<String, VerbError> {
-        let wanted: Wanted = from_value(spec).unwrap();
+        let wanted: Wanted = typed(spec);
         let granted = self.accounts.issue("shop", "robot", &wanted).await;
         granted.map(|granted| granted.token)
     }
@@ -67,7 +57,7 @@ const USER: &str = "system:serviceaccount:shop:robot";
 
 #[tokio::test]
 async fn a_token_says_who_has_it_until_it_expires() {
-    let stage = Stage::new().await;
+    let stage = Stage::new();
     let token = stage
         .issue(json!({"expirationSeconds": 600}))
         .await
@@ -87,20 +77,20 @@ async fn a_token_says_who_has_it_until_it_expires() {
 
 #[tokio::test]
 async fn a_token_ends_with_its_account_even_when_another_gets_the_name() {
-    let stage = Stage::new().await;
+    let stage = Stage::new();
     let token = stage.issue(json!({})).await.unwrap();
     assert_eq!(stage.user(&token).await.as_deref(), Ok(USER));
-    stage.delete("serviceaccounts", "robot").await;
+    stage.delete("serviceaccounts", "robot");
     assert!(stage.user(&token).await.is_err());
-    stage.put("serviceaccounts", "robot", "b", json!({})).await;
+    stage.put("serviceaccounts", "robot", "b", json!({}));
     assert!(stage.user(&token).await.is_err());
 }
 
 #[tokio::test]
 async fn a_token_ends_with_the_pod_that_it_is_bound_to() {
-    let stage = Stage::new().await;
+    let stage = Stage::new();
     let spec = json!({"serviceAccountName": "robot", "nodeName": "n1"});
-    stage.put("pods", "web", "p", spec).await;
+    stage.put("pods", "web", "p", spec);
     let reference = |uid: &str| json!({"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": "web", "uid": uid}});
     let token = stage.issue(reference("p")).await.unwrap();
     let bearer = stage.accounts.recognize(&token, &[]).await.unwrap();
@@ -115,12 +105,10 @@ async fn a_token_ends_with_the_pod_that_it_is_bound_to() {
         stage.issue(reference("q")).await,
         Err(VerbError::Conflict { .. })
     ));
-    stage.delete("pods", "web").await;
+    stage.delete("pods", "web");
     let refused = stage.user(&token).await.unwrap_err();
     assert_eq!(refused, "service account token has been invalidated");
-    stage
-        .put("pods", "web", "p", json!({"serviceAccountName": "other"}))
-        .await;
+    stage.put("pods", "web", "p", json!({"serviceAccountName": "other"}));
     assert!(matches!(
         stage.issue(reference("p")).await,
         Err(VerbError::BadRequest(_))
@@ -129,7 +117,7 @@ async fn a_token_ends_with_the_pod_that_it_is_bound_to() {
 
 #[tokio::test]
 async fn a_token_is_good_for_its_audiences_alone() {
-    let stage = Stage::new().await;
+    let stage = Stage::new();
     let token = stage
         .issue(json!({"audiences": ["vault", "store"]}))
         .await
@@ -142,11 +130,11 @@ async fn a_token_is_good_for_its_audiences_alone() {
 
 #[tokio::test]
 async fn a_node_gets_what_its_pods_ask_for_and_nothing_else() {
-    let stage = Stage::new().await;
+    let stage = Stage::new();
     let source = json!({"serviceAccountToken": {"path": "token", "expirationSeconds": 3607}});
     let volumes = json!([{"name": "v", "projected": {"sources": [source]}}]);
     let spec = json!({"serviceAccountName": "robot", "nodeName": "n1", "volumes": volumes});
-    stage.put("pods", "web", "p", spec).await;
+    stage.put("pods", "web", "p", spec);
     let asked = OfPod {
         namespace: "shop".into(),
         name: "web".into(),
@@ -168,17 +156,8 @@ async fn a_node_gets_what_its_pods_ask_for_and_nothing_else() {
 
 #[tokio::test]
 async fn there_are_no_tokens_while_a_server_would_not_know_them() {
-    let stage = Stage::new().await;
-    let old = records::Member {
-        wish: records::Wish::Voter,
-        peer_address: String::new(),
-        api_address: String::new(),
-        version: String::new(),
-        level: level::ACCOUNT_TOKENS - 1,
-        since: String::new(),
-    };
-    let put = Transaction::default().put(records::Member::key("1"), old.encoded("1"));
-    stage.solo.propose(put).await.unwrap();
+    let stage = Stage::new();
+    stage.solo.commit(raise_level(level::ACCOUNT_TOKENS - 1));
     assert!(matches!(
         stage.issue(json!({})).await,
         Err(VerbError::Unavailable(_))

@@ -1,11 +1,12 @@
 use super::{DAY, FIRST, Office, SECOND, office, summary};
-use crate::{AgentRequest, Revoke, revoked};
+use crate::{AgentRequest, revoked};
 use pontoon_api::NodeName;
+use pontoon_fixtures::Store as _;
 use pontoon_identity::authority::node_request;
 use pontoon_identity::internal::KeyProof;
 use pontoon_identity::{CertificateSummary, Credentials, Role, Target};
 use pontoon_state::records::{Record as _, Revocation};
-use pontoon_state::{Key, Replica as _, Transaction};
+use pontoon_state::{Key, Replica as _};
 
 fn proof(credentials: &Credentials) -> KeyProof {
     KeyProof::new(credentials, node_request(&NodeName::new("n1")).unwrap().1).unwrap()
@@ -20,21 +21,8 @@ async fn join(office: &Office, attempt: &str) -> Credentials {
         csr,
     };
     let place = office.registrar.join_agent(&request).await.unwrap();
-    let node = serde_json::json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}});
-    let node = pontoon_state::encode(&node).unwrap();
-    let put = Transaction::default().put(Key::new("nodes", "", "n1"), node);
-    office.registrar.commit(put).await.unwrap().unwrap();
+    office.put_node("n1");
     Credentials::from_pem("test", place.certificate, key).unwrap()
-}
-
-async fn revoke(office: &Office, target: Target) {
-    let wanted = Revoke {
-        target,
-        reason: String::new(),
-        expires: None,
-    };
-    let admin = pontoon_identity::users::administrator("root");
-    office.registrar.revoke(&wanted, &admin).await.unwrap();
 }
 
 async fn assert_refused(office: &Office, proof: &KeyProof, words: &str) {
@@ -69,8 +57,7 @@ async fn only_the_key_of_an_existing_node_of_this_cluster_renews() {
     for wrong in [swapped, proof(&admin.unwrap()), proof(&foreign)] {
         assert_refused(&office, &wrong, "not signed by a node").await;
     }
-    let delete = Transaction::default().delete(Key::new("nodes", "", "n1"));
-    office.registrar.commit(delete).await.unwrap().unwrap();
+    office.replica.remove(Key::new("nodes", "", "n1"));
     assert_refused(&office, &proof(&own), "was deleted").await;
 }
 
@@ -79,10 +66,10 @@ async fn revocations_outlive_the_certificate() {
     let office = office().await;
     let (replaced, present) = (join(&office, FIRST).await, join(&office, SECOND).await);
     let serial = CertificateSummary::of(&present.chain()[0]).unwrap().serial;
-    revoke(&office, Target::Serial(serial)).await;
+    office.revoke(Target::Serial(serial)).await;
     office.clock.advance(800 * DAY);
     // Each revocation deletes old records.
-    revoke(&office, Target::User("ann".into())).await;
+    office.revoke(Target::User("ann".into())).await;
     for credentials in [replaced, present] {
         assert_refused(&office, &proof(&credentials), "revoked or replaced").await;
     }
@@ -96,7 +83,7 @@ async fn a_future_certificate_is_not_renewed_after_a_revocation_or_replacement()
     let ahead = office.registrar.world.now() + 70 * DAY;
     let proof = proof(&signer.cluster.node(&NodeName::new("n1"), ahead).unwrap());
     office.registrar.renew_with_key(&proof).await.unwrap();
-    revoke(&office, Target::Node("n1".into())).await;
+    office.revoke(Target::Node("n1".into())).await;
     assert_refused(&office, &proof, "revoked or replaced").await;
     join(&office, SECOND).await;
     assert_refused(&office, &proof, "dated in the future").await;
@@ -111,8 +98,7 @@ async fn a_machine_stays_out_after_an_older_server_deleted_its_revocation() {
     let renewed_at = office.registrar.world.now() + 200 * DAY;
     let present = signer.cluster.node(&NodeName::new("n1"), renewed_at);
     office.clock.advance(367 * DAY);
-    let forget = Transaction::default().delete(Revocation::key("node/n1"));
-    office.registrar.commit(forget).await.unwrap().unwrap();
+    office.replica.remove(Revocation::key("node/n1"));
     assert_refused(&office, &proof(&replaced), "too old").await;
     let present = proof(&present.unwrap());
     office.registrar.renew_with_key(&present).await.unwrap();

@@ -9,10 +9,10 @@ use crate::limits::{FLOOD_PAUSES, FLOOD_SERVICES, TOPIC_LOG_BYTES};
 use crate::topics::Topics;
 use crate::topics::encryption::Standing;
 use futures::FutureExt as _;
-use pontoon_objects::json::encoded;
+use pontoon_fixtures::Store as _;
 use pontoon_services::{Incoming, Table};
 use pontoon_state::limits::FEED_REVISIONS;
-use pontoon_state::{Key, Solo, Transaction, Write};
+use pontoon_state::{Key, Solo};
 use pontoon_wire::internal::CAPABILITIES;
 use pontoon_wire::internal::node::v1::{self as wire, down::Message};
 use serde_json::{Value, json};
@@ -40,18 +40,8 @@ impl Cluster {
     }
 
     /// It never lets another task run, so a test says when the dispatcher does.
-    fn write(&self, write: Write) {
-        let mut transaction = Transaction::default();
-        transaction.writes.push(write);
-        let outcome = self.store.propose(transaction).now_or_never().unwrap();
-        outcome.unwrap().committed().unwrap();
-    }
-
-    fn put(&self, resource: &str, name: &str, mut object: Value) {
-        object["metadata"]["namespace"] = json!("shop");
-        object["metadata"]["name"] = json!(name);
-        let key = Key::new(resource, "shop", name);
-        self.write(Write::Put(key, encoded(&object).unwrap()));
+    fn put(&self, resource: &str, name: &str, object: Value) {
+        self.store.put_at(Key::new(resource, "shop", name), object);
     }
 
     fn pod(&self, name: &str, uid: &str, node: &str, phase: &str) {
@@ -194,8 +184,8 @@ async fn a_node_is_told_its_own_zone() {
         ("a", &west, "zone=1"),
         ("a", &json!({}), "zone=0"),
     ] {
-        let object = encoded(&json!({"metadata": {"name": name, "labels": labels}})).unwrap();
-        cluster.write(Write::Put(Key::new("nodes", "", name), object));
+        let object = json!({"metadata": {"labels": labels}});
+        cluster.store.put_at(Key::new("nodes", "", name), object);
         cluster.settle().await;
         assert_eq!(node.told().unwrap_or_default(), told);
     }
@@ -214,7 +204,7 @@ async fn sessions_share_the_bytes_of_a_round_and_a_slow_one_gets_one_larger_diff
         assert_eq!(a.last_difference, b.last_difference);
     }
     assert_eq!(slow.told().unwrap(), "services=3");
-    cluster.write(Write::Delete(Key::new(SERVICES, "shop", "s2")));
+    cluster.store.remove(Key::new(SERVICES, "shop", "s2"));
     let (_, told) = cluster.connect("a", &[], a.services).await;
     assert_eq!(told, "services=2 synced");
 }
@@ -263,7 +253,7 @@ async fn nothing_is_lost_when_the_feed_and_a_topic_have_forgotten_changes() {
         .connect("a", &["backups".into()], Arc::default())
         .await;
     assert_eq!(told, "backups=0 services=0 +1 synced");
-    cluster.write(Write::Delete(Key::new("pods", "shop", "old")));
+    cluster.store.remove(Key::new("pods", "shop", "old"));
     cluster.service("web");
     cluster.pod("new", "2", "a", "Pending");
     for number in 0..9 {
@@ -280,8 +270,8 @@ async fn nothing_is_lost_when_the_feed_and_a_topic_have_forgotten_changes() {
 #[tokio::test(start_paused = true)]
 async fn the_facts_of_policies_come_before_their_pod_and_only_to_nodes_that_need_them() {
     let cluster = Cluster::new();
-    let namespace = encoded(&json!({"metadata": {"name": "shop"}})).unwrap();
-    cluster.write(Write::Put(Key::new("namespaces", "", "shop"), namespace));
+    let namespace = Key::new("namespaces", "", "shop");
+    cluster.store.put_at(namespace, json!({}));
     let spec = json!({"policyTypes": ["Ingress"], "ingress": [{"from": [{"podSelector": {}}]}]});
     cluster.put(pontoon_policy::RESOURCE, "peers", json!({"spec": spec}));
     let pod = |name: &str, node: &str, status: Value| {
@@ -307,7 +297,7 @@ async fn the_facts_of_policies_come_before_their_pod_and_only_to_nodes_that_need
     pod("2", "b", json!({"podIP": "10.0.0.2", "phase": "Running"}));
     assert_eq!(told().await, ["asleep"; 3]);
     let policy = Key::new(pontoon_policy::RESOURCE, "shop", "peers");
-    cluster.write(Write::Delete(policy));
+    cluster.store.remove(policy);
     assert_eq!(told().await, ["policy=0"; 3]);
 }
 

@@ -2,8 +2,9 @@
 
 use super::*;
 use crate::limits::{DENIALS, DENIALS_PER_NAMESPACE};
+use pontoon_fixtures::Store as _;
 use pontoon_identity::users::{account, user};
-use pontoon_state::{Key, Replica as _, Solo, Transaction, encode};
+use pontoon_state::{Key, Replica as _, Solo};
 use pontoon_types::internal::signals::ConnectionFailure;
 use serde_json::{Value, json};
 
@@ -19,40 +20,37 @@ struct Stage {
 
 impl Stage {
     /// The namespaces `a` and `b` have a pod `web` each, on the nodes `n1` and `n2`.
-    async fn new() -> Self {
+    fn new() -> Self {
         let (solo, store) = (Solo::new(), SignalStore::default());
         let stage = Self { solo, store };
         for (number, namespace) in [(1, "a"), (2, "b")] {
-            stage.node(number, "process://1", OLD).await;
+            stage.node(number, "process://1", OLD);
             let pod = json!({
                 "spec": {"nodeName": format!("n{number}"), "containers": []},
                 "status": {"podIP": format!("10.0.{number}.5")},
             });
-            stage.put(["pods", namespace, "web"], OLD, pod).await;
+            stage.put(["pods", namespace, "web"], OLD, pod);
             for resource in [INGRESSES, "serviceaccounts"] {
-                stage
-                    .put([resource, namespace, "web"], OLD, json!({}))
-                    .await;
+                stage.put([resource, namespace, "web"], OLD, json!({}));
             }
         }
         stage
     }
 
-    async fn node(&self, number: u8, runtime: &str, since: &str) {
+    fn node(&self, number: u8, runtime: &str, since: &str) {
         let node = json!({"spec": {"podCIDR": format!("10.0.{number}.0/24")}, "status": {
             "nodeInfo": {"kubeletVersion": "v1+pontoon", "containerRuntimeVersion": runtime},
             "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": since}],
         }});
         let name = format!("n{number}");
-        self.put(["nodes", "", name.as_str()], since, node).await;
+        self.put(["nodes", "", name.as_str()], since, node);
     }
 
     /// The time of creation is also the uid.
-    async fn put(&self, [resource, namespace, name]: [&str; 3], created: &str, mut object: Value) {
+    fn put(&self, [resource, namespace, name]: [&str; 3], created: &str, mut object: Value) {
         object["metadata"] = json!({"namespace": namespace, "name": name, "uid": created, "creationTimestamp": created});
         let key = Key::new(resource, namespace, name);
-        let put = Transaction::default().put(key, encode(&object).unwrap());
-        self.solo.propose(put).await.unwrap();
+        self.solo.put_at(key, object);
     }
 
     fn report(&self, node: &str, signals: Value) {
@@ -90,9 +88,9 @@ fn connection(failure: &str, end: &str, namespace: &str) -> Value {
     }]})
 }
 
-#[tokio::test]
-async fn routes_are_summed_and_aged_and_a_namesake_inherits_nothing() {
-    let stage = Stage::new().await;
+#[test]
+fn routes_are_summed_and_aged_and_a_namesake_inherits_nothing() {
+    let stage = Stage::new();
     for (node, count, millis) in [("n1", 10, 100), ("n2", 30, 500)] {
         let route = json!({
             "kind": "Ingress", "namespace": "a", "name": "web", "service": "a/web",
@@ -117,19 +115,17 @@ async fn routes_are_summed_and_aged_and_a_namesake_inherits_nothing() {
         ],
         [2, 0, 0]
     );
-    stage.put([INGRESSES, "a", "web"], YOUNG, json!({})).await;
+    stage.put([INGRESSES, "a", "web"], YOUNG, json!({}));
     assert!(stage.read("a", |_| true).routes.is_empty());
 }
 
-#[tokio::test]
-async fn a_node_speaks_only_of_its_own_and_names_need_the_right_to_logs() {
-    let stage = Stage::new().await;
+#[test]
+fn a_node_speaks_only_of_its_own_and_names_need_the_right_to_logs() {
+    let stage = Stage::new();
     let volumes = json!([{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]);
     let db = json!({"spec": {"nodeName": "n1", "containers": [], "volumes": volumes}});
-    stage.put(["pods", "a", "db"], OLD, db).await;
-    stage
-        .put(["persistentvolumeclaims", "a", "data"], OLD, json!({}))
-        .await;
+    stage.put(["pods", "a", "db"], OLD, db);
+    stage.put(["persistentvolumeclaims", "a", "data"], OLD, json!({}));
     let systems = [
         json!({"Claim": {"namespace": "a", "name": "data"}}),
         json!({"Pod": {"pod": pod("a"), "volume": "tmp"}}),
@@ -158,9 +154,9 @@ async fn a_node_speaks_only_of_its_own_and_names_need_the_right_to_logs() {
     assert_eq!(counts(without_logs), [0, 1, 3, 1]);
 }
 
-#[tokio::test]
-async fn a_policy_drop_explains_silence_to_both_ends_and_names_no_other_tenant() {
-    let stage = Stage::new().await;
+#[test]
+fn a_policy_drop_explains_silence_to_both_ends_and_names_no_other_tenant() {
+    let stage = Stage::new();
     stage.report("n1", connection("Unanswered", "from", "a"));
     stage.report("n2", connection("IngressPolicy", "to", "b"));
     let ends = |signals: Signals| -> Vec<_> {
@@ -180,7 +176,7 @@ async fn a_policy_drop_explains_silence_to_both_ends_and_names_no_other_tenant()
     );
     let heir =
         json!({"spec": {"nodeName": "n1", "containers": []}, "status": {"podIP": "10.0.1.5"}});
-    stage.put(["pods", "a", "web"], YOUNG, heir).await;
+    stage.put(["pods", "a", "web"], YOUNG, heir);
     assert!(stage.read("", |_| true).connections.is_empty());
     let mut of_gateway = connection("IngressPolicy", "to", "b");
     of_gateway["connections"][0]["source"] = json!("10.0.1.254");
@@ -188,11 +184,11 @@ async fn a_policy_drop_explains_silence_to_both_ends_and_names_no_other_tenant()
     assert_eq!(ends(stage.read("b", |_| true)), [(policy, false, true)]);
 }
 
-#[tokio::test]
-async fn a_call_to_a_service_also_belongs_to_its_namespace() {
-    let stage = Stage::new().await;
+#[test]
+fn a_call_to_a_service_also_belongs_to_its_namespace() {
+    let stage = Stage::new();
     let service = json!({"spec": {"clusterIP": "10.96.0.9"}});
-    stage.put(["services", "b", "db"], OLD, service).await;
+    stage.put(["services", "b", "db"], OLD, service);
     let mut signals = connection("Refused", "from", "a");
     signals["connections"][0]["destination"] = json!("10.96.0.9");
     stage.report("n1", signals);
@@ -200,20 +196,20 @@ async fn a_call_to_a_service_also_belongs_to_its_namespace() {
     assert_eq!(seen.connections[0].from, None);
 }
 
-#[tokio::test]
-async fn only_a_node_that_should_have_reported_is_a_gap() {
-    let stage = Stage::new().await;
-    stage.node(3, "hollow://1", OLD).await;
-    stage.node(4, "process://1", YOUNG).await;
+#[test]
+fn only_a_node_that_should_have_reported_is_a_gap() {
+    let stage = Stage::new();
+    stage.node(3, "hollow://1", OLD);
+    stage.node(4, "process://1", YOUNG);
     stage.report("n1", json!({}));
     stage.report("n2", json!({"routes": 7}));
     assert_eq!(stage.read("", |_| true).gaps, [Gap::Node("n2".into())]);
     assert!(stage.read("a", |_| true).gaps.is_empty());
 }
 
-#[tokio::test]
-async fn a_flood_of_denials_displaces_no_other_namespace() {
-    let stage = Stage::new().await;
+#[test]
+fn a_flood_of_denials_displaces_no_other_namespace() {
+    let stage = Stage::new();
     let deny = |namespace: &str, count: usize| {
         let uid = OLD.to_owned();
         let caller = Identity {
@@ -243,21 +239,19 @@ async fn a_flood_of_denials_displaces_no_other_namespace() {
     assert_eq!(report["denials"].as_array().unwrap().len(), DENIALS);
     stage.store.keep_denials(2, &sent, Duration::ZERO);
     assert_eq!(stage.read("a", |_| true).denials[0].tally.total, 2);
-    stage
-        .put(["serviceaccounts", "a", "web"], YOUNG, json!({}))
-        .await;
+    stage.put(["serviceaccounts", "a", "web"], YOUNG, json!({}));
     assert!(stage.read("a", |_| true).denials.is_empty());
 }
 
-#[tokio::test]
-async fn a_deleted_route_is_shown_while_its_service_exists() {
-    let stage = Stage::new().await;
+#[test]
+fn a_deleted_route_is_shown_while_its_service_exists() {
+    let stage = Stage::new();
     let route = json!({
         "kind": "Ingress", "namespace": "a", "name": "gone", "service": "a/left",
         "requests": tally(9), "statuses": {"404": 9},
     });
     stage.report("n1", json!({"routes": [route]}));
     assert!(stage.read("a", |_| true).routes.is_empty());
-    stage.put(["services", "a", "left"], OLD, json!({})).await;
+    stage.put(["services", "a", "left"], OLD, json!({}));
     assert_eq!(stage.read("a", |_| true).routes.len(), 1);
 }

@@ -6,10 +6,10 @@ use super::gateway_selector::GatewaySelector;
 use super::{gateways, reboot_holdup};
 use pontoon_acme::internal::AddressSelector;
 use pontoon_diagnosis::internal::DnsPresence::{Cached, Irreplaceable, Published};
+use pontoon_fixtures::Store as _;
 use pontoon_leader::internal::{Runner, Task as _};
 use pontoon_objects::internal::trial::Trial;
-use pontoon_state::records::Record as _;
-use pontoon_state::{Key, Replica as _, Solo, Transaction, View, encode};
+use pontoon_state::{Replica as _, Solo, View};
 use pontoon_types::internal::public_address::{
     ACTIVE_GATEWAY, DNS_RECORDS, HOOK_FAILED, OUTGOING_GATEWAY, PUBLIC_ADDRESSES,
 };
@@ -24,9 +24,7 @@ async fn put(store: &Solo, kind: &str, (namespace, name): (&str, &str), mut obje
     for (key, value) in [("namespace", namespace), ("name", name), ("uid", name)] {
         object["metadata"][key] = value.into();
     }
-    let key = Key::new(&format!("{}s", kind.to_lowercase()), namespace, name);
-    let put = Transaction::default().put(key, encode(&object).unwrap());
-    store.propose(put).await.unwrap();
+    store.put(object);
 }
 
 async fn node(store: &Solo, address: &str, conditions: &str, mut object: Value) {
@@ -110,11 +108,7 @@ async fn neither_a_tenants_secret_nor_that_of_a_trial_is_read() {
         task.step().await.unwrap();
         assert_eq!(is_read(), expected);
     }
-    let trial = Transaction::default().put(
-        Trial::key(Trial::NAME),
-        Trial::default().encoded(Trial::NAME),
-    );
-    store.propose(trial).await.unwrap();
+    store.put_record(Trial::NAME, &Trial::default());
     task.step().await.unwrap();
     assert!(!is_read());
 }

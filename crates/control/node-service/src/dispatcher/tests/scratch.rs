@@ -2,10 +2,10 @@
 
 use super::Cluster;
 use crate::policies::Policies;
+use pontoon_fixtures::Store as _;
 use pontoon_objects::internal::scratch::scratch_name;
-use pontoon_objects::json::encoded;
 use pontoon_policy::{Fact, Snapshot};
-use pontoon_state::{Key, Replica as _, Write};
+use pontoon_state::{Key, Replica as _};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -17,10 +17,8 @@ async fn they_reach_only_each_other_and_dns_and_an_older_agent_gets_none() {
         let labels = json!({"k8s-app": "kube-dns", "pod-template-hash": "1"});
         object["metadata"] =
             json!({"namespace": namespace, "name": name, "uid": name, "labels": labels});
-        cluster.write(Write::Put(
-            Key::new(resource, namespace, name),
-            encoded(&object).unwrap(),
-        ));
+        let key = Key::new(resource, namespace, name);
+        cluster.store.put_at(key, object);
     };
     for (namespace, name, ip) in [
         (&*scratch, "copy", "10.244.0.2"),

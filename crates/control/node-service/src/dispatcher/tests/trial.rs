@@ -3,11 +3,10 @@
 use super::Cluster;
 use crate::policies::Policies;
 use pontoon_api::pool;
+use pontoon_fixtures::Store as _;
 use pontoon_objects::internal::trial::Trial;
-use pontoon_objects::json::encoded;
 use pontoon_policy::{Addresses, Fact, Snapshot};
-use pontoon_state::records::Record as _;
-use pontoon_state::{Key, Replica as _, Write};
+use pontoon_state::{Key, Replica as _};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -15,16 +14,8 @@ fn trial(host_paths: bool) -> Cluster {
     let (cluster, mut record) = (Cluster::new(), Trial::default());
     record.egress.push("198.51.100.0/24".parse().unwrap());
     record.host_paths = host_paths;
-    cluster.write(Write::Put(
-        Trial::key(Trial::NAME),
-        record.encoded(Trial::NAME),
-    ));
+    cluster.store.put_record(Trial::NAME, &record);
     cluster
-}
-
-fn put(cluster: &Cluster, key: Key, mut object: Value) {
-    object["metadata"]["name"] = json!(&*key.name);
-    cluster.write(Write::Put(key, encoded(&object).unwrap()));
 }
 
 fn pod(cluster: &Cluster, name: &str, mut spec: Value) {
@@ -42,7 +33,8 @@ async fn a_node_gets_no_pool_and_no_pod_with_shared_storage_or_the_hosts_network
         (trial(false), 0, ""),
     ] {
         let declared = json!({"data": {"default": "192.0.2.10-192.0.2.11"}});
-        put(&cluster, pontoon_objects::pools::source(), declared);
+        let source = pontoon_objects::pools::source();
+        cluster.store.put_at(source, declared);
         for (name, spec) in [
             (
                 "csi",
@@ -51,11 +43,8 @@ async fn a_node_gets_no_pool_and_no_pod_with_shared_storage_or_the_hosts_network
             ("nfs", json!({"nfs": nfs})),
             ("path", json!({"hostPath": {"path": "/data"}})),
         ] {
-            put(
-                &cluster,
-                Key::new("persistentvolumes", "", name),
-                json!({"spec": spec}),
-            );
+            let key = Key::new("persistentvolumes", "", name);
+            cluster.store.put_at(key, json!({"spec": spec}));
             cluster.put(
                 "persistentvolumeclaims",
                 name,
@@ -105,7 +94,7 @@ async fn no_policy_lets_a_pod_out_and_a_stricter_one_stays_as_strict() {
     let first = policies.present(&cluster.store.view());
     assert_eq!(peers(&first), "198.51.100.0/24 dns");
     let node = json!({"spec": {"podCIDR": "10.244.1.0/24", "podCIDRs": ["10.244.1.0/24"]}});
-    put(&cluster, Key::new("nodes", "", "a"), node);
+    cluster.store.put_at(Key::new("nodes", "", "a"), node);
     let joined = policies.changed(&cluster.store.view(), &[]).unwrap();
     let all = "10.244.1.0/24 198.51.100.0/24 dns";
     assert_eq!(peers(&joined), all);

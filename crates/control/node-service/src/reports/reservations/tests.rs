@@ -1,27 +1,16 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use futures::FutureExt as _;
-use pontoon_objects::json::encoded;
-use pontoon_state::{Key, Replica as _, Solo, Transaction, Write};
+use pontoon_fixtures::Store as _;
+use pontoon_state::{Key, Replica as _, Solo};
 use serde_json::Value;
 use std::sync::Arc;
 
 fn store(objects: impl IntoIterator<Item = (Key, Value)>) -> Arc<Solo> {
-    let (store, mut transaction) = (Solo::new(), Transaction::default());
-    for (key, mut object) in objects {
-        object["metadata"]["name"] = json!(*key.name);
-        transaction
-            .writes
-            .push(Write::Put(key, encoded(&object).unwrap()));
+    let store = Solo::new();
+    for (key, object) in objects {
+        store.put_at(key, object);
     }
-    store
-        .propose(transaction)
-        .now_or_never()
-        .unwrap()
-        .unwrap()
-        .committed()
-        .unwrap();
     store
 }
 

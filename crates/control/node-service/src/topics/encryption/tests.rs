@@ -1,28 +1,22 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
-use pontoon_objects::json::encoded;
+use pontoon_fixtures::Store as _;
 use pontoon_policy::encryption::{LABEL, PublicKey};
 use pontoon_state::{Replica as _, Solo};
 
-async fn put(solo: &Solo, resource: &str, object: Value) {
-    let key = Key::new(resource, "", object["metadata"]["name"].as_str().unwrap());
-    let put = Transaction::default().put(key, encoded(&object).unwrap());
-    solo.propose(put).await.unwrap().committed().unwrap();
-}
-
-async fn set(solo: &Solo, value: &str) {
+fn set(solo: &Solo, value: &str) {
     let labelled = json!({"metadata": {"name": "kube-system", "labels": {LABEL: value}}});
-    put(solo, "namespaces", labelled).await;
+    solo.put_at(Key::new("namespaces", "", "kube-system"), labelled);
 }
 
-async fn join(solo: &Solo, name: &str, uid: &str) {
+fn join(solo: &Solo, name: &str, uid: &str) {
     let node = json!({
         "metadata": {"name": name, "uid": uid, "annotations": {ENDPOINT: "203.0.113.7"}},
         "spec": {"podCIDR": "10.244.1.0/24"},
         "status": {"addresses": [{"type": "InternalIP", "address": "10.0.0.1"}]},
     });
-    put(solo, Node::RESOURCE, node).await;
+    solo.put_at(Key::new(Node::RESOURCE, "", name), node);
 }
 
 async fn announce(solo: &Solo, name: &str, key: u8) -> Result<(), String> {
@@ -52,22 +46,18 @@ fn keys(solo: &Solo) -> Vec<Option<u8>> {
 #[tokio::test]
 async fn a_key_belongs_to_one_node_and_ends_with_it() {
     let solo = Solo::new();
-    join(&solo, "a", "a").await;
-    join(&solo, "b", "b").await;
+    join(&solo, "a", "a");
+    join(&solo, "b", "b");
     assert!(announce(&solo, "a", 1).await.is_err());
     assert!(Members.present(&solo.view()).is_empty());
-    set(&solo, "wireguard").await;
+    set(&solo, "wireguard");
     announce(&solo, "a", 1).await.unwrap();
     let refusal = announce(&solo, "b", 1).await.unwrap_err();
     assert!(refusal.contains("node a has this key"), "{refusal}");
     assert_eq!(keys(&solo), [Some(1), None]);
-    join(&solo, "a", "another machine").await;
+    join(&solo, "a", "another machine");
     assert_eq!(keys(&solo), [None, None]);
-    let gone = Transaction {
-        writes: vec![Write::Delete(Key::new(Node::RESOURCE, "", "a"))],
-        ..Transaction::default()
-    };
-    solo.propose(gone).await.unwrap();
+    solo.remove(Key::new(Node::RESOURCE, "", "a"));
     announce(&solo, "b", 2).await.unwrap();
     assert_eq!(keys(&solo), [Some(2)]);
     assert_eq!(NodeKey::all(&solo.view()).count(), 1);
@@ -86,7 +76,7 @@ fn a_note_that_is_no_key_or_too_large_is_refused() {
 async fn an_old_agent_is_not_ready_and_gets_no_new_pod_while_encryption_is_on() {
     let solo = Solo::new();
     let before = Standing::of(&solo.view(), &[]);
-    set(&solo, "wireguard").await;
+    set(&solo, "wireguard");
     assert!(before.is_outdated(&solo.view()));
     let old = Standing::of(&solo.view(), &[]);
     let new = Standing::of(&solo.view(), &[encryption::TOPIC.to_owned()]);
@@ -96,6 +86,6 @@ async fn an_old_agent_is_not_ready_and_gets_no_new_pod_while_encryption_is_on() 
     assert_eq!(corrected[0]["status"], "False");
     assert!(old.withholds(&json!({})) && !new.withholds(&json!({})));
     assert!(!old.withholds(&json!({"status": {"startTime": "2026-01-01T00:00:00Z"}})));
-    set(&solo, "off").await;
+    set(&solo, "off");
     assert!(old.is_outdated(&solo.view()) && !new.is_outdated(&solo.view()));
 }
