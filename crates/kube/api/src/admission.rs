@@ -44,6 +44,7 @@ pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";
 mod tests {
     #![allow(clippy::unwrap_used, deprecated)]
     use super::*;
+    use pontoon_fixtures::Edit as _;
     use serde_json::{Value, json};
 
     fn admitted(spec: Value) -> Value {
@@ -132,13 +133,7 @@ mod tests {
                 ],
             },
         });
-        let named = |more: Value| {
-            let mut spec = json!({"runtimeClassName": "vm"});
-            spec.as_object_mut()
-                .unwrap()
-                .extend(more.as_object().unwrap().clone());
-            spec
-        };
+        let named = |more: Value| json!({"runtimeClassName": "vm"}).with(more);
         let mut pod = json!({"spec": named(json!({
             "overhead": {"memory": "65536Ki"}, "nodeSelector": {"disk": "ssd"},
             "tolerations": [{"key": "vm", "operator": "Equal", "value": "a", "effect": "NoSchedule"}],

@@ -218,6 +218,25 @@ mod tests {
         "2026-01-01T00:00:00Z".parse().unwrap()
     }
 
+    fn grace(seconds: i64) -> Options {
+        Options {
+            grace_seconds: Some(seconds),
+            ..Options::default()
+        }
+    }
+
+    fn delete(kind: &str, object: &Value) -> Deletion {
+        decide(kind, object, Options::default(), now())
+    }
+
+    #[track_caller]
+    fn marked_object(deletion: Deletion) -> Value {
+        match deletion {
+            Deletion::Mark(object) => object,
+            other => panic!("not marked: {other:?}"),
+        }
+    }
+
     fn running_pod() -> Value {
         json!({
             "metadata": {"name": "p", "generation": 1},
@@ -227,39 +246,22 @@ mod tests {
 
     #[test]
     fn an_object_that_nothing_holds_goes_at_once() {
-        assert_eq!(
-            decide(
-                "ConfigMap",
-                &json!({"metadata": {"name": "c"}}),
-                Options::default(),
-                now()
-            ),
-            Deletion::Remove
-        );
+        let map = json!({"metadata": {"name": "c"}});
+        assert_eq!(delete("ConfigMap", &map), Deletion::Remove);
     }
 
     #[test]
     fn a_running_pod_is_marked_with_its_grace_and_a_second_deletion_only_shortens_it() {
-        let Deletion::Mark(marked) = decide("Pod", &running_pod(), Options::default(), now())
-        else {
-            panic!("not marked")
-        };
+        let marked = marked_object(delete("Pod", &running_pod()));
         assert_eq!(
             marked["metadata"]["deletionTimestamp"],
             "2026-01-01T00:00:30Z"
         );
-        let longer = Options {
-            grace_seconds: Some(60),
-            ..Options::default()
-        };
-        assert_eq!(decide("Pod", &marked, longer, now()), Deletion::Unchanged);
-        let shorter = Options {
-            grace_seconds: Some(5),
-            ..Options::default()
-        };
-        let Deletion::Mark(again) = decide("Pod", &marked, shorter, now()) else {
-            panic!("not marked")
-        };
+        assert_eq!(
+            decide("Pod", &marked, grace(60), now()),
+            Deletion::Unchanged
+        );
+        let again = marked_object(decide("Pod", &marked, grace(5), now()));
         assert_eq!(again["metadata"]["deletionGracePeriodSeconds"], 5);
         assert_eq!(
             again["metadata"]["deletionTimestamp"],
@@ -267,31 +269,19 @@ mod tests {
         );
         assert_eq!(again["metadata"]["generation"], 2);
         let late = "2026-01-01T00:00:20Z".parse().unwrap();
-        let Deletion::Mark(late) = decide("Pod", &marked, shorter, late) else {
-            panic!("not marked")
-        };
+        let late = marked_object(decide("Pod", &marked, grace(5), late));
         assert_eq!(
             late["metadata"]["deletionTimestamp"],
             "2026-01-01T00:00:20Z"
         );
         assert_eq!(late["metadata"]["deletionGracePeriodSeconds"], 1);
-        let at_once = Options {
-            grace_seconds: Some(0),
-            ..Options::default()
-        };
-        assert_eq!(decide("Pod", &marked, at_once, now()), Deletion::Remove);
+        assert_eq!(decide("Pod", &marked, grace(0), now()), Deletion::Remove);
     }
 
     #[test]
     fn who_names_no_time_leaves_a_deletion_that_runs_as_it_is() {
-        let longer = Options {
-            grace_seconds: Some(600),
-            ..Options::default()
-        };
-        let Deletion::Mark(marked) = decide("Pod", &running_pod(), longer, now()) else {
-            panic!("not marked")
-        };
-        let again = decide("Pod", &marked, Options::default(), now());
+        let marked = marked_object(decide("Pod", &running_pod(), grace(600), now()));
+        let again = delete("Pod", &marked);
         assert_eq!(again, Deletion::Unchanged);
     }
 
@@ -299,19 +289,9 @@ mod tests {
     fn a_pod_without_a_node_or_at_its_end_goes_at_once() {
         let mut pod = running_pod();
         pod["status"]["phase"] = json!("Succeeded");
-        assert_eq!(
-            decide("Pod", &pod, Options::default(), now()),
-            Deletion::Remove
-        );
-        assert_eq!(
-            decide(
-                "Pod",
-                &json!({"metadata": {"name": "p"}, "spec": {}}),
-                Options::default(),
-                now()
-            ),
-            Deletion::Remove
-        );
+        assert_eq!(delete("Pod", &pod), Deletion::Remove);
+        let unplaced = json!({"metadata": {"name": "p"}, "spec": {}});
+        assert_eq!(delete("Pod", &unplaced), Deletion::Remove);
     }
 
     #[test]
@@ -325,9 +305,7 @@ mod tests {
                 propagation: Some(propagation),
                 ..Options::default()
             };
-            let Deletion::Mark(marked) = decide("Deployment", &object, options, now()) else {
-                panic!("not marked")
-            };
+            let marked = marked_object(decide("Deployment", &object, options, now()));
             assert_eq!(marked["metadata"]["finalizers"], json!([finalizer]));
             assert!(!is_released("Deployment", &marked));
         }
@@ -336,10 +314,7 @@ mod tests {
     #[test]
     fn a_namespace_waits_for_its_content() {
         let namespace = json!({"metadata": {"name": "n"}, "spec": {"finalizers": ["kubernetes"]}, "status": {"phase": "Active"}});
-        let Deletion::Mark(mut marked) = decide("Namespace", &namespace, Options::default(), now())
-        else {
-            panic!("not marked")
-        };
+        let mut marked = marked_object(delete("Namespace", &namespace));
         assert_eq!(marked["status"]["phase"], "Terminating");
         assert!(!is_released("Namespace", &marked));
         marked["spec"]["finalizers"] = json!([]);

@@ -214,76 +214,39 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
+    /// The times are in UTC, without their zone.
+    fn assert_next(text: &str, zone: &str, [after, next]: [&str; 2]) {
+        let (schedule, zone) = (Schedule::parse(text).unwrap(), time_zone(zone).unwrap());
+        let [after, next]: [Timestamp; 2] =
+            [after, next].map(|it| format!("{it}Z").parse().unwrap());
+        let second = SignedDuration::from_secs(1);
+        let latest = |until| schedule.latest(after, until, &zone);
+        assert_eq!(schedule.next(after, &zone), Some(next), "{text}");
+        assert_eq!(latest(next + second), Some(next), "{text}");
+        assert_eq!(latest(next - second), None, "{text}");
+    }
+
     #[test]
     fn runs_are_found_forwards_and_backwards() {
-        for (text, zone, after, next) in [
-            (
-                "*/15 9-17 * * MON-FRI",
-                "UTC",
-                "2026-01-02T17:45Z",
-                "2026-01-05T09:00Z",
-            ),
-            (
-                "0 0 13 * fri",
-                "UTC",
-                "2026-01-09T00:00Z",
-                "2026-01-13T00:00Z",
-            ),
-            (
-                "5/20 * ? * *",
-                "UTC",
-                "2026-01-01T00:26Z",
-                "2026-01-01T00:45Z",
-            ),
-            (
-                "0 0 29 2 *",
-                "UTC",
-                "2096-03-01T00:00Z",
-                "2104-02-29T00:00Z",
-            ),
-            (
-                "@daily",
-                "Asia/Kolkata",
-                "2026-01-01T00:00Z",
-                "2026-01-01T18:30Z",
-            ),
-            (
-                "@every 1h30m",
-                "UTC",
-                "2026-01-01T00:07Z",
-                "2026-01-01T01:37Z",
-            ),
-            // Berlin has no 02:30 on 29 March, and two on 25 October.
-            (
-                "30 2 * * *",
-                "Europe/Berlin",
-                "2026-03-28T01:30Z",
-                "2026-03-29T01:30Z",
-            ),
-            (
-                "30 2 * * *",
-                "Europe/Berlin",
-                "2026-10-25T00:30Z",
-                "2026-10-26T01:30Z",
-            ),
-            (
-                "30 * * * *",
-                "Europe/Berlin",
-                "2026-10-25T00:30Z",
-                "2026-10-25T01:30Z",
-            ),
+        let weekend = ["2026-01-02T17:45", "2026-01-05T09:00"];
+        for (text, times) in [
+            ("*/15 9-17 * * MON-FRI", weekend),
+            ("0 0 13 * fri", ["2026-01-09T00:00", "2026-01-13T00:00"]),
+            ("5/20 * ? * *", ["2026-01-01T00:26", "2026-01-01T00:45"]),
+            ("0 0 29 2 *", ["2096-03-01T00:00", "2104-02-29T00:00"]),
+            ("@every 1h30m", ["2026-01-01T00:07", "2026-01-01T01:37"]),
         ] {
-            let (schedule, zone) = (Schedule::parse(text).unwrap(), time_zone(zone).unwrap());
-            let (after, next): (Timestamp, Timestamp) =
-                (after.parse().unwrap(), next.parse().unwrap());
-            let second = SignedDuration::from_secs(1);
-            assert_eq!(schedule.next(after, &zone), Some(next), "{text}");
-            assert_eq!(
-                schedule.latest(after, next + second, &zone),
-                Some(next),
-                "{text}"
-            );
-            assert_eq!(schedule.latest(after, next - second, &zone), None, "{text}");
+            assert_next(text, "UTC", times);
+        }
+        let midnight = ["2026-01-01T00:00", "2026-01-01T18:30"];
+        assert_next("@daily", "Asia/Kolkata", midnight);
+        // Berlin has no 02:30 on 29 March, and two on 25 October.
+        for (text, times) in [
+            ("30 2 * * *", ["2026-03-28T01:30", "2026-03-29T01:30"]),
+            ("30 2 * * *", ["2026-10-25T00:30", "2026-10-26T01:30"]),
+            ("30 * * * *", ["2026-10-25T00:30", "2026-10-25T01:30"]),
+        ] {
+            assert_next(text, "Europe/Berlin", times);
         }
     }
 

@@ -111,19 +111,11 @@ fn a_wrong_template_is_refused() {
 
 #[test]
 fn what_does_not_fit_the_list_is_an_error() {
+    let outside = |index: i8| format!("array index out of bounds: index {index}, length 2");
     for (template, told) in [
-        (
-            "{.items[7]}",
-            "array index out of bounds: index 7, length 2",
-        ),
-        (
-            "{.items[-3]}",
-            "array index out of bounds: index -1, length 2",
-        ),
-        (
-            "{.items[0:3]}",
-            "array index out of bounds: index 2, length 2",
-        ),
+        ("{.items[7]}", &*outside(7)),
+        ("{.items[-3]}", &outside(-1)),
+        ("{.items[0:3]}", &outside(2)),
         (
             "{.items[1:0]}",
             "starting index 1 is greater than ending index 0",

@@ -66,6 +66,25 @@ pub trait Checks: Extend<FieldError> {
         }
     }
 
+    /// Checks each item of a list under its index.
+    fn check_items<T>(
+        &mut self,
+        list: &Path<'_>,
+        items: &[T],
+        mut check: impl FnMut(&T, &Path<'_>, &mut Self),
+    ) {
+        for (index, item) in items.iter().enumerate() {
+            check(item, &list.index(index), self);
+        }
+    }
+
+    /// Checks the format of each text of a list under its index.
+    fn check_formats(&mut self, list: &Path<'_>, texts: &[impl AsRef<str>], rule: Rule) {
+        for (index, text) in texts.iter().enumerate() {
+            self.check_format(&list.index(index), text.as_ref(), rule);
+        }
+    }
+
     /// Forbids each field of `parent` that is marked as set.
     fn forbid_set(&mut self, parent: &Path<'_>, fields: &[(&str, bool)], detail: &str) {
         for (name, _) in fields.iter().filter(|(_, is_set)| *is_set) {
@@ -111,3 +130,8 @@ pub trait Checks: Extend<FieldError> {
 }
 
 impl Checks for Errors {}
+
+/// A list that is absent is empty.
+pub(super) fn listed<T>(list: &Option<Vec<T>>) -> &[T] {
+    list.as_deref().unwrap_or_default()
+}

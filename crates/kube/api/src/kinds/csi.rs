@@ -1,7 +1,7 @@
 //! The records that CSI drivers keep: CSIDriver, CSINode, CSIStorageCapacity and VolumeAttachment.
 
 use super::pod::{defaults::set_absent, resources};
-use super::typed::{Definition, spec_and_status};
+use super::typed::{Definition, immutable_fields, spec_and_status};
 use super::{label_selector, persistent_volume, storage};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::kinds::checks::Checks as _;
@@ -112,15 +112,10 @@ impl Definition for Drivers {
 
     fn validate_update(new: &CSIDriver, old: &CSIDriver, _: Part, errors: &mut Errors) {
         let (new, old) = (&new.spec, &old.spec);
-        // Kubernetes misspells this path.
-        let field = Path::new("spec.attachedRequired");
-        validation::immutable(errors, &field, &new.attach_required, &old.attach_required);
-        let field = Path::new("spec.volumeLifecycleModes");
-        validation::immutable(
-            errors,
-            &field,
-            &new.volume_lifecycle_modes,
-            &old.volume_lifecycle_modes,
+        immutable_fields!(new, old, errors;
+            // Kubernetes misspells this path.
+            "spec.attachedRequired" => attach_required,
+            "spec.volumeLifecycleModes" => volume_lifecycle_modes,
         );
     }
 
@@ -230,14 +225,9 @@ impl Definition for Capacities {
     }
 
     fn validate_update(new: &Self::Object, old: &Self::Object, _: Part, errors: &mut Errors) {
-        let field = Path::new("nodeTopology");
-        validation::immutable(errors, &field, &new.node_topology, &old.node_topology);
-        let field = Path::new("storageClassName");
-        validation::immutable(
-            errors,
-            &field,
-            &new.storage_class_name,
-            &old.storage_class_name,
+        immutable_fields!(new, old, errors;
+            "nodeTopology" => node_topology,
+            "storageClassName" => storage_class_name,
         );
     }
 
@@ -291,11 +281,7 @@ impl Definition for Attachments {
             };
             let message = error.message.as_deref().unwrap_or("");
             errors.check_length(&path.child("message"), message, ERROR_BYTES);
-            validation::non_negative(
-                errors,
-                &path.child("errorCode"),
-                error.error_code.unwrap_or(0).into(),
-            );
+            super::workload::non_negative(&path, &[("errorCode", error.error_code)], errors);
         }
     }
 

@@ -1,6 +1,6 @@
 //! EndpointSlice: some of the addresses behind a service.
 
-use super::typed::Definition;
+use super::typed::{Definition, immutable_fields};
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor};
 use crate::kinds::checks::Checks as _;
@@ -77,12 +77,7 @@ impl Definition for EndpointSlices {
         if new.endpoints != old.endpoints {
             endpoints(new, errors);
         }
-        validation::immutable(
-            errors,
-            &Path::new("addressType"),
-            &new.address_type,
-            &old.address_type,
-        );
+        immutable_fields!(new, old, errors; "addressType" => address_type,);
     }
 
     fn cells(object: &EndpointSlice) -> Vec<Value> {

@@ -2,7 +2,7 @@
 
 use super::typed::Definition;
 use crate::kind::{Behaviour, Column, Descriptor, Part};
-use crate::kinds::checks::Checks as _;
+use crate::kinds::checks::{Checks as _, listed};
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints};
 use serde_json::Value;
@@ -61,9 +61,7 @@ impl Definition for EndpointsKind {
 
 fn subsets(object: &Endpoints, errors: &mut Errors) {
     let path = Path::new("subsets");
-    for (index, subset) in object.subsets.iter().flatten().enumerate() {
-        self::subset(subset, &path.index(index), errors);
-    }
+    errors.check_items(&path, listed(&object.subsets), subset);
 }
 
 fn subset(subset: &EndpointSubset, path: &Path<'_>, errors: &mut Errors) {
@@ -74,9 +72,7 @@ fn subset(subset: &EndpointSubset, path: &Path<'_>, errors: &mut Errors) {
     }
     for (name, list) in [("addresses", ready), ("notReadyAddresses", others)] {
         let path = path.child(name);
-        for (index, address) in list.iter().enumerate() {
-            self::address(address, &path.index(index), errors);
-        }
+        errors.check_items(&path, list, address);
     }
     let ports = subset.ports.as_deref().unwrap_or_default();
     let path = path.child("ports");

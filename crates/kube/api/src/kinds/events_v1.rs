@@ -210,8 +210,8 @@ fn series(object: &Event, errors: &mut Errors) {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use crate::kind::{Kind, Part, Refusal};
-    use crate::kinds;
+    use crate::kind::{Kind, Part};
+    use crate::kinds::{self, tests::refusals::wrong_fields};
     use serde_json::{Value, json};
 
     fn kind() -> &'static dyn Kind {
@@ -230,13 +230,6 @@ mod tests {
             "note": "it happened", "reportingController": "example.com/c", "reportingInstance": "c-1",
             "regarding": {"kind": "Pod", "name": "p", "namespace": "default"},
         })
-    }
-
-    fn fields(refusal: Refusal) -> Vec<String> {
-        match refusal {
-            Refusal::Invalid(errors) => errors.into_iter().map(|error| error.field).collect(),
-            Refusal::Malformed(text) => vec![text],
-        }
     }
 
     #[test]
@@ -270,11 +263,11 @@ mod tests {
         old["eventTime"] = Value::Null;
         old["type"] = "".into();
         old["deprecatedCount"] = 3.into();
-        let refusal = kind().create(old).unwrap_err();
-        assert_eq!(fields(refusal), ["eventTime", "type", "count"]);
+        let refused = kind().create(old);
+        assert_eq!(wrong_fields(refused), ["eventTime", "type", "count"]);
         let mut long = event();
         long["action"] = "x".repeat(129).into();
-        assert_eq!(fields(kind().create(long).unwrap_err()), ["action"]);
+        assert_eq!(wrong_fields(kind().create(long)), ["action"]);
     }
 
     #[test]
@@ -286,7 +279,7 @@ mod tests {
         assert_eq!(admitted.object["series"]["count"], 2);
         next["note"] = "something else".into();
         next["series"]["count"] = 1.into();
-        let refusal = kind().update(next, &stored, Part::Main).unwrap_err();
-        assert_eq!(fields(refusal), ["series.count", "message"]);
+        let refused = kind().update(next, &stored, Part::Main);
+        assert_eq!(wrong_fields(refused), ["series.count", "message"]);
     }
 }

@@ -3,7 +3,7 @@
 use super::typed::{Definition, spec_and_status};
 use crate::flow_control::{self, BuiltIn, CATCH_ALL, EXEMPT};
 use crate::kind::{Behaviour, Column, Descriptor, Subresource};
-use crate::kinds::checks::Checks as _;
+use crate::kinds::checks::{Checks as _, listed};
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::flowcontrol::v1::{
     FlowSchema, FlowSchemaSpec, NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule,
@@ -150,9 +150,7 @@ fn validate_spec(name: &str, spec: &FlowSchemaSpec, errors: &mut Errors) {
         "" => errors.required(&field, "must reference a priority level"),
         level => errors.check_format(&field, level, format::dns_subdomain),
     }
-    for (index, one) in spec.rules.iter().flatten().enumerate() {
-        rule(one, &path.child("rules").index(index), errors);
-    }
+    errors.check_items(&path.child("rules"), listed(&spec.rules), rule);
 }
 
 fn rule(rule: &PolicyRulesWithSubjects, path: &Path<'_>, errors: &mut Errors) {
@@ -160,21 +158,15 @@ fn rule(rule: &PolicyRulesWithSubjects, path: &Path<'_>, errors: &mut Errors) {
     if rule.subjects.is_empty() {
         errors.required(&field, "subjects must contain at least one value");
     }
-    for (index, one) in rule.subjects.iter().enumerate() {
-        subject(one, &field.index(index), errors);
-    }
+    errors.check_items(&field, &rule.subjects, subject);
     let resources = rule.resource_rules.as_deref().unwrap_or_default();
     let others = rule.non_resource_rules.as_deref().unwrap_or_default();
     if resources.is_empty() && others.is_empty() {
         let detail = "at least one of resourceRules and nonResourceRules has to be non-empty";
         errors.required(path, detail);
     }
-    for (index, one) in resources.iter().enumerate() {
-        resource_rule(one, &path.child("resourceRules").index(index), errors);
-    }
-    for (index, one) in others.iter().enumerate() {
-        path_rule(one, &path.child("nonResourceRules").index(index), errors);
-    }
+    errors.check_items(&path.child("resourceRules"), resources, resource_rule);
+    errors.check_items(&path.child("nonResourceRules"), others, path_rule);
 }
 
 fn subject(subject: &Subject, path: &Path<'_>, errors: &mut Errors) {

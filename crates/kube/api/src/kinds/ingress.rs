@@ -2,7 +2,7 @@
 
 use super::typed::{Definition, spec_and_status};
 use crate::kind::{Column, Descriptor, Subresource};
-use crate::kinds::checks::Checks as _;
+use crate::kinds::checks::{Checks as _, listed};
 use crate::validation::{self, Errors, Path, format};
 use k8s_openapi::api::networking::v1::{HTTPIngressPath, Ingress, IngressBackend, IngressRule};
 use serde_json::Value;
@@ -56,9 +56,7 @@ impl Definition for Ingresses {
             ),
             None => {}
         }
-        for (index, one) in spec.rules.iter().flatten().enumerate() {
-            rule(one, &path.child("rules").index(index), errors);
-        }
+        errors.check_items(&path.child("rules"), listed(&spec.rules), rule);
         let list = path.child("tls");
         for (index, tls) in spec.tls.iter().flatten().enumerate() {
             let path = list.index(index);
@@ -170,9 +168,7 @@ fn rule(rule: &IngressRule, path: &Path<'_>, errors: &mut Errors) {
     if http.paths.is_empty() {
         errors.required(&list, "");
     }
-    for (index, one) in http.paths.iter().enumerate() {
-        route(one, &list.index(index), errors);
-    }
+    errors.check_items(&list, &http.paths, route);
 }
 
 fn route(route: &HTTPIngressPath, path: &Path<'_>, errors: &mut Errors) {

@@ -22,9 +22,7 @@ fn requirement(requirement: &LabelSelectorRequirement, path: &Path<'_>, errors: 
     operator(&requirement.operator, values, path, errors);
     errors.check_format(&path.child("key"), &requirement.key, format::qualified_name);
     let field = path.child("values");
-    for (index, value) in values.iter().enumerate() {
-        errors.check_format(&field.index(index), value, format::label_value);
-    }
+    errors.check_formats(&field, values, format::label_value);
 }
 
 /// Checks that the operator of a requirement is known, and has values only if it takes any.

@@ -66,17 +66,12 @@ fn of_type(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
     match item.type_.as_str() {
         "Container" => {}
         "Pod" => {
-            for (name, list) in [
-                ("default", &item.default),
-                ("defaultRequest", &item.default_request),
-            ] {
-                if list.is_some() {
-                    errors.forbidden(
-                        &path.child(name),
-                        "may not be specified when `type` is 'Pod'",
-                    );
-                }
-            }
+            let defaults = [
+                ("default", item.default.is_some()),
+                ("defaultRequest", item.default_request.is_some()),
+            ];
+            let detail = "may not be specified when `type` is 'Pod'";
+            errors.forbid_set(path, &defaults, detail);
         }
         "PersistentVolumeClaim" => {
             if !item

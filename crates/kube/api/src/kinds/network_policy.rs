@@ -3,7 +3,7 @@
 use super::typed::Definition;
 use super::{label_selector, workload};
 use crate::kind::{Column, Descriptor};
-use crate::kinds::checks::Checks as _;
+use crate::kinds::checks::{Checks as _, listed};
 use crate::validation::{self, Errors, Path, format};
 use ipnet::IpNet;
 use k8s_openapi::api::networking::v1::{
@@ -74,12 +74,8 @@ impl Definition for NetworkPolicies {
         for (index, (list, side, ports, peers)) in inward.enumerate().chain(outward.enumerate()) {
             let list = path.child(list);
             let rule = list.index(index);
-            for (index, one) in ports.iter().flatten().enumerate() {
-                port(one, &rule.child("ports").index(index), errors);
-            }
-            for (index, one) in peers.iter().flatten().enumerate() {
-                peer(one, &rule.child(side).index(index), errors);
-            }
+            errors.check_items(&rule.child("ports"), listed(ports), port);
+            errors.check_items(&rule.child(side), listed(peers), peer);
         }
         if let Some(types) = spec.policy_types.as_ref().filter(|it| it.len() > 2) {
             let detail = "may not specify more than two policyTypes";

@@ -83,9 +83,7 @@ impl Definition for Nodes {
         let path = Path::new("spec");
         let field = path.child("podCIDRs");
         let ranges = spec.pod_cidrs.as_deref().unwrap_or_default();
-        for (index, range) in ranges.iter().enumerate() {
-            errors.check_format(&field.index(index), range, format::cidr);
-        }
+        errors.check_formats(&field, ranges, format::cidr);
         let sixes = ranges.iter().filter(|range| range.contains(':')).count();
         if ranges.len() > 2 || (ranges.len() == 2 && sixes != 1) {
             let detail = "may specify no more than one CIDR for each IP family";

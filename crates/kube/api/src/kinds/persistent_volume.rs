@@ -4,7 +4,7 @@ use super::pod::{
     defaults::{set, set_absent},
     placement, resources, volumes,
 };
-use super::typed::Definition;
+use super::typed::{Definition, immutable_fields};
 use super::without_effect::Patterns;
 use super::{in_tree, storage};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
@@ -196,12 +196,7 @@ impl Definition for PersistentVolumes {
             let detail = "spec.persistentvolumesource is immutable after creation";
             errors.forbidden(&Path::new("spec.persistentvolumesource"), detail);
         }
-        validation::immutable(
-            errors,
-            &Path::new("volumeMode"),
-            &new.volume_mode,
-            &old.volume_mode,
-        );
+        immutable_fields!(new, old, errors; "volumeMode" => volume_mode,);
         if old.node_affinity.is_some() {
             let field = Path::new("nodeAffinity");
             validation::immutable(errors, &field, &new.node_affinity, &old.node_affinity);

@@ -44,9 +44,8 @@ mod tests {
 
     #[test]
     fn pull_secrets_get_no_warning() {
-        let body = serde_json::json!({"apiVersion": "v1", "kind": "ServiceAccount",
-            "metadata": {"name": "a", "namespace": "default"}, "imagePullSecrets": [{"name": "s"}]});
-        let kind = crate::kinds::by_plural("", "v1", "serviceaccounts").unwrap();
-        assert!(kind.create(body).unwrap().warnings.is_empty());
+        let fields = serde_json::json!({"imagePullSecrets": [{"name": "s"}]});
+        let account = crate::kinds::tests::create("serviceaccounts", fields);
+        assert!(account.unwrap().warnings.is_empty());
     }
 }

@@ -41,9 +41,7 @@ impl Definition for ServiceCidrs {
                 return errors.invalid(&path, all, "may have one range of IPv4 and one of IPv6");
             }
         }
-        for (index, cidr) in all.iter().enumerate() {
-            errors.check_format(&path.index(index), cidr, format::cidr);
-        }
+        errors.check_formats(&path, all, format::cidr);
     }
 
     /// A range of the other family may be added.

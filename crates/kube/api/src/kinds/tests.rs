@@ -2,15 +2,18 @@
 
 #![allow(clippy::unwrap_used)]
 
+pub(super) mod refusals;
 mod samples;
 
-use crate::kind::{Admitted, Kind, Part, Refusal, Scope};
+use crate::kind::{Admitted, Kind, Part, Scope};
 use crate::kinds;
+use pontoon_fixtures::Edit as _;
 use proptest::prelude::*;
+use refusals::{Written, errors, wrong_fields};
 use samples::samples;
 use serde_json::{Value, json};
 
-fn kind(name: &str) -> &'static dyn Kind {
+pub(super) fn kind(name: &str) -> &'static dyn Kind {
     kinds::all()
         .iter()
         .copied()
@@ -32,29 +35,37 @@ fn body(kind: &dyn Kind, fields: Value) -> Value {
     body
 }
 
-fn create(name: &str, fields: Value) -> Result<Admitted, Refusal> {
+pub(super) fn create(name: &str, fields: Value) -> Written {
     kind(name).create(body(kind(name), fields))
 }
 
-/// Changes one created object by a JSON merge and updates it.
-fn update(name: &str, fields: Value, change: Value) -> Result<Admitted, Refusal> {
-    let current = create(name, fields).unwrap().object;
-    let mut changed = current.clone();
-    json_patch::merge(&mut changed, &change);
-    kind(name).update(changed, &current, Part::Main)
+fn created(name: &str, fields: Value) -> Value {
+    create(name, fields).unwrap().object
 }
 
-fn errors(result: Result<Admitted, Refusal>) -> Vec<String> {
-    match result.unwrap_err() {
-        Refusal::Invalid(errors) => errors.iter().map(ToString::to_string).collect(),
-        Refusal::Malformed(text) => vec![text],
-    }
+/// Changes one created object by a JSON merge and updates it.
+fn update(name: &str, fields: Value, change: Value) -> Written {
+    let current = created(name, fields);
+    kind(name).update(current.clone().with(change), &current, Part::Main)
 }
 
 fn cells(name: &str, object: &Value) -> Vec<Value> {
     let mut object = object.clone();
     object["metadata"]["creationTimestamp"] = "2026-01-01T00:50:00Z".into();
     kind(name).cells(&object, "2026-01-01T01:00:00Z".parse().unwrap())
+}
+
+/// The cells of a new object that has the status of `fields`, with `|` between them.
+fn row(name: &str, fields: Value) -> String {
+    let mut object = created(name, fields.clone());
+    if let Some(status) = fields.get("status") {
+        object["status"] = status.clone();
+    }
+    let cells = cells(name, &object).into_iter().map(|cell| match cell {
+        Value::String(text) => text,
+        other => other.to_string(),
+    });
+    cells.collect::<Vec<_>>().join("|")
 }
 
 fn template(labels: Value) -> Value {
@@ -70,14 +81,11 @@ fn a_good_object_of_every_kind_is_admitted_and_an_equal_update_changes_nothing()
     let stored = kinds::all().iter().filter(|kind| kind.form().is_none());
     assert_eq!(samples().len(), stored.count());
     for (name, fields) in samples() {
-        let object = create(name, fields).unwrap().object;
+        let object = created(name, fields);
         assert_eq!(kind(name).unknown_fields(&object), Ok(Vec::new()), "{name}");
         for part in [Part::Main, Part::Status] {
-            let again = kind(name)
-                .update(object.clone(), &object, part)
-                .unwrap()
-                .object;
-            assert_eq!(again, object, "{name} {part:?}");
+            let again = kind(name).update(object.clone(), &object, part);
+            assert_eq!(again.unwrap().object, object, "{name} {part:?}");
         }
         assert_eq!(
             cells(name, &object).len(),
@@ -113,13 +121,8 @@ fn metadata_rules_hold_for_every_kind() {
     let mut sent = body(kind("configmaps"), json!({}));
     sent["metadata"] = json!({"name": "Bad_Name", "namespace": "default", "labels": {"a b": "x", "c": "-"},
         "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": "p"}], "finalizers": ["mine"]});
-    let found = errors(kind("configmaps").create(sent));
-    let fields: Vec<&str> = found
-        .iter()
-        .filter_map(|text| text.split(':').next())
-        .collect();
     assert_eq!(
-        fields,
+        wrong_fields(kind("configmaps").create(sent)),
         [
             "metadata.name",
             "metadata.labels",
@@ -146,7 +149,7 @@ fn metadata_rules_hold_for_every_kind() {
 
 #[test]
 fn an_object_being_deleted_gets_no_finalizer_more() {
-    let mut current = create("configmaps", json!({})).unwrap().object;
+    let mut current = created("configmaps", json!({}));
     current["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
     current["metadata"]["finalizers"] = json!(["a.b/c", "a.b/d"]);
     let mut sent = current.clone();
@@ -176,7 +179,7 @@ fn a_wrong_type_is_malformed_and_says_where() {
 
 #[test]
 fn a_deployment_gets_kubernetes_defaults() {
-    let object = create("deployments", workload()).unwrap().object;
+    let object = created("deployments", workload());
     let spec = &object["spec"];
     assert_eq!(spec["replicas"], 1);
     assert_eq!(spec["revisionHistoryLimit"], 10);
@@ -237,18 +240,12 @@ fn an_immutable_config_map_and_secret_stay_as_they_are() {
         ("secrets", json!({"a": "Yg=="})),
     ] {
         let fields = json!({"immutable": true, "data": data});
-        let found = errors(update(name, fields.clone(), json!({"data": {"a": "eA=="}})));
-        assert_eq!(
-            found,
-            ["data: Forbidden: field is immutable when `immutable` is set"],
-            "{name}"
-        );
-        let found = errors(update(name, fields.clone(), json!({"immutable": null})));
-        assert_eq!(
-            found,
-            ["immutable: Forbidden: field is immutable when `immutable` is set"],
-            "{name}"
-        );
+        for (field, value) in [("data", json!({"a": "eA=="})), ("immutable", Value::Null)] {
+            let found = errors(update(name, fields.clone(), json!({field: value})));
+            let expected =
+                format!("{field}: Forbidden: field is immutable when `immutable` is set");
+            assert_eq!(found, [expected], "{name}");
+        }
         update(name, fields, json!({"metadata": {"labels": {"a": "b"}}})).unwrap();
     }
 }
@@ -263,12 +260,8 @@ fn data_is_limited_to_a_mebibyte() {
 
 #[test]
 fn a_secrets_texts_become_bytes_and_its_type_stays() {
-    let object = create(
-        "secrets",
-        json!({"data": {"a": "eA==", "b": "eQ=="}, "stringData": {"b": "z"}}),
-    )
-    .unwrap()
-    .object;
+    let fields = json!({"data": {"a": "eA==", "b": "eQ=="}, "stringData": {"b": "z"}});
+    let object = created("secrets", fields);
     assert_eq!(object["data"], json!({"a": "eA==", "b": "eg=="}));
     assert_eq!(object.get("stringData"), None);
     let found = errors(update(
@@ -298,9 +291,7 @@ fn a_namespaces_finalizers_and_status_change_only_through_their_subresources() {
 
 #[test]
 fn a_node_registers_with_its_status() {
-    let object = create("nodes", json!({"status": {"capacity": {"cpu": "2000m"}}}))
-        .unwrap()
-        .object;
+    let object = created("nodes", json!({"status": {"capacity": {"cpu": "2000m"}}}));
     assert_eq!(object["status"]["capacity"], json!({"cpu": "2"}));
 }
 
@@ -359,38 +350,20 @@ fn an_event_lives_in_the_namespace_of_what_it_is_about() {
 
 #[test]
 fn cells_of_the_smaller_kinds_read_as_kubectl_prints_them() {
-    let row = |name: &str, fields: Value| {
-        let mut object = create(name, fields.clone()).unwrap().object;
-        if let Some(status) = fields.get("status") {
-            object["status"] = status.clone();
-        }
-        let cells = cells(name, &object).into_iter().map(|cell| match cell {
-            Value::String(text) => text,
-            other => other.to_string(),
-        });
-        cells.collect::<Vec<_>>().join("|")
-    };
-    assert_eq!(
-        row(
-            "configmaps",
-            json!({"data": {"a": "b"}, "binaryData": {"c": "eA=="}})
-        ),
-        "x|2|10m"
-    );
-    assert_eq!(
-        row("secrets", json!({"stringData": {"a": "b"}})),
-        "x|Opaque|1|10m"
-    );
-    assert_eq!(row("namespaces", json!({})), "x|Active|10m");
-    assert_eq!(row("serviceaccounts", json!({})), "x|10m");
-    assert_eq!(
-        row("leases", json!({"spec": {"holderIdentity": "h"}})),
-        "x|h|10m"
-    );
-    assert_eq!(
-        row("runtimeclasses", json!({"handler": "process"})),
-        "x|process|10m"
-    );
+    let both = json!({"data": {"a": "b"}, "binaryData": {"c": "eA=="}});
+    let held = json!({"spec": {"holderIdentity": "h"}});
+    let texts = json!({"stringData": {"a": "b"}});
+    let handled = json!({"handler": "process"});
+    for (name, fields, expected) in [
+        ("configmaps", both, "x|2|10m"),
+        ("secrets", texts, "x|Opaque|1|10m"),
+        ("namespaces", json!({}), "x|Active|10m"),
+        ("serviceaccounts", json!({}), "x|10m"),
+        ("leases", held, "x|h|10m"),
+        ("runtimeclasses", handled, "x|process|10m"),
+    ] {
+        assert_eq!(row(name, fields), expected, "{name}");
+    }
     let status =
         json!({"readyReplicas": 1, "replicas": 2, "updatedReplicas": 2, "availableReplicas": 1});
     let mut fields = workload();
@@ -411,8 +384,7 @@ fn cells_of_endpoints_name_three_addresses_and_count_the_rest() {
             .collect();
         json!({"subsets": [{"addresses": addresses, "ports": [{"port": 80}]}]})
     };
-    let shown =
-        |fields: Value| cells("endpoints", &create("endpoints", fields).unwrap().object)[1].clone();
+    let shown = |fields: Value| cells("endpoints", &created("endpoints", fields))[1].clone();
     assert_eq!(shown(json!({})), "<none>");
     assert_eq!(shown(subset(2)), "10.0.0.1:80,10.0.0.2:80");
     assert_eq!(
@@ -420,14 +392,9 @@ fn cells_of_endpoints_name_three_addresses_and_count_the_rest() {
         "10.0.0.1:80,10.0.0.2:80,10.0.0.3:80 + 2 more..."
     );
     let slice = json!({"addressType": "IPv4", "endpoints": [{"addresses": ["10.0.0.1"]}], "ports": [{"port": 80}]});
-    let row = cells(
-        "endpointslices",
-        &create("endpointslices", slice).unwrap().object,
-    );
+    let row = cells("endpointslices", &created("endpointslices", slice));
     assert_eq!(row, ["x", "IPv4", "80", "10.0.0.1", "10m"]);
-    let empty = create("endpointslices", json!({"addressType": "IPv4"}))
-        .unwrap()
-        .object;
+    let empty = created("endpointslices", json!({"addressType": "IPv4"}));
     assert_eq!(
         cells("endpointslices", &empty)[2..4],
         ["<unset>", "<unset>"]
@@ -443,26 +410,15 @@ fn cells_of_nodes_show_condition_and_roles() {
             "nodeInfo": {"kubeletVersion": "v1.36.0", "osImage": "Debian"}}});
         fields["metadata"] =
             json!({"name": "x", "labels": {"node-role.kubernetes.io/control-plane": ""}});
-        cells("nodes", &create("nodes", fields).unwrap().object)
+        row("nodes", fields)
     };
     assert_eq!(
         node("True", false),
-        [
-            "x",
-            "Ready",
-            "control-plane",
-            "10m",
-            "v1.36.0",
-            "10.0.0.1",
-            "<none>",
-            "Debian",
-            "<unknown>",
-            "<unknown>"
-        ]
+        "x|Ready|control-plane|10m|v1.36.0|10.0.0.1|<none>|Debian|<unknown>|<unknown>"
     );
-    assert_eq!(node("Unknown", true)[1], "NotReady,SchedulingDisabled");
+    assert!(node("Unknown", true).starts_with("x|NotReady,SchedulingDisabled|"));
     assert_eq!(
-        cells("nodes", &create("nodes", json!({})).unwrap().object)[1..3],
+        cells("nodes", &created("nodes", json!({})))[1..3],
         ["Unknown", "<none>"]
     );
 }
@@ -473,7 +429,7 @@ fn cells_of_events_show_when_and_how_often() {
         "involvedObject": {"kind": "Pod", "name": "p", "namespace": "default", "fieldPath": "spec.containers{c}"},
         "source": {"component": "agent", "host": "n"},
         "firstTimestamp": "2026-01-01T00:50:00Z", "lastTimestamp": "2026-01-01T00:59:00Z"});
-    let row = cells("events", &create("events", fields).unwrap().object);
+    let row = cells("events", &created("events", fields));
     assert_eq!(
         Value::from(row),
         json!([

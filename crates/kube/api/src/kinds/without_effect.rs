@@ -88,6 +88,7 @@ fn says(value: &Value, wanted: Option<&str>) -> bool {
 #[cfg(test)]
 mod tests {
     use super::warnings;
+    use crate::kinds::tests::refusals::warned_fields;
     use serde_json::json;
 
     #[test]
@@ -105,12 +106,8 @@ mod tests {
             "g",
         ];
         let found = warnings(&object, &[("spec", patterns), ("status", &["a"])]);
-        let fields: Vec<&str> = found
-            .iter()
-            .filter_map(|text| text.split(':').next())
-            .collect();
         assert_eq!(
-            fields,
+            warned_fields(&found),
             ["spec.a", "spec.b", "spec.list[1].c.d", "spec.e", "spec.f"]
         );
     }

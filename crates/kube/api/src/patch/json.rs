@@ -155,6 +155,14 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::json;
 
+    fn is_inapplicable(object: &Value, patch: &Value) -> bool {
+        matches!(apply(object, patch), Err(PatchError::DoesNotApply(_)))
+    }
+
+    fn is_too_large(object: &Value, patch: &Value) -> bool {
+        matches!(apply(object, patch), Err(PatchError::TooLarge(_)))
+    }
+
     #[test]
     fn operations_apply_in_order_or_not_at_all() {
         let object = json!({"a": {"b": 1}});
@@ -162,10 +170,7 @@ mod tests {
         assert_eq!(apply(&object, &patch).unwrap(), json!({"a": {"b": 2}}));
         let patch =
             json!([{"op": "remove", "path": "/a"}, {"op": "test", "path": "/x", "value": 1}]);
-        assert!(matches!(
-            apply(&object, &patch),
-            Err(PatchError::DoesNotApply(_))
-        ));
+        assert!(is_inapplicable(&object, &patch));
     }
 
     #[test]
@@ -173,10 +178,7 @@ mod tests {
         let object = json!({"a": vec![0; 100_000]});
         let removals = |path: &str| json!(vec![json!({"op": "remove", "path": path}); 400]);
         assert!(apply(&object, &removals("/a/99000")).is_ok());
-        assert!(matches!(
-            apply(&object, &removals("/a/0")),
-            Err(PatchError::TooLarge(_))
-        ));
+        assert!(is_too_large(&object, &removals("/a/0")));
     }
 
     #[test]
@@ -202,11 +204,7 @@ mod tests {
             assert_eq!(apply(&object, &replace(path)).unwrap(), expected, "{path}");
         }
         for path in ["/x/y", "/l/1"] {
-            let refused = apply(&object, &replace(path));
-            assert!(
-                matches!(refused, Err(PatchError::DoesNotApply(_))),
-                "{path}"
-            );
+            assert!(is_inapplicable(&object, &replace(path)), "{path}");
         }
     }
 
@@ -218,25 +216,16 @@ mod tests {
         ]);
         let patched = apply(&json!({"metadata": {}}), &patch).unwrap();
         assert_eq!(patched, json!({"metadata": {"finalizers": ["x"]}}));
-        assert!(matches!(
-            apply(&patched, &patch),
-            Err(PatchError::DoesNotApply(_))
-        ));
+        assert!(is_inapplicable(&patched, &patch));
         let nowhere = json!([{"op": "test", "path": "/a/b", "value": null}]);
-        assert!(matches!(
-            apply(&json!({}), &nowhere),
-            Err(PatchError::DoesNotApply(_))
-        ));
+        assert!(is_inapplicable(&json!({}), &nowhere));
     }
 
     #[test]
     fn too_many_operations_are_refused() {
         let operation = json!({"op": "test", "path": "/a", "value": 1});
         let patch = Value::Array(vec![operation; PATCH_OPERATIONS + 1]);
-        assert!(matches!(
-            apply(&json!({"a": 1}), &patch),
-            Err(PatchError::TooLarge(_))
-        ));
+        assert!(is_too_large(&json!({"a": 1}), &patch));
     }
 
     #[test]
@@ -248,26 +237,16 @@ mod tests {
                 .collect(),
         );
         let object = json!({"a": {"text": "y".repeat(1000)}});
-        assert!(matches!(
-            apply(&object, &patch),
-            Err(PatchError::TooLarge(_))
-        ));
+        assert!(is_too_large(&object, &patch));
     }
 
     #[test]
     fn what_is_no_patch_is_refused() {
-        assert!(matches!(
-            apply(&json!({}), &json!({})),
-            Err(PatchError::Malformed(_))
-        ));
-        assert!(matches!(
-            apply(&json!({}), &json!(["fly"])),
-            Err(PatchError::Malformed(_))
-        ));
-        assert!(matches!(
-            apply(&json!({}), &json!([{"op": "fly"}])),
-            Err(PatchError::DoesNotApply(_))
-        ));
+        for patch in [json!({}), json!(["fly"])] {
+            let refused = apply(&json!({}), &patch);
+            assert!(matches!(refused, Err(PatchError::Malformed(_))), "{patch}");
+        }
+        assert!(is_inapplicable(&json!({}), &json!([{"op": "fly"}])));
     }
     /// Objects of few names, so that patches meet what is there.
     fn any_object() -> impl Strategy<Value = Value> {

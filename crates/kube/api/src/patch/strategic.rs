@@ -333,6 +333,11 @@ mod tests {
         json!({"metadata": {"name": "p", "finalizers": ["a"]}, "spec": {"containers": containers}})
     }
 
+    /// A container for each letter.
+    fn named(letters: &str) -> Value {
+        letters.chars().map(|it| json!({"name": it})).collect()
+    }
+
     fn patched(object: &Value, patch: &Value) -> Value {
         apply("Pod", object, patch).unwrap()
     }
@@ -357,34 +362,19 @@ mod tests {
         let patch =
             json!({"spec": {"template": {"spec": {"containers": [{"name": "b", "image": "1"}]}}}});
         let merged = apply("Deployment", &object, &patch).unwrap();
-        assert_eq!(
-            merged["spec"]["template"]["spec"]["containers"]
-                .as_array()
-                .unwrap()
-                .len(),
-            2
-        );
+        let containers = &merged["spec"]["template"]["spec"]["containers"];
+        assert_eq!(containers.as_array().unwrap().len(), 2);
     }
 
     #[test]
     fn directives_delete_replace_retain_and_order() {
         let object = pod(json!([{"name": "a"}, {"name": "b"}, {"name": "c"}]));
-        let delete = json!({"spec": {"containers": [{"name": "a", "$patch": "delete"}]}});
-        assert_eq!(
-            patched(&object, &delete)["spec"]["containers"],
-            json!([{"name": "b"}, {"name": "c"}])
-        );
-        let replace = json!({"spec": {"containers": [{"name": "z"}, {"$patch": "replace"}]}});
-        assert_eq!(
-            patched(&object, &replace)["spec"]["containers"],
-            json!([{"name": "z"}])
-        );
-        let order =
-            json!({"spec": {"$setElementOrder/containers": [{"name": "c"}, {"name": "a"}]}});
-        assert_eq!(
-            patched(&object, &order)["spec"]["containers"],
-            json!([{"name": "b"}, {"name": "c"}, {"name": "a"}])
-        );
+        let delete = json!({"containers": [{"name": "a", "$patch": "delete"}]});
+        let replace = json!({"containers": [{"name": "z"}, {"$patch": "replace"}]});
+        let order = json!({"$setElementOrder/containers": [{"name": "c"}, {"name": "a"}]});
+        for (spec, names) in [(delete, "bc"), (replace, "z"), (order, "bca")] {
+            assert_eq!(patched(&object, &json!({"spec": spec})), pod(named(names)));
+        }
         let retain = json!({"spec": {"$retainKeys": ["nodeName"], "nodeName": "n"}});
         assert_eq!(patched(&object, &retain)["spec"], json!({"nodeName": "n"}));
         let whole = json!({"spec": {"$patch": "replace", "nodeName": "n"}});
@@ -394,26 +384,12 @@ mod tests {
     #[test]
     fn new_items_come_first_unless_an_order_is_given() {
         let object = pod(json!([{"name": "a"}, {"name": "b"}]));
-        let names = |patch: Value| {
-            let patched = patched(&object, &json!({"spec": patch}));
-            let containers = patched["spec"]["containers"].as_array().unwrap().clone();
-            let names = containers
-                .iter()
-                .map(|container| container["name"].as_str().unwrap());
-            names.collect::<String>()
-        };
-        assert_eq!(names(json!({"containers": [{"name": "n"}]})), "nab");
-        assert_eq!(
-            names(json!({"containers": [{"name": "a"}, {"name": "n"}]})),
-            "anb"
-        );
-        assert_eq!(
-            names(json!({"containers": [{"name": "b"}, {"name": "n"}]})),
-            "abn"
-        );
-        let order = json!([{"name": "a"}, {"name": "b"}, {"name": "n"}]);
-        let patch = json!({"containers": [{"name": "n"}], "$setElementOrder/containers": order});
-        assert_eq!(names(patch), "abn");
+        for (sent, names) in [("n", "nab"), ("an", "anb"), ("bn", "abn")] {
+            let patch = json!({"spec": {"containers": named(sent)}});
+            assert_eq!(patched(&object, &patch), pod(named(names)), "{sent}");
+        }
+        let spec = json!({"containers": named("n"), "$setElementOrder/containers": named("abn")});
+        assert_eq!(patched(&object, &json!({"spec": spec})), pod(named("abn")));
     }
 
     #[test]

@@ -143,28 +143,16 @@ mod tests {
 
     #[test]
     fn items_of_every_list_that_merges_by_key_can_be_taken_away() {
-        for (list, one, two) in [
-            (
-                "schedulingGates",
-                json!({"name": "a"}),
-                json!({"name": "b"}),
-            ),
-            ("resourceClaims", json!({"name": "a"}), json!({"name": "b"})),
-            (
-                "imagePullSecrets",
-                json!({"name": "a"}),
-                json!({"name": "b"}),
-            ),
-            (
-                "hostAliases",
-                json!({"ip": "1.1.1.1"}),
-                json!({"ip": "2.2.2.2"}),
-            ),
-            (
-                "topologySpreadConstraints",
-                json!({"topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}),
-                json!({"topologyKey": "zone", "whenUnsatisfiable": "ScheduleAnyway"}),
-            ),
+        let spread = |when: &str| json!({"topologyKey": "zone", "whenUnsatisfiable": when});
+        let named = ["a", "b"].map(|it| json!({"name": it}));
+        let aliases = ["1.1.1.1", "2.2.2.2"].map(|it| json!({"ip": it}));
+        let spreads = ["DoNotSchedule", "ScheduleAnyway"].map(spread);
+        for (list, [one, two]) in [
+            ("schedulingGates", &named),
+            ("resourceClaims", &named),
+            ("imagePullSecrets", &named),
+            ("hostAliases", &aliases),
+            ("topologySpreadConstraints", &spreads),
         ] {
             let both = pod(json!({ list: [one, two] }));
             let sent = pod(json!({ list: [two] }));

@@ -55,9 +55,7 @@ pub(super) fn validate(spec: &HorizontalPodAutoscalerSpec, errors: &mut Errors) 
         spec.metrics.as_deref().unwrap_or_default(),
         path.child("metrics"),
     );
-    for (index, given) in metrics.iter().enumerate() {
-        metric(given, &field.index(index), errors);
-    }
+    errors.check_items(&field, metrics, metric);
     if least == 0 && needs_pods {
         let detail = "must specify at least one Object or External metric to support scaling to \
                       zero replicas";

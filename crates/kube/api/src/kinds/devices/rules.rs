@@ -22,15 +22,13 @@ pub(super) fn list<T>(
     most: usize,
     path: &Path<'_>,
     errors: &mut Errors,
-    mut check: impl FnMut(&T, &Path<'_>, &mut Errors),
+    check: impl FnMut(&T, &Path<'_>, &mut Errors),
 ) {
     let items = items.unwrap_or_default();
     if items.len() > most {
         return errors.too_many(path, items.len(), most);
     }
-    for (index, item) in items.iter().enumerate() {
-        check(item, &path.index(index), errors);
-    }
+    errors.check_items(path, items, check);
 }
 
 /// As [`list`]. `check` gives the key of an item, which no other may have.

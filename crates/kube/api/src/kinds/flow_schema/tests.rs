@@ -2,13 +2,13 @@
 #![allow(clippy::unwrap_used)]
 
 use crate::flow_control;
-use crate::kind::{Admitted, Refusal};
 use crate::kinds;
+use crate::kinds::tests::refusals::{Written, wrong_fields};
 use serde_json::{Value, json};
 
 const LEVEL: &str = "PriorityLevelConfiguration";
 
-fn create(kind: &str, name: &str, spec: &Value) -> Result<Admitted, Refusal> {
+fn create(kind: &str, name: &str, spec: &Value) -> Written {
     let version = "flowcontrol.apiserver.k8s.io/v1";
     let body =
         json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec});
@@ -16,10 +16,7 @@ fn create(kind: &str, name: &str, spec: &Value) -> Result<Admitted, Refusal> {
 }
 
 fn fields(kind: &str, name: &str, spec: &Value) -> Vec<String> {
-    match create(kind, name, spec) {
-        Err(Refusal::Invalid(errors)) => errors.into_iter().map(|error| error.field).collect(),
-        other => panic!("{other:?}"),
-    }
+    wrong_fields(create(kind, name, spec))
 }
 
 #[test]

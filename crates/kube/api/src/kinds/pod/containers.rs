@@ -52,9 +52,7 @@ pub(super) fn validate(
 pub(super) fn images(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     for (name, list) in lists(spec).into_iter().rev() {
         let field = path.child(name);
-        for (index, container) in list.iter().enumerate() {
-            image(container, &field.index(index), errors);
-        }
+        errors.check_items(&field, list, image);
     }
 }
 
@@ -83,9 +81,7 @@ fn restart(container: &Container, path: &Path<'_>, errors: &mut Errors) {
     }
     let field = path.child("restartPolicyRules");
     errors.check_count(&field, rules.len(), RESTART_RULES);
-    for (index, rule) in rules.iter().enumerate() {
-        restart_rule(rule, &field.index(index), errors);
-    }
+    errors.check_items(&field, rules, restart_rule);
 }
 
 fn restart_rule(rule: &ContainerRestartRule, path: &Path<'_>, errors: &mut Errors) {

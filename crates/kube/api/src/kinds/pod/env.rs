@@ -1,7 +1,7 @@
 //! Environment variables and where their values come from.
 
 use super::volumes::{self, Volumes};
-use crate::kinds::checks::Checks as _;
+use crate::kinds::checks::{Checks as _, listed};
 use crate::validation::{Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, EnvFromSource, EnvVar, EnvVarSource, FileKeySelector, ObjectFieldSelector, PodSpec,
@@ -43,9 +43,7 @@ const RESOURCES: &[&str] = &[
 /// Finds what is wrong with a container's environment.
 pub(super) fn validate(container: &Container, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("env");
-    for (index, variable) in container.env.iter().flatten().enumerate() {
-        self::variable(variable, &field.index(index), errors);
-    }
+    errors.check_items(&field, listed(&container.env), variable);
     let field = path.child("envFrom");
     for (index, source) in container.env_from.iter().flatten().enumerate() {
         from(source, &field, &field.index(index), errors);

@@ -1,6 +1,6 @@
 //! Where a pod may run: node selector, affinity, tolerations, spread.
 
-use crate::kinds::checks::Checks as _;
+use crate::kinds::checks::{Checks as _, listed};
 use crate::kinds::{label_selector, metadata};
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{
@@ -72,9 +72,7 @@ fn label_values(term: &NodeSelectorTerm, path: &Path<'_>, errors: &mut Errors) {
     for (index, requirement) in term.match_expressions.iter().flatten().enumerate() {
         let path = field.index(index);
         let field = path.child("values");
-        for (index, value) in requirement.values.iter().flatten().enumerate() {
-            errors.check_format(&field.index(index), value, format::label_value);
-        }
+        errors.check_formats(&field, listed(&requirement.values), format::label_value);
     }
 }
 
@@ -86,13 +84,9 @@ fn weight(weight: i32, path: &Path<'_>, errors: &mut Errors) {
 
 fn node_term(term: &NodeSelectorTerm, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("matchExpressions");
-    for (index, requirement) in term.match_expressions.iter().flatten().enumerate() {
-        node_requirement(requirement, &field.index(index), errors);
-    }
+    errors.check_items(&field, listed(&term.match_expressions), node_requirement);
     let field = path.child("matchFields");
-    for (index, requirement) in term.match_fields.iter().flatten().enumerate() {
-        node_field(requirement, &field.index(index), errors);
-    }
+    errors.check_items(&field, listed(&term.match_fields), node_field);
 }
 
 fn node_requirement(requirement: &NodeSelectorRequirement, path: &Path<'_>, errors: &mut Errors) {
@@ -126,9 +120,7 @@ fn node_field(requirement: &NodeSelectorRequirement, path: &Path<'_>, errors: &m
         return;
     }
     let field = path.child("values");
-    for (index, value) in values.iter().enumerate() {
-        errors.check_format(&field.index(index), value, format::dns_subdomain);
-    }
+    errors.check_formats(&field, values, format::dns_subdomain);
 }
 
 /// Visits each term about other pods. A preferred one has a weight, and the path of its list item.
@@ -201,9 +193,7 @@ fn label_keys(
             errors.forbidden(&field, detail);
             continue;
         }
-        for (index, key) in keys.iter().enumerate() {
-            errors.check_format(&field.index(index), key, format::qualified_name);
-        }
+        errors.check_formats(&field, keys, format::qualified_name);
     }
     let field = path.child("matchLabelKeys");
     let other: BTreeSet<&String> = other.iter().collect();
@@ -225,9 +215,7 @@ pub(in crate::kinds) fn tolerations(
     path: &Path<'_>,
     errors: &mut Errors,
 ) {
-    for (index, toleration) in tolerations.iter().enumerate() {
-        self::toleration(toleration, &path.index(index), errors);
-    }
+    errors.check_items(path, tolerations, toleration);
 }
 
 fn toleration(toleration: &Toleration, path: &Path<'_>, errors: &mut Errors) {

@@ -42,16 +42,8 @@ pub(super) fn pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
         let known = ["Always", "OnRootMismatch"];
         errors.check_choice(&field.child("fsGroupChangePolicy"), policy, &known);
     }
-    seccomp(
-        context.seccomp_profile.as_ref(),
-        &field.child("seccompProfile"),
-        errors,
-    );
-    app_armor(
-        context.app_armor_profile.as_ref(),
-        &field.child("appArmorProfile"),
-        errors,
-    );
+    seccomp(context.seccomp_profile.as_ref(), &field, errors);
+    app_armor(context.app_armor_profile.as_ref(), &field, errors);
     if let Some(policy) = &context.supplemental_groups_policy {
         let field = field.child("supplementalGroupsPolicy");
         errors.check_choice(&field, policy, &["Merge", "Strict"]);
@@ -102,15 +94,12 @@ pub(super) fn host_users(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     }
     let detail = "when `hostUsers` is false";
     // Kubernetes writes two of these fields with a capital.
-    for (name, set) in [
-        ("hostNetwork", spec.host_network),
-        ("HostPID", spec.host_pid),
-        ("HostIPC", spec.host_ipc),
-    ] {
-        if set == Some(true) {
-            errors.forbidden(&path.child(name), detail);
-        }
-    }
+    let shared = [
+        ("hostNetwork", spec.host_network == Some(true)),
+        ("HostPID", spec.host_pid == Some(true)),
+        ("HostIPC", spec.host_ipc == Some(true)),
+    ];
+    errors.forbid_set(path, &shared, detail);
     for (name, list) in super::containers::lists(spec) {
         let field = path.child(name);
         for (index, container) in list.iter().enumerate() {
@@ -126,8 +115,9 @@ pub(super) fn host_users(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn seccomp(profile: Option<&SeccompProfile>, path: &Path<'_>, errors: &mut Errors) {
+fn seccomp(profile: Option<&SeccompProfile>, context: &Path<'_>, errors: &mut Errors) {
     let Some(profile) = profile else { return };
+    let path = &context.child("seccompProfile");
     let local = profile.localhost_profile.as_deref();
     self::profile(&profile.type_, "seccomp", path, errors);
     let field = path.child("localhostProfile");
@@ -148,8 +138,9 @@ fn seccomp(profile: Option<&SeccompProfile>, path: &Path<'_>, errors: &mut Error
 /// Longest path of a file on Linux, in bytes.
 const PATH_BYTES: usize = 4095;
 
-fn app_armor(profile: Option<&AppArmorProfile>, path: &Path<'_>, errors: &mut Errors) {
+fn app_armor(profile: Option<&AppArmorProfile>, context: &Path<'_>, errors: &mut Errors) {
     let Some(profile) = profile else { return };
+    let path = &context.child("appArmorProfile");
     let local = profile.localhost_profile.as_deref();
     self::profile(&profile.type_, "appArmor", path, errors);
     let field = path.child("localhostProfile");
@@ -204,19 +195,11 @@ pub(super) fn container(
             errors.invalid(&field, mount, detail);
         }
     }
-    seccomp(
-        context.seccomp_profile.as_ref(),
-        &path.child("seccompProfile"),
-        errors,
-    );
+    seccomp(context.seccomp_profile.as_ref(), &path, errors);
     if context.allow_privilege_escalation == Some(false) {
         contradiction(context, &path, errors);
     }
-    app_armor(
-        context.app_armor_profile.as_ref(),
-        &path.child("appArmorProfile"),
-        errors,
-    );
+    app_armor(context.app_armor_profile.as_ref(), &path, errors);
 }
 
 fn contradiction(context: &SecurityContext, path: &Path<'_>, errors: &mut Errors) {

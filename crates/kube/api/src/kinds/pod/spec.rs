@@ -1,7 +1,7 @@
 //! The rules for a pod's spec as a whole, in the order in which Kubernetes reports them.
 
 use super::{containers, env, ephemeral, placement, resources, security, system, volumes};
-use crate::kinds::checks::Checks as _;
+use crate::kinds::checks::{Checks as _, listed};
 use crate::validation::{Errors, Path, format};
 use k8s_openapi::api::core::v1::{HostAlias, PodDNSConfig, PodSpec};
 use std::collections::BTreeSet;
@@ -158,9 +158,7 @@ fn dns(config: Option<&PodDNSConfig>, policy: Option<&str>, path: &Path<'_>, err
         let detail = format!("must not have more than {NAMESERVERS} nameservers");
         errors.invalid(&field, servers, detail);
     }
-    for (index, server) in servers.iter().enumerate() {
-        errors.check_format(&field.index(index), server, format::ip_address);
-    }
+    errors.check_formats(&field, servers, format::ip_address);
     let field = path.child("searches");
     let searches = config.searches.as_deref().unwrap_or_default();
     if searches.len() > SEARCHES {
@@ -213,8 +211,6 @@ fn host_aliases(aliases: &[HostAlias], path: &Path<'_>, errors: &mut Errors) {
         let path = field.index(index);
         errors.check_format(&path.child("ip"), &alias.ip, format::ip_address);
         let names = path.child("hostnames");
-        for (index, name) in alias.hostnames.iter().flatten().enumerate() {
-            errors.check_format(&names.index(index), name, format::dns_subdomain);
-        }
+        errors.check_formats(&names, listed(&alias.hostnames), format::dns_subdomain);
     }
 }

@@ -58,9 +58,7 @@ fn addresses(status: &PodStatus, path: &Path<'_>, errors: &mut Errors) {
 
 /// One address, or one of each family.
 fn pair(addresses: &[&str], field: &Path<'_>, errors: &mut Errors) {
-    for (index, address) in addresses.iter().enumerate() {
-        errors.check_format(&field.index(index), address, format::ip_address);
-    }
+    errors.check_formats(field, addresses, format::ip_address);
     let is_v4 = |address: &&str| address.parse::<IpAddr>().is_ok_and(|ip| ip.is_ipv4());
     let fours = addresses.iter().filter(|address| is_v4(address)).count();
     if addresses.len() > 2 || (addresses.len() == 2 && fours != 1) {

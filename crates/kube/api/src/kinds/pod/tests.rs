@@ -1,7 +1,9 @@
 #![allow(clippy::unwrap_used)]
 
-use crate::kind::{Kind, Part, Refusal};
+use crate::kind::{Kind, Part};
 use crate::kinds::by_plural;
+use crate::kinds::tests::refusals::{Written, causes, errors, warned_fields};
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 fn pods() -> &'static dyn Kind {
@@ -16,14 +18,14 @@ fn created(spec: Value) -> Value {
     pods().create(body(spec)).unwrap().object
 }
 
-fn errors(result: Result<crate::Admitted, Refusal>) -> Vec<String> {
-    match result.unwrap_err() {
-        Refusal::Invalid(errors) => errors
-            .iter()
-            .map(|error| format!("{} {}", error.kind.as_str(), error.field))
-            .collect(),
-        Refusal::Malformed(text) => vec![text],
-    }
+/// Updates a stored pod with one field set otherwise.
+fn update(stored: &Value, part: Part, pointer: &str, value: Value) -> Written {
+    pods().update(stored.clone().set(pointer, value), stored, part)
+}
+
+#[track_caller]
+fn assert_refused(written: Written, cause: &str) {
+    assert_eq!(causes(written), [cause]);
 }
 
 #[test]
@@ -57,7 +59,7 @@ fn a_deletion_cost_is_a_plain_number_of_32_bits() {
     for cost in ["cheap", "+5", "007", "2147483648", ""] {
         let field = "metadata.annotations[controller.kubernetes.io/pod-deletion-cost]";
         let expected = format!("FieldValueInvalid {field}");
-        assert_eq!(errors(priced(cost)), [expected], "{cost}");
+        assert_eq!(causes(priced(cost)), [expected], "{cost}");
     }
 }
 
@@ -98,9 +100,9 @@ fn ports_of_the_hosts_network_are_the_hosts_in_pods_and_left_to_them_in_template
     );
     let mut other = body(spec);
     other["spec"]["containers"][0]["ports"][0]["hostPort"] = json!(81);
-    assert_eq!(
-        errors(pods().create(other)),
-        ["FieldValueInvalid spec.containers[0].ports[0].hostPort"]
+    assert_refused(
+        pods().create(other),
+        "FieldValueInvalid spec.containers[0].ports[0].hostPort",
     );
 }
 
@@ -151,54 +153,40 @@ fn zero_values_that_kubernetes_leaves_out_are_the_same_as_none() {
 
 #[test]
 fn quality_of_service_follows_requests_and_limits() {
-    let quality = |resources: Value| {
-        created(json!({"containers": [{"name": "c", "image": "a", "resources": resources}]}))["status"]["qosClass"].clone()
-    };
-    assert_eq!(quality(json!({})), "BestEffort");
-    assert_eq!(quality(json!({"requests": {"cpu": "1"}})), "Burstable");
-    assert_eq!(quality(json!({"limits": {"cpu": "1"}})), "Burstable");
-    assert_eq!(
-        quality(json!({"limits": {"cpu": "1", "memory": "1Gi"}})),
-        "Guaranteed"
-    );
-    assert_eq!(
-        quality(json!({"limits": {"cpu": "1", "memory": "1Gi"}, "requests": {"cpu": "500m"}})),
-        "Burstable"
-    );
+    let whole = json!({"limits": {"cpu": "1", "memory": "1Gi"}});
+    for (resources, class) in [
+        (json!({}), "BestEffort"),
+        (json!({"requests": {"cpu": "1"}}), "Burstable"),
+        (json!({"limits": {"cpu": "1"}}), "Burstable"),
+        (whole.clone(), "Guaranteed"),
+        (whole.set("/requests/cpu", "500m"), "Burstable"),
+    ] {
+        let pod =
+            created(json!({"containers": [{"name": "c", "image": "a", "resources": resources}]}));
+        assert_eq!(pod["status"]["qosClass"], class, "{resources}");
+    }
 }
 
 #[test]
 fn of_a_pods_spec_only_images_and_a_few_others_may_change() {
     let pod = created(json!({"containers": [{"name": "c", "image": "app:1"}]}));
-    let change = |pointer: &str, value: Value| {
-        let mut body = pod.clone();
-        let (parent, name) = pointer.rsplit_once('/').unwrap();
-        body.pointer_mut(parent).unwrap()[name] = value;
-        pods().update(body, &pod, Part::Main)
-    };
+    let change = |pointer: &str, value: Value| update(&pod, Part::Main, pointer, value);
     let changed = change("/spec/containers/0/image", json!("app:2"))
         .unwrap()
         .object;
     assert_eq!(changed["metadata"]["generation"], 2);
-    change("/spec/activeDeadlineSeconds", json!(5)).unwrap();
-    change(
-        "/spec/tolerations",
-        json!([{"key": "a", "operator": "Exists"}]),
-    )
-    .unwrap();
-    assert_eq!(
-        errors(change("/spec/containers/0/args", json!(["x"]))),
-        ["FieldValueForbidden spec"]
-    );
-    assert_eq!(
-        errors(change("/spec/nodeName", json!("n"))),
-        ["FieldValueForbidden spec"]
-    );
+    let tolerations = json!([{"key": "a", "operator": "Exists"}]);
     let two = json!([{"name": "c", "image": "app:1"}, {"name": "d", "image": "app:1"}]);
-    assert_eq!(
-        errors(change("/spec/containers", two)),
-        ["FieldValueForbidden spec.containers"]
-    );
+    for (pointer, value, forbidden) in [
+        ("/spec/activeDeadlineSeconds", json!(5), None),
+        ("/spec/tolerations", tolerations, None),
+        ("/spec/containers/0/args", json!(["x"]), Some("spec")),
+        ("/spec/nodeName", json!("n"), Some("spec")),
+        ("/spec/containers", two, Some("spec.containers")),
+    ] {
+        let expected = Vec::from_iter(forbidden.map(|it| format!("FieldValueForbidden {it}")));
+        assert_eq!(causes(change(pointer, value)), expected, "{pointer}");
+    }
 }
 
 #[test]
@@ -224,22 +212,12 @@ fn identity_is_carried_over_and_cannot_change() {
     let mut pod = created(json!({"containers": [{"name": "c", "image": "app:1"}]}));
     pod["metadata"]["uid"] = "u".into();
     pod["metadata"]["creationTimestamp"] = "2026-01-01T00:00:00Z".into();
-    let mut body = pod.clone();
-    body["metadata"].as_object_mut().unwrap().remove("uid");
-    body["metadata"]
-        .as_object_mut()
-        .unwrap()
-        .remove("creationTimestamp");
-    let same = pods()
-        .update(body.clone(), &pod, Part::Main)
-        .unwrap()
-        .object;
-    assert_eq!(same, pod);
-    body["metadata"]["uid"] = "v".into();
-    assert_eq!(
-        errors(pods().update(body, &pod, Part::Main)),
-        ["FieldValueInvalid metadata.uid"]
-    );
+    let without = json!({"metadata": {"uid": null, "creationTimestamp": null}});
+    let body = pod.clone().with(without);
+    let same = pods().update(body.clone(), &pod, Part::Main);
+    assert_eq!(same.unwrap().object, pod);
+    let other = pods().update(body.set("/metadata/uid", "v"), &pod, Part::Main);
+    assert_refused(other, "FieldValueInvalid metadata.uid");
 }
 
 #[test]
@@ -251,13 +229,8 @@ fn fields_without_effect_are_named() {
                 "appArmorProfile": {"type": "RuntimeDefault"}, "seLinuxOptions": {"type": "spc_t"}}}]}),
         ))
         .unwrap();
-    let fields: Vec<&str> = admitted
-        .warnings
-        .iter()
-        .filter_map(|text| text.split(':').next())
-        .collect();
     assert_eq!(
-        fields,
+        warned_fields(&admitted.warnings),
         [
             "spec.setHostnameAsFQDN",
             "spec.containers[0].securityContext.seLinuxOptions",
@@ -283,7 +256,7 @@ fn a_host_port_that_nodes_do_not_open_gets_a_warning() {
 
 #[test]
 fn every_mistake_is_reported_at_once() {
-    let found = errors(pods().create(body(json!({"restartPolicy": "Sometimes", "containers": [
+    let found = causes(pods().create(body(json!({"restartPolicy": "Sometimes", "containers": [
         {"name": "A", "ports": [{"containerPort": 80, "hostPort": 1}, {"containerPort": 81, "hostPort": 1}]}],
         "volumes": [{"name": "v", "secret": {}}]}))));
     assert_eq!(
@@ -301,19 +274,13 @@ fn every_mistake_is_reported_at_once() {
 /// A pod with a field of its spec, or of its only container, set otherwise; and what is wrong with
 /// it.
 fn mistakes(pointer: &str, value: Value) -> Vec<String> {
-    let mut sent =
+    let sent =
         body(json!({"containers": [{"name": "c", "image": "app:1"}], "volumes": [{"name": "v"}]}));
-    let (parent, name) = pointer.rsplit_once('/').unwrap();
-    let parent = match parent.strip_prefix("/c") {
-        Some(rest) => format!("/spec/containers/0{rest}"),
-        None => format!("/spec{parent}"),
+    let pointer = match pointer.strip_prefix("/c/") {
+        Some(rest) => format!("/spec/containers/0/{rest}"),
+        None => format!("/spec{pointer}"),
     };
-    sent.pointer_mut(&parent).unwrap()[name] = value;
-    match pods().create(sent) {
-        Ok(_) => Vec::new(),
-        Err(Refusal::Invalid(errors)) => errors.iter().map(ToString::to_string).collect(),
-        Err(Refusal::Malformed(text)) => vec![text],
-    }
+    errors(pods().create(sent.set(&pointer, value)))
 }
 
 #[test]
@@ -461,22 +428,8 @@ fn mistakes_are_told_in_kubernetes_words() {
 
 #[test]
 fn what_kubernetes_refuses_in_a_pod_is_refused() {
-    let c = |more: Value| {
-        let mut container = json!({"name": "c", "image": "a"});
-        container
-            .as_object_mut()
-            .unwrap()
-            .extend(more.as_object().unwrap().clone());
-        json!({ "containers": [container] })
-    };
-    let one = || c(json!({}));
-    let with = |more: Value| {
-        let mut spec = one();
-        spec.as_object_mut()
-            .unwrap()
-            .extend(more.as_object().unwrap().clone());
-        spec
-    };
+    let c = |more: Value| json!({"containers": [json!({"name": "c", "image": "a"}).with(more)]});
+    let with = |more: Value| c(json!({})).with(more);
     for (spec, expected) in [
         (
             with(json!({"nodeName": "n", "schedulingGates": [{"name": "example.com/a"}]})),
@@ -560,7 +513,7 @@ fn what_kubernetes_refuses_in_a_pod_is_refused() {
         ),
     ] {
         assert_eq!(
-            errors(pods().create(body(spec.clone()))).join(" "),
+            causes(pods().create(body(spec.clone()))).join(" "),
             expected,
             "{spec}"
         );
@@ -571,9 +524,7 @@ fn what_kubernetes_refuses_in_a_pod_is_refused() {
 fn a_rule_that_came_later_does_not_seal_a_stored_pod() {
     let mut stored = created(json!({"containers": [{"name": "c", "image": "a"}]}));
     stored["spec"]["securityContext"]["sysctls"] = json!([{"name": "Bad Name", "value": "1"}]);
-    let mut changed = stored.clone();
-    changed["metadata"]["labels"] = json!({"a": "b"});
-    pods().update(changed, &stored, Part::Main).unwrap();
+    update(&stored, Part::Main, "/metadata/labels/a", json!("b")).unwrap();
 }
 
 #[test]
@@ -587,15 +538,9 @@ fn a_gated_pod_says_so_and_may_only_become_choosier() {
         (&condition["type"], &condition["reason"]),
         (&json!("PodScheduled"), &json!("SchedulingGated"))
     );
-    let mut narrower = stored.clone();
-    narrower["spec"]["nodeSelector"]["c"] = "d".into();
-    pods().update(narrower, &stored, Part::Main).unwrap();
-    let mut wider = stored.clone();
-    wider["spec"]["nodeSelector"] = json!({});
-    assert_eq!(
-        errors(pods().update(wider, &stored, Part::Main)),
-        ["FieldValueInvalid spec.nodeSelector"]
-    );
+    update(&stored, Part::Main, "/spec/nodeSelector/c", json!("d")).unwrap();
+    let wider = update(&stored, Part::Main, "/spec/nodeSelector", json!({}));
+    assert_refused(wider, "FieldValueInvalid spec.nodeSelector");
 }
 
 #[test]
@@ -604,16 +549,15 @@ fn an_init_container_is_resized_in_cpu_and_memory_only() {
     let stored =
         created(json!({"initContainers": [init], "containers": [{"name": "c", "image": "a"}]}));
     let resize = |resource: &str| {
-        let mut body = stored.clone();
-        body["spec"]["initContainers"][0]["resources"]["requests"][resource] = "2".into();
-        pods().update(body, &stored, Part::Resize)
+        let pointer = format!("/spec/initContainers/0/resources/requests/{resource}");
+        update(&stored, Part::Resize, &pointer, json!("2"))
     };
     let done = resize("cpu").unwrap();
     let resized = &done.object["spec"]["initContainers"][0];
     assert_eq!(resized["resources"]["requests"]["cpu"], "2");
-    assert_eq!(
-        errors(resize("ephemeral-storage")),
-        ["FieldValueForbidden spec.initContainers[0]"]
+    assert_refused(
+        resize("ephemeral-storage"),
+        "FieldValueForbidden spec.initContainers[0]",
     );
 }
 
@@ -638,37 +582,33 @@ fn resources_change_through_resize_alone_and_within_their_quality() {
     );
     assert!(done.object["metadata"].get("labels").is_none());
     assert_eq!(done.warnings, [""; 0]);
-    assert_eq!(
-        errors(resize(json!({"cpu": "100m", "ephemeral-storage": "1Gi"}))),
-        ["FieldValueForbidden spec"]
+    assert_refused(
+        resize(json!({"cpu": "100m", "ephemeral-storage": "1Gi"})),
+        "FieldValueForbidden spec",
     );
     let plain = created(json!({"containers": [{"name": "c", "image": "a"}]}));
-    let mut body = plain.clone();
-    body["spec"]["containers"][0]["resources"] = json!({"requests": {"cpu": "1"}});
-    assert_eq!(
-        errors(pods().update(body, &plain, Part::Resize)),
-        ["FieldValueInvalid spec"]
-    );
+    let pointer = "/spec/containers/0/resources/requests/cpu";
+    let resized = update(&plain, Part::Resize, pointer, json!("1"));
+    assert_refused(resized, "FieldValueInvalid spec");
 }
 
 #[test]
 fn ephemeral_containers_come_and_stay() {
     let stored = created(json!({"containers": [{"name": "c", "image": "a"}]}));
     let add = |stored: &Value, list: Value| {
-        let mut body = stored.clone();
-        body["spec"]["ephemeralContainers"] = list;
-        pods().update(body, stored, Part::EphemeralContainers)
+        let pointer = "/spec/ephemeralContainers";
+        update(stored, Part::EphemeralContainers, pointer, list)
     };
     let debug = json!([{"name": "debug", "image": "busybox:1", "targetContainerName": "c"}]);
     let with = add(&stored, debug).unwrap().object;
     let container = &with["spec"]["ephemeralContainers"][0];
     assert_eq!(container["imagePullPolicy"], "IfNotPresent");
-    assert_eq!(
-        errors(add(&with, json!([]))),
-        ["FieldValueForbidden spec.ephemeralContainers"]
+    assert_refused(
+        add(&with, json!([])),
+        "FieldValueForbidden spec.ephemeralContainers",
     );
     assert_eq!(
-        errors(add(
+        causes(add(
             &stored,
             json!([{"name": "c", "image": "a", "targetContainerName": "x", "livenessProbe": {"tcpSocket": {"port": 1}}}])
         )),
@@ -684,11 +624,7 @@ fn ephemeral_containers_come_and_stay() {
 fn addresses_in_a_status_agree_and_are_of_two_families() {
     let stored = created(json!({"containers": [{"name": "c", "image": "a"}]}));
     let report = |status: Value| {
-        let mut body = stored.clone();
-        body["status"]
-            .as_object_mut()
-            .unwrap()
-            .extend(status.as_object().unwrap().clone());
+        let body = stored.clone().with(json!({"status": status}));
         pods().update(body, &stored, Part::Status)
     };
     let done = report(json!({"podIP": "10.0.0.5"})).unwrap().object;
@@ -707,6 +643,6 @@ fn addresses_in_a_status_agree_and_are_of_two_families() {
             "FieldValueInvalid status.qosClass",
         ),
     ] {
-        assert_eq!(errors(report(status)), [expected]);
+        assert_refused(report(status), expected);
     }
 }

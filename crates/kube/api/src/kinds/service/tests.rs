@@ -1,26 +1,26 @@
 #![allow(clippy::unwrap_used)]
 
-use crate::kind::{Admitted, Kind, Part, Refusal};
+use crate::kind::{Kind, Part};
 use crate::kinds::by_plural;
+use crate::kinds::tests::refusals::{Written, causes, errors};
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 fn services() -> &'static dyn Kind {
     by_plural("", "v1", "services").unwrap()
 }
 
-fn created(spec: Value) -> Value {
+fn create(spec: Value) -> Written {
     let body = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s", "namespace": "default"}, "spec": spec});
-    services().create(body).unwrap().object
+    services().create(body)
 }
 
-fn errors(result: Result<Admitted, Refusal>) -> Vec<String> {
-    match result.unwrap_err() {
-        Refusal::Invalid(errors) => errors
-            .iter()
-            .map(|error| format!("{}: {}", error.field, error.message))
-            .collect(),
-        Refusal::Malformed(text) => vec![text],
-    }
+fn created(spec: Value) -> Value {
+    create(spec).unwrap().object
+}
+
+fn update(body: Value, stored: &Value) -> Written {
+    services().update(body, stored, Part::Main)
 }
 
 /// As the allocator leaves it.
@@ -63,16 +63,13 @@ fn an_update_keeps_the_address_and_cannot_change_it() {
     let service = allocated(json!({"ports": [{"port": 80}]}));
     let mut body = service.clone();
     body["spec"] = json!({"ports": [{"port": 81}]});
-    let updated = services()
-        .update(body, &service, Part::Main)
-        .unwrap()
-        .object;
+    let updated = update(body, &service).unwrap().object;
     assert_eq!(updated["spec"]["clusterIP"], "10.96.0.5");
     assert_eq!(updated["spec"]["clusterIPs"], json!(["10.96.0.5"]));
     let mut body = service.clone();
     body["spec"]["clusterIP"] = "10.96.0.6".into();
     assert_eq!(
-        errors(services().update(body, &service, Part::Main)),
+        errors(update(body, &service)),
         [r#"spec.clusterIPs[0]: Invalid value: ["10.96.0.6"]: may not change once set"#]
     );
 }
@@ -83,17 +80,11 @@ fn node_ports_are_kept_while_the_type_has_them_and_dropped_after() {
     service["spec"]["ports"][0]["nodePort"] = 30080.into();
     let mut body = service.clone();
     body["spec"]["ports"] = json!([{"port": 80}]);
-    let updated = services()
-        .update(body.clone(), &service, Part::Main)
-        .unwrap()
-        .object;
+    let updated = update(body.clone(), &service).unwrap().object;
     assert_eq!(updated["spec"]["ports"][0]["nodePort"], 30080);
     body["spec"]["ports"] = service["spec"]["ports"].clone();
     body["spec"]["type"] = "ClusterIP".into();
-    let updated = services()
-        .update(body, &service, Part::Main)
-        .unwrap()
-        .object;
+    let updated = update(body, &service).unwrap().object;
     assert_eq!(updated["spec"]["ports"][0].get("nodePort"), None);
     assert_eq!(updated["spec"].get("externalTrafficPolicy"), None);
 }
@@ -104,29 +95,18 @@ fn becoming_an_external_name_gives_the_address_back() {
     let mut body = service.clone();
     body["spec"]["type"] = "ExternalName".into();
     body["spec"]["externalName"] = "example.com".into();
-    let updated = services()
-        .update(body, &service, Part::Main)
-        .unwrap()
-        .object;
+    let updated = update(body, &service).unwrap().object;
     assert_eq!(updated["spec"].get("clusterIP"), None);
 }
 
-/// What is wrong with a service, by kind and field.
+/// What is wrong with a service, by kind and field. It has port 80 unless it names its own.
 fn mistakes(spec: Value) -> Vec<String> {
-    let body = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s", "namespace": "default"}, "spec": spec});
-    match services().create(body) {
-        Ok(_) => Vec::new(),
-        Err(Refusal::Invalid(errors)) => errors
-            .iter()
-            .map(|error| format!("{} {}", error.kind.as_str(), error.field))
-            .collect(),
-        Err(Refusal::Malformed(text)) => vec![text],
-    }
+    causes(create(json!({"ports": [{"port": 80}]}).with(spec)))
 }
 
 #[test]
 fn a_service_has_only_what_its_type_has() {
-    for (mut spec, expected) in [
+    for (spec, expected) in [
         (
             json!({"loadBalancerClass": "example.com/lb"}),
             "FieldValueForbidden spec.loadBalancerClass",
@@ -176,10 +156,6 @@ fn a_service_has_only_what_its_type_has() {
             "FieldValueInvalid spec.clusterIPs",
         ),
     ] {
-        spec.as_object_mut()
-            .unwrap()
-            .entry("ports")
-            .or_insert_with(|| json!([{"port": 80}]));
         assert_eq!(mistakes(spec.clone()), [expected], "{spec}");
     }
     let shared = json!({"type": "NodePort", "ports": [
@@ -225,7 +201,7 @@ fn one_family_is_what_a_cluster_with_one_can_give() {
     ] {
         assert_eq!(families(spec.clone()), expected, "{spec}");
     }
-    for (mut spec, expected) in [
+    for (spec, expected) in [
         (
             json!({"ipFamilyPolicy": "RequireDualStack"}),
             "FieldValueInvalid spec.ipFamilyPolicy",
@@ -251,7 +227,6 @@ fn one_family_is_what_a_cluster_with_one_can_give() {
             "FieldValueInvalid spec.clusterIPs[0]",
         ),
     ] {
-        spec["ports"] = json!([{"port": 80}]);
         assert_eq!(mistakes(spec.clone()), [expected], "{spec}");
     }
 }
@@ -265,14 +240,11 @@ fn a_rule_that_came_later_does_not_seal_a_stored_service() {
     stored["spec"]["ipFamilyPolicy"] = "RequireDualStack".into();
     let mut body = stored.clone();
     body["spec"]["ports"][0]["targetPort"] = 8080.into();
-    let updated = services()
-        .update(body.clone(), &stored, Part::Main)
-        .unwrap()
-        .object;
+    let updated = update(body.clone(), &stored).unwrap().object;
     assert_eq!(updated["spec"]["ports"][0]["targetPort"], 8080);
     body["spec"]["externalIPs"] = json!(["127.0.0.1", "127.0.0.2"]);
     assert_eq!(
-        errors(services().update(body, &stored, Part::Main)),
+        errors(update(body, &stored)),
         [
             r#"spec.externalIPs[1]: Invalid value: "127.0.0.2": may not be in the loopback range (127.0.0.0/8, ::1/128)"#
         ]
@@ -320,24 +292,18 @@ fn cells_read_as_kubectl_prints_them() {
     let service = allocated(
         json!({"selector": {"b": "2", "a": "1"}, "ports": [{"name": "a", "port": 80}, {"name": "b", "port": 53, "protocol": "UDP"}]}),
     );
-    assert_eq!(
-        row(service),
-        "s ClusterIP 10.96.0.5 <none> 80/TCP,53/UDP 60m a=1,b=2"
-    );
-    assert_eq!(
-        row(created(json!({"clusterIP": "None"}))),
-        "s ClusterIP None <none> <none> 60m <none>"
-    );
+    let headless = created(json!({"clusterIP": "None"}));
     let external = created(json!({"type": "ExternalName", "externalName": "example.com"}));
-    assert_eq!(
-        row(external),
-        "s ExternalName <none> example.com <none> 60m <none>"
-    );
     let balanced =
         created(json!({"type": "LoadBalancer", "ports": [{"port": 80, "nodePort": 30080}]}));
     assert_eq!(
-        row(balanced),
-        "s LoadBalancer <none> <pending> 80:30080/TCP 60m <none>"
+        [service, headless, external, balanced].map(row),
+        [
+            "s ClusterIP 10.96.0.5 <none> 80/TCP,53/UDP 60m a=1,b=2",
+            "s ClusterIP None <none> <none> 60m <none>",
+            "s ExternalName <none> example.com <none> 60m <none>",
+            "s LoadBalancer <none> <pending> 80:30080/TCP 60m <none>",
+        ]
     );
 }
 
@@ -347,17 +313,14 @@ fn a_headless_service_gets_all_ports_in_place_and_can_go_back() {
     let mut body = headless.clone();
     body["metadata"]["annotations"] = json!({"pontoon/all-ports": "true"});
     assert!(services().create(body.clone()).is_err());
-    let mut stored = services()
-        .update(body, &headless, Part::Main)
-        .unwrap()
-        .object;
+    let mut stored = update(body, &headless).unwrap().object;
     assert_eq!(stored["spec"]["clusterIP"], Value::Null);
     stored["spec"]["clusterIP"] = json!("10.96.0.5");
     stored["spec"]["clusterIPs"] = json!(["10.96.0.5"]);
     let mut moved = stored.clone();
     moved["spec"]["clusterIP"] = json!("10.96.0.6");
-    assert!(services().update(moved, &stored, Part::Main).is_err());
-    let back = services().update(headless, &stored, Part::Main).unwrap();
+    assert!(update(moved, &stored).is_err());
+    let back = update(headless, &stored).unwrap();
     assert_eq!(back.object["spec"]["clusterIP"], "None");
 }
 
@@ -384,8 +347,7 @@ fn what_nodes_do_not_serve_gets_a_warning() {
         ),
     ] {
         spec["ports"] = json!([{"port": 80, "protocol": protocol}]);
-        let body = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "s", "namespace": "default"}, "spec": spec});
-        let warnings = services().create(body).unwrap().warnings;
+        let warnings = create(spec.clone()).unwrap().warnings;
         assert_eq!(
             warnings.first().and_then(|it| it.split(' ').next()),
             field,

@@ -123,12 +123,10 @@ pub(in crate::kinds::pod) fn validate_resize(new: &PodSpec, old: &PodSpec, error
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-    use crate::kind::{Kind, Part, Refusal};
+    use crate::kind::Part;
+    use crate::kinds::tests::kind;
+    use crate::kinds::tests::refusals::{Written, wrong_fields};
     use serde_json::{Value, json};
-
-    fn pods() -> &'static dyn Kind {
-        crate::kinds::by_plural("", "v1", "pods").unwrap()
-    }
 
     /// With two containers that each have `own`.
     fn pod(whole: Value, own: Value) -> Value {
@@ -138,11 +136,10 @@ mod tests {
             "spec": {"resources": whole, "containers": containers}})
     }
 
-    fn fields(result: Result<crate::Admitted, Refusal>) -> String {
-        match result {
+    fn fields(written: Written) -> String {
+        match written {
             Ok(admitted) => admitted.warnings.concat(),
-            Err(Refusal::Invalid(errors)) => errors.iter().map(|it| it.field.to_string()).collect(),
-            Err(Refusal::Malformed(text)) => text,
+            refused => wrong_fields(refused).concat(),
         }
     }
 
@@ -163,7 +160,7 @@ mod tests {
                 "Guaranteed",
             ),
         ] {
-            let made = pods()
+            let made = kind("pods")
                 .create(pod(json!({"limits": limits}), own))
                 .unwrap()
                 .object;
@@ -190,7 +187,7 @@ mod tests {
             ),
             (json!({"claims": [{"name": "c"}]}), "spec.resources.claims"),
         ] {
-            assert_eq!(fields(pods().create(pod(whole, own.clone()))), wrong);
+            assert_eq!(fields(kind("pods").create(pod(whole, own.clone()))), wrong);
         }
     }
 
@@ -200,7 +197,7 @@ mod tests {
             json!({"limits": {"cpu": "3"}}),
             json!({"requests": {"cpu": "1"}}),
         );
-        let stored = pods().create(sent).unwrap().object;
+        let stored = kind("pods").create(sent).unwrap().object;
         for (whole, wrong) in [
             (json!({"limits": {"cpu": "4", "memory": "1Gi"}}), ""),
             (
@@ -212,7 +209,10 @@ mod tests {
         ] {
             let mut sent = stored.clone();
             sent["spec"]["resources"] = whole;
-            assert_eq!(fields(pods().update(sent, &stored, Part::Resize)), wrong);
+            assert_eq!(
+                fields(kind("pods").update(sent, &stored, Part::Resize)),
+                wrong
+            );
         }
     }
 }

@@ -3,9 +3,8 @@
 use crate::kinds::by_plural;
 use serde_json::{Value, json};
 
-fn row(pod: Value) -> Vec<String> {
+fn row(mut pod: Value) -> Vec<String> {
     let now = "2026-01-01T01:00:00Z".parse().unwrap();
-    let mut pod = pod;
     pod["apiVersion"] = "v1".into();
     pod["kind"] = "Pod".into();
     pod["metadata"]["name"] = "p".into();
@@ -60,30 +59,18 @@ fn init_containers_show_their_progress_and_their_failures() {
                 {"name": "i", "state": {"terminated": {"exitCode": 0, "reason": "Completed"}}},
                 {"name": "j", "restartCount": 2, "state": state}]})
     };
+    let waiting = |reason: &str| json!({"waiting": {"reason": reason}});
+    let ended = |how: Value| json!({"terminated": how});
     for (state, shown) in [
-        (json!({"running": {}}), "0/1 Init:1/2 2"),
-        (
-            json!({"waiting": {"reason": "PodInitializing"}}),
-            "0/1 Init:1/2 2",
-        ),
-        (
-            json!({"waiting": {"reason": "CrashLoopBackOff"}}),
-            "0/1 Init:CrashLoopBackOff 2",
-        ),
-        (
-            json!({"terminated": {"exitCode": 1, "reason": "Error"}}),
-            "0/1 Init:Error 2",
-        ),
-        (
-            json!({"terminated": {"exitCode": 3}}),
-            "0/1 Init:ExitCode:3 2",
-        ),
-        (
-            json!({"terminated": {"exitCode": 137, "signal": 9}}),
-            "0/1 Init:Signal:9 2",
-        ),
+        (json!({"running": {}}), "1/2"),
+        (waiting("PodInitializing"), "1/2"),
+        (waiting("CrashLoopBackOff"), "CrashLoopBackOff"),
+        (ended(json!({"exitCode": 1, "reason": "Error"})), "Error"),
+        (ended(json!({"exitCode": 3})), "ExitCode:3"),
+        (ended(json!({"exitCode": 137, "signal": 9})), "Signal:9"),
     ] {
-        assert_eq!(short(json!({"spec": spec, "status": status(state)})), shown);
+        let pod = json!({"spec": spec, "status": status(state)});
+        assert_eq!(short(pod), format!("0/1 Init:{shown} 2"));
     }
 }
 
@@ -97,25 +84,16 @@ fn a_crashing_container_shows_its_back_off_and_when_it_last_ended() {
 
 #[test]
 fn ended_pods_say_how() {
-    let pod = |phase: &str, state: Value| {
-        json!({"spec": {"containers": [{"name": "a"}]}, "status": {"phase": phase,
-            "containerStatuses": [{"name": "a", "state": {"terminated": state}}]}})
-    };
-    assert_eq!(
-        short(pod(
-            "Succeeded",
-            json!({"exitCode": 0, "reason": "Completed"})
-        )),
-        "0/1 Completed 0"
-    );
-    assert_eq!(
-        short(pod("Failed", json!({"exitCode": 1, "reason": "Error"}))),
-        "0/1 Error 0"
-    );
-    assert_eq!(
-        short(pod("Failed", json!({"exitCode": 2}))),
-        "0/1 ExitCode:2 0"
-    );
+    let completed = json!({"exitCode": 0, "reason": "Completed"});
+    for (phase, state, shown) in [
+        ("Succeeded", completed, "Completed"),
+        ("Failed", json!({"exitCode": 1, "reason": "Error"}), "Error"),
+        ("Failed", json!({"exitCode": 2}), "ExitCode:2"),
+    ] {
+        let pod = json!({"spec": {"containers": [{"name": "a"}]}, "status": {"phase": phase,
+            "containerStatuses": [{"name": "a", "state": {"terminated": state}}]}});
+        assert_eq!(short(pod), format!("0/1 {shown} 0"));
+    }
     let evicted = json!({"spec": {"containers": [{"name": "a"}]}, "status": {"phase": "Failed", "reason": "Evicted"}});
     assert_eq!(short(evicted), "0/1 Evicted 0");
 }

@@ -104,23 +104,13 @@ fn a_list_has_its_metadata_and_items_without_envelopes() {
 
 #[test]
 fn what_protobuf_cannot_hold_is_an_error() {
+    let unknown = |name: &str| EncodeError::UnknownField(name.into());
+    let mistyped = |name: &str| EncodeError::WrongType(name.into());
     for (kind, spec, error) in [
         ("Gadget", json!({}), EncodeError::Kind("Gadget".into())),
-        (
-            "Pod",
-            json!({"x": 1}),
-            EncodeError::UnknownField("x".into()),
-        ),
-        (
-            "Pod",
-            json!({"priority": u32::MAX}),
-            EncodeError::WrongType("priority".into()),
-        ),
-        (
-            "Pod",
-            json!({"volumes": {}}),
-            EncodeError::WrongType("volumes".into()),
-        ),
+        ("Pod", json!({"x": 1}), unknown("x")),
+        ("Pod", json!({"priority": u32::MAX}), mistyped("priority")),
+        ("Pod", json!({"volumes": {}}), mistyped("volumes")),
     ] {
         let object = json!({"apiVersion": "v1", "kind": kind, "spec": spec});
         assert_eq!(encode(&object), Err(error));
