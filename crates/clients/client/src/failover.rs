@@ -275,18 +275,15 @@ fn timed_out(status: &tonic::Status) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Status, StatusDetails};
+    use serde_json::{Value, json};
+
+    fn answered(status: Value) -> ClientError {
+        ClientError::Status(serde_json::from_value(status).expect("a status"))
+    }
 
     fn unavailable(retry_after_seconds: Option<i32>) -> ClientError {
-        ClientError::Status(Box::new(Status {
-            code: Some(503),
-            reason: Some("ServiceUnavailable".to_owned()),
-            details: Some(StatusDetails {
-                retry_after_seconds,
-                ..StatusDetails::default()
-            }),
-            ..Status::default()
-        }))
+        let details = json!({"retryAfterSeconds": retry_after_seconds});
+        answered(json!({"code": 503, "reason": "ServiceUnavailable", "details": details}))
     }
 
     #[test]
@@ -298,12 +295,7 @@ mod tests {
             told(unavailable(Some(1)), true),
             ClientError::Lost(_)
         ));
-        let refused = |code| {
-            ClientError::Status(Box::new(Status {
-                code: Some(code),
-                ..Status::default()
-            }))
-        };
+        let refused = |code: i32| answered(json!({"code": code}));
         assert!(matches!(told(refused(409), true), ClientError::Status(_)));
         assert!(matches!(told(refused(429), true), ClientError::Lost(_)));
     }
@@ -339,11 +331,7 @@ mod tests {
             assert_eq!(Call::Write.next(&error, false), write, "{error:?}");
             assert_eq!(Call::WriteStream.next(&error, false), write, "{error:?}");
         }
-        let unknown = ClientError::Status(Box::new(Status {
-            code: Some(504),
-            reason: Some("Timeout".to_owned()),
-            ..Status::default()
-        }));
+        let unknown = answered(json!({"code": 504, "reason": "Timeout"}));
         assert_eq!(Call::Once.next(&unknown, false), Next::Later);
         assert_eq!(Call::Write.next(&unknown, false), Next::Tell);
         let nobody = ClientError::Unreachable(String::new());

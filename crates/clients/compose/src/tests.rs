@@ -15,6 +15,7 @@ mod replicas;
 mod warnings;
 
 use crate::object::Object;
+use crate::stored::StoredProject;
 use crate::{Choices, Entry, Machine, Manifests, Model, Remark, Target, is_compose, load, render};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, io, path::Path};
@@ -37,16 +38,9 @@ impl Machine for Files<'_> {
 
     fn names(&self, path: &Path) -> io::Result<Vec<String>> {
         let below = |name| {
-            Some(
-                Path::new("/shop")
-                    .join(name)
-                    .strip_prefix(path)
-                    .ok()?
-                    .iter()
-                    .next()?
-                    .to_str()?
-                    .to_owned(),
-            )
+            let whole = Path::new("/shop").join(name);
+            let first = whole.strip_prefix(path).ok()?.iter().next()?;
+            first.to_str().map(str::to_owned)
         };
         Ok(self.0.iter().filter_map(|it| below(it.0)).collect())
     }
@@ -66,29 +60,67 @@ impl Machine for Files<'_> {
 
 impl Files<'_> {
     fn model(&self, texts: &[&str]) -> Result<Model, Remark> {
-        let files = Vec::from_iter(
-            texts
-                .iter()
-                .map(|it| ("c.yaml".to_owned(), (*it).to_owned())),
-        );
-        load(
-            self,
-            Path::new("/shop"),
-            &files,
-            &Choices::default(),
-            &mut BTreeSet::new(),
-        )
+        let files = Vec::from_iter(texts.iter().map(|it| ("c.yaml", *it)));
+        Ok(self.load(&files, &Choices::default())?.0)
     }
 
-    /// Line 2 has the service `a` with these keys. `more` begins in line 3.
-    fn convert(&self, keys: &str, more: &str, local: Option<&str>) -> Result<Manifests, Remark> {
-        let model = self.model(&[&format!("services:\n  a: {{image: i, {keys}}}\n{more}")])?;
-        let target = Target {
-            local_node: local.map(str::to_owned),
-            ..Target::default()
-        };
-        render(self, &model, &target, &mut BTreeSet::new())
+    /// The model of files with these names and texts, and the warnings about them.
+    fn load(
+        &self,
+        files: &[(&str, &str)],
+        choices: &Choices,
+    ) -> Result<(Model, BTreeSet<Remark>), Remark> {
+        let files = Vec::from_iter(files.iter().map(|it| (it.0.to_owned(), it.1.to_owned())));
+        let mut warnings = BTreeSet::new();
+        let model = load(self, Path::new("/shop"), &files, choices, &mut warnings)?;
+        Ok((model, warnings))
     }
+
+    /// The objects of a file, and the warnings of rendering it.
+    fn render(&self, text: &str, target: &Target) -> Result<(Manifests, Vec<String>), Remark> {
+        let mut warnings = BTreeSet::new();
+        let made = render(self, &self.model(&[text])?, target, &mut warnings)?;
+        Ok((made, warnings.iter().map(Remark::to_string).collect()))
+    }
+
+    fn convert(&self, keys: &str, more: &str, local: Option<&str>) -> Result<Manifests, Remark> {
+        Ok(self.render(&file_with(keys, more), &from_node(local))?.0)
+    }
+}
+
+/// Line 2 has the service `a` with these keys. `more` begins in line 3.
+fn file_with(keys: &str, more: &str) -> String {
+    format!("services:\n  a: {{image: i, {keys}}}\n{more}")
+}
+
+fn from_node(local: Option<&str>) -> Target {
+    Target {
+        local_node: local.map(str::to_owned),
+        ..Target::default()
+    }
+}
+
+fn one_node() -> Target {
+    Target {
+        only_node: Some("n1".into()),
+        ..Target::default()
+    }
+}
+
+fn with_stored(workloads: &[Value], claims: &[Value]) -> Target {
+    Target {
+        stored: StoredProject::new(workloads, claims),
+        ..Target::default()
+    }
+}
+
+/// The model of a file that reads no other.
+fn model_of(text: &str) -> Model {
+    Files(&[]).model(&[text]).unwrap()
+}
+
+fn objects_of(text: &str, target: &Target) -> Manifests {
+    Files(&[]).render(text, target).unwrap().0
 }
 
 fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
@@ -241,9 +273,7 @@ fn a_file_that_is_cut_or_lacks_a_character_causes_no_panic() {
     let files = Files(&[(".env", "DB_PASSWORD=é")]);
     for (index, _) in text.match_indices(|c: char| c.is_ascii_punctuation()) {
         for rest in ["", &text[index + 1..]] {
-            let model = files.model(&[&format!("{}{rest}", &text[..index])]);
-            let made =
-                model.and_then(|it| render(&files, &it, &Target::default(), &mut BTreeSet::new()));
+            let made = files.render(&format!("{}{rest}", &text[..index]), &Target::default());
             assert!(made.err().is_none_or(|it| it.at.line > 0));
         }
     }

@@ -1,14 +1,7 @@
-use super::{Files, all, convert, decoded, template};
+use super::{Files, all, convert, decoded, file_with, objects_of, template};
+use crate::Target;
 use crate::image::ImageConfig;
-use crate::{Manifests, Target, render};
 use serde_json::json;
-use std::collections::BTreeSet;
-
-fn rendered(keys: &str, target: &Target) -> Manifests {
-    let (files, text) = (Files(&[]), format!("services:\n  a: {{image: i, {keys}}}"));
-    let model = files.model(&[&text]).unwrap();
-    render(&files, &model, target, &mut BTreeSet::new()).unwrap()
-}
 
 #[test]
 fn every_service_has_a_cluster_ip_and_serves_while_unhealthy() {
@@ -25,7 +18,7 @@ fn a_port_on_loopback_stays_on_its_node_when_another_applies_the_file() {
     let mut target = Target::default();
     for node in ["n1", "n2"] {
         target.local_node = Some(node.to_owned());
-        let manifests = rendered("ports: ['127.0.0.1:81:80']", &target);
+        let manifests = objects_of(&file_with("ports: ['127.0.0.1:81:80']", ""), &target);
         assert_eq!(
             template(&manifests, "a")["spec"]["nodeSelector"],
             json!({"kubernetes.io/hostname": "n1"})
@@ -45,7 +38,8 @@ fn a_host_leads_to_the_images_port_unless_the_file_names_one() {
     let mut target = Target::default();
     target.image_configs.insert("a".to_owned(), image);
     for (keys, port) in [("", 3000), ("expose: [90]", 90)] {
-        let manifests = rendered(&format!("x-pontoon: {{host: a.test}}, {keys}"), &target);
+        let keys = format!("x-pontoon: {{host: a.test}}, {keys}");
+        let manifests = objects_of(&file_with(&keys, ""), &target);
         let service = &manifests.find("Service", "a-http").unwrap().0;
         assert_eq!(service["spec"]["ports"][0]["port"], port);
     }

@@ -7,15 +7,7 @@ const DB: &str = "db: {image: i, volumes: ['v:/d']}";
 
 fn version(project: &str, services: &str) -> (Manifests, Model) {
     let text = format!("name: {project}\nservices: {{{services}}}\nvolumes: {{v: }}");
-    let model = Files(&[]).model(&[&text]).unwrap();
-    let target = Target {
-        only_node: Some("n1".into()),
-        ..Target::default()
-    };
-    (
-        render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap(),
-        model,
-    )
+    (objects_of(&text, &one_node()), model_of(&text))
 }
 
 /// What is said when `new` meets `old`, which runs as the project `shop`.
@@ -97,12 +89,11 @@ fn a_volume_keeps_its_claim_while_its_name_in_docker_stays() {
         ("v", "name: w", "w"),
     ] {
         let text = format!("services: {{{DB}}}\nvolumes: {{v: {{{volume}}}}}");
-        let model = Files(&[]).model(&[&text]).unwrap();
         let target = Target {
             claims: [stored.to_owned()].into(),
             ..Target::default()
         };
-        let made = render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap();
+        let made = objects_of(&text, &target);
         assert!(
             made.find("PersistentVolumeClaim", claim).is_some(),
             "{text}"
@@ -137,13 +128,8 @@ fn a_forgotten_unit_is_noticed() {
         );
     }
     let text = format!("services: {{{DB}}}\nvolumes: {{v: {{x-pontoon: {{size: 10}}}}}}");
-    let (model, mut warnings) = (Files(&[]).model(&[&text]).unwrap(), BTreeSet::new());
-    render(&Files(&[]), &model, &Target::default(), &mut warnings).unwrap();
-    assert!(
-        warnings
-            .iter()
-            .any(|it| it.message.contains("counts bytes"))
-    );
+    let (_, warnings) = Files(&[]).render(&text, &Target::default()).unwrap();
+    assert!(warnings.iter().any(|it| it.contains("counts bytes")));
 }
 
 #[test]
@@ -163,18 +149,10 @@ fn only_the_version_that_gives_up_a_volume_does_not_roll() {
 
 #[test]
 fn an_override_is_warned_of_until_it_is_named() {
-    let files = ["compose.yaml", "./compose.override.yml"]
-        .map(|it| (it.to_owned(), "services: {}".to_owned()));
+    let files = ["compose.yaml", "./compose.override.yml"].map(|it| (it, "services: {}"));
+    let machine = Files(&[("compose.override.yml", "")]);
     for count in [1, 2] {
-        let mut warnings = BTreeSet::new();
-        load(
-            &Files(&[("compose.override.yml", "")]),
-            Path::new("/shop"),
-            &files[..count],
-            &Choices::default(),
-            &mut warnings,
-        )
-        .unwrap();
+        let (_, warnings) = machine.load(&files[..count], &Choices::default()).unwrap();
         assert_eq!(warnings.len(), 2 - count);
     }
 }
@@ -190,12 +168,11 @@ fn a_relative_mount_may_have_backslashes() {
 
 fn with_password(password: &str, secrets: Option<SecretVersions>) -> Manifests {
     let text = format!("services: {{a: {{image: i, environment: [PASS={password}]}}}}");
-    let model = Files(&[]).model(&[&text]).unwrap();
     let target = Target {
         secrets,
         ..Target::default()
     };
-    render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap()
+    objects_of(&text, &target)
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What `pontoon compose` asks of this crate.
 
-use super::Files;
+use super::{Files, model_of, objects_of};
 use crate::internal::{CommandChoices, OneOff, OwnVolumes, ServiceGraph, find_files, used_by};
 use crate::{Choices, Target, load, render};
 use serde_json::json;
@@ -43,26 +43,11 @@ fn files_are_found_as_docker_finds_them() {
 
 #[test]
 fn apply_names_what_compose_file_would_add() {
-    let (machine, mut warnings) = (
-        Files(&[(".env", "COMPOSE_FILE=c.yaml:data.yaml\n")]),
-        BTreeSet::new(),
-    );
-    let files = [("c.yaml".to_owned(), "services: {a: {image: i}}".to_owned())];
-    load(
-        &machine,
-        Path::new("/shop"),
-        &files,
-        &Choices::default(),
-        &mut warnings,
-    )
-    .unwrap();
-    assert!(
-        warnings
-            .first()
-            .unwrap()
-            .message
-            .contains("not read: data.yaml.")
-    );
+    let machine = Files(&[(".env", "COMPOSE_FILE=c.yaml:data.yaml\n")]);
+    let files = [("c.yaml", "services: {a: {image: i}}")];
+    let (_, warnings) = machine.load(&files, &Choices::default()).unwrap();
+    let first = warnings.first().unwrap();
+    assert!(first.message.contains("not read: data.yaml."));
 }
 
 #[test]
@@ -95,7 +80,7 @@ fn a_named_service_is_active_and_the_nearer_env_file_wins() {
 #[test]
 fn services_stop_before_those_that_they_need() {
     let text = "services: {a: {links: ['b:x']}, b: {depends_on: [my_db]}, my_db: {}, z: {}}";
-    let graph = ServiceGraph::of(&Files(&[]).model(&[text]).unwrap());
+    let graph = ServiceGraph::of(&model_of(text));
     assert_eq!(
         json!(graph.stop_order()),
         json!([["a", "z"], ["b"], ["my-db"]])
@@ -108,7 +93,7 @@ fn services_stop_before_those_that_they_need() {
 #[test]
 fn a_run_shares_only_named_volumes_with_its_service() {
     let text = "volumes: {data: {}}\nservices: {a: {image: i, command: serve, ports: ['81:80'], volumes: ['data:/data', /own]}}";
-    let mut model = Files(&[]).model(&[text]).unwrap();
+    let mut model = model_of(text);
     let run = OneOff {
         service: "a".to_owned(),
         values: vec![("entrypoint", "sh -x".to_owned())],
@@ -152,14 +137,7 @@ fn a_run_shares_only_named_volumes_with_its_service() {
 #[test]
 fn down_may_delete_volumes_but_no_bind_mount() {
     let text = "volumes: {data: {}, far: {external: true}}\nservices: {a: {image: i, volumes: ['data:/d', 'far:/f', /own, './a/db:/db']}}";
-    let model = Files(&[]).model(&[text]).unwrap();
-    let manifests = render(
-        &Files(&[]),
-        &model,
-        &Target::default(),
-        &mut BTreeSet::new(),
-    )
-    .unwrap();
+    let (model, manifests) = (model_of(text), objects_of(text, &Target::default()));
     let own = OwnVolumes::of(&model, &manifests, &BTreeSet::from(["a".to_owned()]));
     let mounted = used_by(&manifests.find("Deployment", "a").unwrap().0);
     let deleted = Vec::from_iter(

@@ -14,18 +14,13 @@ fn lines(count: usize, line: &str) -> String {
 /// All that an apply computes when the project runs already. `other` is the file `other`.
 fn apply(text: &str, other: &str, most_bytes: Option<usize>) -> Result<(), Remark> {
     let others = [("other", other)];
-    let (files, mut warnings) = (Files(&others), BTreeSet::new());
+    let files = Files(&others);
     let choices = Choices {
         most_bytes,
         ..Choices::default()
     };
-    let texts = [("c.yaml".to_owned(), text.to_owned())];
-    let model = load(&files, Path::new("/shop"), &texts, &choices, &mut warnings)?;
-    let target = Target {
-        only_node: Some("n1".into()),
-        ..Target::default()
-    };
-    let mut made = render(&files, &model, &target, &mut warnings)?;
+    let (model, mut warnings) = files.load(&[("c.yaml", text)], &choices)?;
+    let mut made = render(&files, &model, &one_node(), &mut warnings)?;
     let running = all(&made, "Deployment");
     made.succeed(&running)?;
     made.resume(&running, &[], crate::internal::Rerun::Usual);

@@ -1,6 +1,6 @@
 //! Volumes of images, shared data, owners and sizes.
 
-use super::{Files, all, list, template, text};
+use super::{Files, all, list, model_of, template, text};
 use crate::internal::{FileAccess, ImageConfig, StoredProject};
 use crate::stored::IMAGE_VOLUMES;
 use crate::{Entry, Machine, Manifests, Remark, Target, render};
@@ -22,12 +22,8 @@ fn apply(file: &str, volumes: &[&str], stored: StoredProject) -> Result<Manifest
         ..Target::default()
     };
     let machine = Private(Files(&[("key", "k"), ("full/data/row", "1")]));
-    render(
-        &machine,
-        &machine.0.model(&[file])?,
-        &target,
-        &mut BTreeSet::new(),
-    )
+    let model = machine.0.model(&[file])?;
+    render(&machine, &model, &target, &mut BTreeSet::new())
 }
 
 fn first(file: &str, volumes: &[&str]) -> Manifests {
@@ -133,7 +129,7 @@ fn data_in_a_container_is_reported_until_it_is_moved() {
         old[0]["spec"]["template"]["metadata"]["annotations"][IMAGE_VOLUMES] = Value::Null;
         let old = StoredProject::new(&old, &[]);
         let next = apply(&file(after), &["/srv/data"], old.clone()).unwrap();
-        let model = Files(&[]).model(&[&file(after)]).unwrap();
+        let model = model_of(&file(after));
         let found = old.container_data(&model, &next, &[].into());
         assert_eq!(found.len(), count, "{after}");
         for data in found {
@@ -160,7 +156,7 @@ fn the_data_of_each_replica_is_reported_when_its_image_leaves_the_file() {
         ("services: {a: {image: j}}", Some("a new pod")),
         ("services: {a: {image: j, volumes: ['./x:/data']}}", None),
     ] {
-        let (model, next) = (Files(&[]).model(&[file]).unwrap(), first(file, &[]));
+        let (model, next) = (model_of(file), first(file, &[]));
         assert!(old.former_template("a", &next).is_some(), "{file}");
         let found = old.container_data(&model, &next, &former);
         assert_eq!(found.len(), usize::from(loss.is_some()), "{file}");
@@ -214,7 +210,7 @@ fn projects_share_a_folder_unless_one_may_be_the_other_renamed() {
     let cluster = all(&first(&file("one", "a", "i:1"), &[]), "Deployment");
     for (service, image, fits) in [("b", "i:1", true), ("a", "j", true), ("a", "i:2", false)] {
         let new = file("two", service, image);
-        let model = Files(&[]).model(&[&new]).unwrap();
+        let model = model_of(&new);
         assert_eq!(
             first(&new, &[]).fit_among(&model, &cluster, false).is_ok(),
             fits

@@ -1,11 +1,11 @@
 //! A service stays on its image.
 
-use super::{Files, all, template};
+use super::{Files, all, model_of, objects_of, template, with_stored};
 use crate::image::{IMAGE_UNKNOWN, ImageConfig, recorded_images};
-use crate::internal::{StoredProject, recall_images};
-use crate::{Manifests, Target, render};
+use crate::internal::recall_images;
+use crate::{Manifests, Target};
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 fn known(reference: &str) -> BTreeMap<String, ImageConfig> {
     let config = ImageConfig {
@@ -28,8 +28,7 @@ fn rendered(image: &str, image_configs: BTreeMap<String, ImageConfig>) -> Manife
         image_configs,
         ..Target::default()
     };
-    let model = Files(&[]).model(&[&text]).unwrap();
-    render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap()
+    objects_of(&text, &target)
 }
 
 #[test]
@@ -77,37 +76,27 @@ fn an_unhealthy_container_of_an_earlier_release_may_have_data_too() {
 
 #[test]
 fn a_service_that_was_down_gets_the_image_that_last_ran_on_its_data() {
-    let model = |image: &str, volume: &str| {
-        let text = format!(
+    let file = |image: &str, volume: &str| {
+        format!(
             "services: {{a: {{image: '{image}', volumes: ['{volume}:/data']}}}}\nvolumes: {{{volume}: {{}}}}"
-        );
-        Files(&[]).model(&[&text]).unwrap()
+        )
     };
     let mut claims = Vec::new();
     for (volume, reference) in [("old", "db:1@sha256:b"), ("new", "db:1@sha256:a")] {
         let target = Target {
             image_configs: known(reference),
-            stored: StoredProject::new(&[], &claims),
-            ..Target::default()
+            ..with_stored(&[], &claims)
         };
-        let made = render(
-            &Files(&[]),
-            &model("db:1", volume),
-            &target,
-            &mut BTreeSet::new(),
-        );
-        claims.extend(all(&made.unwrap(), "PersistentVolumeClaim"));
+        let made = objects_of(&file("db:1", volume), &target);
+        claims.extend(all(&made, "PersistentVolumeClaim"));
     }
     for (image, volume, recalled) in [
         ("db:1", "new", known("db:1@sha256:a")),
         ("db:1", "other", BTreeMap::new()),
         ("db:2", "new", BTreeMap::new()),
     ] {
-        let mut target = Target {
-            stored: StoredProject::new(&[], &claims),
-            ..Target::default()
-        };
-        recall_images(&Files(&[]), &model(image, volume), &mut target);
+        let mut target = with_stored(&[], &claims);
+        recall_images(&Files(&[]), &model_of(&file(image, volume)), &mut target);
         assert_eq!(target.image_configs, recalled, "{image} on {volume}");
     }
 }

@@ -84,8 +84,7 @@ fn the_files_health_check_lies_over_the_images_field_by_field() {
         ("disable: true", json!([null, null, null])),
     ] {
         let text = format!("services: {{a: {{image: i, healthcheck: {{{keys}}}}}}}");
-        let model = Files(&[]).model(&[&text]).unwrap();
-        let made = render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap();
+        let made = objects_of(&text, &target);
         let probe = &template(&made, "a")["spec"]["containers"][0]["readinessProbe"];
         let found = json!([
             probe["exec"]["command"][0],

@@ -3,17 +3,12 @@
 use super::*;
 
 fn rendered(keys: &str, more: &str) -> (Manifests, String) {
-    let (files, mut warnings) = (Files(&[]), BTreeSet::new());
-    let model = files
-        .model(&[&format!("services:\n  a: {{image: i, {keys}}}\n{more}")])
-        .unwrap();
     let target = Target {
-        local_node: Some("n1".into()),
         server_nodes: ["n1".to_owned()].into(),
-        ..Target::default()
+        ..from_node(Some("n1"))
     };
-    let made = render(&files, &model, &target, &mut warnings).unwrap();
-    (made, warnings.iter().map(ToString::to_string).collect())
+    let (made, warnings) = Files(&[]).render(&file_with(keys, more), &target).unwrap();
+    (made, warnings.concat())
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Services and the nodes of their volumes.
 
 use super::*;
-use crate::stored::{ANCHOR, StoredProject};
+use crate::stored::ANCHOR;
 
 const VOLUMES: &str = "volumes: {v: {}, w: {}}";
 
@@ -29,17 +29,11 @@ fn the_owner_of_a_network_follows_a_volume_that_it_does_not_mount() {
 fn a_new_shared_volume_follows_an_old_one_and_restarts_nothing_later() {
     let services =
         "services: {a: {image: i, volumes: ['v:/v', 'w:/w']}, b: {image: i, volumes: ['v:/v']}}";
-    let model = Files(&[])
-        .model(&[&format!("{services}\n{VOLUMES}")])
-        .unwrap();
+    let text = format!("{services}\n{VOLUMES}");
     let (mut running, mut claims) = (Vec::new(), Vec::new());
     for name in ["w", "v"] {
         claims.push(json!({"metadata": {"name": name}, "status": {"phase": "Bound"}}));
-        let target = Target {
-            stored: StoredProject::new(&running, &claims),
-            ..Target::default()
-        };
-        let made = render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap();
+        let made = objects_of(&text, &with_stored(&running, &claims));
         assert_eq!(anchor(&made, "b").as_deref(), Some("w"));
         running = all(&made, "Deployment");
     }

@@ -1,7 +1,6 @@
 //! Volumes of the replicated class.
 
 use super::*;
-use crate::internal::StoredProject;
 use pontoon_replication::internal::{CLASS, SUMMARY};
 
 /// The objects and the warnings, or the refusal.
@@ -10,25 +9,19 @@ fn project(services: &str, claims: &[Value]) -> Result<(Manifests, String), Stri
         "name: shop\nservices: {{{services}}}\n\
          volumes: {{w: {{}}, share: {{x-pontoon: {{class: nfs}}}}, v: {{x-pontoon: {{class: {CLASS}, size: 1g}}}}}}"
     );
-    let model = Files(&[]).model(&[&text]).unwrap();
     let target = Target {
-        only_node: Some("n1".into()),
         stored: StoredProject::new(&[], claims),
-        ..Target::default()
+        ..one_node()
     };
-    let mut warnings = BTreeSet::new();
-    let made = render(&Files(&[]), &model, &target, &mut warnings).map_err(|it| it.to_string())?;
-    Ok((made, warnings.iter().map(Remark::to_string).collect()))
+    let rendered = Files(&[]).render(&text, &target);
+    let (made, warnings) = rendered.map_err(|it| it.to_string())?;
+    Ok((made, warnings.concat()))
 }
 
 /// The class of the PVC `v` and the warnings, or the refusal.
 fn apply(mounts: &str, claims: &[Value]) -> Result<(String, String), String> {
     let (made, warnings) = project(&format!("db: {{image: i, volumes: [{mounts}]}}"), claims)?;
-    let claim = made
-        .objects
-        .iter()
-        .find(|it| it.0["metadata"]["name"] == "v")
-        .unwrap();
+    let claim = made.find("PersistentVolumeClaim", "v").unwrap();
     let class = claim.0["spec"]["storageClassName"].as_str().unwrap();
     Ok((class.to_owned(), warnings))
 }
@@ -68,11 +61,8 @@ fn only_the_replicated_volume_chooses_the_node_of_a_group() {
                     web: {image: i, volumes: ['share:/s']}, side: {image: i, network_mode: 'service:db'}";
     let (made, warnings) = project(services, &[]).unwrap();
     assert!(!warnings.contains("cannot fail over"), "{warnings}");
-    let workloads = made
-        .objects
-        .iter()
-        .filter(|it| it.0["kind"] == "Deployment");
-    let pods = Vec::from_iter(workloads.map(|it| &it.0["spec"]["template"]["spec"]));
+    let workloads = all(&made, "Deployment");
+    let pods = Vec::from_iter(workloads.iter().map(|it| &it["spec"]["template"]["spec"]));
     assert_eq!(pods.len(), 3);
     for pod in pods {
         assert!(

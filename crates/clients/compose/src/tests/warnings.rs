@@ -1,7 +1,5 @@
-use super::{Files, convert, decoded};
-use crate::{Remark, Target, render};
+use super::{Files, convert, decoded, file_with, from_node};
 use serde_json::json;
-use std::collections::BTreeSet;
 
 /// The warnings with `word` about a service in line 2.
 fn warnings(keys: &str, word: &str) -> Vec<String> {
@@ -10,14 +8,8 @@ fn warnings(keys: &str, word: &str) -> Vec<String> {
         ("etc/jobs/a.yml", "# 172.17.0.1\ntarget: 172.17.0.1:9100"),
         ("logs/access.log", "172.17.0.1"),
     ]);
-    let text = format!("services:\n  a: {{image: i, {keys}}}");
-    let target = Target {
-        local_node: Some("n1".to_owned()),
-        ..Target::default()
-    };
-    let (model, mut all) = (files.model(&[&text]).unwrap(), BTreeSet::new());
-    render(&files, &model, &target, &mut all).unwrap();
-    let all = all.iter().map(Remark::to_string);
+    let rendered = files.render(&file_with(keys, ""), &from_node(Some("n1")));
+    let all = rendered.unwrap().1.into_iter();
     all.filter(|it| it.contains(word)).collect()
 }
 

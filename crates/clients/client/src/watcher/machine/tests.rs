@@ -34,8 +34,9 @@ fn change(kind: watch_event::Type, revision: &str, name: Option<&str>) -> WatchE
 /// Feeds one line, and gives what the reader is told.
 fn feed(machine: &mut Machine, line: &str) -> Vec<String> {
     let words: Vec<&str> = line.split_whitespace().collect();
-    let told: Vec<Event> = match words[..] {
-        ["start"] => Vec::new(),
+    let mut told = Vec::new();
+    match words[..] {
+        ["start"] => {}
         ["page", revision, token, ref names @ ..] => {
             let page = ListResponse {
                 items: names.iter().copied().map(object).collect(),
@@ -43,46 +44,25 @@ fn feed(machine: &mut Machine, line: &str) -> Vec<String> {
                 continue_token: token.trim_matches('-').to_owned(),
                 remaining: None,
             };
-            machine.page(page).collect()
+            told.extend(machine.page(page));
         }
-        ["opened"] => {
-            machine.opened();
-            Vec::new()
-        }
-        ["added", revision, name] => machine
-            .event(change(watch_event::Type::Added, revision, Some(name)))
-            .into_iter()
-            .collect(),
-        ["modified", revision, name] => machine
-            .event(change(watch_event::Type::Modified, revision, Some(name)))
-            .into_iter()
-            .collect(),
-        ["deleted", revision, name] => machine
-            .event(change(watch_event::Type::Deleted, revision, Some(name)))
-            .into_iter()
-            .collect(),
-        ["bookmark", revision] => machine
-            .event(change(watch_event::Type::Bookmark, revision, None))
-            .into_iter()
-            .collect(),
-        ["ended"] => {
-            machine.failed(Failure::Ended);
-            Vec::new()
-        }
-        ["expired"] => {
-            machine.failed(Failure::Expired);
-            Vec::new()
-        }
-        ["failed"] => {
-            machine.failed(Failure::Other);
-            Vec::new()
-        }
-        ["waited"] => {
-            machine.waited();
-            Vec::new()
+        ["opened"] => machine.opened(),
+        ["ended"] => machine.failed(Failure::Ended),
+        ["expired"] => machine.failed(Failure::Expired),
+        ["failed"] => machine.failed(Failure::Other),
+        ["waited"] => machine.waited(),
+        [kind, revision, ref name @ ..] => {
+            let kind = match kind {
+                "added" => watch_event::Type::Added,
+                "modified" => watch_event::Type::Modified,
+                "deleted" => watch_event::Type::Deleted,
+                "bookmark" => watch_event::Type::Bookmark,
+                _ => panic!("not a kind of event: {line:?}"),
+            };
+            told.extend(machine.event(change(kind, revision, name.first().copied())));
         }
         _ => panic!("not a line of a script: {line:?}"),
-    };
+    }
     let next = match machine.next() {
         Action::List { token } if token.is_empty() => "=> list".to_owned(),
         Action::List { token } => format!("=> list after {token}"),
