@@ -334,7 +334,7 @@ fn detail(finding: &Finding) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::verdict::Verdict;
+    use crate::{tests::answers::FOR_EVER, verdict::Verdict};
 
     #[test]
     fn a_record_covers_no_later_rollback_and_no_worse_outage() {
@@ -345,14 +345,14 @@ mod tests {
         };
         let site =
             |state: State| Verdict::unhealthy(state).about(Subject::new("Ingress", "a", "site"));
-        let terms = Acknowledgement {
-            until: None,
-            reason: String::new(),
-        };
         let (mut all, cause) = (Acknowledgements::default(), rollback("revision 2"));
-        all.add(&cause, &[site(State::RouteErrors { percent: 30 })], &terms);
+        all.add(
+            &cause,
+            &[site(State::RouteErrors { percent: 30 })],
+            &FOR_EVER,
+        );
         // Renewing it keeps its effects.
-        all.add(&cause, &[], &terms);
+        all.add(&cause, &[], &FOR_EVER);
         assert!(all.covering(&rollback("revision 4")).is_none());
         let record = all.covering(&cause).expect("it is acknowledged");
         assert!(record.covers_effect(&cause, &site(State::RouteErrors { percent: 31 })));
@@ -367,19 +367,15 @@ mod tests {
                 .about(Subject::new("Ingress", "a", "site"))
         };
         let cause = Verdict::unhealthy(State::PodNotReady).about(Subject::new("Pod", "a", "web"));
-        let terms = Acknowledgement {
-            until: None,
-            reason: String::new(),
-        };
         let mut all = Acknowledgements::default();
-        all.add(&site(33), &[], &terms);
-        all.add(&cause, &[site(33)], &terms);
+        all.add(&site(33), &[], &FOR_EVER);
+        all.add(&cause, &[site(33)], &FOR_EVER);
         let record = all.covering(&cause).expect("it is acknowledged");
         for (percent, is_covered) in [(10, true), (45, true), (66, false)] {
             assert_eq!(all.covering(&site(percent)).is_some(), is_covered);
             assert_eq!(record.covers_effect(&cause, &site(percent)), is_covered);
         }
-        all.add(&site(66), &[], &terms);
+        all.add(&site(66), &[], &FOR_EVER);
         assert!(all.covering(&site(66)).is_some());
     }
 
@@ -393,12 +389,8 @@ mod tests {
             all.fold(verdict, Verdict::because)
                 .about(Subject::new("Node", "", "one"))
         };
-        let terms = Acknowledgement {
-            until: None,
-            reason: String::new(),
-        };
         let mut all = Acknowledgements::default();
-        all.add(&node(&["ClockSkew"], "5 s"), &[], &terms);
+        all.add(&node(&["ClockSkew"], "5 s"), &[], &FOR_EVER);
         assert!(all.covering(&node(&["ClockSkew"], "6 s")).is_some());
         assert!(
             all.covering(&node(&["ClockSkew", "DiskPressure"], "5 s"))

@@ -5,6 +5,7 @@ mod meter;
 pub(crate) mod shares;
 pub(crate) mod tracker;
 
+#[allow(deprecated)]
 pub use crate::compat::Alert;
 
 use crate::{

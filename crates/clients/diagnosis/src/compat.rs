@@ -1,4 +1,5 @@
 //! The released interface, which takes JSON and gives words, and what older programs report.
+#![allow(deprecated)]
 
 pub(crate) mod node;
 pub(crate) mod reports;
@@ -25,6 +26,7 @@ use std::collections::BTreeSet;
 /// What a query gave.
 #[derive(Debug, Clone, PartialEq)]
 #[non_exhaustive]
+#[deprecated(note = "use `pontoon why -o json`")]
 pub enum Answer {
     /// Objects with their `apiVersion` and `kind`.
     Objects(Vec<Value>),
@@ -39,11 +41,13 @@ pub enum Answer {
 /// Answers. Each judgement gives its result, or the queries that it still needs answers to. It needs
 /// a few rounds at most, and asks nothing twice.
 #[derive(Debug, Default)]
+#[deprecated(note = "use `pontoon why -o json`")]
 pub struct Snapshot(pub(crate) snapshot::Snapshot);
 
 /// How far a change has come.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
+#[deprecated(note = "use `pontoon apply --wait`")]
 pub enum Progress {
     /// It does its work.
     Done,
@@ -56,6 +60,7 @@ pub enum Progress {
 /// Something to tell.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
+#[deprecated(note = "use the alerts that servers send")]
 pub struct Alert {
     /// What it is about.
     pub key: Key,
@@ -145,6 +150,7 @@ impl Snapshot {
 }
 
 /// When an Event first happened, and how often since.
+#[deprecated(note = "use `events::age`")]
 pub fn first_seen(event: &Value) -> (Option<Timestamp>, i64) {
     let times = Times::deserialize(event).unwrap_or_default();
     (times.first(), times.count())
@@ -172,6 +178,7 @@ impl Survey {
     }
 
     /// Replaces what is said of one namespace with a newer survey of that namespace.
+    #[deprecated(note = "use `pontoon why -o json`")]
     pub fn renew(&mut self, namespace: &str, newer: &Self) {
         let is_inside = |it: &&Unchecked| it.what.contains(&format!("pod {namespace}/"));
         self.unchecked.retain(|it| !is_inside(&it));
@@ -184,6 +191,7 @@ impl Survey {
 impl Sample {
     /// What was left out, if anything was.
     #[must_use]
+    #[deprecated(note = "use `pontoon why -o json`")]
     pub fn unchecked(&self) -> Option<Unchecked> {
         self.skipped().as_ref().map(Unchecked::from)
     }
@@ -192,6 +200,7 @@ impl Sample {
 impl Timers {
     /// What has differed from `open`, the faults that were told, for the time `after`. An alert
     /// stays due until the caller has changed `open`.
+    #[deprecated(note = "use the alerts that servers send")]
     pub fn due(
         &mut self,
         survey: &Survey,

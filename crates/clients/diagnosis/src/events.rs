@@ -1,5 +1,6 @@
 //! When an Event happened, and whether the cluster itself reported it.
 
+#[allow(deprecated)]
 pub use crate::compat::first_seen;
 
 use crate::{

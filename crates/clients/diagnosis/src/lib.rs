@@ -72,6 +72,7 @@ mod workload;
 
 use pontoon_types::internal::reports;
 
+#[allow(deprecated)]
 pub use compat::{
     Answer, Snapshot,
     text::{Finding, Survey, Unchecked},

@@ -4,6 +4,7 @@
 
 pub(crate) mod rules;
 
+#[allow(deprecated)]
 pub use crate::compat::node::{faults, own_faults, untested};
 
 use crate::{

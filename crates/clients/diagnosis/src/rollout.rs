@@ -2,6 +2,7 @@
 
 pub(crate) mod config;
 
+#[allow(deprecated)]
 pub use crate::compat::rollout::{Progressed, gist, of, of_deployment, rolled_back};
 
 use crate::{

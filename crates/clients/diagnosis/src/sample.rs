@@ -131,6 +131,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
+    #[allow(deprecated)]
     fn the_one_pod_that_differs_is_read_among_thousands() {
         let pod = |owner: &str, ready: &str, restarts: u8| {
             let status = json!({

@@ -1,4 +1,7 @@
-#![allow(clippy::unwrap_used)]
+#![allow(clippy::unwrap_used, deprecated)]
+
+pub(crate) mod answers;
+
 use crate::{Answer, Query, Snapshot, fields, internal, reports, wait::Progress};
 use jiff::Timestamp;
 use proptest::prelude::*;

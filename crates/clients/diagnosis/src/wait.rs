@@ -3,6 +3,7 @@
 pub(crate) mod progress;
 pub(crate) mod trial;
 
+#[allow(deprecated)]
 pub use crate::compat::Progress;
 pub use trial::Trial;
 

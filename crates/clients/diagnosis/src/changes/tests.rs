@@ -7,6 +7,7 @@ use super::*;
 use crate::{
     Query,
     snapshot::Answer,
+    tests::answers::{at, insert_list},
     verdict::Verdict,
     wording::{Evidence, State},
 };
@@ -16,10 +17,6 @@ use serde_json::{Value, json};
 const ENV: &str = "spec template spec containers [main] env [POOL] value";
 const RESTART: &str = "spec template metadata annotations kubectl.kubernetes.io/restartedAt";
 const WEB: &str = "Deployment/web";
-
-fn at(second: i64) -> Timestamp {
-    Timestamp::from_second(1_800_000_000 + second).unwrap()
-}
 
 fn pod(name: &str, created: i64, ready: &str) -> Value {
     let owner = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": "1", "controller": true});
@@ -32,6 +29,12 @@ fn pod(name: &str, created: i64, ready: &str) -> Value {
         "spec": {"serviceAccountName": "web", "containers": [{"name": "main", "env": [variable]}]},
         "status": {"conditions": [{"type": "Ready", "status": ready, "lastTransitionTime": at(created)}]},
     })
+}
+
+fn site(spec: &Value) -> Object {
+    let metadata = json!({"namespace": "shop", "name": "site"});
+    let ingress = json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec});
+    Object::from(&ingress)
 }
 
 fn change(revision: u64, second: i64, action: Action, object: &str) -> Change {
@@ -93,24 +96,8 @@ impl Case {
             "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": {}},
         });
         let mut snapshot = routes::with_traffic(self.traffic.clone());
-        for (version, kind, all) in [
-            ("v1", "Pod", self.pods.clone()),
-            ("apps/v1", "Deployment", vec![web]),
-        ] {
-            let [api_version, kind, namespace, labels, fields] =
-                [version, kind, "", "", ""].map(str::to_owned);
-            let query = Query::List {
-                api_version,
-                kind,
-                namespace,
-                labels,
-                fields,
-            };
-            snapshot.insert(
-                query,
-                Answer::Objects(all.iter().map(Object::from).collect()),
-            );
-        }
+        insert_list(&mut snapshot, "", &self.pods);
+        insert_list(&mut snapshot, "", &[web]);
         let finding = self
             .verdict
             .clone()
@@ -258,25 +245,18 @@ fn a_crash_loop_dates_from_its_first_crash() {
 fn an_old_change_of_a_config_map_counts_only_for_the_first_pods_that_read_it() {
     let old = || edit(1, -7200, "ConfigMap/settings", "data used");
     let restart = |revision, second| edit(revision, second, WEB, RESTART);
-    assert_eq!(Case::new().named(vec![old()]), None);
-    assert_eq!(
-        Case::new().named(vec![old(), restart(2, -1)]),
-        Some((1, true))
-    );
-    assert_eq!(
-        Case::new().named(vec![old(), restart(2, -3600), restart(3, -1)]),
-        None
-    );
-    assert_eq!(
-        Case::new().with_good_pod(-9000).named(vec![old()]),
-        Some((1, true))
-    );
-    assert_eq!(
-        Case::new()
-            .with_good_pod(-3600)
-            .named(vec![old(), restart(2, -1)]),
-        None
-    );
+    let again = vec![old(), restart(2, -3600), restart(3, -1)];
+    for (good_pod, history, expected) in [
+        (None, vec![old()], None),
+        (None, vec![old(), restart(2, -1)], Some((1, true))),
+        (None, again, None),
+        (Some(-9000), vec![old()], Some((1, true))),
+        (Some(-3600), vec![old(), restart(2, -1)], None),
+    ] {
+        let case = good_pod.into_iter().fold(Case::new(), Case::with_good_pod);
+        let title = format!("{good_pod:?} {}", history.len());
+        assert_eq!(case.named(history), expected, "{title}");
+    }
 }
 
 #[test]
@@ -393,22 +373,11 @@ fn a_template_that_was_rolled_back_is_not_named() {
 #[test]
 fn a_route_names_the_change_of_its_port_or_of_an_unseen_backend() {
     let services = ["web", "api"].map(|name| {
-        Object::from(&json!({"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "shop", "name": name},
-            "spec": {"selector": {"app": name}, "ports": [{"port": 80}]}}))
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": {"namespace": "shop", "name": name},
+            "spec": {"selector": {"app": name}, "ports": [{"port": 80}]}})
     });
-    let [api_version, kind, namespace, labels, fields] =
-        ["v1", "Service", "shop", "", ""].map(str::to_owned);
     let mut snapshot = Snapshot::default();
-    snapshot.insert(
-        Query::List {
-            api_version,
-            kind,
-            namespace,
-            labels,
-            fields,
-        },
-        Answer::Objects(services.into()),
-    );
+    insert_list(&mut snapshot, "shop", &services);
     let release = |app: &str, second| {
         let mut it = edit(1, second, "Deployment/other", ENV);
         it.objects[0]
@@ -426,11 +395,8 @@ fn a_route_names_the_change_of_its_port_or_of_an_unseen_backend() {
         (80, release("api", -200), [false, false]),
         (80, release("worker", -5), [false, false]),
     ] {
-        let route = Object::from(
-            &json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
-            "metadata": {"namespace": "shop", "name": "site"},
-            "spec": {"defaultBackend": {"service": {"name": "web", "port": {"number": port}}}}}),
-        );
+        let backend = json!({"service": {"name": "web", "port": {"number": port}}});
+        let route = site(&json!({"defaultBackend": backend}));
         let mut finding = Verdict::unhealthy(State::RouteDown)
             .began(at(0))
             .about(route.head().subject());

@@ -1,4 +1,5 @@
 //! The faults of a node that is given as JSON. They borrow from it.
+#![allow(deprecated)]
 
 use crate::{
     fields,
@@ -10,6 +11,7 @@ use crate::{
 use serde_json::Value;
 
 /// The faults of a node, the worst first.
+#[deprecated(note = "use `pontoon why -o json`")]
 pub fn faults(node: &Value) -> Vec<Fault<'_>> {
     Fault::among(fields::list(node, "/status/conditions").iter().map(|it| {
         let [kind, message, reason] =
@@ -20,6 +22,7 @@ pub fn faults(node: &Value) -> Vec<Fault<'_>> {
 
 /// [`faults`] without those that only tell of other nodes which are down. `find` gives a node by its
 /// name.
+#[deprecated(note = "use `pontoon why -o json`")]
 pub fn own_faults<'a, 'b>(
     node: &'a Value,
     find: impl Fn(&str) -> Option<&'b Value>,
@@ -37,6 +40,7 @@ pub fn own_faults<'a, 'b>(
 }
 
 /// What a node reports no test of the way to, such as `services`.
+#[deprecated(note = "use `pontoon why -o json`")]
 pub fn untested(node: &Value) -> Vec<&'static str> {
     let absent = PATHS
         .iter()

@@ -1,4 +1,5 @@
 //! The rollout of a workload that is given as JSON, in kubectl's words.
+#![allow(deprecated)]
 
 use crate::{fields, object::Object, wording::Rollout};
 use pontoon_api::rollout::ROLLED_BACK;
@@ -6,6 +7,7 @@ use serde_json::Value;
 
 /// How far it has come.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[deprecated(note = "use `pontoon rollout status`")]
 pub enum Progressed {
     /// To the end; in words.
     Done(String),
@@ -14,6 +16,7 @@ pub enum Progressed {
 }
 
 /// How far a Deployment, StatefulSet or DaemonSet has come; an error when it will not come further.
+#[deprecated(note = "use `pontoon rollout status`")]
 pub fn of(workload: &Value) -> Result<Progressed, String> {
     match fields::text(workload, "/kind") {
         kind @ ("StatefulSet" | "DaemonSet") => of_kind(kind, workload),
@@ -22,11 +25,13 @@ pub fn of(workload: &Value) -> Result<Progressed, String> {
 }
 
 /// How far a Deployment has come; an error when it will not come further.
+#[deprecated(note = "use `pontoon rollout status`")]
 pub fn of_deployment(deployment: &Value) -> Result<Progressed, String> {
     of_kind("Deployment", deployment)
 }
 
 /// What is waited for, without the words before and after it.
+#[deprecated(note = "use `pontoon rollout status`")]
 pub fn gist(waiting: &str) -> String {
     let what = waiting
         .split_once("rollout to finish: ")
@@ -35,6 +40,7 @@ pub fn gist(waiting: &str) -> String {
 }
 
 /// Why the last change of a Deployment was rolled back, if it was.
+#[deprecated(note = "use `pontoon rollout status`")]
 pub fn rolled_back(deployment: &Value) -> Option<&str> {
     deployment["metadata"]["annotations"][ROLLED_BACK].as_str()
 }
@@ -63,29 +69,18 @@ mod tests {
 
     #[test]
     fn progress_reads_as_kubectl_prints_it() {
-        let waiting = |text: &str| Ok(Progressed::Waiting(text.to_owned()));
-        assert_eq!(
-            of_deployment(&deployment(2, [1, 1, 1, 1])),
-            waiting("Waiting for deployment spec update to be observed...")
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 3, 1, 3])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 1 out of 3 new replicas have been updated..."
-            )
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 4, 3, 3])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 1 old replicas are pending termination..."
-            )
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 3, 3, 2])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 2 of 3 updated replicas are available..."
-            )
-        );
+        let unseen = "Waiting for deployment spec update to be observed...";
+        let progress = of_deployment(&deployment(2, [1, 1, 1, 1]));
+        assert_eq!(progress, Ok(Progressed::Waiting(unseen.to_owned())));
+        for (numbers, what) in [
+            ([3, 3, 1, 3], "1 out of 3 new replicas have been updated"),
+            ([3, 4, 3, 3], "1 old replicas are pending termination"),
+            ([3, 3, 3, 2], "2 of 3 updated replicas are available"),
+        ] {
+            let line = format!("Waiting for deployment \"web\" rollout to finish: {what}...");
+            let progress = of_deployment(&deployment(1, numbers));
+            assert_eq!(progress, Ok(Progressed::Waiting(line)));
+        }
         assert_eq!(
             of_deployment(&deployment(1, [3, 3, 3, 3])),
             Ok(Progressed::Done(

@@ -1,4 +1,5 @@
 //! Findings and surveys whose fields are sentences.
+#![allow(deprecated)]
 
 use crate::{
     Health, Subject, finding, survey,
@@ -9,6 +10,7 @@ use std::{collections::BTreeSet, fmt};
 /// The judgement of one object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
+#[deprecated(note = "use `pontoon why -o json`")]
 pub struct Finding {
     /// The object.
     pub subject: Subject,
@@ -33,6 +35,7 @@ pub struct Finding {
 /// Something that could not be looked at.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
+#[deprecated(note = "use `pontoon why -o json`")]
 pub struct Unchecked {
     /// Such as `the log of pod shop/web`.
     pub what: String,
@@ -43,6 +46,7 @@ pub struct Unchecked {
 /// What is ill among nodes, claims, pods, workloads, services and routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
+#[deprecated(note = "use `pontoon why -o json`")]
 pub struct Survey {
     /// Each cause, with the findings that follow from it.
     pub causes: Vec<(Finding, Vec<Finding>)>,

@@ -163,9 +163,10 @@ fn overridden_address(look: &Lookup<'_>, pod: &Pod, container: &Container) -> Op
 mod tests {
     use super::*;
     use crate::{
-        Query, Subject,
+        Subject,
         lookup::Pass,
         snapshot::{Answer, Snapshot},
+        tests::answers::{matching, resolve},
     };
     use serde_json::{Value, json};
 
@@ -181,31 +182,20 @@ mod tests {
 
     /// What is said of the first object.
     fn told(all: &[Value], given: Evidence) -> String {
-        let (mut snapshot, first) = (Snapshot::default(), Object::from(&all[0]));
+        let first = Object::from(&all[0]);
         let verdict = Verdict::open()
             .because(given)
             .involving(Subject::new("Service", "shop", "web"));
-        loop {
-            let (verdict, queries) =
-                Pass::run(&snapshot, jiff::Timestamp::default(), None, |look| {
-                    of_calls(look, verdict.clone(), first.head())
-                        .because(Pod::of(&first).and_then(|it| of_exit(look, it)))
-                });
-            if queries.is_empty() {
-                return verdict.evidence.iter().map(ToString::to_string).collect();
-            }
-            for query in queries {
-                let found = all.iter().filter(|it| match &query {
-                    Query::List { kind, .. } => it["kind"] == *kind,
-                    Query::Object { kind, name, .. } => {
-                        it["kind"] == *kind && it["metadata"]["name"] == *name
-                    }
-                    _ => false,
-                });
-                let answer = Answer::Objects(found.map(Object::from).collect());
-                snapshot.insert(query, answer);
-            }
-        }
+        let judge = |known: &Snapshot| {
+            let (verdict, queries) = Pass::run(known, jiff::Timestamp::default(), None, |look| {
+                of_calls(look, verdict.clone(), first.head())
+                    .because(Pod::of(&first).and_then(|it| of_exit(look, it)))
+            });
+            queries.is_empty().then_some(verdict).ok_or(queries)
+        };
+        let answer = |query: &_| Answer::Objects(matching(all, query));
+        let verdict = resolve(Snapshot::default(), judge, answer);
+        verdict.evidence.iter().map(ToString::to_string).collect()
     }
 
     #[test]
@@ -245,27 +235,15 @@ mod tests {
     fn failed_calls_are_traced_to_an_override_or_a_service_name() {
         for (name, is_wrong) in [("other", true), ("web", false)] {
             let sources = ["base", "dev"].map(|it| json!({"configMapRef": {"name": it}}));
+            let pod = json!({"containers": [{"name": "main", "envFrom": sources}]});
+            let service = json!({"selector": {"app": "web"}});
+            let set = json!({"serviceName": name, "selector": {}, "template": {"metadata": {"labels": {"app": "web"}}}});
             let all = [
-                object(
-                    "Pod",
-                    "web",
-                    "spec",
-                    json!({"containers": [{"name": "main", "envFrom": sources}]}),
-                ),
-                object(
-                    "Service",
-                    "web",
-                    "spec",
-                    json!({"selector": {"app": "web"}}),
-                ),
+                object("Pod", "web", "spec", pod),
+                object("Service", "web", "spec", service),
                 object("ConfigMap", "base", "data", json!({"PEER": "web:80"})),
                 object("ConfigMap", "dev", "data", json!({"PEER": name})),
-                object(
-                    "StatefulSet",
-                    "web",
-                    "spec",
-                    json!({"serviceName": name, "selector": {}, "template": {"metadata": {"labels": {"app": "web"}}}}),
-                ),
+                object("StatefulSet", "web", "spec", set),
             ];
             let text = told(&all, Evidence::headless_names("web"));
             for words in ["ConfigMap dev overrides", "has the serviceName"] {

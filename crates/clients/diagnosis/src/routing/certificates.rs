@@ -49,7 +49,7 @@ fn validity(secret: &Secret) -> Option<(i64, i64)> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
+    #![allow(clippy::unwrap_used, deprecated)]
     use crate::{Answer, Query, Snapshot};
     use base64::{Engine as _, engine::general_purpose::STANDARD};
     use serde_json::json;

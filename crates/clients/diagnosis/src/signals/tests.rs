@@ -5,10 +5,12 @@ use super::outage;
 use crate::{
     Query,
     finding::Level,
-    object::Object,
     snapshot::{Answer, Snapshot},
     survey::Survey,
+    tests::answers::{matching, resolve},
+    wording::Unavailable,
 };
+use pontoon_fixtures::{Edit as _, owner, typed};
 use serde_json::{Value, json};
 
 /// One event every two seconds, between two ages.
@@ -20,6 +22,20 @@ fn tally(first: u32, last: u32) -> Value {
 fn down() -> Value {
     json!({"kind": "Ingress", "namespace": "shop", "name": "site", "service": "shop/front", "statuses": {"500": 15},
         "requests": tally(500, 0), "successes": tally(500, 32), "errors": tally(30, 0)})
+}
+
+/// The signals of a site that is down, with more of another sort.
+fn down_with(sort: &str, more: Value) -> Value {
+    json!({"routes": [down()], sort: more})
+}
+
+fn lookup(caller: &str, name: &str, first: u32) -> Value {
+    json!([{"pod": pod(caller), "name": name, "tally": tally(first, 0)}])
+}
+
+fn call(failure: &str, destination: &str, port: u16) -> Value {
+    json!([{"source": "10.0.1.2", "from": pod("front-2"), "destination": destination, "port": port,
+        "protocol": "TCP", "failure": failure, "tally": tally(30, 0)}])
 }
 
 fn pod(name: &str) -> Value {
@@ -49,7 +65,7 @@ fn shop() -> Vec<Value> {
             let spec = json!({"nodeName": "one", "containers": [{"name": "main", "env": env}]});
             let mut it = object("v1", "Pod", &format!("{app}-{at}"), spec);
             it["metadata"]["labels"] = json!({"app": app});
-            it["metadata"]["ownerReferences"] = json!([{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": app, "uid": app, "controller": true}]);
+            it["metadata"]["ownerReferences"] = owner("ReplicaSet", app);
             it["status"] = json!({"phase": "Running", "podIP": format!("10.0.{net}.{at}"), "startTime": "2026-01-02T02:30:00Z",
                 "conditions": [{"type": "Ready", "status": "True"}],
                 "containerStatuses": [{"name": "main", "ready": true, "state": {"running": {}}, "lastState": {"terminated": {"exitCode": 1}}}]});
@@ -68,37 +84,21 @@ fn survey_of(all: &[Value], signals: Value, log: &str) -> Survey {
     answered(all, signals, log, |it, now| it.survey("shop", now))
 }
 
-fn answered<T, Q: IntoIterator<Item = Query>>(
+fn answered<T>(
     all: &[Value],
     signals: Value,
     log: &str,
-    ask: impl Fn(&mut Snapshot, jiff::Timestamp) -> Result<T, Q>,
+    ask: impl Fn(&Snapshot, jiff::Timestamp) -> Result<T, Vec<Query>>,
 ) -> T {
-    let mut snapshot = Snapshot::with_signals();
-    loop {
-        let queries = match ask(&mut snapshot, "2026-01-02T03:00:00Z".parse().unwrap()) {
-            Ok(found) => return found,
-            Err(queries) => queries,
-        };
-        for query in queries {
-            let answer = match &query {
-                Query::Signals { .. } => {
-                    Answer::Signals(serde_json::from_value(signals.clone()).unwrap())
-                }
-                Query::List { kind, .. } if all.iter().any(|it| it["kind"] == *kind) => {
-                    Answer::Objects(
-                        all.iter()
-                            .filter(|it| it["kind"] == *kind)
-                            .map(Object::from)
-                            .collect(),
-                    )
-                }
-                Query::Log { .. } => Answer::Log(log.into()),
-                _ => Answer::Unavailable(crate::wording::Unavailable::Forbidden),
-            };
-            snapshot.insert(query, answer);
+    let ask = |known: &Snapshot| ask(known, "2026-01-02T03:00:00Z".parse().unwrap());
+    resolve(Snapshot::with_signals(), ask, |query| match query {
+        Query::Signals { .. } => Answer::Signals(typed(signals.clone())),
+        Query::List { kind, .. } if all.iter().any(|it| it["kind"] == *kind) => {
+            Answer::Objects(matching(all, query))
         }
-    }
+        Query::Log { .. } => Answer::Log(log.into()),
+        _ => Answer::Unavailable(Unavailable::Forbidden),
+    })
 }
 
 #[track_caller]
@@ -118,7 +118,7 @@ fn slowness_is_not_dated_by_an_earlier_outage() {
     let mut route = down();
     (route["errors"], route["successes"]) = (tally(440, 240), tally(500, 0));
     route["slow"] = json!({"recent": 30, "total": 150, "firstAgo": 440, "lastAgo": 0});
-    let found = outage::of(&serde_json::from_value(route).unwrap());
+    let found = outage::of(&typed(route));
     assert_eq!(found.unwrap().began_ago, 100);
 }
 
@@ -140,54 +140,36 @@ fn a_route_depends_on_what_its_pods_start_after() {
 fn a_route_fails_only_when_its_visitors_do() {
     let late = json!({"recent": 3, "total": 3, "firstAgo": 26, "lastAgo": 18});
     let (all, fails, notice) = (tally(500, 0), Some(Level::Failing), Some(Level::Notice));
+    // The fields replace those of a route that is down.
+    let calm = json!({"errors": {}, "successes": all});
+    let recovered = json!({"errors": tally(50, 20), "successes": all});
+    let abandoned = json!({"successes": all, "statuses": {"499": 15}});
+    let not_found = |count: u32| json!({"errors": {}, "statuses": {"404": count}});
+    let scanned = calm.clone().set("/statuses/404", 15);
+    let polled = calm
+        .clone()
+        .with(json!({"slow": all, "latencyMillis": 9000}));
+    let slow =
+        calm.with(json!({"slow": tally(70, 0), "latencyMillis": 3000, "usualLatencyMillis": 9}));
     for (case, changes, level) in [
         ("down", json!({}), fails),
         ("rare visitor, late report", json!({"errors": late}), fails),
         ("stray", json!({"errors": tally(2, 0)}), None),
-        (
-            "recovered",
-            json!({"errors": tally(50, 20), "successes": all}),
-            None,
-        ),
+        ("recovered", recovered, None),
         ("share", json!({"successes": all}), fails),
-        (
-            "abandoned polls",
-            json!({"successes": all, "statuses": {"499": 15}}),
-            notice,
-        ),
-        (
-            "turned to 404",
-            json!({"errors": {}, "statuses": {"404": 15}}),
-            fails,
-        ),
-        (
-            "scanner alone",
-            json!({"errors": {}, "statuses": {"404": 900}}),
-            notice,
-        ),
-        (
-            "scanner among visitors",
-            json!({"errors": {}, "successes": all, "statuses": {"404": 15}}),
-            None,
-        ),
-        (
-            "long polls",
-            json!({"errors": {}, "successes": all, "slow": all, "latencyMillis": 9000}),
-            notice,
-        ),
-        (
-            "became slow",
-            json!({"errors": {}, "successes": all, "slow": tally(70, 0), "latencyMillis": 3000, "usualLatencyMillis": 9}),
-            fails,
-        ),
+        ("abandoned polls", abandoned, notice),
+        ("turned to 404", not_found(15), fails),
+        ("scanner alone", not_found(900), notice),
+        ("scanner among visitors", scanned, None),
+        ("long polls", polled, notice),
+        ("became slow", slow, fails),
     ] {
         let mut route = down();
-        route
-            .as_object_mut()
-            .unwrap()
-            .extend(changes.as_object().unwrap().clone());
+        for (name, value) in changes.as_object().unwrap() {
+            route[name] = value.clone();
+        }
         assert_eq!(
-            outage::of(&serde_json::from_value(route).unwrap()).map(|it| it.level),
+            outage::of(&typed(route)).map(|it| it.level),
             level,
             "{case}"
         );
@@ -232,28 +214,18 @@ fn what_the_gateway_answers_itself_is_judged_by_the_successes_of_its_route() {
 
 #[test]
 fn a_lookup_is_the_cause_only_if_the_site_has_failed_since() {
-    let lookups = |age| json!([{"pod": pod("cart-2"), "name": "db", "tally": tally(age, 0)}]);
-    assert_cause(
-        json!({"routes": [down()], "lookups": lookups(30)}),
-        "cart-2",
-        &["Service db does not exist", "BACKEND"],
-    );
-    assert_cause(
-        json!({"routes": [down()], "lookups": lookups(400)}),
-        "site",
-        &["no such table"],
-    );
+    let lookups = |age| lookup("cart-2", "db", age);
+    let (recent, old) = (lookups(30), lookups(400));
+    let parts = ["Service db does not exist", "BACKEND"];
+    assert_cause(down_with("lookups", recent), "cart-2", &parts);
+    assert_cause(down_with("lookups", old), "site", &["no such table"]);
     let calm = survey(json!({"lookups": lookups(30)}));
     assert!(
         calm.causes.is_empty() && calm.notices.iter().any(|it| it.subject.name == "cart-2"),
         "{calm}"
     );
-    let typo = json!([{"pod": pod("front-1"), "name": "crat", "tally": tally(30, 0)}]);
-    assert_cause(
-        json!({"routes": [down()], "lookups": typo}),
-        "front-1",
-        &["Service cart has a similar name"],
-    );
+    let typo = down_with("lookups", lookup("front-1", "crat", 30));
+    assert_cause(typo, "front-1", &["Service cart has a similar name"]);
 }
 
 #[test]
@@ -262,13 +234,8 @@ fn a_failed_connection_names_the_policy_or_the_port() {
         ("IngressPolicy", 80, ["shop/closed", "tier=backend"]),
         ("Refused", 81, ["no port 81/TCP", "BACKEND"]),
     ] {
-        let calls = json!([{"source": "10.0.1.2", "from": pod("front-2"), "destination": "10.96.0.2", "port": port,
-            "protocol": "TCP", "failure": failure, "tally": tally(30, 0)}]);
-        assert_cause(
-            json!({"routes": [down()], "connections": calls}),
-            "front-2",
-            &parts,
-        );
+        let calls = call(failure, "10.96.0.2", port);
+        assert_cause(down_with("connections", calls.clone()), "front-2", &parts);
         assert!(survey(json!({"connections": calls})).causes.is_empty());
     }
 }
@@ -285,16 +252,12 @@ fn a_route_depends_on_its_missing_service() {
 
 #[test]
 fn a_deleted_route_is_a_fault_of_its_service_only_while_it_has_worked_lately() {
+    let (worked, missed) = (|| tally(500, 32), || json!({"404": 15}));
     for (name, successes, statuses, level) in [
-        (
-            "old",
-            tally(500, 32),
-            json!({"404": 15}),
-            Some(Level::Failing),
-        ),
-        ("old", json!({}), json!({"404": 15}), Some(Level::Notice)),
-        ("old", tally(500, 32), json!({}), None),
-        ("site", tally(500, 32), json!({"404": 15}), None),
+        ("old", worked(), missed(), Some(Level::Failing)),
+        ("old", json!({}), missed(), Some(Level::Notice)),
+        ("old", worked(), json!({}), None),
+        ("site", worked(), missed(), None),
     ] {
         let mut route = down();
         (route["name"], route["errors"]) = (json!(name), json!({}));
@@ -332,18 +295,15 @@ fn strain_is_a_fault_when_it_repeats_or_leaves_no_space() {
         json!({"fileSystems": [{"mount": {"Pod": {"pod": pod("cart-2"), "volume": "tmp"}},
         "usedBytes": used, "availableBytes": 100 - used, "usedInodes": inodes, "availableInodes": 100 - inodes}]})
     };
-    assert_cause(
-        strain("restartsAgo", json!([480, 1140])),
-        "cart-2",
-        &["keeps restarting"],
-    );
-    assert_cause(
-        strain("oomKillsAgo", json!([120])),
-        "cart-2",
-        &["OOM", "top pods"],
-    );
-    assert_cause(disk(100, 1), "cart-2", &["is full"]);
-    assert_cause(disk(1, 100), "cart-2", &["inodes"]);
+    let restarts = strain("restartsAgo", json!([480, 1140]));
+    for (signals, parts) in [
+        (restarts, &["keeps restarting"][..]),
+        (strain("oomKillsAgo", json!([120])), &["OOM", "top pods"]),
+        (disk(100, 1), &["is full"]),
+        (disk(1, 100), &["inodes"]),
+    ] {
+        assert_cause(signals, "cart-2", parts);
+    }
     for calm in [
         strain("restartsAgo", json!([480, 1790])),
         strain("throttledSeconds", json!(500)),

@@ -138,7 +138,7 @@ fn roots(parents: &[Option<usize>]) -> Vec<usize> {
 mod tests {
     use super::*;
     use crate::{
-        acknowledgement::Acknowledgements, finding::Acknowledgement, verdict::Verdict,
+        acknowledgement::Acknowledgements, tests::answers::FOR_EVER, verdict::Verdict,
         wording::State,
     };
     use Level::{AtRisk, Failing, Notice};
@@ -152,14 +152,8 @@ mod tests {
                 .about(subject(name));
             (finding.cause, finding.sites) = (Some(subject(cause)), vec![format!("{name}.test")]);
             let mut records = Acknowledgements::default();
-            records.add(
-                &finding,
-                &[Verdict::unhealthy(State::PodNotReady).about(subject("a2"))],
-                &Acknowledgement {
-                    until: None,
-                    reason: String::new(),
-                },
-            );
+            let effect = Verdict::unhealthy(State::PodNotReady).about(subject("a2"));
+            records.add(&finding, &[effect], &FOR_EVER);
             let record = records.covering(&finding).filter(|_| name == acknowledged);
             Entry {
                 finding,

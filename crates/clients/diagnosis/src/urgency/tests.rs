@@ -4,15 +4,16 @@ use crate::{
     finding::{Finding, Level},
     object::Object,
     snapshot::{Answer, Snapshot},
+    tests::answers::resolve,
     wording::Unavailable,
 };
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 const MINUTE_AGO: &str = "2026-01-02T03:09:00Z";
 
 /// The finding for the first object. A pod's annotations have its log and the port that it listens on.
 fn judge(objects: &[&Value]) -> Finding {
-    let mut known = Snapshot::default();
     let note = |pod: &str, key: &str| {
         let pod = objects
             .iter()
@@ -22,43 +23,30 @@ fn judge(objects: &[&Value]) -> Finding {
             .unwrap_or("")
             .to_owned()
     };
-    loop {
-        let queries =
-            match known.diagnose(&objects[0].into(), "2026-01-02T03:10:00Z".parse().unwrap()) {
-                Ok(finding) => return finding,
-                Err(queries) => queries,
-            };
-        for query in queries {
-            let answer = match &query {
-                Query::List { kind, .. } | Query::Object { kind, .. } if kind != "Node" => {
-                    let all = objects.iter().filter(|it| it["kind"] == *kind);
-                    Answer::Objects(all.map(|it| Object::from(*it)).collect())
-                }
-                Query::Log { pod, .. } => Answer::Log(note(pod, "log")),
-                Query::Listeners { pod, .. } => Answer::Listeners(vec![crate::Listener {
-                    protocol: "TCP".into(),
-                    address: std::net::Ipv4Addr::UNSPECIFIED.into(),
-                    port: note(pod, "port").parse().unwrap(),
-                }]),
-                _ => Answer::Unavailable(Unavailable::Forbidden),
-            };
-            known.insert(query, answer);
+    let (first, now) = (objects[0].into(), "2026-01-02T03:10:00Z".parse().unwrap());
+    let diagnose = |known: &Snapshot| known.diagnose(&first, now);
+    resolve(Snapshot::default(), diagnose, |query| match query {
+        Query::List { kind, .. } | Query::Object { kind, .. } if kind != "Node" => {
+            let all = objects.iter().filter(|it| it["kind"] == *kind);
+            Answer::Objects(all.map(|it| Object::from(*it)).collect())
         }
-    }
+        Query::Log { pod, .. } => Answer::Log(note(pod, "log")),
+        Query::Listeners { pod, .. } => Answer::Listeners(vec![crate::Listener {
+            protocol: "TCP".into(),
+            address: std::net::Ipv4Addr::UNSPECIFIED.into(),
+            port: note(pod, "port").parse().unwrap(),
+        }]),
+        _ => Answer::Unavailable(Unavailable::Forbidden),
+    })
 }
 
-fn object(kind: &str, spec: Value, status: Value) -> Value {
+fn object(kind: &str, spec: Value) -> Value {
     let labels = json!({"app": "web", "kubernetes.io/service-name": "web"});
-    json!({"kind": kind, "metadata": {"name": "web", "labels": labels}, "spec": spec, "status": status})
+    json!({"kind": kind, "metadata": {"name": "web", "labels": labels}, "spec": spec, "status": {}})
 }
 
 fn pod(name: &str, port: &str) -> Value {
-    let status = json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]});
-    let mut pod = object(
-        "Pod",
-        json!({"nodeName": "one", "containers": [{"name": "main"}]}),
-        status,
-    );
+    let mut pod = object("Pod", json!({"containers": [{"name": "main"}]})).running_on("one");
     pod["metadata"]["name"] = name.into();
     pod["metadata"]["annotations"]["port"] = port.into();
     pod
@@ -70,21 +58,15 @@ fn running(name: &str) -> Value {
 
 fn service(ports: &[i32]) -> (Value, Value) {
     let ports = Vec::from_iter(ports.iter().map(|it| json!({"port": it})));
-    let service = object(
-        "Service",
-        json!({"selector": {"app": "web"}, "ports": ports}),
-        json!({}),
-    );
+    let spec = json!({"selector": {"app": "web"}, "ports": ports});
+    let service = object("Service", spec);
     let slice = json!({"kind": "EndpointSlice", "metadata": service["metadata"], "endpoints": [{"addresses": ["10.0.0.1"]}]});
     (service, slice)
 }
 
 fn ingress(port: i32) -> Value {
-    object(
-        "Ingress",
-        json!({"defaultBackend": {"service": {"name": "web", "port": {"number": port}}}}),
-        json!({}),
-    )
+    let backend = json!({"service": {"name": "web", "port": {"number": port}}});
+    object("Ingress", json!({"defaultBackend": backend}))
 }
 
 #[test]
@@ -117,13 +99,8 @@ fn a_second_port_is_a_fault_only_if_it_is_used() {
 fn a_service_without_pods_follows_its_workload() {
     let service = service(&[80]).0;
     let template = json!({"metadata": {"labels": {"app": "web"}}});
-    let [parked, refused] = [0, 1].map(|it| {
-        object(
-            "Deployment",
-            json!({"replicas": it, "template": template}),
-            json!({}),
-        )
-    });
+    let [parked, refused] =
+        [0, 1].map(|it| object("Deployment", json!({"replicas": it, "template": template})));
     assert!(!judge(&[&service, &parked]).is_fault());
     assert!(judge(&[&service, &parked, &ingress(80)]).is_fault());
     assert_eq!(
@@ -135,10 +112,8 @@ fn a_service_without_pods_follows_its_workload() {
 #[test]
 fn a_gated_pod_is_no_excuse_for_a_service_behind_a_route() {
     let spec = json!({"schedulingGates": [{"name": "queue"}]});
-    let (service, pod) = (
-        service(&[80]).0,
-        object("Pod", spec, json!({"phase": "Pending"})),
-    );
+    let service = service(&[80]).0;
+    let pod = object("Pod", spec).set("/status/phase", "Pending");
     assert!(judge(&[&pod]).awaits_pods());
     assert!(!judge(&[&service, &pod]).is_fault());
     assert!(judge(&[&service, &pod, &ingress(80)]).is_fault());
@@ -147,11 +122,8 @@ fn a_gated_pod_is_no_excuse_for_a_service_behind_a_route() {
 #[test]
 fn a_preemption_shows_for_a_while_after_its_victim_is_gone() {
     let spec = json!({"selector": {"matchLabels": {"app": "web"}}});
-    let set = object(
-        "ReplicaSet",
-        spec,
-        json!({"replicas": 1, "readyReplicas": 1}),
-    );
+    let mut set = object("ReplicaSet", spec);
+    set["status"] = json!({"replicas": 1, "readyReplicas": 1});
     let mut pod = pod("web-new", "80");
     pod["metadata"]["ownerReferences"] =
         json!([{"kind": "ReplicaSet", "name": "web", "controller": true}]);
@@ -200,13 +172,10 @@ fn the_container_that_keeps_a_job_alive_is_named() {
 
 #[test]
 fn a_released_volume_explains_more_than_a_missing_class() {
-    let claim = object(
-        "PersistentVolumeClaim",
-        json!({"storageClassName": "manual"}),
-        json!({}),
-    );
+    let class = json!({"storageClassName": "manual"});
+    let claim = object("PersistentVolumeClaim", class);
     let spec = json!({"storageClassName": "manual", "claimRef": {"name": "web", "uid": "old"}});
-    let volume = object("PersistentVolume", spec, json!({"phase": "Released"}));
+    let volume = object("PersistentVolume", spec).set("/status/phase", "Released");
     assert_eq!(judge(&[&claim]).state.code(), "StorageClassMissing");
     assert_eq!(
         judge(&[&claim, &volume]).evidence[0].code(),
@@ -234,7 +203,7 @@ fn only_conditions_of_known_polarity_are_faults() {
         ("NoError", "True", "", None),
     ] {
         let status = json!({"conditions": [{"type": kind, "status": status, "reason": reason}]});
-        let widget = object("Widget", json!({}), status);
+        let widget = object("Widget", json!({})).set("/status", status);
         assert_eq!(judge(&[&widget]).level, level, "{widget}");
         assert_eq!(Object::from(&widget).is_notable(), level.is_some());
     }

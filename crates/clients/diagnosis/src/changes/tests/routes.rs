@@ -52,10 +52,7 @@ pub(super) fn with_traffic(routes: Vec<RouteTraffic>) -> Snapshot {
 
 /// The changes that are named, and whether an undo is suggested.
 fn named(snapshot: &Snapshot, state: State, mut history: Vec<Change>) -> (Vec<u64>, bool) {
-    let route = Object::from(
-        &json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
-        "metadata": {"namespace": "shop", "name": "site"}, "spec": {}}),
-    );
+    let route = site(&json!({}));
     let mut finding = Verdict::unhealthy(state)
         .began(at(0))
         .involving(Subject::new("Deployment", "shop", "web"))

@@ -8,12 +8,12 @@ use crate::{
     finding::{Finding, Next},
     object::Object,
     snapshot::{Answer, Snapshot},
+    tests::answers::{NOW, at, matching, resolve},
     wording::Unavailable,
 };
+use pontoon_fixtures::{Edit as _, pvc_volume};
 use pontoon_replication::internal::REPLICAS;
 use serde_json::{Value, json};
-
-const NOW: i64 = 1_800_000_000;
 
 /// The finding for a PVC. Node `a` is down, and `b` lacks a module. A null volume is forbidden.
 fn judge(claim: &Value, volume: &Value) -> Finding {
@@ -26,39 +26,20 @@ fn judge_first(objects: &[&Value]) -> Finding {
         json!({"kind": "Node", "metadata": {"name": name}, "status": status})
     });
     b["metadata"]["annotations"][NO_REPLICAS] = json!("no nbd");
-    let (first, now) = (
-        Object::from(objects[0]),
-        Timestamp::from_second(NOW).unwrap(),
-    );
+    let first = Object::from(objects[0]);
     let all = Vec::from_iter(objects.iter().copied().chain([&a, &b]));
-    answer(&all, |known| known.diagnose(&first, now))
+    answer(&all, |known| known.diagnose(&first, at(0)))
 }
 
 /// Answers the queries of `ask` from the objects. Anything else is forbidden.
 fn answer<T>(objects: &[&Value], ask: impl Fn(&Snapshot) -> Result<T, Vec<Query>>) -> T {
-    let mut known = Snapshot::default();
-    loop {
-        let queries = match ask(&known) {
-            Ok(result) => return result,
-            Err(queries) => queries,
-        };
-        for query in queries {
-            let (kind, name) = match &query {
-                Query::List { kind, .. } => (kind.as_str(), None),
-                Query::Object { kind, name, .. } => (kind.as_str(), Some(name.as_str())),
-                _ => ("", None),
-            };
-            let all = objects.iter().copied().filter(|it| {
-                it["kind"] == kind && name.is_none_or(|name| it["metadata"]["name"] == name)
-            });
-            let all = Vec::from_iter(all.map(Object::from));
-            let answer = match all.is_empty() {
-                true => Answer::Unavailable(Unavailable::Forbidden),
-                false => Answer::Objects(all),
-            };
-            known.insert(query, answer);
+    resolve(Snapshot::default(), ask, |query| {
+        let found = matching(objects.iter().copied(), query);
+        match found.is_empty() {
+            true => Answer::Unavailable(Unavailable::Forbidden),
+            false => Answer::Objects(found),
         }
-    }
+    })
 }
 
 fn claim() -> Value {
@@ -66,6 +47,14 @@ fn claim() -> Value {
         "kind": "PersistentVolumeClaim", "metadata": {"name": "data", "namespace": "shop"},
         "spec": {"volumeName": "v"}, "status": {"phase": "Bound"},
     })
+}
+
+/// With the summary of its volume.
+fn claim_of(volume: &Value) -> Value {
+    claim().set(
+        "/metadata/annotations",
+        volume["metadata"]["annotations"].clone(),
+    )
 }
 
 /// Its affinity names the dead node, as that of a local volume would.
@@ -95,76 +84,30 @@ fn a_failover_is_a_notice_and_a_lasting_fault_is_not() {
     use Level::{AtRisk, Failing, Notice};
     let ok = json!({"isCurrent": true});
     let waits = |wait: Value| json!({"primary": null, "wait": wait});
+    let on_dead_node = |b: &Value| json!({"primary": "a", "replicas": {"a": ok, "b": b}});
+    let resyncs = json!({"replicas": {"a": {"resync": 5}, "b": ok}});
+    let lease = waits(json!({"Lease": "a"}));
+    let older = waits(json!({"OlderDisk": ["b"]}));
+    let reports = waits(json!({"Reports": ["a"]}));
+    let unfit = waits(json!({"Unfit": ["b"]}));
+    let unverified = |nodes: &[&str]| waits(json!({"Verification": nodes}));
+    let differs = json!({"scrub": {"ended": 1, "mismatchedBytes": 4096}});
+    let unreadable = json!({"copies": "unreadable"});
     for (age, changes, level, code) in [
         (600, json!({}), Notice, "ReplicasMissing"),
         (1000, json!({}), AtRisk, "ReplicasMissing"),
-        (
-            1000,
-            json!({"replicas": {"a": {"resync": 5}, "b": ok}}),
-            Notice,
-            "ReplicasMissing",
-        ),
-        (
-            5,
-            json!({"primary": "a", "replicas": {"a": ok, "b": ok}}),
-            Notice,
-            "PrimaryNodeDown",
-        ),
-        (
-            5,
-            json!({"primary": "a", "replicas": {"a": ok, "b": {}}}),
-            Failing,
-            "LastReplicaDown",
-        ),
-        (
-            5,
-            waits(json!({"Lease": "a"})),
-            Notice,
-            "AwaitsFormerPrimary",
-        ),
-        (
-            5,
-            waits(json!({"OlderDisk": ["b"]})),
-            Failing,
-            "ReplicasOutdated",
-        ),
-        (
-            600,
-            waits(json!({"Reports": ["a"]})),
-            Failing,
-            "AwaitsReplicas",
-        ),
-        (
-            600,
-            waits(json!({"Unfit": ["b"]})),
-            Failing,
-            "ReplicasUnfit",
-        ),
+        (1000, resyncs, Notice, "ReplicasMissing"),
+        (5, on_dead_node(&ok), Notice, "PrimaryNodeDown"),
+        (5, on_dead_node(&json!({})), Failing, "LastReplicaDown"),
+        (5, lease, Notice, "AwaitsFormerPrimary"),
+        (5, older, Failing, "ReplicasOutdated"),
+        (600, reports, Failing, "AwaitsReplicas"),
+        (600, unfit, Failing, "ReplicasUnfit"),
         (600, waits(Value::Null), Failing, "NoPrimary"),
-        (
-            600,
-            waits(json!({"Verification": ["a", "b"]})),
-            Failing,
-            "ReplicasUnverified",
-        ),
-        (
-            600,
-            waits(json!({"Verification": ["a"]})),
-            AtRisk,
-            "ReplicasUnverified",
-        ),
-        (
-            5,
-            json!({"scrub": {"ended": 1, "mismatchedBytes": 4096}}),
-            AtRisk,
-            "ReplicasDiffer",
-        ),
-        (
-            5,
-            json!({"copies": "unreadable"}),
-            Failing,
-            "ReplicationNotBegun",
-        ),
+        (600, unverified(&["a", "b"]), Failing, "ReplicasUnverified"),
+        (600, unverified(&["a"]), AtRisk, "ReplicasUnverified"),
+        (5, differs, AtRisk, "ReplicasDiffer"),
+        (5, unreadable, Failing, "ReplicationNotBegun"),
     ] {
         let found = judge(&claim(), &volume(age, &changes));
         assert_eq!(
@@ -180,9 +123,7 @@ fn a_failover_is_a_notice_and_a_lasting_fault_is_not() {
 
 #[test]
 fn the_summary_of_a_pvc_counts_only_without_its_volume() {
-    let mut claim = claim();
-    claim["metadata"]["annotations"] =
-        volume(600, &json!({"primary": null}))["metadata"]["annotations"].clone();
+    let claim = claim_of(&volume(600, &json!({"primary": null})));
     assert_eq!(judge(&claim, &Value::Null).state, State::NoPrimary);
     assert!(!judge(&claim, &volume(5, &json!({}))).is_fault());
 }
@@ -204,8 +145,8 @@ fn a_pvc_without_capable_nodes_gives_their_reasons() {
 #[test]
 fn a_refused_conversion_leaves_a_local_volume() {
     let refused = json!({"primary": null, "replicas": {}, "refusal": "no"});
-    let (mut claim, mut volume) = (claim(), volume(600, &refused));
-    claim["metadata"]["annotations"] = volume["metadata"]["annotations"].clone();
+    let mut volume = volume(600, &refused);
+    let claim = claim_of(&volume);
     volume["spec"]["csi"]["volumeAttributes"] = json!({});
     assert_eq!(judge(&claim, &volume).state.code(), "DataNodeDown");
     let found = judge(&claim, &Value::Null);
@@ -226,8 +167,8 @@ fn a_workload_and_its_pod_name_the_wait_of_their_volume() {
         (600, "a", "Running", Level::Failing),
     ] {
         let waits = json!({"primary": null, "wait": {"Reports": ["a"]}});
-        let (mut claim, volume) = (claim(), volume(age, &waits));
-        claim["metadata"]["annotations"] = volume["metadata"]["annotations"].clone();
+        let volume = volume(age, &waits);
+        let claim = claim_of(&volume);
         let source = json!({"name": "d", "persistentVolumeClaim": {"claimName": "data"}});
         let pod = json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "status": {"phase": phase},
@@ -246,8 +187,7 @@ fn a_workload_and_its_pod_name_the_wait_of_their_volume() {
 
 #[test]
 fn a_new_pod_may_wait_a_moment_for_the_mount_of_a_replicated_volume_only() {
-    let volumes = ["data", "local"]
-        .map(|name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}}));
+    let volumes = ["data", "local"].map(pvc_volume);
     let mut local = claim();
     local["metadata"]["name"] = json!("local");
     local["spec"]["volumeName"] = json!("other");
@@ -256,7 +196,7 @@ fn a_new_pod_may_wait_a_moment_for_the_mount_of_a_replicated_volume_only() {
         (600, "data", Level::Failing),
         (10, "local", Level::Failing),
     ] {
-        let time = Timestamp::from_second(NOW - age).unwrap().to_string();
+        let time = at(-age).to_string();
         let pod = json!({
             "apiVersion": "v1", "kind": "Pod", "status": {"phase": "Pending"},
             "metadata": {"name": "db", "namespace": "shop", "creationTimestamp": time},

@@ -1,10 +1,12 @@
 //! Causes that take a change of the shop's objects.
 
-use super::{answered, down, object, pod, shop, survey, survey_of, tally};
+use super::{answered, call, down, down_with, lookup, object, pod, shop, survey, survey_of, tally};
 use crate::acknowledgement::Acknowledgements;
-use crate::finding::{Acknowledgement, Level};
+use crate::finding::Level;
 use crate::object::Object;
 use crate::survey::Survey;
+use crate::tests::answers::FOR_EVER;
+use pontoon_fixtures::pvc_volume;
 use serde_json::{Value, json};
 
 /// The shop, with one field in the spec of an object.
@@ -20,15 +22,6 @@ fn named<'a>(all: &'a mut [Value], name: &str) -> &'a mut Value {
         .unwrap()
 }
 
-fn lookup(name: &str) -> Value {
-    json!([{"pod": pod("cart-2"), "name": name, "tally": tally(30, 0)}])
-}
-
-fn call(failure: &str, destination: &str, port: u16) -> Value {
-    json!([{"source": "10.0.1.2", "from": pod("front-2"), "destination": destination, "port": port,
-        "protocol": "TCP", "failure": failure, "tally": tally(30, 0)}])
-}
-
 fn slice(service: &str, endpoints: Value) -> Value {
     json!({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4", "endpoints": endpoints,
         "metadata": {"namespace": "shop", "name": "slice", "labels": {"kubernetes.io/service-name": service}}})
@@ -36,6 +29,10 @@ fn slice(service: &str, endpoints: Value) -> Value {
 
 fn level(survey: &Survey, name: &str) -> Option<Level> {
     survey.findings().find(|it| it.subject.name == name)?.level
+}
+
+fn strain_level(strain: &Value) -> Option<Level> {
+    level(&survey(json!({"containers": [strain]})), "cart-2")
 }
 
 #[track_caller]
@@ -53,25 +50,18 @@ fn assert_fault(all: &[Value], signals: Value, log: &str, words: &str) {
 fn a_worker_fails_when_its_log_or_its_settings_show_harm() {
     let mut all = shop();
     named(&mut all, "cart-2")["metadata"]["labels"] = json!({});
+    let outside = "a.example.com";
     for (name, line, expected) in [
         ("db", "", Level::Failing),
         ("db", "WARN db failed", Level::Notice),
         ("queue", "ERROR no such table", Level::Notice),
         ("queue", "wget: bad address 'queue'", Level::Failing),
-        (
-            "a.example.com",
-            "wget: bad address 'a.example.com'",
-            Level::Notice,
-        ),
-        (
-            "a.example.com",
-            "ERROR no answer of a.example.com",
-            Level::Failing,
-        ),
+        (outside, "wget: bad address 'a.example.com'", Level::Notice),
+        (outside, "ERROR no answer of a.example.com", Level::Failing),
     ] {
         let survey = survey_of(
             &all,
-            json!({"lookups": lookup(name)}),
+            json!({"lookups": lookup("cart-2", name, 30)}),
             &format!("{line}\n").repeat(3),
         );
         assert_eq!(level(&survey, "cart-2"), Some(expected), "{survey}");
@@ -112,12 +102,8 @@ fn a_service_without_an_address_explains_its_lookups() {
     ] {
         let mut all = shop();
         all.push(object("v1", "Service", "db", spec));
-        assert_fault(
-            &all,
-            json!({"routes": [down()], "lookups": lookup("db")}),
-            "",
-            words,
-        );
+        let signals = down_with("lookups", lookup("cart-2", "db", 30));
+        assert_fault(&all, signals, "", words);
     }
 }
 
@@ -126,12 +112,8 @@ fn an_egress_policy_is_named() {
     let mut all = with("closed", "policyTypes", json!(["Egress"]));
     named(&mut all, "closed")["spec"]["podSelector"] = json!({});
     for (port, words) in [(80, "closed allows no egress"), (53, "egress to DNS")] {
-        assert_fault(
-            &all,
-            json!({"routes": [down()], "connections": call("EgressPolicy", "10.96.0.2", port)}),
-            "",
-            words,
-        );
+        let calls = call("EgressPolicy", "10.96.0.2", port);
+        assert_fault(&all, down_with("connections", calls), "", words);
     }
 }
 
@@ -153,11 +135,7 @@ fn a_denial_is_a_fault_if_the_bound_role_is_missing() {
 
 #[test]
 fn a_claim_is_judged_by_its_space_its_growth_and_its_pods() {
-    let mut all = with(
-        "cart-2",
-        "volumes",
-        json!([{"name": "data", "persistentVolumeClaim": {"claimName": "rows"}}]),
-    );
+    let mut all = with("cart-2", "volumes", json!([pvc_volume("rows")]));
     all.push(json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": pod("rows"), "spec": {}, "status": {"phase": "Bound"}}));
     for (free, forecast, log, expected) in [
         (0, None, "", Level::Failing),
@@ -184,10 +162,7 @@ fn memory_is_at_risk_when_it_is_high_and_soon_full() {
         (80, 9000, None),
     ] {
         let strain = json!({"pod": pod("cart-2"), "container": "main", "memoryPercent": used, "memoryFullInSeconds": seconds});
-        assert_eq!(
-            level(&survey(json!({"containers": [strain]})), "cart-2"),
-            expected
-        );
+        assert_eq!(strain_level(&strain), expected);
     }
 }
 
@@ -199,10 +174,7 @@ fn throttling_is_a_risk_when_it_is_constant_and_lasts() {
         (60, 900, Level::Notice),
     ] {
         let strain = json!({"pod": pod("cart-2"), "container": "main", "throttledPercent": share, "throttledSeconds": seconds});
-        assert_eq!(
-            level(&survey(json!({"containers": [strain]})), "cart-2"),
-            Some(expected)
-        );
+        assert_eq!(strain_level(&strain), Some(expected));
     }
 }
 
@@ -210,7 +182,7 @@ fn throttling_is_a_risk_when_it_is_constant_and_lasts() {
 fn a_stray_success_does_not_acquit_the_cause() {
     let mut route = down();
     route["successes"] = tally(500, 8);
-    let signals = json!({"routes": [route], "lookups": lookup("db")});
+    let signals = json!({"routes": [route], "lookups": lookup("cart-2", "db", 30)});
     assert_eq!(level(&survey(signals), "cart-2"), Some(Level::Failing));
 }
 
@@ -231,8 +203,7 @@ fn an_empty_service_fails_once_it_is_called() {
 
 #[test]
 fn the_setting_that_fits_a_failure_is_named() {
-    let calls =
-        |address| json!({"routes": [down()], "connections": call("Unanswered", address, 80)});
+    let calls = |address| down_with("connections", call("Unanswered", address, 80));
     let mut all = with("cart", "internalTrafficPolicy", json!("Local"));
     named(&mut all, "front-2")["spec"]["nodeName"] = json!("two");
     assert_fault(&all, calls("10.96.0.2"), "", "caller's node two");
@@ -262,7 +233,7 @@ fn a_failure_that_comes_from_the_lack_of_ipv6_says_so() {
     assert_fault(&shop(), failing, line, words);
     let mut all = with("cart", "selector", json!({}));
     all.push(slice("cart", json!([{"addresses": ["2001:db8::7"]}])));
-    let calls = json!({"routes": [down()], "connections": call("Refused", "10.96.0.2", 80)});
+    let calls = down_with("connections", call("Refused", "10.96.0.2", 80));
     assert_fault(&all, calls, "", words);
 }
 
@@ -279,7 +250,7 @@ fn a_connection_between_address_families_names_them() {
     {
         let mut calls = call("Unanswered", address, 80);
         calls[0]["to"] = pod(callee);
-        let survey = survey_of(&all, json!({"routes": [down()], "connections": calls}), "");
+        let survey = survey_of(&all, down_with("connections", calls), "");
         let is_named = survey
             .findings()
             .any(|it| it.to_string().contains("different address families"));
@@ -335,7 +306,7 @@ fn a_replaced_pod_is_no_good_peer() {
 #[test]
 fn a_second_outage_has_its_cause_and_its_own_date() {
     let twice = |total: u64| json!({"recent": 15, "total": total, "firstAgo": 400, "lastAgo": 0});
-    let (mut route, mut lookups) = (down(), lookup("db"));
+    let (mut route, mut lookups) = (down(), lookup("cart-2", "db", 30));
     route["errors"] = twice(45);
     lookups[0]["tally"] = twice(80);
     let survey = survey(json!({"routes": [route], "lookups": lookups}));
@@ -370,7 +341,7 @@ fn a_refusal_that_has_ended_is_not_quoted() {
     calls[0]["tally"] = tally(100, 90);
     let survey = survey_of(
         &shop(),
-        json!({"routes": [down()], "connections": calls}),
+        down_with("connections", calls),
         "ERROR Connection refused",
     );
     let quotes = survey.causes[0]
@@ -473,11 +444,7 @@ fn a_backend_has_its_own_sites_and_its_own_acknowledgement() {
     };
     let (known, mut records) = (site(json!([down()])), Acknowledgements::default());
     assert_eq!(known.sites, ["front.test"]);
-    let terms = Acknowledgement {
-        until: None,
-        reason: String::new(),
-    };
-    records.add(&known, &[], &terms);
+    records.add(&known, &[], &FOR_EVER);
     assert!(records.covering(&known).is_some());
     let mut other = down();
     other["service"] = json!("shop/cart");
@@ -486,7 +453,7 @@ fn a_backend_has_its_own_sites_and_its_own_acknowledgement() {
     let both = site(json!([down(), other]));
     assert_eq!(both.sites, ["cart.test", "front.test"]);
     assert!(records.covering(&both).is_none());
-    records.add(&both, &[], &terms);
+    records.add(&both, &[], &FOR_EVER);
     assert!(records.covering(&both).is_some() && records.covering(&known).is_some());
 }
 
@@ -541,7 +508,7 @@ fn a_binding_that_was_copied_from_another_namespace_is_named() {
     all.push(binding);
     let denial = json!({"namespace": "shop", "serviceAccount": "cart", "pod": pod("cart-2"), "verb": "list",
         "resource": "pods", "tally": tally(30, 0)});
-    let signals = json!({"routes": [down()], "denials": [denial]});
+    let signals = down_with("denials", json!([denial]));
     assert_fault(&all, signals, "", "but in namespace staging");
 }
 
@@ -554,18 +521,11 @@ fn a_service_for_a_role_that_no_pod_has_fails_only_when_it_is_called() {
     );
     named(&mut all, "cart-1")["metadata"]["labels"]["role"] = json!("primary");
     all.push(slice("cart", json!([{"addresses": ["10.0.2.1"]}])));
+    let replica = json!({"app": "cart", "role": "replica"});
     for (selector, calls, expected) in [
-        (
-            json!({"app": "cart", "role": "replica"}),
-            json!([]),
-            Level::Notice,
-        ),
-        (
-            json!({"app": "cart", "role": "replica"}),
-            call("Refused", "10.96.0.9", 80),
-            Level::Failing,
-        ),
-        (json!({"app": "crat"}), json!([]), Level::Failing),
+        (&replica, json!([]), Level::Notice),
+        (&replica, call("Refused", "10.96.0.9", 80), Level::Failing),
+        (&json!({"app": "crat"}), json!([]), Level::Failing),
     ] {
         let spec = json!({"selector": selector, "clusterIP": "10.96.0.9", "ports": [{"port": 80}]});
         let all = [all.clone(), vec![object("v1", "Service", "cart-ro", spec)]].concat();

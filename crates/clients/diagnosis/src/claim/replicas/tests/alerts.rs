@@ -1,17 +1,13 @@
 //! Who is paged when node `a`, which has the primary, fails and stays down.
 
-use super::{NOW, answer, claim, volume};
+use super::{answer, at, claim_of, volume};
 use crate::alerts::tracker::{AlertTracker, AlertUpdate};
 use crate::finding::Level;
 use crate::survey::Survey;
-use jiff::Timestamp;
+use pontoon_fixtures::owner;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-fn at(second: i64) -> Timestamp {
-    Timestamp::from_second(NOW + second).unwrap()
-}
 
 fn condition(kind: &str, status: &str, second: i64) -> Value {
     json!({"type": kind, "status": status, "lastTransitionTime": at(second).to_string()})
@@ -28,13 +24,12 @@ fn pod(second: i64, promoted: i64) -> Value {
         true => json!({"phase": "Pending"}),
         false => json!({"phase": "Running", "conditions": [condition("Ready", "True", created)]}),
     };
-    let owner = json!({"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "db", "uid": "db", "controller": true});
     let source = json!({"name": "d", "persistentVolumeClaim": {"claimName": "data"}});
     json!({
         "apiVersion": "v1", "kind": "Pod", "status": status,
         "metadata": {
             "name": format!("db-{node}"), "namespace": "shop", "labels": {"app": "db"},
-            "ownerReferences": [owner], "creationTimestamp": at(created).to_string(),
+            "ownerReferences": owner("ReplicaSet", "db"), "creationTimestamp": at(created).to_string(),
         },
         "spec": {"nodeName": node, "containers": [{"name": "db"}], "volumes": [source]},
     })
@@ -61,8 +56,8 @@ fn survey(second: i64, promoted: i64, third: &Value) -> Survey {
     } else {
         summary["primary"] = json!("a");
     }
-    let (mut claim, volume) = (claim(), volume(0, &summary));
-    claim["metadata"]["annotations"] = volume["metadata"]["annotations"].clone();
+    let volume = volume(0, &summary);
+    let claim = claim_of(&volume);
     let set = json!({
         "apiVersion": "apps/v1", "kind": "ReplicaSet",
         "metadata": {"name": "db", "namespace": "shop", "uid": "db"},
