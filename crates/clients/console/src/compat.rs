@@ -1,4 +1,5 @@
 //! Forms that released programs call.
+#![allow(deprecated)]
 
 use crate::Provider;
 use clap::ArgMatches;
@@ -8,6 +9,7 @@ use rustls::server::ResolvesServerCert;
 use std::{io, net::TcpListener, process::ExitCode, sync::Arc};
 
 /// Serves the console with the user's kubeconfig until the process is ended.
+#[deprecated(note = "use `pontoon console`")]
 pub fn run(matches: &ArgMatches, globals: Globals, surroundings: &Surroundings) -> ExitCode {
     crate::command::run(matches, &|| Cluster::open(&globals, surroundings))
 }
@@ -17,6 +19,7 @@ pub fn run(matches: &ArgMatches, globals: Globals, surroundings: &Surroundings) 
 ///
 /// # Errors
 /// If `url` is not `https://HOST[:PORT]`, `api` has a certificate, or no thread can be started.
+#[deprecated(note = "use the console that `pontoon server` serves")]
 pub fn serve_team(
     listener: TcpListener,
     certificate: Arc<dyn ResolvesServerCert>,

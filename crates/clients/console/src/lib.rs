@@ -110,6 +110,7 @@ pub mod internal {
 }
 
 pub use command::command;
+#[allow(deprecated)]
 pub use compat::{run, serve_team};
 pub use oidc::Provider;
 pub use server::{USER_AGENT, serve_own};

@@ -9,6 +9,7 @@ impl Proxy {
     ///
     /// # Errors
     /// See [`ProxyError`].
+    #[deprecated(note = "use `Proxy::bind`")]
     pub async fn start(
         upstream: &Kubeconfig,
         address: SocketAddr,
@@ -24,6 +25,7 @@ impl Proxy {
     ///
     /// # Errors
     /// See [`ProxyError`].
+    #[deprecated(note = "use `Proxy::run`")]
     pub async fn serve(
         self,
         read: impl Fn() -> Option<Kubeconfig>,
