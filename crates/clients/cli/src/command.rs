@@ -4,6 +4,7 @@ pub(crate) mod advice;
 mod subcommand;
 pub(crate) mod switches;
 
+#[allow(deprecated)]
 pub use crate::compat::{command, parse, surroundings, verb, with_verbs};
 pub use crate::invocation::variable;
 pub(crate) use subcommand::Subcommand;

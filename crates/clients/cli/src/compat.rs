@@ -1,4 +1,5 @@
 //! Forms that released programs call.
+#![allow(deprecated)]
 
 pub(crate) mod verbs;
 
@@ -19,11 +20,13 @@ use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _}
 use std::process::ExitCode;
 
 /// The verbs and the global flags, and nothing else.
+#[deprecated(note = "use the `pontoon` program")]
 pub fn command() -> Command {
     with_verbs(Command::new("pontoon"))
 }
 
 /// Adds the verbs and the global flags behind a program's own commands. It replaces the description.
+#[deprecated(note = "use the `pontoon` program")]
 pub fn with_verbs(program: Command) -> Command {
     let command = Verb::augment_subcommands(program).mut_subcommand("cluster", |cluster| {
         let recover = RecoverArgs::augment_args(Command::new("recover"));
@@ -37,11 +40,13 @@ pub fn with_verbs(program: Command) -> Command {
 ///
 /// # Errors
 /// The code to exit with, after help or a complaint was printed.
+#[deprecated(note = "use the `pontoon` program")]
 pub fn parse(command: &Command) -> Result<ArgMatches, ExitCode> {
     process::arguments(command).inspect(adopt)
 }
 
 /// The clock and the variables of this process, whose whole command line is `command`.
+#[deprecated(note = "use the `pontoon` program")]
 pub fn surroundings(command: fn() -> Command) -> Surroundings {
     Surroundings {
         now: jiff::Timestamp::now,
@@ -52,6 +57,7 @@ pub fn surroundings(command: fn() -> Command) -> Surroundings {
 }
 
 /// Runs the verb that was parsed, on a runtime of its own and with the standard streams.
+#[deprecated(note = "use the `pontoon` program")]
 pub fn verb(matches: &ArgMatches, surroundings: &Surroundings) -> ExitCode {
     let cluster = matches.subcommand_matches("cluster");
     let verb = match cluster.and_then(ArgMatches::subcommand) {
@@ -70,6 +76,7 @@ pub fn verb(matches: &ArgMatches, surroundings: &Surroundings) -> ExitCode {
 }
 
 /// Does what was typed. The answer is on the console; the code is for scripts.
+#[deprecated(note = "use the `pontoon` program")]
 pub async fn run_verb(
     verb: Verb,
     globals: Globals,
@@ -83,6 +90,7 @@ pub async fn run_verb(
 }
 
 /// [`run_verb`] for a [`UserCommand`].
+#[deprecated(note = "use the `pontoon` program")]
 pub async fn run(
     verb: UserCommand,
     globals: Globals,
@@ -95,6 +103,7 @@ pub async fn run(
 /// Adds the flags before the verb, and behind every verb that has no `--as` of its own. A program
 /// that calls this and [`run_verb`](crate::run_verb) must call [`adopt`](crate::globals::impersonation::adopt).
 #[must_use]
+#[deprecated(note = "use the `pontoon` program")]
 pub fn with_flags(command: Command) -> Command {
     process::with_impersonation(command)
 }

@@ -8,6 +8,7 @@ pub(crate) mod confined;
 pub(crate) mod findings;
 pub(crate) mod preview;
 
+#[allow(deprecated)]
 pub use compat::{Outcome, rest_after};
 pub use pontoon_operations::internal::Resource;
 
@@ -136,29 +137,23 @@ impl From<ClientError> for Error {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
+    #![allow(clippy::unwrap_used, deprecated)]
     use super::*;
-    use crate::harness::Harness;
+    use crate::harness::{Harness, words};
     use futures::StreamExt as _;
     use pontoon_diagnosis::Survey;
     use std::time::Duration;
 
     const SERVICE: &str = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}";
 
-    async fn start() -> (Harness, Cluster) {
-        let harness = Harness::new().await;
-        let cluster = Cluster::new(harness.cluster.client(&[harness.server.address]));
-        (harness, cluster)
-    }
-
     async fn run(cluster: &Cluster, line: &str) -> Outcome {
-        let words: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        cluster.run(&words, SERVICE.into()).await
+        cluster.run(&words(line), SERVICE.into()).await
     }
 
     #[tokio::test]
     async fn a_verb_reads_its_input_and_no_file_of_the_machine() {
-        let (_harness, cluster) = start().await;
+        let at = Harness::new().await;
+        let cluster = at.embedded();
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, SERVICE).unwrap();
         for line in ["apply -f", "create configmap stolen --from-file"] {
@@ -173,7 +168,8 @@ mod tests {
 
     #[tokio::test]
     async fn surveys_follow_a_fault_that_comes_and_goes() {
-        let (_harness, cluster) = start().await;
+        let at = Harness::new().await;
+        let cluster = at.embedded();
         let mut surveys = cluster.surveys("");
         let mut until = async |wanted: bool| {
             let is_named = |survey: Survey| survey.to_string().contains("Service default/web");

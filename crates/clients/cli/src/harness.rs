@@ -1,7 +1,7 @@
 //! Types command lines at a cluster and captures what they print.
 #![allow(clippy::unwrap_used)]
 
-use crate::{command::Subcommand, invocation::Invocation, session};
+use crate::{command::Subcommand, embed, invocation::Invocation, session};
 use crate::{
     console::{Console, Terminal},
     globals::Surroundings,
@@ -39,12 +39,29 @@ impl Done {
         self.output
     }
 
+    /// Requires the exit code 0, whatever it complained of.
+    #[track_caller]
+    pub fn succeeded(self) -> Self {
+        assert_eq!(self.code, 0, "{self:?}");
+        self
+    }
+
     /// What it complained of, when it failed.
     #[track_caller]
     pub fn failed(self) -> String {
         assert_eq!(self.code, 1, "{self:?}");
         self.errors
     }
+}
+
+#[track_caller]
+pub fn assert_contains(text: &str, part: &str) {
+    assert!(text.contains(part), "{part:?} is not in: {text}");
+}
+
+#[track_caller]
+pub fn assert_starts(text: &str, start: &str) {
+    assert!(text.starts_with(start), "{start:?} does not start: {text}");
 }
 
 /// A stream that can be read while it is written.
@@ -122,6 +139,35 @@ impl Harness {
         }
     }
 
+    /// The same cluster, as a program that embeds the verbs has it.
+    pub fn embedded(&self) -> embed::Cluster {
+        embed::Cluster::new(self.cluster.client(&[self.server.address]))
+    }
+
+    /// Applies manifests, which must succeed without a complaint.
+    pub async fn apply(&self, manifests: &str) -> String {
+        self.run_with("apply -f -", manifests).await.fine()
+    }
+
+    /// Types each line that begins with `$`, and expects the lines under it as [`Done::fine`] gives
+    /// them. If the first of those begins with `!`, they are what [`Done::failed`] gives.
+    ///
+    /// Indentation does not count. `TEXT...` is the start of an answer, and `...TEXT...` a part.
+    /// An answer that has no line end closes with `%`.
+    pub async fn session(&self, steps: &str) {
+        let steps = String::from_iter(steps.lines().map(|it| format!("{}\n", it.trim_start())));
+        for step in steps.strip_prefix("$ ").unwrap().split("\n$ ") {
+            let (line, expected) = step.split_once('\n').unwrap_or((step, ""));
+            // An assertion of `Done` does not know its line.
+            println!("$ {line}");
+            let done = Box::pin(self.run(line)).await;
+            match expected.strip_prefix("! ") {
+                Some(expected) => assert_answer(&done.failed(), expected),
+                None => assert_answer(&done.fine(), expected),
+            }
+        }
+    }
+
     /// Types a line; words in single quotes are one.
     pub async fn run(&self, line: &str) -> Done {
         self.run_with(line, "").await
@@ -129,14 +175,32 @@ impl Harness {
 
     /// Types a line, with standard input.
     pub async fn run_with(&self, line: &str, input: &str) -> Done {
+        self.run_beside(line, input, async |_| {}).await
+    }
+
+    /// Types a line while `beside` reads its output and acts on the cluster. Waits for both.
+    pub async fn run_beside(
+        &self,
+        line: &str,
+        input: &str,
+        beside: impl AsyncFnOnce(&Captured),
+    ) -> Done {
         let (output, errors) = (Captured::new(), Captured::new());
-        let code = self
-            .start(line, input, output.clone(), errors.clone())
-            .await;
+        let running = Box::pin(self.start(line, input, output.clone(), errors.clone()));
+        let (code, ()) = tokio::join!(running, beside(&output));
         Done {
             code,
             output: output.text(),
             errors: errors.text(),
+        }
+    }
+
+    /// Types a line that must not end by itself. Gives what it has printed when `beside` is done.
+    pub async fn interrupt(&self, line: &str, beside: impl AsyncFnOnce(&Captured)) -> String {
+        let output = Captured::new();
+        tokio::select! {
+            code = self.start(line, "", output.clone(), Captured::new()) => panic!("it ended with {code}"),
+            () = beside(&output) => output.text(),
         }
     }
 
@@ -174,8 +238,24 @@ impl Harness {
     }
 }
 
+/// See [`Harness::session`].
+fn assert_answer(answer: &str, expected: &str) {
+    let expected = expected.strip_suffix('\n').unwrap_or(expected);
+    if let Some(start) = expected.strip_suffix("...") {
+        return match start.strip_prefix("...") {
+            Some(part) => assert_contains(answer, part),
+            None => assert_starts(answer, start),
+        };
+    }
+    match expected.strip_suffix('%') {
+        Some(whole) => assert_eq!(answer, whole),
+        None if expected.is_empty() => assert_eq!(answer, ""),
+        None => assert_eq!(answer, format!("{expected}\n")),
+    }
+}
+
 /// Splits as a shell does, as far as single quotes go.
-fn words(line: &str) -> Vec<String> {
+pub fn words(line: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut quoted = false;
     for c in line.chars() {

@@ -1,7 +1,7 @@
 //! The verbs of the `pontoon` command and the format of its output. Verbs, flags and output are
 //! those of kubectl where kubectl has them. `why`, `plan` and `rebalance` are Pontoon's own.
 //!
-//! `command/subcommand.rs` lists the verbs, and a program adds its own commands to them. Other
+//! `command/subcommand.rs` lists the verbs, and a program adds its own commands to them. Released
 //! programs parse a [`Verb`] with clap, and give it to [`run_verb`].
 //!
 //! This crate does not run servers or nodes. Requests go through `pontoon.v1`, and output goes
@@ -45,8 +45,10 @@ mod harness;
 #[cfg(test)]
 mod tests;
 
+#[allow(deprecated)]
 pub use compat::{run, run_verb};
 pub use console::Console;
 pub use globals::{Globals, Surroundings};
 pub use kubeconfig::finds;
+#[allow(deprecated)]
 pub use verbs::{UserCommand, Verb};

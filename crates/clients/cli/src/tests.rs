@@ -13,7 +13,8 @@ mod values;
 
 use rollouts::{deployment, replica_set};
 
-use crate::harness::{Captured, Harness};
+use crate::harness::{Captured, Harness, assert_contains, assert_starts};
+use pontoon_fixtures::{Edit as _, condition, object};
 use serde_json::{Value, json};
 
 const WEB: &str = "\
@@ -33,6 +34,30 @@ metadata: {name: settings}
 data: {a: b}
 ";
 
+/// What `get` prints of one field of an object.
+async fn field(at: &Harness, object: &str, path: &str) -> String {
+    let line = format!("get {object} -o 'jsonpath={{{path}}}'");
+    at.run(&line).await.fine()
+}
+
+fn node(name: &str) -> Value {
+    object("v1", "Node", name)
+}
+
+fn ready_node(name: &str) -> Value {
+    node(name).set("/status/conditions", [condition("Ready", "True")])
+}
+
+fn config_map(name: &str) -> Value {
+    object("v1", "ConfigMap", &format!("default/{name}"))
+}
+
+/// A pending pod whose container waits in this way.
+fn waiting_pod(name: &str, waiting: Value) -> Value {
+    let state = json!({"waiting": waiting});
+    pod(name, "Pending").set("/status/containerStatuses/0/state", state)
+}
+
 fn pod(name: &str, phase: &str) -> Value {
     json!({
         "apiVersion": "v1", "kind": "Pod",
@@ -48,15 +73,12 @@ fn pod(name: &str, phase: &str) -> Value {
 #[tokio::test]
 async fn a_file_is_applied_as_a_whole_and_told_object_by_object() {
     let at = Harness::new().await;
-    let told = at.run_with("apply -f -", WEB).await.fine();
+    let told = at.apply(WEB).await;
     assert_eq!(
         told,
         "deployment.apps/web created\nconfigmap/settings created\n"
     );
-    let told = at
-        .run_with("apply -f -", &WEB.replace("{a: b}", "{a: c}"))
-        .await
-        .fine();
+    let told = at.apply(&WEB.replace("{a: b}", "{a: c}")).await;
     assert_eq!(
         told,
         "deployment.apps/web unchanged\nconfigmap/settings configured\n"
@@ -65,16 +87,11 @@ async fn a_file_is_applied_as_a_whole_and_told_object_by_object() {
         .replace("replicas: 3", "replicas: -3")
         .replace("{a: b}", "{a: d}");
     let told = at.run_with("apply -f -", &bad).await.failed();
-    assert!(
-        told.starts_with(
-            "STDIN:5: The Deployment \"web\" is invalid: spec.replicas: Invalid value: -3"
-        ),
-        "{told}"
+    assert_starts(
+        &told,
+        "STDIN:5: The Deployment \"web\" is invalid: spec.replicas: Invalid value: -3",
     );
-    let kept = at
-        .run("get cm settings -o 'jsonpath={.data.a}'")
-        .await
-        .fine();
+    let kept = field(&at, "cm settings", ".data.a").await;
     assert_eq!(kept, "c", "a refused transaction changes nothing");
 }
 
@@ -97,11 +114,8 @@ async fn a_dry_run_says_so_and_changes_nothing() {
     at.run("create ns other").await.fine();
     let elsewhere = at.run_with("apply -n other -f -", &told).await.fine();
     assert_eq!(elsewhere, "configmap/x created\n");
-    let told = at.run("get cm").await;
-    assert_eq!(
-        (told.code, told.errors.as_str()),
-        (0, "No resources found in default namespace.\n")
-    );
+    let told = at.run("get cm").await.succeeded().errors;
+    assert_eq!(told, "No resources found in default namespace.\n");
 }
 
 #[tokio::test]
@@ -109,61 +123,45 @@ async fn objects_are_listed_as_kubectl_lists_them() {
     let at = Harness::new().await;
     at.cluster.put(pod("web-1", "Running"));
     at.cluster.put(pod("web-2", "Pending"));
-    let table = at.run("get pods").await.fine();
-    assert_eq!(
-        table,
-        "NAME    READY   STATUS    RESTARTS   AGE\n\
-         web-1   1/1     Running   0          10m\n\
-         web-2   0/1     Pending   0          10m\n"
-    );
-    let table = at
-        .run(
-            "get po -A --no-headers -l app=web --field-selector status.phase=Running --show-labels",
-        )
-        .await
-        .fine();
-    assert_eq!(
-        table,
-        "default   web-1   1/1   Running   0     10m   app=web\n"
-    );
-    assert_eq!(
-        at.run("get po -o name").await.fine(),
-        "pod/web-1\npod/web-2\n"
-    );
-    let names = at
-        .run("get pods -o 'jsonpath={.items[*].metadata.name}'")
-        .await
-        .fine();
-    assert_eq!(names, "web-1 web-2");
-    let columns = at
-        .run("get pods -o custom-columns=N:.metadata.name,P:.status.phase --sort-by=.status.phase")
-        .await
-        .fine();
-    assert_eq!(columns, "N       P\nweb-2   Pending\nweb-1   Running\n");
-    at.cluster.put(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x", "namespace": "default"}}));
+    at.session(
+        "$ get pods
+        NAME    READY   STATUS    RESTARTS   AGE
+        web-1   1/1     Running   0          10m
+        web-2   0/1     Pending   0          10m
+        $ get po -A --no-headers -l app=web --field-selector status.phase=Running --show-labels
+        default   web-1   1/1   Running   0     10m   app=web
+        $ get po -o name
+        pod/web-1
+        pod/web-2
+        $ get pods -o 'jsonpath={.items[*].metadata.name}'
+        web-1 web-2%
+        $ get pods -o custom-columns=N:.metadata.name,P:.status.phase --sort-by=.status.phase
+        N       P
+        web-2   Pending
+        web-1   Running",
+    )
+    .await;
+    at.cluster.put(config_map("x"));
     let both = at.run("get pods,cm").await.fine();
-    assert!(
-        both.contains("pod/web-1") && both.contains("\n\nNAME") && both.contains("configmap/x"),
-        "{both}"
-    );
+    for part in ["pod/web-1", "\n\nNAME", "configmap/x"] {
+        assert_contains(&both, part);
+    }
 }
 
 #[tokio::test]
 async fn what_does_not_exist_is_told_as_kubectl_tells_it() {
     let at = Harness::new().await;
-    let told = at.run("get pod x").await.failed();
-    assert_eq!(told, "Error from server (NotFound): pods \"x\" not found\n");
-    let told = at.run("get deploy/x").await.failed();
-    assert_eq!(
-        told,
-        "Error from server (NotFound): deployments.apps \"x\" not found\n"
-    );
-    let told = at.run("get pood").await.failed();
-    assert_eq!(
-        told,
-        "error: the server doesn't have a resource type \"pood\"\nhint: did you mean \"pod\"?\n"
-    );
-    assert_eq!(at.run("get pod x --ignore-not-found").await.fine(), "");
+    at.session(
+        r#"$ get pod x
+        ! Error from server (NotFound): pods "x" not found
+        $ get deploy/x
+        ! Error from server (NotFound): deployments.apps "x" not found
+        $ get pood
+        ! error: the server doesn't have a resource type "pood"
+        hint: did you mean "pod"?
+        $ get pod x --ignore-not-found"#,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -171,19 +169,12 @@ async fn a_list_is_printed_as_one_document() {
     let at = Harness::new().await;
     at.cluster.put(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x", "namespace": "default"}, "data": {"a": "1"}}));
     let list: Value = serde_json::from_str(&at.run("get cm -o json").await.fine()).unwrap();
-    assert_eq!(
-        (
-            list["kind"].as_str(),
-            list["items"][0]["data"]["a"].as_str()
-        ),
-        (Some("List"), Some("1"))
-    );
+    assert_eq!(list["kind"], "List");
+    assert_eq!(list["items"][0]["data"]["a"], "1");
     let one = at.run("get cm x -o yaml").await.fine();
-    assert!(
-        one.starts_with(
-            "apiVersion: v1\ndata:\n  a: \"1\"\nkind: ConfigMap\nmetadata:\n  creationTimestamp: \"2026-01-02T03:04:05Z\"\n  name: x\n"
-        ),
-        "{one}"
+    assert_starts(
+        &one,
+        "apiVersion: v1\ndata:\n  a: \"1\"\nkind: ConfigMap\nmetadata:\n  creationTimestamp: \"2026-01-02T03:04:05Z\"\n  name: x\n",
     );
 }
 
@@ -191,19 +182,13 @@ async fn a_list_is_printed_as_one_document() {
 async fn a_watch_prints_each_change() {
     let at = Harness::new().await;
     at.cluster.put(pod("web-1", "Pending"));
-    let output = Captured::new();
-    let watching = at.start("get pods -w", "", output.clone(), Captured::new());
-    let happening = async {
+    let happening = async |output: &Captured| {
         output.until("Pending").await;
         at.cluster.put(pod("web-1", "Running"));
         output.until("Running").await;
     };
-    tokio::select! {
-        code = watching => panic!("it ended with {code}"),
-        () = happening => {}
-    }
     assert_eq!(
-        output.text(),
+        at.interrupt("get pods -w", happening).await,
         "NAME    READY   STATUS    RESTARTS   AGE\n\
          web-1   0/1     Pending   0          10m\n\
          web-1   1/1     Running   0          10m\n"
@@ -213,37 +198,21 @@ async fn a_watch_prints_each_change() {
 #[tokio::test]
 async fn objects_are_created_from_flags_and_refused_twice() {
     let at = Harness::new().await;
-    assert_eq!(
-        at.run("create deployment web --image=host --replicas=2")
-            .await
-            .fine(),
-        "deployment.apps/web created\n"
-    );
-    assert_eq!(
-        at.run("create ns other").await.fine(),
-        "namespace/other created\n"
-    );
-    assert_eq!(
-        at.run("create secret generic s --from-literal=p=hunter2")
-            .await
-            .fine(),
-        "secret/s created\n"
-    );
-    assert_eq!(
-        at.run("get secret s -o 'jsonpath={.data.p}'").await.fine(),
-        "aHVudGVyMg=="
-    );
-    assert_eq!(
-        at.run("create svc clusterip web --tcp=80:8080")
-            .await
-            .fine(),
-        "service/web created\n"
-    );
-    let told = at.run("create ns other").await.failed();
-    assert_eq!(
-        told,
-        "Error from server (AlreadyExists): namespaces \"other\" already exists\n"
-    );
+    at.session(
+        r#"$ create deployment web --image=host --replicas=2
+        deployment.apps/web created
+        $ create ns other
+        namespace/other created
+        $ create secret generic s --from-literal=p=hunter2
+        secret/s created
+        $ get secret s -o 'jsonpath={.data.p}'
+        aHVudGVyMg==%
+        $ create svc clusterip web --tcp=80:8080
+        service/web created
+        $ create ns other
+        ! Error from server (AlreadyExists): namespaces "other" already exists"#,
+    )
+    .await;
     let told = at
         .run_with(
             "create -f -",
@@ -262,7 +231,7 @@ async fn the_log_of_a_cron_job_refuses_flags_that_it_cannot_heed() {
     let at = Harness::new().await;
     for flag in ["-f", "-p", "--limit-bytes 5"] {
         let told = at.run(&format!("logs cronjob/a {flag}")).await.failed();
-        assert!(told.contains("name one of its Jobs"), "{told}");
+        assert_contains(&told, "name one of its Jobs");
     }
 }
 
@@ -272,7 +241,7 @@ async fn only_global_flags_may_stand_before_the_kind_to_create() {
     at.run("create ns other").await.fine();
     for flag in ["--dry-run=client", "-f x.yaml", "-o yaml"] {
         let told = at.run(&format!("create -n other {flag} cm x")).await;
-        assert!(told.errors.contains("flags after it"), "{}", told.errors);
+        assert_contains(&told.errors, "flags after it");
     }
     at.run("create -n other cm x").await.fine();
     assert_eq!(
@@ -297,14 +266,11 @@ async fn bad_manifests_are_refused_before_anything_is_sent() {
         ("", "error: the files hold no objects"),
     ] {
         let failed = at.run_with("apply -f -", text).await.failed();
-        assert!(failed.starts_with(told), "{failed}");
+        assert_starts(&failed, told);
     }
     let elsewhere = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x, namespace: a}";
     let failed = at.run_with("apply -n b -f -", elsewhere).await.failed();
-    assert!(
-        failed.contains("does not match the namespace \"b\""),
-        "{failed}"
-    );
+    assert_contains(&failed, "does not match the namespace \"b\"");
     let failed = at.run("apply -f /none/web.yaml").await.failed();
     assert_eq!(
         failed,
@@ -316,44 +282,35 @@ async fn bad_manifests_are_refused_before_anything_is_sent() {
 async fn deletion_is_told_and_waited_for() {
     let at = Harness::new().await;
     at.cluster.put(pod("web-1", "Running"));
-    let output = Captured::new();
-    let deleting = at.start("delete pod web-1", "", output.clone(), Captured::new());
-    let happening = async {
+    let happening = async |output: &Captured| {
         output.until("deleted").await;
         at.cluster.remove("pods", "default", "web-1");
     };
-    let (code, ()) = tokio::join!(deleting, happening);
-    assert_eq!(
-        (code, output.text().as_str()),
-        (0, "pod \"web-1\" deleted from default namespace\n")
-    );
-    let told = at.run("delete pod web-1").await.failed();
-    assert_eq!(
-        told,
-        "Error from server (NotFound): pods \"web-1\" not found\n"
-    );
-    assert_eq!(
-        at.run("delete pod web-1 --ignore-not-found").await.fine(),
-        ""
-    );
-    at.cluster
-        .put(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "other"}}));
-    let output = Captured::new();
-    let deleting = at.start("delete ns other", "", output.clone(), Captured::new());
-    let happening = async {
+    let done = at.run_beside("delete pod web-1", "", happening).await;
+    let deleted = "pod \"web-1\" deleted from default namespace\n";
+    assert_eq!(done.succeeded().output, deleted);
+    at.session(
+        r#"$ delete pod web-1
+        ! Error from server (NotFound): pods "web-1" not found
+        $ delete pod web-1 --ignore-not-found"#,
+    )
+    .await;
+    at.cluster.put(object("v1", "Namespace", "other"));
+    let happening = async |output: &Captured| {
         output.until("namespace \"other\" deleted\n").await;
         at.cluster.remove("namespaces", "", "other");
     };
-    assert_eq!(tokio::join!(deleting, happening), (0, ()));
+    let done = at.run_beside("delete ns other", "", happening).await;
+    done.succeeded();
     for name in ["a", "b"] {
-        at.cluster.put(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "default"}}));
+        at.cluster.put(config_map(name));
     }
     let told = at.run("delete cm --all -o name").await.fine();
     assert_eq!(told, "configmap/a\nconfigmap/b\n");
     let told = at.run("delete pods").await.failed();
-    assert!(
-        told.starts_with("error: resource(s) were provided, but no name was specified"),
-        "{told}"
+    assert_starts(
+        &told,
+        "error: resource(s) were provided, but no name was specified",
     );
 }
 
@@ -366,110 +323,80 @@ async fn forced_deletion_warns() {
         done.output,
         "pod \"web-1\" force deleted from default namespace\n"
     );
-    assert!(
-        done.errors
-            .starts_with("Warning: Immediate deletion does not wait"),
-        "{}",
-        done.errors
-    );
+    assert_starts(&done.errors, "Warning: Immediate deletion does not wait");
 }
 
 #[tokio::test]
 async fn replicas_are_scaled_unless_they_are_not_what_was_expected() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", WEB).await.fine();
-    assert_eq!(
-        at.run("scale deploy/web --replicas=5").await.fine(),
-        "deployment.apps/web scaled\n"
-    );
-    assert_eq!(
-        at.run("get deploy web -o 'jsonpath={.spec.replicas}'")
-            .await
-            .fine(),
-        "5"
-    );
-    let told = at
-        .run("scale deploy web --replicas=1 --current-replicas=3")
-        .await
-        .failed();
-    assert_eq!(told, "error: Expected replicas to be 3, was 5\n");
+    at.apply(WEB).await;
+    at.session(
+        "$ scale deploy/web --replicas=5
+        deployment.apps/web scaled
+        $ get deploy web -o 'jsonpath={.spec.replicas}'
+        5%
+        $ scale deploy web --replicas=1 --current-replicas=3
+        ! error: Expected replicas to be 3, was 5",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn labels_and_annotations_are_set_and_removed() {
     let at = Harness::new().await;
     at.cluster.put(pod("web-1", "Running"));
-    assert_eq!(
-        at.run("label pod web-1 tier=front").await.fine(),
-        "pod/web-1 labeled\n"
-    );
-    assert_eq!(
-        at.run("label pod web-1 tier=front").await.fine(),
-        "pod/web-1 not labeled\n"
-    );
-    let told = at.run("label pod web-1 tier=back").await.failed();
-    assert_eq!(
-        told,
-        "error: 'tier' already has a value (front), and --overwrite is false\n"
-    );
-    assert_eq!(
-        at.run("label pod web-1 tier=back --overwrite").await.fine(),
-        "pod/web-1 labeled\n"
-    );
-    assert_eq!(
-        at.run("label pod web-1 --list").await.fine(),
-        "app=web\ntier=back\n"
-    );
-    assert_eq!(
-        at.run("label pods -l app=web tier-").await.fine(),
-        "pod/web-1 unlabeled\n"
-    );
-    assert_eq!(
-        at.run("annotate pods --all note='a b'").await.fine(),
-        "pod/web-1 annotated\n"
-    );
+    at.session(
+        "$ label pod web-1 tier=front
+        pod/web-1 labeled
+        $ label pod web-1 tier=front
+        pod/web-1 not labeled
+        $ label pod web-1 tier=back
+        ! error: 'tier' already has a value (front), and --overwrite is false
+        $ label pod web-1 tier=back --overwrite
+        pod/web-1 labeled
+        $ label pod web-1 --list
+        app=web
+        tier=back
+        $ label pods -l app=web tier-
+        pod/web-1 unlabeled
+        $ annotate pods --all note='a b'
+        pod/web-1 annotated",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn patches_of_each_language_are_sent() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", WEB).await.fine();
-    let merge = r#"patch cm settings --type=merge -p '{"data":{"a":null,"c":"d"}}'"#;
-    assert_eq!(at.run(merge).await.fine(), "configmap/settings patched\n");
-    assert_eq!(
-        at.run(merge).await.fine(),
-        "configmap/settings patched (no change)\n"
-    );
-    let json =
-        r#"patch cm settings --type=json -p '[{"op":"replace","path":"/data/c","value":"e"}]'"#;
-    assert_eq!(at.run(json).await.fine(), "configmap/settings patched\n");
-    let strategic = r#"patch deploy web -p '{"spec":{"template":{"spec":{"containers":[{"name":"web","image":"two"}]}}}}' -o 'jsonpath={.spec.template.spec.containers[*].image}'"#;
-    assert_eq!(at.run(strategic).await.fine(), "two");
-    assert_eq!(
-        at.run("set image deploy/web web=three").await.fine(),
-        "deployment.apps/web image updated\n"
-    );
+    at.apply(WEB).await;
+    at.session(
+        r#"$ patch cm settings --type=merge -p '{"data":{"a":null,"c":"d"}}'
+        configmap/settings patched
+        $ patch cm settings --type=merge -p '{"data":{"a":null,"c":"d"}}'
+        configmap/settings patched (no change)
+        $ patch cm settings --type=json -p '[{"op":"replace","path":"/data/c","value":"e"}]'
+        configmap/settings patched
+        $ patch deploy web -p '{"spec":{"template":{"spec":{"containers":[{"name":"web","image":"two"}]}}}}' -o 'jsonpath={.spec.template.spec.containers[*].image}'
+        two%
+        $ set image deploy/web web=three
+        deployment.apps/web image updated"#,
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn an_edit_sends_what_was_changed() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", WEB).await.fine();
-    assert_eq!(
-        at.run("edit deploy web").await.fine(),
-        "deployment.apps/web edited\n"
-    );
-    assert_eq!(
-        at.run("get deploy web -o 'jsonpath={.spec.replicas}'")
-            .await
-            .fine(),
-        "5"
-    );
-    let done = at.run("edit deploy web").await;
-    assert_eq!(
-        (done.code, done.errors.as_str()),
-        (0, "Edit cancelled, no changes made.\n")
-    );
+    at.apply(WEB).await;
+    at.session(
+        "$ edit deploy web
+        deployment.apps/web edited
+        $ get deploy web -o 'jsonpath={.spec.replicas}'
+        5%",
+    )
+    .await;
+    let told = at.run("edit deploy web").await.succeeded().errors;
+    assert_eq!(told, "Edit cancelled, no changes made.\n");
 }
 
 #[tokio::test]
@@ -477,12 +404,7 @@ async fn a_plan_shows_what_would_change_and_changes_nothing() {
     let at = Harness::new().await;
     let done = at.run_with("plan -f -", WEB).await;
     assert_eq!(done.code, 1);
-    assert!(
-        done.output
-            .contains("configmap/settings would be created\n"),
-        "{}",
-        done.output
-    );
+    assert_contains(&done.output, "configmap/settings would be created\n");
     assert!(
         done.output.ends_with(
             "Plan: 2 to create, 0 to change, 0 unchanged.\n\
@@ -493,76 +415,36 @@ async fn a_plan_shows_what_would_change_and_changes_nothing() {
         "{}",
         done.output
     );
-    at.run_with("apply -f -", WEB).await.fine();
-    let done = at.run_with("plan -f -", WEB).await;
-    assert_eq!(
-        (done.code, done.errors.as_str()),
-        (0, ""),
-        "{}",
-        done.output
-    );
+    at.apply(WEB).await;
+    at.run_with("plan -f -", WEB).await.fine();
     let done = at
         .run_with("plan -f -", &WEB.replace("replicas: 3", "replicas: 4"))
         .await;
-    assert!(
-        done.output.contains("-  replicas: 3\n  +  replicas: 4\n"),
-        "{}",
-        done.output
-    );
+    assert_contains(&done.output, "-  replicas: 3\n  +  replicas: 4\n");
     assert_eq!(done.errors, "");
-    assert_eq!(
-        at.run("get deploy web -o 'jsonpath={.spec.replicas}'")
-            .await
-            .fine(),
-        "3"
-    );
+    assert_eq!(field(&at, "deploy web", ".spec.replicas").await, "3");
 }
 
 #[tokio::test]
 async fn a_wait_ends_when_the_wish_comes_true() {
     let at = Harness::new().await;
     at.cluster.put(pod("web-1", "Pending"));
-    let output = Captured::new();
-    let waiting = at.start(
-        "wait --for=condition=Ready pod/web-1",
-        "",
-        output.clone(),
-        Captured::new(),
-    );
-    let happening = async {
-        at.cluster.put(pod("web-1", "Running"));
-    };
-    let (code, ()) = tokio::join!(waiting, happening);
-    assert_eq!(
-        (code, output.text().as_str()),
-        (0, "pod/web-1 condition met\n")
-    );
-    let told = at
-        .run("wait --for=delete pod/web-1 --timeout=100ms")
-        .await
-        .failed();
-    assert_eq!(
-        told,
-        "error: timed out waiting for the condition on pods/web-1\n"
-    );
-    let met = at
-        .run("wait pods -l app=web --for=jsonpath='{.status.phase}'=Running")
-        .await;
-    assert_eq!(
-        (met.code, met.output.as_str()),
-        (0, "pod/web-1 condition met\n"),
-        "{}",
-        met.errors
-    );
-    let told = at.run("wait --for=condition=Ready pod/none").await.failed();
-    assert_eq!(
-        told,
-        "Error from server (NotFound): pods \"none\" not found\n"
-    );
-    assert_eq!(
-        at.run("wait --for=delete pod/none").await.fine(),
-        "pod/none condition met\n"
-    );
+    let happening = async |_: &Captured| at.cluster.put(pod("web-1", "Running"));
+    let line = "wait --for=condition=Ready pod/web-1";
+    let done = at.run_beside(line, "", happening).await;
+    assert_eq!(done.succeeded().output, "pod/web-1 condition met\n");
+    let met = "wait pods -l app=web --for=jsonpath='{.status.phase}'=Running";
+    let done = at.run(met).await.succeeded();
+    assert_eq!(done.output, "pod/web-1 condition met\n");
+    at.session(
+        r#"$ wait --for=delete pod/web-1 --timeout=100ms
+        ! error: timed out waiting for the condition on pods/web-1
+        $ wait --for=condition=Ready pod/none
+        ! Error from server (NotFound): pods "none" not found
+        $ wait --for=delete pod/none
+        pod/none condition met"#,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -581,35 +463,26 @@ async fn events_are_told_in_order_and_with_the_object() {
          60s         Normal   Started   pod/web-1   said\n"
     );
     let told = at.run("describe pod web").await.fine();
-    assert!(told.contains("Name:         web-1\n"), "{told}");
-    assert!(told.contains("  Normal  Started  60s"), "{told}");
+    assert_contains(&told, "Name:         web-1\n");
+    assert_contains(&told, "  Normal  Started  60s");
 }
 
 #[tokio::test]
 async fn events_are_followed_and_chosen_by_type() {
     let at = Harness::new().await;
-    let output = Captured::new();
-    let following = at.start(
-        "events -w --types=Warning --no-headers",
-        "",
-        output.clone(),
-        Captured::new(),
-    );
     let event = |name: &str, kind: &str| {
         json!({"apiVersion": "v1", "kind": "Event", "metadata": {"name": name, "namespace": "default"},
             "involvedObject": {"kind": "Pod", "name": "web-1"}, "type": kind, "reason": name,
             "message": "said", "lastTimestamp": "2026-01-02T03:14:05Z"})
     };
-    let happening = async {
+    let happening = async |output: &Captured| {
         at.cluster.put(event("one", "Normal"));
         at.cluster.put(event("two", "Warning"));
         output.until("two").await;
     };
-    tokio::select! {
-        code = following => panic!("it ended with {code}"),
-        () = happening => {}
-    }
-    assert_eq!(output.text(), "0s    Warning   two   pod/web-1   said\n");
+    let line = "events -w --types=Warning --no-headers";
+    let told = at.interrupt(line, happening).await;
+    assert_eq!(told, "0s    Warning   two   pod/web-1   said\n");
 }
 
 #[tokio::test]
@@ -621,61 +494,49 @@ async fn why_follows_the_owners_and_the_node() {
     at.cluster.put(deployment(1));
     at.cluster.put(waiting);
     let told = at.run("why pod/web-1").await.fine();
-    assert!(told.starts_with("Pod default/web-1 is starting"), "{told}");
-    assert!(
-        told.contains("It belongs to ReplicaSet web-1 of Deployment web."),
-        "{told}"
-    );
+    assert_starts(&told, "Pod default/web-1 is starting");
+    assert_contains(&told, "It belongs to ReplicaSet web-1 of Deployment web.");
     let told = at.run("why deploy/web").await.fine();
-    assert!(
-        told.starts_with("Deployment default/web is rolling out: 1 out of 2"),
-        "{told}"
-    );
+    assert_starts(&told, "Deployment default/web is rolling out: 1 out of 2");
 }
 
 #[tokio::test]
 async fn why_without_a_name_lists_what_is_ill_and_what_it_could_not_check() {
     let at = Harness::new().await;
-    let ready = json!({"conditions": [{"type": "Ready", "status": "True"}]});
-    at.cluster.put(
-        json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}, "status": ready}),
-    );
+    at.cluster.put(ready_node("one"));
     at.cluster.put(pod("web-1", "Pending"));
     at.cluster.put(pod("web-2", "Running"));
     at.cluster.put(deployment(1));
     let told = at.run("why").await.fine();
-    assert!(told.starts_with("Pod default/web-1 is starting"), "{told}");
+    assert_starts(&told, "Pod default/web-1 is starting");
     for words in [
         "\nEffect: Deployment default/web is rolling out",
         "\nNot checked: what pod default/web-2 listens on: node one is not connected",
     ] {
-        assert!(told.contains(words), "{told}");
+        assert_contains(&told, words);
     }
     let told = at.run("why -n kube-system").await.fine();
-    assert!(
-        told.starts_with("No fault was found in 1 object."),
-        "{told}"
-    );
+    assert_starts(&told, "No fault was found in 1 object.");
 }
 
 #[tokio::test]
 async fn what_the_server_has_is_listed() {
     let at = Harness::new().await;
-    let table = at.run("api-resources --api-group=apps").await.fine();
-    assert_eq!(
-        table,
-        "NAME                  SHORTNAMES   APIVERSION   NAMESPACED   KIND\n\
-         controllerrevisions                apps/v1      true         ControllerRevision\n\
-         daemonsets            ds           apps/v1      true         DaemonSet\n\
-         deployments           deploy       apps/v1      true         Deployment\n\
-         replicasets           rs           apps/v1      true         ReplicaSet\n\
-         statefulsets          sts          apps/v1      true         StatefulSet\n"
-    );
-    assert_eq!(
-        at.run("version").await.fine(),
-        "Client Version: v0.1.0\nServer Version: v1.36.0 (pontoon 0.1.0)\n"
-    );
-    assert!(at.run("completion bash").await.fine().contains("complete"));
+    at.session(
+        "$ api-resources --api-group=apps
+        NAME                  SHORTNAMES   APIVERSION   NAMESPACED   KIND
+        controllerrevisions                apps/v1      true         ControllerRevision
+        daemonsets            ds           apps/v1      true         DaemonSet
+        deployments           deploy       apps/v1      true         Deployment
+        replicasets           rs           apps/v1      true         ReplicaSet
+        statefulsets          sts          apps/v1      true         StatefulSet
+        $ version
+        Client Version: v0.1.0
+        Server Version: v1.36.0 (pontoon 0.1.0)
+        $ completion bash
+        ...complete...",
+    )
+    .await;
 }
 
 #[test]
@@ -699,9 +560,9 @@ async fn files_are_applied_however_they_were_saved() {
     );
     std::fs::write(&path, b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x}\ndata: {city: K\xf6ln, street: Stra\xdfe}\n").unwrap();
     let told = at.run(&apply).await.failed();
-    assert!(
-        told.contains("web.yaml: line 4 is not UTF-8. The file looks like windows-1252"),
-        "{told}"
+    assert_contains(
+        &told,
+        "web.yaml: line 4 is not UTF-8. The file looks like windows-1252",
     );
 }
 
@@ -714,8 +575,7 @@ async fn three_thousand_objects_are_applied() {
         )
     };
     let all: String = (0..3_000).map(map).collect();
-    let done = at.run_with("apply -f -", &all).await;
-    assert_eq!(done.code, 0, "{}", done.errors);
+    let done = at.run_with("apply -f -", &all).await.succeeded();
     assert_eq!(done.output.lines().count(), 3_000);
     assert!(
         at.cluster
@@ -733,20 +593,11 @@ async fn kustomizations_are_built_and_urls_fetched() {
     );
     let built = at.cluster.get("configmaps", "default", "built").unwrap();
     assert_eq!(built["data"]["arguments"], "build overlays/test");
-    assert_eq!(
-        at.run("apply -f https://host.invalid/web.yaml")
-            .await
-            .fine(),
-        "configmap/fetched created\n"
-    );
-    let told = at
-        .run("apply -f https://host.invalid/missing.yaml")
-        .await
-        .failed();
-    assert!(
-        told.starts_with(
-            "error: `curl -fsSL --retry 3 -- https://host.invalid/missing.yaml` failed"
-        ),
-        "{told}"
-    );
+    at.session(
+        "$ apply -f https://host.invalid/web.yaml
+        configmap/fetched created
+        $ apply -f https://host.invalid/missing.yaml
+        ! error: `curl -fsSL --retry 3 -- https://host.invalid/missing.yaml` failed...",
+    )
+    .await;
 }

@@ -53,4 +53,5 @@ mod labelling;
 pub(crate) mod volume;
 mod written;
 
+#[allow(deprecated)]
 pub use crate::compat::verbs::{UserCommand, Verb};

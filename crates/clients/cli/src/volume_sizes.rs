@@ -3,7 +3,7 @@
 
 use crate::error::CliError;
 use pontoon_diagnosis::fields;
-use pontoon_operations::internal::{Found, Session};
+use pontoon_operations::internal::Session;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ pub(crate) async fn failures(
     namespace: &str,
 ) -> Result<BTreeMap<String, String>, CliError> {
     let only = "involvedObject.kind=Pod,type=Warning";
-    let events = visible(session, "events", namespace, only).await?;
+    let events = session.visible("events", namespace, "", only).await?;
     let all = events.iter().filter_map(|it| size_failure(&it.value));
     Ok(all.map(|it| (it.0.to_owned(), it.1.to_owned())).collect())
 }
@@ -27,7 +27,7 @@ pub(crate) async fn present_failures(
     if all.is_empty() {
         return Ok(Vec::new());
     }
-    let pods = visible(session, "pods", namespace, "").await?;
+    let pods = session.visible("pods", namespace, "", "").await?;
     let uids = pods
         .iter()
         .map(|it| fields::text(&it.value, "/metadata/uid"));
@@ -42,18 +42,6 @@ fn size_failure(event: &Value) -> Option<(&str, &str)> {
             fields::text(event, "/message"),
         )
     })
-}
-
-async fn visible(
-    session: &Session,
-    kind: &str,
-    namespace: &str,
-    only: &str,
-) -> Result<Vec<Found>, CliError> {
-    match Box::pin(session.select(kind, namespace, "", only)).await {
-        Err(error) if error.is_forbidden() => Ok(Vec::new()),
-        answer => Ok(answer?),
-    }
 }
 
 #[cfg(test)]

@@ -167,7 +167,7 @@ impl Project {
                 session,
                 "jobs",
                 &namespace,
-                format!("{PROJECT_LABEL}={name}"),
+                &format!("{PROJECT_LABEL}={name}"),
             )
             .await?,
         );
@@ -179,7 +179,7 @@ impl Project {
             session,
             "pods",
             &namespace,
-            format!("{PROJECT_LABEL}={name}"),
+            &format!("{PROJECT_LABEL}={name}"),
         )
         .await?;
         for object in running.iter().chain(&claims.found) {
@@ -322,7 +322,7 @@ impl Project {
     /// In a shared namespace, two applications may both call a volume `data`.
     async fn spare_claims(&self, session: &Session) -> Result<(), ComposeError> {
         let labels = format!("{PROJECT_LABEL}!={}", self.name);
-        let others = visible(session, CLAIMS, &self.namespace, labels).await?;
+        let others = visible(session, CLAIMS, &self.namespace, &labels).await?;
         let others = BTreeSet::from_iter(others.iter().map(fields::name));
         for (object, at) in self.of_kind("PersistentVolumeClaim") {
             let name = fields::name(object);
@@ -345,13 +345,13 @@ impl Project {
             session,
             "ingresses",
             "",
-            format!("{PROJECT_LABEL}!={}", self.name),
+            &format!("{PROJECT_LABEL}!={}", self.name),
         )
         .await?;
         let Some(other) = others.first() else {
             return Ok(());
         };
-        let allowed = visible(session, "namespaces", "", GATEWAY_PORTS_LABEL.to_owned()).await?;
+        let allowed = visible(session, "namespaces", "", GATEWAY_PORTS_LABEL).await?;
         if allowed.iter().any(|it| fields::name(it) == self.namespace) {
             return Ok(());
         }
@@ -382,10 +382,10 @@ impl Project {
                 self.namespace
             ));
         }
-        let mut cluster = visible(session, "nodes", "", String::new()).await?;
+        let mut cluster = visible(session, "nodes", "", "").await?;
         if cluster.len() > 1 {
             let local = pontoon_api::volume::local::NODE.to_owned();
-            let volumes = visible(session, "persistentvolumes", "", local).await?;
+            let volumes = visible(session, "persistentvolumes", "", &local).await?;
             self.manifests
                 .fit_volumes(&cluster, &volumes)
                 .map_err(refused)?;
@@ -396,10 +396,10 @@ impl Project {
             ("jobs", PROJECT_LABEL),
             ("services", ""),
         ] {
-            let mut found = visible(session, kind, "", labels.to_owned()).await?;
+            let mut found = visible(session, kind, "", labels).await?;
             if found.is_empty() {
                 // The user may see only this namespace.
-                found = visible(session, kind, &self.namespace, labels.to_owned()).await?;
+                found = visible(session, kind, &self.namespace, labels).await?;
             }
             cluster.extend(found);
         }
@@ -495,13 +495,10 @@ async fn visible(
     session: &Session,
     kind: &str,
     namespace: &str,
-    labels: String,
+    labels: &str,
 ) -> Result<Vec<Value>, OperationError> {
-    match Box::pin(session.select(kind, namespace, &labels, "")).await {
-        Ok(found) => Ok(found.into_iter().map(|it| it.value).collect()),
-        Err(error) if error.is_forbidden() => Ok(Vec::new()),
-        Err(error) => Err(error),
-    }
+    let found = session.visible(kind, namespace, labels, "").await?;
+    Ok(found.into_iter().map(|it| it.value).collect())
 }
 
 /// Only a node knows images. If none comes, each lookup says so.
@@ -530,7 +527,7 @@ fn is_ready_node(node: &Node) -> bool {
 }
 
 async fn target(session: &Session) -> Result<Target, OperationError> {
-    let nodes = visible(session, "nodes", "", String::new()).await?;
+    let nodes = visible(session, "nodes", "", "").await?;
     let mut port_nodes = pontoon_compose::internal::PortNodes::default();
     port_nodes.note_nodes(&nodes);
     let nodes: Vec<Node> = nodes

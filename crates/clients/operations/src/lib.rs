@@ -27,7 +27,9 @@ pub mod internal {
     pub use crate::duration::parse_duration;
     pub use crate::error::OperationError;
     pub use crate::resources::{Catalog, Resource};
-    pub use crate::session::{Found, Session, SessionSettings, found, metadata};
+    pub use crate::session::{
+        Found, Session, SessionSettings, controller_reference, found, metadata,
+    };
     pub use crate::status::Status;
     pub use crate::subject::Subject;
 

@@ -5,12 +5,12 @@ use crate::{
     resources::{Catalog, Resource},
 };
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use pontoon_client::{
     Client, Selection,
     messages::{Object, WriteOptions},
 };
-use pontoon_diagnosis::internal::Command;
+use pontoon_diagnosis::{fields, internal::Command};
 use serde_json::Value;
 use tokio::sync::OnceCell;
 
@@ -64,6 +64,12 @@ pub struct Found {
 }
 
 impl Found {
+    /// `NAMESPACE/NAME`.
+    pub fn namespaced_name(&self) -> String {
+        let object = &self.value;
+        format!("{}/{}", fields::namespace(object), fields::name(object))
+    }
+
     /// The object as the type of its kind.
     pub fn typed<K: serde::de::DeserializeOwned>(&self) -> Result<K, OperationError> {
         pontoon_api::decode::typed(&self.value).map_err(|error| OperationError::Unreadable {
@@ -79,6 +85,12 @@ pub fn metadata(object: &Value) -> ObjectMeta {
         .get("metadata")
         .map(pontoon_api::decode::typed::<ObjectMeta>);
     typed.and_then(Result::ok).unwrap_or_default()
+}
+
+/// The reference to the object that controls this one.
+pub fn controller_reference(object: &ObjectMeta) -> Option<&OwnerReference> {
+    let mut owners = object.owner_references.iter().flatten();
+    owners.find(|it| it.controller == Some(true))
 }
 
 impl Session {
@@ -254,6 +266,20 @@ impl Session {
         };
         let kind = self.builtin(kind);
         Ok(self.list(&kind, namespace, &selection).await?.0)
+    }
+
+    /// [`Session::select`], or none for a user who may not list them.
+    pub async fn visible(
+        &self,
+        kind: &str,
+        namespace: &str,
+        labels: &str,
+        fields: &str,
+    ) -> Result<Vec<Found>, OperationError> {
+        match Box::pin(self.select(kind, namespace, labels, fields)).await {
+            Err(error) if error.is_forbidden() => Ok(Vec::new()),
+            answer => answer,
+        }
     }
 
     /// A built-in kind, by a word that is sure to name one.

@@ -74,48 +74,38 @@ fn takes_next(root: &Command, level: &Command, text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     fn typed(line: &str) -> String {
-        let words = line.split(' ').map(Into::into);
-        let plain = super::plain(&crate::harness::command(), words);
+        let words = ["pontoon"].into_iter().chain(line.split(' '));
+        let plain = super::plain(&crate::harness::command(), words.map(Into::into));
         let plain: Vec<_> = plain
             .iter()
             .map(|word| word.to_str().unwrap_or("?"))
             .collect();
-        plain.join(" ")
+        assert_eq!(plain[0], "pontoon");
+        plain[1..].join(" ")
     }
 
     #[test]
     fn a_switch_may_be_given_its_value() {
         for (line, plain) in [
             (
-                "pontoon logs web --all-containers=true",
-                "pontoon logs web --all-containers",
+                "logs web --all-containers=true",
+                "logs web --all-containers",
             ),
+            ("get pods --no-headers=false -A", "get pods -A"),
+            ("-n get get pods --watch=true", "-n get get pods --watch"),
             (
-                "pontoon get pods --no-headers=false -A",
-                "pontoon get pods -A",
-            ),
-            (
-                "pontoon -n get get pods --watch=true",
-                "pontoon -n get get pods --watch",
-            ),
-            (
-                "pontoon rollout status deploy/web --watch=false",
-                "pontoon rollout status deploy/web --watch=false",
-            ),
-            (
-                "pontoon compose run --rm=true web tool --rm=false",
-                "pontoon compose run --rm web tool --rm=false",
-            ),
-            (
-                "pontoon get pods --output=true",
-                "pontoon get pods --output=true",
-            ),
-            (
-                "pontoon exec web -- tool --quiet=true",
-                "pontoon exec web -- tool --quiet=true",
+                "compose run --rm=true web tool --rm=false",
+                "compose run --rm web tool --rm=false",
             ),
         ] {
             assert_eq!(typed(line), plain);
+        }
+        for line in [
+            "rollout status deploy/web --watch=false",
+            "get pods --output=true",
+            "exec web -- tool --quiet=true",
+        ] {
+            assert_eq!(typed(line), line);
         }
     }
 }

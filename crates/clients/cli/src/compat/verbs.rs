@@ -1,4 +1,5 @@
 //! The released lists of verbs. Each converts to the list that the programs parse.
+#![allow(deprecated)]
 
 use crate::command::Subcommand;
 use crate::verbs::{
@@ -16,6 +17,7 @@ use clap::{ArgMatches, Command, FromArgMatches, error::ErrorKind};
 #[allow(clippy::large_enum_variant, reason = "a process has one")]
 #[command(mut_subcommand("drain", redeclared::<DrainOptions>))]
 #[command(mut_subcommand("logs", redeclared::<LogsOptions>))]
+#[deprecated(note = "use the `pontoon` program")]
 pub enum Verb {
     /// `drain` with all its flags. It comes first, because the closed list has the verb too.
     #[command(flatten)]
@@ -52,6 +54,7 @@ pub enum Verb {
 
 /// The closed list of verbs within [`Verb`].
 #[derive(Debug, clap::Subcommand)]
+#[deprecated(note = "use the `pontoon` program")]
 pub enum UserCommand {
     /// Show objects.
     Get(get::GetArgs),
@@ -140,6 +143,7 @@ pub enum UserCommand {
 /// `drain` with the flags that [`drain::DrainArgs`] lacks.
 #[derive(Debug)]
 #[non_exhaustive]
+#[deprecated(note = "use the `pontoon` program")]
 pub struct Drain {
     /// All other arguments.
     pub args: drain::DrainArgs,
@@ -156,6 +160,7 @@ pub struct Drain {
 /// `logs` with the flags that [`logs::LogsArgs`] lacks.
 #[derive(Debug)]
 #[non_exhaustive]
+#[deprecated(note = "use the `pontoon` program")]
 pub struct Logs {
     /// All other arguments.
     pub args: logs::LogsArgs,

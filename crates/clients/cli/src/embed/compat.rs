@@ -1,4 +1,5 @@
 //! Forms that released programs call: a verb's output and findings, both in words.
+#![allow(deprecated)]
 
 use crate::{
     embed::{Cluster, Error, confined, findings},
@@ -13,6 +14,7 @@ use std::time::Duration;
 
 /// How long to wait before repeating a survey that `took` so long.
 #[must_use]
+#[deprecated(note = "use `pontoon why -o json`")]
 pub fn rest_after(survey: &Survey, took: Duration) -> Duration {
     pontoon_operations::internal::findings::rest_after(survey.objects, took)
 }
@@ -20,6 +22,7 @@ pub fn rest_after(survey: &Survey, took: Duration) -> Duration {
 /// What a verb did.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
+#[deprecated(note = "use the `pontoon` program")]
 pub struct Outcome {
     /// See [`exit`].
     pub code: u8,
@@ -31,6 +34,7 @@ pub struct Outcome {
 
 impl Cluster {
     /// Runs the words behind `pontoon`, with `input` as standard input.
+    #[deprecated(note = "use the `pontoon` program")]
     pub async fn run(&self, words: &[String], input: Vec<u8>) -> Outcome {
         let (mut console, printed) = confined::capture(input);
         let code = match confined::parse(words) {
@@ -51,6 +55,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When there is no kubeconfig that can be used.
+    #[deprecated(note = "use `Cluster::new`")]
     pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, Error> {
         Self::of(&invocation(globals.clone(), surroundings))
     }
@@ -59,6 +64,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When no server answers.
+    #[deprecated(note = "use `pontoon why -o json`")]
     pub async fn diagnose(&self, object: &Value) -> Result<Finding, Error> {
         Ok((&findings::diagnose(self, object).await?).into())
     }
@@ -67,6 +73,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When no server answers.
+    #[deprecated(note = "use `pontoon why -o json`")]
     pub async fn diagnose_again(&self, subject: &Subject) -> Result<Option<Finding>, Error> {
         Ok(findings::diagnose_again(self, subject)
             .await?
@@ -79,6 +86,7 @@ impl Cluster {
     ///
     /// # Errors
     /// When no server answers.
+    #[deprecated(note = "use `pontoon why -o json`")]
     pub async fn survey(&self, namespace: &str) -> Result<Survey, Error> {
         Ok((&findings::survey(self, namespace).await?).into())
     }
@@ -86,6 +94,7 @@ impl Cluster {
     /// A [survey](Self::survey) at once, and another after changes. They are made on threads of their
     /// own until the stream is dropped. Call it inside a tokio runtime.
     #[must_use]
+    #[deprecated(note = "use `pontoon why -o json`")]
     pub fn surveys(&self, namespace: &str) -> LocalBoxStream<'static, Result<Survey, Error>> {
         findings::surveys(self, namespace, Default::default())
             .map(|it| Ok((&it?).into()))

@@ -1,5 +1,6 @@
 //! `--as`, `--as-group` and `--as-uid`.
 
+#[allow(deprecated)]
 pub use crate::compat::{adopt, with_flags};
 
 use clap::{Arg, ArgAction, ArgMatches, builder::NonEmptyStringValueParser};

@@ -10,6 +10,7 @@ use std::sync::OnceLock;
 static ADOPTED: OnceLock<Impersonation> = OnceLock::new();
 
 /// Takes the flags of this process's command line. Only the first call counts.
+#[deprecated(note = "use the `pontoon` program")]
 pub fn adopt(matches: &ArgMatches) {
     ADOPTED.get_or_init(|| impersonation::read(matches));
 }

@@ -13,12 +13,13 @@ use super::{or_none, sheet::Sheet};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
 use k8s_openapi::apimachinery::pkg::{
-    apis::meta::v1::{ObjectMeta, OwnerReference, Time},
+    apis::meta::v1::{ObjectMeta, Time},
     util::intstr::IntOrString,
 };
 use pontoon_api::{decode::typed, selector::LabelSelector};
 use pontoon_diagnosis::events::{age, last_seen};
 use pontoon_diagnosis::fields;
+use pontoon_operations::internal::controller_reference;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -186,15 +187,9 @@ fn moment(time: &Option<Time>) -> String {
         .unwrap_or_default()
 }
 
-fn controller(metadata: &ObjectMeta) -> Option<&OwnerReference> {
-    items(&metadata.owner_references)
-        .iter()
-        .find(|owner| owner.controller == Some(true))
-}
-
 /// `ReplicaSet/web-abc`, of the owner that controls it.
 fn controlled_by(sheet: &mut Sheet, metadata: &ObjectMeta) {
-    if let Some(owner) = controller(metadata) {
+    if let Some(owner) = controller_reference(metadata) {
         sheet.field(
             0,
             "Controlled By",

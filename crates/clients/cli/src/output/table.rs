@@ -207,6 +207,11 @@ fn generic(found: &Found, now: Timestamp) -> Vec<Value> {
         .collect()
 }
 
+/// A [`plain`] table that always has its headings.
+pub(crate) fn headed(headings: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+    plain(headings, &Vec::from_iter(rows), true)
+}
+
 /// A table of plain text cells, with headings.
 pub(crate) fn plain(headings: &[&str], rows: &[Vec<String>], with_headings: bool) -> String {
     let mut text = String::new();

@@ -12,7 +12,7 @@ async fn document(at: &Harness, line: &str) -> (u8, Value) {
 #[tokio::test]
 async fn why_gives_codes_and_exits_by_its_faults_if_asked() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", SERVICE).await.fine();
+    at.apply(SERVICE).await;
     for line in ["why service/web", "why -n default"] {
         let (code, report) = document(&at, line).await;
         assert_eq!(code, 0);
@@ -40,7 +40,7 @@ async fn a_stopped_connection_is_a_fault() {
     let line = "why web --from gateway --port 80 --exit-code";
     assert_eq!(at.run(line).await.code, 0);
     let policy = "{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: closed}, spec: {podSelector: {}}}";
-    at.run_with("apply -f -", policy).await.fine();
+    at.apply(policy).await;
     let (code, report) = document(&at, line).await;
     let denied = &report["connections"][0]["evidence"][1];
     assert_eq!((code, &denied["policies"]), (1, &json!(["closed"])));
@@ -50,7 +50,7 @@ async fn a_stopped_connection_is_a_fault() {
 async fn only_the_clusters_own_event_makes_a_fault() {
     let at = Harness::new().await;
     let alias = "{apiVersion: v1, kind: Service, metadata: {name: db}, spec: {type: ExternalName, externalName: db.test}}";
-    at.run_with("apply -f -", alias).await.fine();
+    at.apply(alias).await;
     let node = json!({"kind": "Node", "name": "one", "fieldPath": "gateway.externalNames{default/db}=db.test"});
     let event = |name: &str, level: &str| {
         json!({
@@ -101,11 +101,11 @@ async fn cluster_check_gives_the_same_results_as_json() {
 #[tokio::test]
 async fn why_prints_what_it_found_before_a_missing_object() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", SERVICE).await.fine();
+    at.apply(SERVICE).await;
     let done = at.run("why service web missing").await;
     assert_eq!(done.code, 1);
-    assert!(done.output.contains("default/web"), "{}", done.output);
-    assert!(done.errors.contains("missing"), "{}", done.errors);
+    assert_contains(&done.output, "default/web");
+    assert_contains(&done.errors, "missing");
 }
 
 #[tokio::test]
@@ -118,9 +118,8 @@ async fn a_missing_namespace_is_an_error() {
 #[tokio::test]
 async fn suggested_commands_reach_the_same_cluster() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", SERVICE).await.fine();
-    at.cluster
-        .put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}}));
+    at.apply(SERVICE).await;
+    at.cluster.put(node("one"));
     at.cluster.put(pod("web-1", "Running"));
     at.run("label pod web-1 app-").await.fine();
     for (line, next) in [
@@ -148,10 +147,8 @@ async fn cluster_check_names_the_agents_of_another_version() {
         ("same", &same),
         ("kubelet", "v1.35.0"),
     ] {
-        at.cluster.put(json!({
-            "apiVersion": "v1", "kind": "Node", "metadata": {"name": name},
-            "status": {"nodeInfo": {"kubeletVersion": version}},
-        }));
+        let pointer = "/status/nodeInfo/kubeletVersion";
+        at.cluster.put(node(name).set(pointer, version));
     }
     let (_, report) = document(&at, "cluster check").await;
     let states = report["checks"]

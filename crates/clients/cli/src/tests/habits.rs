@@ -1,8 +1,15 @@
 //! What hands that know kubectl type beside the first verbs.
 
-use super::{WEB, pod};
-use crate::harness::{Captured, Harness};
+use super::{WEB, node, pod};
+use crate::harness::{Captured, Harness, assert_contains, assert_starts};
 use serde_json::{Value, json};
+
+/// Removes an object once it is marked for deletion, as whoever holds it would.
+async fn release(at: &Harness, plural: &str, name: &str) {
+    let is_going = |object: &Value| object.pointer("/metadata/deletionTimestamp").is_some();
+    at.cluster.until(plural, name, is_going).await;
+    at.cluster.remove(plural, "default", name);
+}
 
 #[tokio::test]
 async fn a_pod_is_run_from_flags_and_exposed() {
@@ -14,14 +21,9 @@ async fn a_pod_is_run_from_flags_and_exposed() {
     );
     let made = at.cluster.get("pods", "default", "hello").unwrap();
     let container = &made["spec"]["containers"][0];
-    assert_eq!(
-        (&container["image"], &container["args"], &container["env"]),
-        (
-            &json!("host"),
-            &json!(["python3", "-m", "http.server"]),
-            &json!([{"name": "A", "value": "1"}])
-        )
-    );
+    assert_eq!(container["image"], "host");
+    assert_eq!(container["args"], json!(["python3", "-m", "http.server"]));
+    assert_eq!(container["env"], json!([{"name": "A", "value": "1"}]));
     assert_eq!(made["spec"]["restartPolicy"], "Never");
     let service = at.cluster.get("services", "default", "hello").unwrap();
     assert_eq!(service["spec"]["selector"], made["metadata"]["labels"]);
@@ -30,10 +32,8 @@ async fn a_pod_is_run_from_flags_and_exposed() {
     let told = at.run("run --rm sh -- sh").await.failed();
     assert_eq!(told, "error: --rm needs --stdin or --attach\n");
     let pod = at.run("run -i sh --dry-run -o yaml -- sh").await.fine();
-    assert!(
-        pod.contains("restartPolicy: Never") && pod.contains("stdinOnce: true"),
-        "{pod}"
-    );
+    assert_contains(&pod, "restartPolicy: Never");
+    assert_contains(&pod, "stdinOnce: true");
 }
 
 #[tokio::test]
@@ -52,26 +52,23 @@ async fn a_deployment_is_exposed_by_the_ports_of_its_containers() {
     let named = "expose deploy web --name=front --port=80 --target-port=http --type=NodePort \
                  --dry-run=client -o 'jsonpath={.spec.type} {.spec.ports[0].port} {.spec.ports[0].targetPort}'";
     assert_eq!(at.run(named).await.fine(), "NodePort 80 http");
-    at.run("create deploy mute --image=host -- mute")
-        .await
-        .fine();
-    let told = at.run("expose deploy/mute").await.failed();
-    assert!(
-        told.starts_with("error: couldn't find port via --port flag or introspection"),
-        "{told}"
-    );
-    at.run("create cm settings").await.fine();
-    let told = at.run("expose cm/settings --port=80").await.failed();
-    assert!(
-        told.starts_with("error: cannot expose a ConfigMap"),
-        "{told}"
-    );
+    at.session(
+        "$ create deploy mute --image=host -- mute
+        ...
+        $ expose deploy/mute
+        ! error: couldn't find port via --port flag or introspection...
+        $ create cm settings
+        ...
+        $ expose cm/settings --port=80
+        ! error: cannot expose a ConfigMap...",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_difference_is_printed_for_programs_and_told_by_the_exit_code() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", WEB).await.fine();
+    at.apply(WEB).await;
     let same = at.run_with("diff -f -", WEB).await;
     assert_eq!((same.code, same.output.as_str()), (0, ""));
     let other = at
@@ -97,13 +94,10 @@ async fn what_is_replaced_keeps_nothing_and_what_is_forced_is_made_anew() {
     };
     let told = at.run_with("replace -f -", &settings("{a: b}")).await;
     assert_eq!(
-        (told.code, told.errors.as_str()),
-        (
-            1,
-            "Error from server (NotFound): error when replacing \"STDIN:1\": configmaps \"settings\" not found\n"
-        )
+        told.failed(),
+        "Error from server (NotFound): error when replacing \"STDIN:1\": configmaps \"settings\" not found\n"
     );
-    at.run_with("apply -f -", &settings("{a: b}")).await.fine();
+    at.apply(&settings("{a: b}")).await;
     assert_eq!(
         at.run_with("replace -f -", &settings("{c: d}"))
             .await
@@ -120,83 +114,54 @@ async fn what_is_replaced_keeps_nothing_and_what_is_forced_is_made_anew() {
         )
     };
     at.run_with("replace -f -", &held("{c: d}")).await.fine();
-    let output = Captured::new();
-    let text = settings("{e: f}");
-    let forcing = at.start(
-        "replace --force -f -",
-        &text,
-        output.clone(),
-        Captured::new(),
-    );
-    let happening = async {
-        let is_going = |object: &Value| object.pointer("/metadata/deletionTimestamp").is_some();
-        at.cluster.until("configmaps", "settings", is_going).await;
-        at.cluster.remove("configmaps", "default", "settings");
-    };
-    let (code, ()) = tokio::join!(forcing, happening);
-    assert_eq!(
-        (code, output.text().as_str()),
-        (0, "configmap/settings replaced\n")
-    );
+    let happening = async |_: &Captured| release(&at, "configmaps", "settings").await;
+    let (line, text) = ("replace --force -f -", settings("{e: f}"));
+    let done = at.run_beside(line, &text, happening).await;
+    assert_eq!(done.succeeded().output, "configmap/settings replaced\n");
 }
 
 #[tokio::test]
 async fn variables_are_set_removed_and_listed() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", WEB).await.fine();
-    assert_eq!(
-        at.run("set env deploy/web VERSION=v2 MODE=slow")
-            .await
-            .fine(),
-        "deployment.apps/web env updated\n"
-    );
-    assert_eq!(
-        at.run("set env deploy/web MODE-").await.fine(),
-        "deployment.apps/web env updated\n"
-    );
-    assert_eq!(
-        at.run("set env deploy/web --list").await.fine(),
-        "# deployment.apps/web, container web\nVERSION=v2\n"
-    );
-    assert_eq!(at.run("set env deploy/web VERSION=v2").await.fine(), "");
+    at.apply(WEB).await;
+    at.session(
+        "$ set env deploy/web VERSION=v2 MODE=slow
+        deployment.apps/web env updated
+        $ set env deploy/web MODE-
+        deployment.apps/web env updated
+        $ set env deploy/web --list
+        # deployment.apps/web, container web
+        VERSION=v2
+        $ set env deploy/web VERSION=v2",
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_node_is_closed_emptied_and_opened() {
     let at = Harness::new().await;
-    at.cluster
-        .put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}}));
+    at.cluster.put(node("one"));
     at.cluster.put(pod("web-1", "Running"));
-    assert_eq!(at.run("cordon one").await.fine(), "node/one cordoned\n");
-    assert_eq!(
-        at.run("cordon node/one").await.fine(),
-        "node/one already cordoned\n"
-    );
-    let told = at.run("drain one").await.failed();
-    assert!(
-        told.contains("default/web-1 has no controller that replaces it (--force evicts it)"),
-        "{told}"
-    );
+    at.session(
+        "$ cordon one
+        node/one cordoned
+        $ cordon node/one
+        node/one already cordoned
+        $ drain one
+        ! ...default/web-1 has no controller that replaces it (--force evicts it)...",
+    )
+    .await;
     assert!(at.cluster.get("pods", "default", "web-1").is_some());
-    let (output, errors) = (Captured::new(), Captured::new());
-    let draining = at.start("drain one --force", "", output.clone(), errors.clone());
-    let happening = async {
-        let is_going = |object: &Value| object.pointer("/metadata/deletionTimestamp").is_some();
-        at.cluster.until("pods", "web-1", is_going).await;
-        at.cluster.remove("pods", "default", "web-1");
-    };
-    let (code, ()) = tokio::join!(draining, happening);
+    let happening = async |_: &Captured| release(&at, "pods", "web-1").await;
+    let done = at.run_beside("drain one --force", "", happening).await;
+    assert_eq!(done.errors, "evicting pod default/web-1\n");
     assert_eq!(
-        (code, output.text().as_str(), errors.text().as_str()),
-        (
-            0,
-            "node/one already cordoned\npod/web-1 evicted\nnode/one drained\n",
-            "evicting pod default/web-1\n"
-        )
+        done.succeeded().output,
+        "node/one already cordoned\npod/web-1 evicted\nnode/one drained\n"
     );
     assert_eq!(at.run("uncordon one").await.fine(), "node/one uncordoned\n");
     let told = at.run("cordon").await.failed();
-    assert!(told.starts_with("error: you must name a node"), "{told}");
+    assert_starts(&told, "error: you must name a node");
 }
 
 #[tokio::test]
@@ -208,7 +173,7 @@ async fn cordon_and_drain_take_over_the_cordon_of_a_reboot() {
             "metadata": {"name": "one", "annotations": {"pontoon/cordoned-by": "reboot"}},
         }));
         let told = at.run(&format!("{verb} one")).await.fine();
-        assert!(told.starts_with("node/one cordoned\n"), "{told}");
+        assert_starts(&told, "node/one cordoned\n");
         let node = at.cluster.get("nodes", "", "one").unwrap();
         assert_eq!(node["spec"]["unschedulable"], true);
         assert!(node["metadata"]["annotations"]["pontoon/cordoned-by"].is_null());
@@ -222,16 +187,13 @@ async fn a_wrong_restart_period_is_refused_in_a_pod_and_in_a_template() {
     let annotate = "annotate pod web-1 --overwrite pontoon/max-container-restart-period";
     for wrong in ["5", "0s", "6m", "-1s"] {
         let told = at.run(&format!("{annotate}={wrong}")).await.failed();
-        assert!(told.contains("must be a duration from 1s to 5m"), "{told}");
+        assert_contains(&told, "must be a duration from 1s to 5m");
     }
     at.run(&format!("{annotate}=1m30s")).await.fine();
     let annotated = "metadata: {annotations: {pontoon/max-container-restart-period: soon}, labels:";
     let file = WEB.replace("metadata: {labels:", annotated);
     let told = at.run_with("apply -f -", &file).await.failed();
-    assert!(
-        told.contains("spec.template.metadata.annotations[pontoon/"),
-        "{told}"
-    );
+    assert_contains(&told, "spec.template.metadata.annotations[pontoon/");
 }
 
 #[tokio::test]
@@ -249,7 +211,7 @@ async fn the_objects_of_a_file_are_shown_from_their_own_namespaces() {
     let file =
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: x, namespace: other}\ndata: {a: b}\n";
     at.run("create ns other").await.fine();
-    at.run_with("apply -f -", file).await.fine();
+    at.apply(file).await;
     let shown = at.run_with("get -f - -o name", file).await.fine();
     assert_eq!(shown, "configmap/x\n");
 }
@@ -257,9 +219,7 @@ async fn the_objects_of_a_file_are_shown_from_their_own_namespaces() {
 #[tokio::test]
 async fn an_edit_that_is_refused_is_offered_again_and_its_text_kept() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", &WEB.replace("replicas: 3", "replicas: 7"))
-        .await
-        .fine();
+    at.apply(&WEB.replace("replicas: 3", "replicas: 7")).await;
     // The editor makes it -7, and leaves it so when asked again.
     let told = at.run("edit deploy/web").await.failed();
     assert!(
@@ -272,7 +232,7 @@ async fn an_edit_that_is_refused_is_offered_again_and_its_text_kept() {
     let kept = std::path::Path::new(kept.unwrap());
     let text = std::fs::read_to_string(kept).unwrap();
     std::fs::remove_file(kept).unwrap();
-    assert!(text.contains("replicas: -7"), "{text}");
+    assert_contains(&text, "replicas: -7");
     let stored = at.cluster.get("deployments", "default", "web").unwrap();
     assert_eq!(stored["spec"]["replicas"], 7);
 }
@@ -281,26 +241,17 @@ async fn an_edit_that_is_refused_is_offered_again_and_its_text_kept() {
 async fn the_fields_of_a_type_are_explained() {
     let at = Harness::new().await;
     let told = at.run("explain pods.spec.containers").await.fine();
-    assert!(
-        told.starts_with("KIND:       Pod\nVERSION:    v1\n\nFIELD: containers <[]Container>\n"),
-        "{told}"
+    assert_starts(
+        &told,
+        "KIND:       Pod\nVERSION:    v1\n\nFIELD: containers <[]Container>\n",
     );
-    assert!(
-        told.contains("\n  name\t<string> -required-\n    Name of the"),
-        "{told}"
-    );
-    assert!(
-        told.contains("\n  imagePullPolicy\t<string>\n  enum: Always, "),
-        "{told}"
-    );
+    assert_contains(&told, "\n  name\t<string> -required-\n    Name of the");
+    assert_contains(&told, "\n  imagePullPolicy\t<string>\n  enum: Always, ");
     let told = at.run("explain deploy --recursive").await.fine();
     assert!(told.starts_with("GROUP:      apps\nKIND:       Deployment\n"));
-    assert!(told.contains("\n          image\t<string>\n"), "{told}");
+    assert_contains(&told, "\n          image\t<string>\n");
     let told = at.run("explain deploy.spec.replica").await.failed();
-    assert!(
-        told.starts_with("error: field \"replica\" does not exist\n"),
-        "{told}"
-    );
+    assert_starts(&told, "error: field \"replica\" does not exist\n");
 }
 
 #[tokio::test]
@@ -346,28 +297,25 @@ async fn contexts_are_listed_chosen_and_changed() {
 #[tokio::test]
 async fn a_node_is_tainted_and_untainted() {
     let at = Harness::new().await;
-    at.cluster
-        .put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}}));
-    let taint = "taint nodes one tier=gpu:NoSchedule";
-    assert_eq!(at.run(taint).await.fine(), "node/one tainted\n");
-    let other = "taint node/one tier=cpu:NoSchedule";
-    let told = at.run(other).await.failed();
-    assert!(told.contains("the taint tier:NoSchedule exists"), "{told}");
-    let told = at.run(&format!("{other} --overwrite")).await.fine();
-    assert_eq!(told, "node/one modified\n");
-    let taints = "get node one -o 'jsonpath={.spec.taints[?(@.key==\"tier\")].value}'";
-    assert_eq!(at.run(taints).await.fine(), "cpu");
-    assert_eq!(
-        at.run("taint nodes one tier-").await.fine(),
-        "node/one untainted\n"
-    );
-    let told = at.run("taint nodes one tier-").await.failed();
-    assert_eq!(told, "error: node one: taint \"tier\" not found\n");
-    let told = at.run("taint nodes one a=b:Never").await.failed();
-    assert!(
-        told.starts_with("error: \"a=b:Never\" is not a taint\n"),
-        "{told}"
-    );
+    at.cluster.put(node("one"));
+    at.session(
+        r#"$ taint nodes one tier=gpu:NoSchedule
+        node/one tainted
+        $ taint node/one tier=cpu:NoSchedule
+        ! ...the taint tier:NoSchedule exists...
+        $ taint node/one tier=cpu:NoSchedule --overwrite
+        node/one modified
+        $ get node one -o 'jsonpath={.spec.taints[?(@.key=="tier")].value}'
+        cpu%
+        $ taint nodes one tier-
+        node/one untainted
+        $ taint nodes one tier-
+        ! error: node one: taint "tier" not found
+        $ taint nodes one a=b:Never
+        ! error: "a=b:Never" is not a taint
+        ..."#,
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -386,19 +334,18 @@ async fn images_are_managed_on_every_node_and_a_node_that_is_away_stops_no_other
         "docker.io/library/web:1 loaded on node one (process)\n"
     );
     let latest = at.run_with("image load -", "latest").await.errors;
-    assert!(latest.contains("imagePullPolicy: IfNotPresent"), "{latest}");
+    assert_contains(&latest, "imagePullPolicy: IfNotPresent");
     assert_eq!(
         at.run("image rm web:1 --node one").await.fine(),
         "web:1 removed on node one (process)\n"
     );
-    at.cluster
-        .put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "away"}}));
+    at.cluster.put(node("away"));
     let pulled = at.run("image pull web:2").await;
     assert_eq!(
         (pulled.code, pulled.output.as_str()),
         (1, "web:2 pulled on node one (process)\n")
     );
-    assert!(pulled.errors.contains("node away"), "{}", pulled.errors);
+    assert_contains(&pulled.errors, "node away");
     let told = at.run("image load -").await.failed();
-    assert!(told.contains("--node"), "{told}");
+    assert_contains(&told, "--node");
 }

@@ -1,6 +1,7 @@
 //! `rebalance` and the spares of `drain`, with the test in the place of the controllers.
 
-use crate::harness::Harness;
+use crate::harness::{Harness, assert_contains};
+use pontoon_fixtures::Edit as _;
 use serde_json::{Value, json};
 
 const MOVE: &str = "POD             FROM   TO\ndefault/web-1   n0     n1\n\n";
@@ -15,11 +16,16 @@ fn owner(kind: &str, name: &str) -> Value {
     json!([{"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": format!("uid-{name}"), "controller": true}])
 }
 
-/// Two nodes, and a Deployment with both its pods on the first. Each object passes `change`.
-async fn uneven(change: impl Fn(&mut Value)) -> Harness {
+/// Two nodes, and a Deployment with both its pods on the first. Each change sets a field in
+/// the objects of a kind.
+async fn uneven(changes: &[(&str, &str, Value)]) -> Harness {
     let at = Harness::new().await;
     let put = |mut object: Value| {
-        change(&mut object);
+        for (kind, pointer, value) in changes {
+            if object["kind"] == *kind {
+                object = object.set(pointer, value.clone());
+            }
+        }
         at.cluster.put(object);
     };
     let spec = json!({"containers": [{"name": "web", "image": "web"}]});
@@ -35,12 +41,8 @@ async fn uneven(change: impl Fn(&mut Value)) -> Harness {
     }
     for number in 0..2 {
         let name = format!("n{number}");
-        let status = json!({
-            "allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"},
-            "conditions": [{"type": "Ready", "status": "True"}],
-        });
-        let metadata = json!({"name": name, "labels": {"kubernetes.io/hostname": name}});
-        put(json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": status}));
+        let labels = json!({"kubernetes.io/hostname": name});
+        put(pontoon_fixtures::node(&name).set("/metadata/labels", labels));
         let mut pod = owned("Pod", &format!("web-{number}"), owner("ReplicaSet", "set"));
         pod["spec"] = spec.clone();
         pod["spec"]["nodeName"] = "n0".into();
@@ -48,6 +50,21 @@ async fn uneven(change: impl Fn(&mut Value)) -> Harness {
         put(pod);
     }
     at
+}
+
+/// For the two pods, which are healthy.
+fn budget(spec: Value, allowed: i32) -> Value {
+    json!({
+        "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
+        "metadata": {"name": "web", "namespace": "default"},
+        "spec": spec.set("/selector/matchLabels/app", "web"),
+        "status": {"disruptionsAllowed": allowed, "currentHealthy": 2, "desiredHealthy": 2 - allowed, "expectedPods": 2},
+    })
+}
+
+fn ready_pods() -> (&'static str, &'static str, Value) {
+    let conditions = json!([{"type": "Ready", "status": "True"}]);
+    ("Pod", "/status/conditions", conditions)
 }
 
 async fn successors(at: &Harness) -> Vec<Value> {
@@ -58,7 +75,7 @@ async fn successors(at: &Harness) -> Vec<Value> {
 
 #[tokio::test]
 async fn in_a_dry_run_the_moves_are_shown_and_nothing_is_written() {
-    let at = uneven(|_| {}).await;
+    let at = uneven(&[]).await;
     let before = at.cluster.revision();
     assert_eq!(
         at.run("rebalance --dry-run").await.fine(),
@@ -72,84 +89,29 @@ async fn pods_that_must_not_move_are_counted_with_the_reason() {
     let volume = |source: &str, value| json!([{"name": "v", source: value}]);
     let unsafe_to_evict = json!({"cluster-autoscaler.kubernetes.io/safe-to-evict": "false"});
     let no_surge = json!({"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}});
-    for (kind, part, field, value, reason) in [
-        (
-            "Pod",
-            "metadata",
-            "ownerReferences",
-            json!([]),
-            "not of a Deployment",
-        ),
-        (
-            "Pod",
-            "metadata",
-            "ownerReferences",
-            owner("StatefulSet", "db"),
-            "not of a Deployment",
-        ),
-        (
-            "Pod",
-            "metadata",
-            "annotations",
-            unsafe_to_evict,
-            "marked as not safe",
-        ),
-        (
-            "Pod",
-            "spec",
-            "volumes",
-            volume("persistentVolumeClaim", json!({"claimName": "c"})),
-            "with a PVC",
-        ),
-        (
-            "Pod",
-            "spec",
-            "volumes",
-            volume("hostPath", json!({"path": "/srv"})),
-            "with a hostPath",
-        ),
-        (
-            "Pod",
-            "spec",
-            "volumes",
-            volume("emptyDir", json!({})),
-            "with an emptyDir",
-        ),
-        (
-            "ReplicaSet",
-            "status",
-            "availableReplicas",
-            json!(1),
-            "of a workload that rolls out",
-        ),
-        (
-            "Deployment",
-            "status",
-            "updatedReplicas",
-            json!(1),
-            "of a workload that rolls out",
-        ),
-        (
-            "Deployment",
-            "spec",
-            "strategy",
-            json!({"type": "Recreate"}),
-            "of a Deployment that allows no",
-        ),
-        (
-            "Deployment",
-            "spec",
-            "strategy",
-            no_surge,
-            "of a Deployment that allows no",
-        ),
+    let pods = |pointer, value| ("Pod", pointer, value);
+    let owned_by = |owner| pods("/metadata/ownerReferences", owner);
+    let mounts = |source, value| pods("/spec/volumes", volume(source, value));
+    let strategy = |strategy| ("Deployment", "/spec/strategy", strategy);
+    let marked = pods("/metadata/annotations", unsafe_to_evict);
+    let claimed = mounts("persistentVolumeClaim", json!({"claimName": "c"}));
+    let on_host = mounts("hostPath", json!({"path": "/srv"}));
+    let unavailable = ("ReplicaSet", "/status/availableReplicas", json!(1));
+    let outdated = ("Deployment", "/status/updatedReplicas", json!(1));
+    let recreated = strategy(json!({"type": "Recreate"}));
+    for ((kind, pointer, value), reason) in [
+        (owned_by(json!([])), "not of a Deployment"),
+        (owned_by(owner("StatefulSet", "db")), "not of a Deployment"),
+        (marked, "marked as not safe"),
+        (claimed, "with a PVC"),
+        (on_host, "with a hostPath"),
+        (mounts("emptyDir", json!({})), "with an emptyDir"),
+        (unavailable, "of a workload that rolls out"),
+        (outdated, "of a workload that rolls out"),
+        (recreated, "of a Deployment that allows no"),
+        (strategy(no_surge), "of a Deployment that allows no"),
     ] {
-        let at = uneven(|object| {
-            if object["kind"] == kind {
-                object[part][field] = value.clone();
-            }
-        })
-        .await;
+        let at = uneven(&[(kind, pointer, value)]).await;
         let told = at.run("rebalance --timeout 1s").await.fine();
         assert!(
             told.starts_with(&format!("PODS   CANNOT MOVE\n2      {reason}")),
@@ -164,14 +126,9 @@ async fn pods_that_must_not_move_are_counted_with_the_reason() {
 
 #[tokio::test]
 async fn a_budget_holds_a_move_unless_the_new_pod_keeps_it() {
-    let at = uneven(|_| {}).await;
+    let at = uneven(&[]).await;
     for (member, number, moves) in [("maxUnavailable", 0, false), ("minAvailable", 2, true)] {
-        at.cluster.put(json!({
-            "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
-            "metadata": {"name": "web", "namespace": "default"},
-            "spec": {member: number, "selector": {"matchLabels": {"app": "web"}}},
-            "status": {"disruptionsAllowed": 0, "currentHealthy": 2, "desiredHealthy": 2, "expectedPods": 2},
-        }));
+        at.cluster.put(budget(json!({member: number}), 0));
         assert_eq!(
             at.run("rebalance --dry-run").await.fine().starts_with(MOVE),
             moves
@@ -181,7 +138,7 @@ async fn a_budget_holds_a_move_unless_the_new_pod_keeps_it() {
 
 #[tokio::test]
 async fn a_move_makes_a_successor_for_the_node_and_waits_until_it_has_the_place() {
-    let at = uneven(|_| {}).await;
+    let at = uneven(&[]).await;
     let controller = async {
         let mut pod = loop {
             if let Some(pod) = successors(&at).await.pop() {
@@ -208,13 +165,10 @@ async fn a_move_makes_a_successor_for_the_node_and_waits_until_it_has_the_place(
 
 #[tokio::test]
 async fn a_successor_that_is_not_ready_in_time_is_taken_back() {
-    let at = uneven(|_| {}).await;
+    let at = uneven(&[]).await;
     let told = at.run("rebalance --timeout 1ms").await.failed();
-    assert!(
-        told.contains("was not ready in time, and was deleted"),
-        "{told}"
-    );
-    assert!(told.contains("0 of 1 moves were made"), "{told}");
+    assert_contains(&told, "was not ready in time, and was deleted");
+    assert_contains(&told, "0 of 1 moves were made");
     assert!(successors(&at).await.is_empty());
 }
 
@@ -226,14 +180,8 @@ async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
         ("RollingUpdate", " --no-spares", None),
         ("Recreate", "", None),
     ] {
-        let at = uneven(|object| {
-            if object["kind"] == "Pod" {
-                object["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
-            } else if object["kind"] == "Deployment" {
-                object["spec"]["strategy"] = json!({"type": strategy});
-            }
-        })
-        .await;
+        let strategy = ("Deployment", "/spec/strategy/type", json!(strategy));
+        let at = uneven(&[ready_pods(), strategy]).await;
         let scheduler = async {
             let Some(has_room) = has_room else { return };
             let mut spares = Vec::new();
@@ -259,12 +207,8 @@ async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
         assert_eq!(told.contains("was not placed (full)"), is_full, "{told}");
         assert_eq!(told.contains("serves until its spare"), stays, "{told}");
         assert_eq!(told.contains("was not ready in time"), stays, "{told}");
-        let deleted = at
-            .run("get pod web-0 -o json")
-            .await
-            .fine()
-            .contains("deletionTimestamp");
-        assert_eq!(deleted, !stays, "{told}");
+        let pod = at.run("get pod web-0 -o json").await.fine();
+        assert_eq!(pod.contains("deletionTimestamp"), !stays, "{told}");
         for spare in successors(&at).await {
             assert!(
                 spare["metadata"]["deletionTimestamp"].is_string(),
@@ -277,20 +221,12 @@ async fn a_drain_keeps_a_pod_only_if_its_spare_has_a_node_and_does_not_start() {
 #[tokio::test]
 async fn the_preview_of_a_drain_names_budgets_and_pods_without_room() {
     for (cpu, allowed, expected) in [("1", 2, 0), ("3", 1, 1)] {
-        let at = uneven(|object| {
-            if object["kind"] == "Pod" {
-                object["spec"]["containers"][0]["resources"] = json!({"requests": {"cpu": cpu}});
-            }
-        })
-        .await;
-        at.cluster.put(json!({
-            "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
-            "metadata": {"name": "web", "namespace": "default"},
-            "spec": {"maxUnavailable": allowed, "selector": {"matchLabels": {"app": "web"}}},
-            "status": {"disruptionsAllowed": allowed, "currentHealthy": 2, "desiredHealthy": 2 - allowed, "expectedPods": 2},
-        }));
+        let pointer = "/spec/containers/0/resources/requests/cpu";
+        let at = uneven(&[("Pod", pointer, json!(cpu))]).await;
+        at.cluster
+            .put(budget(json!({"maxUnavailable": allowed}), allowed));
         let before = at.cluster.revision();
-        let cluster = crate::embed::Cluster::new(at.cluster.client(&[at.server.address]));
+        let cluster = at.embedded();
         let words = ["drain", "n0"].map(str::to_owned);
         let preview = Box::pin(crate::internal::preview(&cluster, &words, Vec::new()));
         let told = preview.await.unwrap().warnings;
@@ -304,14 +240,8 @@ async fn the_preview_of_a_drain_names_budgets_and_pods_without_room() {
 
 #[tokio::test]
 async fn a_drain_fails_and_evicts_nothing_while_images_are_missing() {
-    let at = uneven(|object| {
-        if object["kind"] == "Pod" {
-            object["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
-        } else if object["kind"] == "Node" {
-            object["status"]["declaredFeatures"] = json!(["ImagePrefetch"]);
-        }
-    })
-    .await;
+    let features = ("Node", "/status/declaredFeatures", json!(["ImagePrefetch"]));
+    let at = uneven(&[ready_pods(), features]).await;
     for (flag, stays) in [("", true), (" --no-prefetch", false)] {
         // No agent pulls an image or ends a pod, so each drain times out.
         let line = format!("drain n0 --no-spares --timeout 1ms{flag}");

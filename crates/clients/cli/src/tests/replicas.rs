@@ -1,7 +1,8 @@
 //! Replicated volumes, with the test in the place of the leader.
 
-use crate::harness::{Captured, Harness};
+use crate::harness::{Captured, Harness, assert_contains};
 use pontoon_api::volume::local;
+use pontoon_fixtures::{Edit as _, pvc_volume};
 use pontoon_replication::internal::{
     FORCE_PRIMARY, NODE_REPLICATES, REPLICATE, SUMMARY, SWITCH_TO,
 };
@@ -56,11 +57,8 @@ fn replicated(primary: &str, resync: Option<u8>, refusal: Option<&str>) -> Value
 async fn cluster(volume: Value) -> Harness {
     let at = Harness::new().await;
     for name in ["a", "b"] {
-        at.cluster.put(json!({
-            "apiVersion": "v1", "kind": "Node",
-            "metadata": {"name": name, "labels": {NODE_REPLICATES: "true"}},
-            "status": {"conditions": [{"type": "Ready", "status": "True"}]},
-        }));
+        let labelled = json!({"metadata": {"labels": {NODE_REPLICATES: "true"}}});
+        at.cluster.put(super::ready_node(name).with(labelled));
     }
     at.cluster.put(volume);
     at.cluster.put(claim(&json!({})));
@@ -81,8 +79,7 @@ fn claim(annotations: &Value) -> Value {
 }
 
 fn pod(name: &str) -> Value {
-    let volumes =
-        ["data", "logs"].map(|it| json!({"name": it, "persistentVolumeClaim": {"claimName": it}}));
+    let volumes = ["data", "logs"].map(pvc_volume);
     let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "db", "uid": "u", "controller": true});
     json!({
         "apiVersion": "v1", "kind": "Pod",
@@ -139,7 +136,7 @@ async fn a_refused_or_unconfirmed_request_writes_nothing() {
         at.cluster.put(object);
         let before = at.cluster.revision();
         let said = at.run(&format!("volume {line}")).await.failed();
-        assert!(said.contains(error), "{said}");
+        assert_contains(&said, error);
         assert_eq!(at.cluster.revision(), before);
     }
 }
@@ -191,12 +188,7 @@ async fn a_table_has_replicas_only_if_a_row_has() {
     assert!(!at.run("get pv").await.fine().contains("REPLICAS"));
     at.cluster.put(replicated("a", Some(40), None));
     assert!(at.run("get pv").await.fine().contains("1/2 (40%)"));
-    assert!(
-        at.run("describe pv data")
-            .await
-            .fine()
-            .contains("b resync 40%")
-    );
+    assert_contains(&at.run("describe pv data").await.fine(), "b resync 40%");
 }
 
 #[tokio::test]

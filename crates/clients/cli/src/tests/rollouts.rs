@@ -1,6 +1,7 @@
 //! Rollouts: followed, listed and undone.
 
-use crate::harness::{Captured, Harness};
+use super::{field, waiting_pod};
+use crate::harness::{Captured, Harness, assert_contains};
 use serde_json::{Value, json};
 
 pub(super) fn deployment(updated: u32) -> Value {
@@ -24,21 +25,13 @@ pub(super) fn replica_set(revision: u32, image: &str) -> Value {
 async fn a_rollout_is_followed_to_its_end() {
     let at = Harness::new().await;
     at.cluster.put(deployment(1));
-    let output = Captured::new();
-    let following = at.start(
-        "rollout status deploy/web",
-        "",
-        output.clone(),
-        Captured::new(),
-    );
-    let happening = async {
+    let happening = async |output: &Captured| {
         output.until("1 out of 2").await;
         at.cluster.put(deployment(2));
     };
-    let (code, ()) = tokio::join!(following, happening);
-    assert_eq!(code, 0);
+    let following = at.run_beside("rollout status deploy/web", "", happening);
     assert_eq!(
-        output.text(),
+        following.await.succeeded().output,
         "Waiting for deployment \"web\" rollout to finish: 1 out of 2 new replicas have been updated...\n\
          deployment \"web\" successfully rolled out\n"
     );
@@ -58,49 +51,33 @@ async fn a_rollout_has_a_history_and_can_be_undone() {
         .run("rollout history deploy/web --revision=1")
         .await
         .fine();
-    assert!(
-        told.contains("with revision #1\nPod Template:\n  Labels:")
-            && told.contains("Image:         one"),
-        "{told}"
-    );
-    assert_eq!(
-        at.run("rollout undo deploy/web").await.fine(),
-        "deployment.apps/web rolled back\n"
-    );
-    let image = "get deploy web -o 'jsonpath={.spec.template.spec.containers[0].image}'";
-    assert_eq!(at.run(image).await.fine(), "one");
-    let told = at
-        .run("rollout undo deploy/web --to-revision=9")
-        .await
-        .failed();
-    assert_eq!(
-        told,
-        "error: unable to find specified revision 9 in history\n"
-    );
-    assert_eq!(
-        at.run("rollout restart deploy web").await.fine(),
-        "deployment.apps/web restarted\n"
-    );
-    assert_eq!(
-        at.run("rollout pause deploy/web").await.fine(),
-        "deployment.apps/web paused\n"
-    );
-    let told = at.run("rollout pause deploy/web").await.failed();
-    assert_eq!(told, "error: deployments.apps \"web\" is already paused\n");
-    assert_eq!(
-        at.run("rollout resume deploy/web").await.fine(),
-        "deployment.apps/web resumed\n"
-    );
+    assert_contains(&told, "with revision #1\nPod Template:\n  Labels:");
+    assert_contains(&told, "Image:         one");
+    at.session(
+        r#"$ rollout undo deploy/web
+        deployment.apps/web rolled back
+        $ get deploy web -o 'jsonpath={.spec.template.spec.containers[0].image}'
+        one%
+        $ rollout undo deploy/web --to-revision=9
+        ! error: unable to find specified revision 9 in history
+        $ rollout restart deploy web
+        deployment.apps/web restarted
+        $ rollout pause deploy/web
+        deployment.apps/web paused
+        $ rollout pause deploy/web
+        ! error: deployments.apps "web" is already paused
+        $ rollout resume deploy/web
+        deployment.apps/web resumed"#,
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_wait_for_a_workload_names_the_pull_of_its_pod() {
     let at = Harness::new().await;
     let pull = "Pulling image \"two\": 1.0 of 4.0 MB (25%)";
-    let mut pod = super::pod("web-1", "Pending");
-    pod["status"]["containerStatuses"][0]["state"] =
-        json!({"waiting": {"reason": "ContainerCreating", "message": pull}});
-    at.cluster.put(pod);
+    let waiting = json!({"reason": "ContainerCreating", "message": pull});
+    at.cluster.put(waiting_pod("web-1", waiting));
     let mut manifest = deployment(0);
     manifest["metadata"] = json!({"name": "web"});
     let expected = "web: 1.0 of 4.0 MB (25%), pulling image \"two\" (pod web-1); ";
@@ -113,16 +90,14 @@ async fn a_wait_for_a_workload_names_the_pull_of_its_pod() {
             break;
         }
     }
-    assert!(told.contains(expected), "{told}");
+    assert_contains(&told, expected);
 }
 
 #[tokio::test]
 async fn a_rollout_names_the_crash_that_it_waits_for() {
     let at = Harness::new().await;
-    let mut pod = super::pod("web-1", "Pending");
-    pod["status"]["containerStatuses"][0]["state"] =
-        json!({"waiting": {"reason": "CrashLoopBackOff"}});
-    at.cluster.put(pod);
+    let waiting = json!({"reason": "CrashLoopBackOff"});
+    at.cluster.put(waiting_pod("web-1", waiting));
     at.cluster.put(deployment(1));
     let errors = Captured::new();
     let following = at.start(
@@ -149,9 +124,7 @@ async fn a_wait_for_a_config_map_is_one_for_the_rollout_that_it_starts() {
     });
     at.cluster.put(web.clone());
     let conf = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "conf"}, "data": {"MODE": "good"}});
-    let (conf, output) = (conf.to_string(), Captured::new());
-    let waiting = at.start("apply -f - --wait", &conf, output.clone(), Captured::new());
-    let happening = async {
+    let happening = async |output: &Captured| {
         output.until("configmap/conf ready").await;
         let status = at
             .run("rollout status deploy/web --watch=false")
@@ -166,8 +139,9 @@ async fn a_wait_for_a_config_map_is_one_for_the_rollout_that_it_starts() {
             "configmaps/conf=673fb9050bd64d64".into();
         at.cluster.put(web);
     };
-    assert_eq!(tokio::join!(waiting, happening).0, 0);
-    assert!(output.text().ends_with("deployment.apps/web ready\n"));
+    let (line, conf) = ("apply -f - --wait", conf.to_string());
+    let done = at.run_beside(line, &conf, happening).await.succeeded();
+    assert!(done.output.ends_with("deployment.apps/web ready\n"));
 }
 
 #[tokio::test]
@@ -179,14 +153,10 @@ async fn a_wait_for_an_ingress_ends_when_only_its_note_changes() {
         "spec": {"defaultBackend": backend},
     });
     let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}});
-    let (both, output) = (format!("{service}\n---\n{ingress}"), Captured::new());
-    let waiting = at.start("apply -f - --wait", &both, output.clone(), Captured::new());
-    let happening = async {
+    let both = format!("{service}\n---\n{ingress}");
+    let happening = async |output: &Captured| {
         output.until("service/web ready").await;
-        let uid = at
-            .run("get ingress/web -o jsonpath={.metadata.uid}")
-            .await
-            .fine();
+        let uid = field(&at, "ingress/web", ".metadata.uid").await;
         assert!(
             !output.text().contains("k8s.io/web ready"),
             "{}",
@@ -198,7 +168,8 @@ async fn a_wait_for_an_ingress_ends_when_only_its_note_changes() {
             "metadata": {"namespace": "default", "name": format!("{}.routing", uid.trim()), "annotations": {"pontoon/ingress-status": note}},
         }));
     };
-    assert_eq!(tokio::join!(waiting, happening).0, 0);
+    let done = at.run_beside("apply -f - --wait", &both, happening).await;
+    done.succeeded();
 }
 
 #[tokio::test]
@@ -224,14 +195,14 @@ async fn a_revision_that_was_rolled_back_returns_only_by_number_and_with_its_can
     at.cluster.put(replica_set(2, "bad"));
     at.cluster.put(replica_set(3, "two"));
     let history = at.run("rollout history deploy/web").await.fine();
-    assert!(history.contains("rolled back\n3 "), "{history}");
+    assert_contains(&history, "rolled back\n3 ");
     let refusal = at.run("rollout undo deploy/web").await.failed();
-    assert!(refusal.contains("--to-revision=2"), "{refusal}");
+    assert_contains(&refusal, "--to-revision=2");
     let warning = at
         .run("rollout undo deploy/web --to-revision=2")
         .await
         .errors;
-    assert!(warning.contains("goes on trial"), "{warning}");
+    assert_contains(&warning, "goes on trial");
     let web = at.run("get deploy/web -o json").await.fine();
     assert!(
         web.contains(r#""bad""#) && !web.contains("promote"),

@@ -1,6 +1,6 @@
 //! Pruning, compose projects, and the places of mistakes.
 
-use crate::harness::Harness;
+use crate::harness::{Harness, assert_contains};
 use serde_json::json;
 
 const PRUNE: &str = "apply --prune --applyset shop -f -";
@@ -47,7 +47,7 @@ async fn pruning_takes_only_its_own_members_and_shares_the_transaction() {
         ("apply --prune -f -", maps("a"), "--applyset"),
     ] {
         let failed = at.run_with(line, &files).await.failed();
-        assert!(failed.contains(told), "{failed}");
+        assert_contains(&failed, told);
     }
     let done = at.run_with(PRUNE, &maps("ae")).await;
     assert_eq!(
@@ -69,12 +69,8 @@ async fn what_owns_a_claim_is_not_pruned() {
     let owned = format!(
         "name: data, ownerReferences: [{{apiVersion: v1, kind: ConfigMap, name: b, uid: {uid}}}]"
     );
-    assert_eq!(
-        at.run_with("create -f -", &CLAIM.replace("name: data", &owned))
-            .await
-            .code,
-        0
-    );
+    let claim = CLAIM.replace("name: data", &owned);
+    at.run_with("create -f -", &claim).await.succeeded();
     let done = at.run_with(PRUNE, &maps("a")).await;
     assert!(done.errors.contains("configmap/b is kept"), "{done:?}");
     assert_eq!(present(&at), "ab");
@@ -85,7 +81,7 @@ async fn a_set_is_never_applied_in_parts() {
     let at = Harness::new().await;
     let large = maps("abcde").replace("---", &format!("data: {{k: {}}}\n---", "x".repeat(900_000)));
     let failed = at.run_with(PRUNE, &large).await.failed();
-    assert!(failed.contains("too large for one transaction"), "{failed}");
+    assert_contains(&failed, "too large for one transaction");
     assert_eq!(present(&at), "");
 }
 
@@ -110,10 +106,8 @@ async fn a_mistake_among_many_files_names_its_file_and_line() {
                 .run(&format!("{verb} -f {}", directory.path().display()))
                 .await
                 .errors;
-            assert!(
-                failed.contains("2.yaml:10: ") && failed.contains(told),
-                "{failed}"
-            );
+            assert_contains(&failed, "2.yaml:10: ");
+            assert_contains(&failed, told);
         }
     }
 }
@@ -129,25 +123,20 @@ async fn a_compose_project_is_a_set_and_keeps_its_data() {
         .run(&format!("apply -f {}", directory.path().display()))
         .await
         .failed();
-    assert!(failed.contains("name it with -f"), "{failed}");
+    assert_contains(&failed, "name it with -f");
     let run = async |verb: &str| {
         let done = at.run(&format!("{verb} -f {}", file.display())).await;
-        assert_eq!(done.code, 0, "{done:?}");
-        done.output
+        done.succeeded().output
     };
     let printed = run("plan -o yaml").await;
     assert_eq!(printed, run("apply --dry-run=client -o yaml").await);
-    assert_eq!(
-        at.run_with("apply --dry-run=server -f -", &printed)
-            .await
-            .code,
-        0
-    );
+    let done = at.run_with("apply --dry-run=server -f -", &printed).await;
+    done.succeeded();
     run("apply").await;
     std::fs::write(&file, db).unwrap();
     assert!(run("apply --prune").await.contains("/web pruned"));
     let deleted = run("delete --wait=false -o name").await;
-    assert!(deleted.contains("/db\n"), "{deleted}");
+    assert_contains(&deleted, "/db\n");
     assert!(
         !deleted.contains("claim/") && !deleted.contains("namespace/"),
         "{deleted}"

@@ -2,7 +2,7 @@
 
 use super::pod;
 use super::rollouts::deployment;
-use crate::harness::{Captured, Harness};
+use crate::harness::{Captured, Harness, assert_contains};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 #[tokio::test]
@@ -19,7 +19,7 @@ async fn logs_come_from_the_pods_behind_an_object() {
     let done = at.run("logs deploy/web -f").await;
     assert_eq!(done.errors, "Found 2 pods, using pod/web-1\n");
     let both = at.run("logs -l app=web --prefix -f").await.fine();
-    assert!(both.contains("[pod/web-2/web] web-2/web two\n"), "{both}");
+    assert_contains(&both, "[pod/web-2/web] web-2/web two\n");
     let told = at.run("logs web-1 -c none").await.failed();
     assert_eq!(
         told,
@@ -44,33 +44,20 @@ async fn a_local_port_leads_to_the_pod() {
     let at = Harness::new().await;
     at.server.connect_node("one").await;
     at.cluster.put(pod("web-1", "Running"));
-    let output = Captured::new();
-    let forwarding = at.start(
-        "port-forward web-1 :http --address 127.0.0.1",
-        "",
-        output.clone(),
-        Captured::new(),
-    );
-    let calling = async {
+    let calling = async |output: &Captured| {
         output.until(" -> 8080\n").await;
         let text = output.text();
-        let address = text
-            .strip_prefix("Forwarding from ")
-            .unwrap()
-            .split(' ')
-            .next()
-            .unwrap();
+        let rest = text.strip_prefix("Forwarding from ").unwrap();
+        let address = rest.split(' ').next().unwrap();
         let mut stream = tokio::net::TcpStream::connect(address).await.unwrap();
         stream.write_all(b"ping").await.unwrap();
         let mut answer = [0; 4];
         stream.read_exact(&mut answer).await.unwrap();
         assert_eq!(&answer, b"ping");
     };
-    tokio::select! {
-        code = forwarding => panic!("it ended with {code}"),
-        () = calling => {}
-    }
-    assert!(output.text().contains("Handling connection for "));
+    let line = "port-forward web-1 :http --address 127.0.0.1";
+    let told = at.interrupt(line, calling).await;
+    assert_contains(&told, "Handling connection for ");
     at.cluster.put(pod("web-1", "Pending"));
     let told = at.run("port-forward web-1 80").await.failed();
     assert!(told.starts_with(

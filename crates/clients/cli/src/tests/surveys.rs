@@ -3,13 +3,10 @@
 use super::*;
 
 fn failing(name: &str, reason: &str) -> Value {
-    let mut pod = owned(name, "Pending");
-    pod["status"]["containerStatuses"][0]["state"] = json!({"waiting": {"reason": reason}});
-    pod
+    owned(waiting_pod(name, json!({"reason": reason})))
 }
 
-fn owned(name: &str, phase: &str) -> Value {
-    let mut pod = pod(name, phase);
+fn owned(mut pod: Value) -> Value {
     pod["metadata"]["ownerReferences"] = json!([{
         "apiVersion": "apps/v1", "kind": "Deployment", "name": "web", "uid": "u", "controller": true,
     }]);
@@ -18,10 +15,7 @@ fn owned(name: &str, phase: &str) -> Value {
 
 async fn with_node() -> Harness {
     let at = Harness::new().await;
-    let ready = json!({"conditions": [{"type": "Ready", "status": "True"}]});
-    at.cluster.put(
-        json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}, "status": ready}),
-    );
+    at.cluster.put(ready_node("one"));
     at
 }
 
@@ -38,7 +32,7 @@ async fn has_fault(at: &Harness) -> bool {
 #[tokio::test]
 async fn an_acknowledgement_outlasts_pods_and_apply_and_hides_no_other_fault() {
     let at = with_node().await;
-    at.run_with("apply -f -", WEB).await.fine();
+    at.apply(WEB).await;
     at.cluster.put(failing("web-1", "ErrImagePull"));
     let spec = "get deploy/web -o jsonpath={.spec}";
     let before = at.run(spec).await.fine();
@@ -48,15 +42,10 @@ async fn an_acknowledgement_outlasts_pods_and_apply_and_hides_no_other_fault() {
         .await;
     assert!(done.output.contains("pontoon --context=b ack "), "{done:?}");
     assert_eq!(at.run(spec).await.fine(), before);
-    at.run_with("apply -f -", WEB).await.fine();
+    at.apply(WEB).await;
     at.cluster.put(failing("web-0", "ErrImagePull"));
     assert!(!has_fault(&at).await);
-    assert!(
-        at.run("why web-0 --exit-code")
-            .await
-            .fine()
-            .contains("known")
-    );
+    assert_contains(&at.run("why web-0 --exit-code").await.fine(), "known");
     at.run("ack web-0 --remove").await.fine();
     assert!(has_fault(&at).await);
     assert_eq!(at.run("ack web-1").await.code, 0);
@@ -112,7 +101,7 @@ async fn a_survey_gets_the_keys_of_a_secret_and_no_values() {
 #[tokio::test]
 async fn the_servers_sample_has_each_pod_that_differs() {
     let at = with_node().await;
-    let mut pods = [0, 1, 2, 3, 4, 5].map(|it| owned(&format!("web-{it}"), "Running"));
+    let mut pods = [0, 1, 2, 3, 4, 5].map(|it| owned(pod(&format!("web-{it}"), "Running")));
     pods[2] = failing("web-2", "ErrImagePull");
     pods[3]["status"]["containerStatuses"][0]["restartCount"] = json!(1);
     pods[5]["metadata"]["labels"]["app"] = json!("other");
@@ -130,16 +119,16 @@ async fn the_servers_sample_has_each_pod_that_differs() {
 }
 
 #[tokio::test]
+#[allow(deprecated)]
 async fn a_sampled_survey_finds_the_last_pod_and_counts_those_left_out() {
     let at = with_node().await;
     for number in 0..1_599 {
-        at.cluster.put(owned(&format!("web-{number}"), "Running"));
+        at.cluster
+            .put(owned(pod(&format!("web-{number}"), "Running")));
     }
     at.cluster.put(failing("web-z", "ErrImagePull"));
-    let cluster = crate::embed::Cluster::new(at.cluster.client(&[at.server.address]));
+    let cluster = at.embedded();
     let text = Box::pin(cluster.survey("")).await.unwrap().to_string();
-    assert!(
-        text.contains("Pod default/web-z") && text.contains("598 of "),
-        "{text}"
-    );
+    assert_contains(&text, "Pod default/web-z");
+    assert_contains(&text, "598 of ");
 }

@@ -1,25 +1,15 @@
 //! What programs get of verbs: `plan -o json`, and the values of the web console.
 
-use super::{WEB, pod};
+use super::{WEB, node, pod};
+use crate::harness::{Harness, assert_contains, words};
 use crate::internal::{Style, perform, plan, preview};
 use crate::verbs::plan::value::Action;
-use crate::{embed::Cluster, harness::Harness};
 use serde_json::{Value, json};
-
-fn words(line: &str) -> Vec<String> {
-    line.split(' ').map(str::to_owned).collect()
-}
 
 fn object(kind: &str, name: &str, value: &str) -> String {
     format!(
         "{{apiVersion: v1, kind: {kind}, metadata: {{name: {name}}}, data: {{k: {value}}}}}\n---\n"
     )
-}
-
-async fn start() -> (Harness, Cluster) {
-    let at = Harness::new().await;
-    let cluster = Cluster::new(at.cluster.client(&[at.server.address]));
-    (at, cluster)
 }
 
 #[tokio::test]
@@ -53,7 +43,8 @@ async fn a_plan_as_json_has_a_code_for_each_object_and_no_secret() {
 
 #[tokio::test]
 async fn an_undo_is_planned_refused_and_performed_as_values() {
-    let (at, cluster) = start().await;
+    let at = Harness::new().await;
+    let cluster = at.embedded();
     for value in ["one", "two", "three"] {
         let file = object("ConfigMap", "a", value).into_bytes();
         perform(&cluster, &words("apply -f -"), file).await.unwrap();
@@ -75,10 +66,7 @@ async fn an_undo_is_planned_refused_and_performed_as_values() {
             .contains(&Style::Added.line("+  k: two"))
     );
     let shown = at.run("undo --dry-run").await.fine();
-    assert!(
-        shown.contains("\nconfigmap/a in default would be changed\n  @@ "),
-        "{shown}"
-    );
+    assert_contains(&shown, "\nconfigmap/a in default would be changed\n  @@ ");
     assert!(shown.contains("\nPlan: 0 to create, 1 to change, 0 to delete, 0 unchanged.\n"));
     assert_eq!(at.cluster.revision(), last);
     assert_eq!(
@@ -89,9 +77,9 @@ async fn an_undo_is_planned_refused_and_performed_as_values() {
 
 #[tokio::test]
 async fn only_a_drain_that_pods_block_needs_force() {
-    let (at, cluster) = start().await;
-    at.cluster
-        .put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}}));
+    let at = Harness::new().await;
+    let cluster = at.embedded();
+    at.cluster.put(node("one"));
     at.cluster.put(pod("web-1", "Running"));
     for (line, expected) in [
         ("drain one --timeout 18446744073709551615", true),
@@ -106,7 +94,7 @@ async fn only_a_drain_that_pods_block_needs_force() {
 #[tokio::test]
 async fn the_shortest_and_longest_timeouts_work() {
     let at = Harness::new().await;
-    at.run_with("apply -f -", WEB).await.fine();
+    at.apply(WEB).await;
     at.run("scale deploy/web --replicas 9 --timeout 0")
         .await
         .fine();
@@ -122,10 +110,10 @@ async fn the_shortest_and_longest_timeouts_work() {
 
 #[tokio::test]
 async fn a_preview_changes_nothing_and_reads_no_file() {
-    let (at, cluster) = start().await;
-    at.run_with("apply -f -", WEB).await.fine();
-    at.cluster
-        .put(json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}}));
+    let at = Harness::new().await;
+    let cluster = at.embedded();
+    at.apply(WEB).await;
+    at.cluster.put(node("one"));
     at.cluster.put(pod("web-1", "Running"));
     let before = at.cluster.revision();
     let tried = async |line: &str| preview(&cluster, &words(line), Vec::new()).await;
@@ -133,7 +121,7 @@ async fn a_preview_changes_nothing_and_reads_no_file() {
     assert!(restarted.unwrap().to_string().contains("restartedAt"));
     assert!(tried("drain one").await.unwrap_err().needs_force);
     let warnings = tried("drain one --force").await.unwrap().warnings;
-    assert!(warnings.contains("web-1 has no controller"), "{warnings}");
+    assert_contains(&warnings, "web-1 has no controller");
     tried("delete deploy/web").await.unwrap();
     assert_eq!(at.cluster.revision(), before);
     let file = tempfile::NamedTempFile::new().unwrap();

@@ -17,6 +17,7 @@ use pontoon_client::messages::{WriteOptions, applied::Action};
 use pontoon_operations::internal::{Found, Session};
 use std::time::Duration;
 
+mod compat;
 mod readiness;
 pub(super) mod transaction;
 

@@ -272,12 +272,9 @@ async fn list(args: ListArgs, session: &Session, console: &mut Console) -> Resul
             row.push(text);
             row
         };
-        let rows: Vec<_> = listed.backups.iter().map(row).collect();
-        console.print(&table::plain(
-            &["ID", "AGE", "SIZE", "ADDED", "VOLUMES"],
-            &rows,
-            true,
-        ))?;
+        let rows = listed.backups.iter().map(row);
+        let headings = ["ID", "AGE", "SIZE", "ADDED", "VOLUMES"];
+        console.print(&table::headed(&headings, rows))?;
     }
     Ok(exit::OK)
 }
@@ -360,7 +357,7 @@ fn volume_table<'a>(volumes: impl Iterator<Item = &'a VolumeBackup>) -> String {
         "RESULT",
         "DETAIL",
     ];
-    table::plain(&headings, &Vec::from_iter(volumes.map(row)), true)
+    table::headed(&headings, volumes.map(row))
 }
 
 fn backup_json(it: &BackupSummary) -> Value {

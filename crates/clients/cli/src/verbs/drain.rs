@@ -7,6 +7,7 @@ mod spares;
 mod switchovers;
 mod volumes;
 
+#[allow(deprecated)]
 pub use crate::compat::verbs::Drain;
 
 use super::{
@@ -24,7 +25,9 @@ use crate::{
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_client::{ClientError, target::subresource};
 use pontoon_diagnosis::fields;
-use pontoon_operations::internal::{Found, Session, Subject, metadata, watching};
+use pontoon_operations::internal::{
+    Found, Session, Subject, controller_reference, metadata, watching,
+};
 use pontoon_types::{internal::container_options::KEEP_WRITABLE_LAYER, volume::annotation};
 use serde_json::json;
 use std::time::Duration;
@@ -160,11 +163,7 @@ impl DrainArgs {
             match self.judge(&pod.typed()?) {
                 Fate::Leaves => leaving.push(pod),
                 Fate::Stays => {}
-                Fate::Holds(obstacle) => {
-                    let (namespace, name) =
-                        (fields::namespace(&pod.value), fields::name(&pod.value));
-                    blocked.push((format!("{namespace}/{name}"), obstacle));
-                }
+                Fate::Holds(obstacle) => blocked.push((pod.namespaced_name(), obstacle)),
             }
         }
         if blocked.is_empty() {
@@ -181,10 +180,7 @@ impl DrainArgs {
     fn judge(&self, pod: &Pod) -> Fate {
         let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
         let is_over = matches!(phase, Some("Succeeded" | "Failed"));
-        let mut owners = pod.metadata.owner_references.iter().flatten();
-        let owner = owners
-            .find(|it| it.controller == Some(true))
-            .map(|it| it.kind.as_str());
+        let owner = controller_reference(&pod.metadata).map(|it| it.kind.as_str());
         let mut volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());
         let loses_data = volumes.any(|it| it.empty_dir.is_some());
         match owner {
@@ -247,11 +243,7 @@ impl Eviction {
             pods.iter().map(|pod| (pod, String::new())).collect();
         loop {
             for (pod, told) in std::mem::take(&mut waiting) {
-                let name = format!(
-                    "{}/{}",
-                    fields::namespace(&pod.value),
-                    fields::name(&pod.value)
-                );
+                let name = pod.namespaced_name();
                 if told.is_empty() {
                     console.note(&format!("evicting pod {name}"));
                 }
@@ -298,9 +290,9 @@ impl Eviction {
 
 /// A warning about the pods that keep their writable layer, as those of compose services do.
 pub(super) fn lost_files(pods: &[Found]) -> Option<String> {
-    let names: Vec<_> = (pods.iter().map(|it| &it.value))
-        .filter(|it| annotation(&metadata(it), KEEP_WRITABLE_LAYER) == Some("true"))
-        .map(|it| format!("{}/{}", fields::namespace(it), fields::name(it)))
+    let names: Vec<_> = (pods.iter())
+        .filter(|it| annotation(&metadata(&it.value), KEEP_WRITABLE_LAYER) == Some("true"))
+        .map(Found::namespaced_name)
         .collect();
     let names = names.join(", ");
     (!names.is_empty()).then(|| format!("these pods lose their files outside volumes: {names}"))

@@ -17,6 +17,7 @@ use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, found};
 use serde_json::Value;
 
+#[allow(deprecated)]
 pub use pontoon_diagnosis::events::{first_seen, last_seen};
 
 /// Arguments of `events`.

@@ -146,12 +146,9 @@ async fn list(args: &ListArgs, session: &Session, console: &mut Console) -> Resu
         console.print(&json::pretty(&json!({"images": images})))?;
         return Ok(code);
     }
-    let rows: Vec<Vec<String>> = found
-        .iter()
-        .flat_map(|(node, image)| rows(node, image))
-        .collect();
+    let rows = found.iter().flat_map(|(node, image)| rows(node, image));
     let headings = ["NODE", "RUNTIME", "IMAGE", "DIGEST", "SIZE"];
-    console.print(&table::plain(&headings, &rows, true))?;
+    console.print(&table::headed(&headings, rows))?;
     Ok(code)
 }
 

@@ -16,6 +16,7 @@ use pontoon_diagnosis::fields;
 use pontoon_operations::internal::{Found, Session, pods};
 use std::time::Duration;
 
+#[allow(deprecated)]
 pub use crate::compat::verbs::Logs;
 pub(crate) use search::LogsOptions;
 

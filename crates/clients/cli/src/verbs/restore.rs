@@ -227,11 +227,7 @@ fn preview(plan: &RestorePlan, namespace: &str) -> String {
         ]
     });
     let backup = plan.backup.as_ref().map_or("", |it| &it.id);
-    let mut table = table::plain(
-        &["ACTION", "OBJECT", "DATA", "NOTE"],
-        &Vec::from_iter(rows),
-        true,
-    );
+    let mut table = table::headed(&["ACTION", "OBJECT", "DATA", "NOTE"], rows);
     for item in &plan.items {
         let name = object(item, namespace);
         let warnings = item.notes.iter().filter_map(|it| it.strip_prefix(WARNING));

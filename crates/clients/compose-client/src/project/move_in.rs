@@ -138,9 +138,9 @@ impl Project {
 
     /// The numbers of the node's ports that the project or any Service has already.
     async fn published_ports(&self, session: &Session) -> Result<BTreeSet<i64>, ComposeError> {
-        let mut objects = visible(session, "services", "", String::new()).await?;
+        let mut objects = visible(session, "services", "", "").await?;
         for kind in ["services", "pods"] {
-            objects.extend(visible(session, kind, &self.namespace, String::new()).await?);
+            objects.extend(visible(session, kind, &self.namespace, "").await?);
         }
         let mut numbers = BTreeSet::new();
         for object in &objects {

@@ -11,7 +11,7 @@ pub(super) async fn nodes(
 ) -> Result<BTreeSet<String>, OperationError> {
     let mut servers = BTreeSet::<String>::new();
     if nodes.len() > 1 {
-        let all = super::visible(session, "endpoints", "default", String::new()).await?;
+        let all = super::visible(session, "endpoints", "default", "").await?;
         let api = all
             .into_iter()
             .filter_map(|it| serde_json::from_value::<Endpoints>(it).ok())

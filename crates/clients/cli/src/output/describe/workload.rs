@@ -1,13 +1,14 @@
 //! Deployments and ReplicaSets, and the pods they make.
 
 use super::{
-    Common, Related, Sheet, condition_table, container, controlled_by, controller, decoded,
-    identity, int_or_string, items, labels_and_annotations, lines, moment, or_none, pairs, pod,
-    text, unless_empty,
+    Common, Related, Sheet, condition_table, container, controlled_by, decoded, identity,
+    int_or_string, items, labels_and_annotations, lines, moment, or_none, pairs, pod, text,
+    unless_empty,
 };
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
 use pontoon_api::decode::typed;
+use pontoon_operations::internal::controller_reference;
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -67,7 +68,7 @@ pub(super) fn deployment(
 /// Which ReplicaSets are old, and which is the present one: that of the highest revision.
 fn replica_sets(sheet: &mut Sheet, deployment_uid: &str, mut sets: Vec<ReplicaSet>) {
     const REVISION: &str = "deployment.kubernetes.io/revision";
-    sets.retain(|set| controller(&set.metadata).is_some_and(|owner| owner.uid == deployment_uid));
+    sets.retain(|it| controller_reference(&it.metadata).is_some_and(|it| it.uid == deployment_uid));
     sets.sort_by_key(|set| {
         let annotations = set.metadata.annotations.as_ref();
         let revision = annotations.and_then(|all| all.get(REVISION)?.parse::<i64>().ok());

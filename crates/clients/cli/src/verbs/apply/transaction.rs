@@ -1,5 +1,6 @@
 //! Sends manifests as one transaction, and reads what became of them.
 
+use super::compat::is_one_object_too_large;
 use crate::{
     console::Console,
     error::CliError,
@@ -148,11 +149,6 @@ fn are_too_many(refusal: &ApplyError) -> bool {
     refusal.error.reason() == Some(TOO_LARGE)
         && refusal.object.is_none()
         && !is_one_object_too_large(&refusal.error)
-}
-
-/// A server of 0.1.0 does not name the object that it refuses.
-fn is_one_object_too_large(error: &pontoon_client::ClientError) -> bool {
-    error.to_string().contains("too large: the object has")
 }
 
 /// How many of the bodies one request carries: at least one.

@@ -125,7 +125,7 @@ fn entries(text: &str, profile: &str) -> HashMap<String, String> {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used)]
+    #![allow(clippy::unwrap_used, deprecated)]
     use super::*;
 
     #[test]

@@ -8,6 +8,7 @@ impl AccessArgs {
     ///
     /// # Errors
     /// Says what is missing, cannot be read, or has no field in the result.
+    #[deprecated(note = "use `AccessArgs::s3_settings`")]
     pub fn credentials(
         &self,
         location: &str,

@@ -265,7 +265,7 @@ async fn overview(session: &Session, console: &mut Console, is_json: bool) -> Re
         "READY-AFTER",
         "STATUS",
     ];
-    console.print(&table::plain(&headings, &rows, true))?;
+    console.print(&table::headed(&headings, rows))?;
     for own in all {
         let summary = own.summary.unwrap_or_default();
         for problem in problems(&summary) {

@@ -205,7 +205,7 @@ async fn list_backups(session: &Session, console: &mut Console) -> Result<(), Cl
         console.note("No server has a backup yet. The first is made a minute after the start.");
     } else {
         let headings = ["MEMBER", "TIME", "REVISION", "SIZE", "CLUSTER", "FILE"];
-        console.print(&table::plain(&headings, &rows, true))?;
+        console.print(&table::headed(&headings, rows))?;
     }
     for fault in servers::faults_of(&servers)
         .iter()

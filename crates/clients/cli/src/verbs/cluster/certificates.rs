@@ -153,9 +153,9 @@ async fn list(
         let all = json!({"authorities": authorities, "revocations": revocations});
         return Ok(console.print(&json::pretty(&all))?);
     }
-    let rows: Vec<Vec<String>> = known.authorities.iter().map(authority_row).collect();
+    let rows = known.authorities.iter().map(authority_row);
     let headings = ["AUTHORITY", "EXPIRES", "STATE", "SHA256"];
-    console.print(&table::plain(&headings, &rows, true))?;
+    console.print(&table::headed(&headings, rows))?;
     if known.revocations.is_empty() {
         return Ok(());
     }
@@ -170,9 +170,9 @@ async fn list(
             reason.to_owned(),
         ]
     };
-    let rows: Vec<Vec<String>> = known.revocations.iter().map(row).collect();
+    let rows = known.revocations.iter().map(row);
     let headings = ["REVOKED", "AT", "KEPT-UNTIL", "BY", "REASON"];
-    Ok(console.print(&table::plain(&headings, &rows, true))?)
+    Ok(console.print(&table::headed(&headings, rows))?)
 }
 
 fn authority_row(authority: &AuthorityInfo) -> Vec<String> {
@@ -300,11 +300,8 @@ mod tests {
         assert_eq!(listed["revocations"][0]["until"], until.to_string());
 
         let done = at.run("cluster revoke node/edge-1").await;
-        assert_eq!(
-            (done.code, done.output.as_str()),
-            (0, "node/edge-1 revoked\n")
-        );
         assert!(done.errors.contains("--node edge-1"), "{}", done.errors);
+        assert_eq!(done.succeeded().output, "node/edge-1 revoked\n");
         let refused = at.run("cluster revoke member/2").await.failed();
         assert!(refused.contains("cluster remove"), "{refused}");
 

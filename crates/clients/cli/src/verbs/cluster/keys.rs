@@ -89,8 +89,7 @@ fn as_table(members: &[MemberKeys]) -> String {
             number(&|state| state.rewritten.to_string()),
         ]
     });
-    let rows: Vec<Vec<String>> = rows.collect();
-    table::plain(&headings, &rows, true)
+    table::headed(&headings, rows)
 }
 
 fn as_json(members: &[MemberKeys]) -> Value {

@@ -278,11 +278,7 @@ fn machines(run: &MaintenanceRun) -> String {
         };
         vec![it.name.clone(), roles, it.version.clone(), it.stage.clone()]
     });
-    table::plain(
-        &["MACHINE", "ROLES", "FROM", "STAGE"],
-        &rows.collect::<Vec<_>>(),
-        true,
-    )
+    table::headed(&["MACHINE", "ROLES", "FROM", "STAGE"], rows)
 }
 
 async fn follow(

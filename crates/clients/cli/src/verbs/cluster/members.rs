@@ -89,8 +89,7 @@ impl<'a> Shown<'a> {
                 or_none(&member.version).to_owned(),
             ]
         });
-        let rows: Vec<Vec<String>> = rows.collect();
-        Ok(console.print(&table::plain(&headings, &rows, true))?)
+        Ok(console.print(&table::headed(&headings, rows))?)
     }
 
     pub fn print_status(

@@ -138,9 +138,8 @@ async fn list(
             used.to_owned(),
         ]
     });
-    let rows: Vec<Vec<String>> = rows.collect();
     let headings = ["ID", "ROLE", "EXPIRES", "NODE", "USED-BY"];
-    Ok(console.print(&table::plain(&headings, &rows, true))?)
+    Ok(console.print(&table::headed(&headings, rows))?)
 }
 
 /// A time as people read it: to the second.

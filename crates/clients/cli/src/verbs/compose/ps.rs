@@ -92,11 +92,8 @@ impl PsArgs {
                     it.ports,
                 ]
             }));
-            console.print(&table::plain(
-                &["NAME", "IMAGE", "SERVICE", "CREATED", "STATUS", "PORTS"],
-                &cells,
-                true,
-            ))?;
+            let headings = ["NAME", "IMAGE", "SERVICE", "CREATED", "STATUS", "PORTS"];
+            console.print(&table::headed(&headings, cells))?;
         }
         Ok(exit::OK)
     }

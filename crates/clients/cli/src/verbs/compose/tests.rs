@@ -3,9 +3,9 @@
 
 use super::startup::{Goal, has_reached, pods_to_check};
 use super::{exit_code::ExitWatch, hold::Obstacle, scope::Services};
-use crate::harness::{Done, Harness, command};
+use crate::harness::{Done, Harness, assert_contains, command};
 use pontoon_client::messages::LogsRequest;
-use serde_json::json;
+use serde_json::{Value, json};
 
 const SHOP: &str = "name: shop
 volumes: {data: {}}
@@ -19,6 +19,14 @@ async fn compose(at: &Harness, file: &str, words: &str) -> Done {
     let done = at.run_with(&format!("compose -f - {words}"), file).await;
     assert_eq!(done.code, 0, "{words}: {done:?}");
     done
+}
+
+/// Applies an object of the namespace `default`, and reports its status as its controller would.
+async fn report(at: &Harness, name: &str, object: &Value, status: Value) {
+    let (apply, status) = ("apply -n default -f -", json!({"status": status}));
+    at.run_with(apply, &object.to_string()).await.succeeded();
+    let patch = format!("patch -n default {name} --subresource status --type merge -p {status}");
+    at.run(&patch).await.succeeded();
 }
 
 #[test]
@@ -61,12 +69,8 @@ async fn commands_touch_only_the_services_that_they_name() {
             "{words}"
         );
     }
-    assert!(
-        at.run_with("compose -f - stop wbe", SHOP)
-            .await
-            .failed()
-            .contains("no such service: wbe")
-    );
+    let told = at.run_with("compose -f - stop wbe", SHOP).await.failed();
+    assert_contains(&told, "no such service: wbe");
 }
 
 #[tokio::test]
@@ -75,63 +79,35 @@ async fn down_keeps_volumes_that_are_external_or_used_by_others() {
     let external = SHOP.replace("data: {}", "data: {external: true}");
     compose(&at, SHOP, "up -d").await;
     compose(&at, SHOP, "down").await;
-    assert!(
-        compose(&at, &external, "down -v")
-            .await
-            .errors
-            .contains("data is kept: it is external")
-    );
-    compose(
-        &at,
-        &external.replace("db", "other"),
-        "-n shop -p other up -d other",
-    )
-    .await;
-    assert!(
-        compose(&at, SHOP, "down -v")
-            .await
-            .errors
-            .contains("data is kept: something else")
-    );
-    assert!(
-        !at.run("get -n shop pvc data -o yaml")
-            .await
-            .fine()
-            .contains("deletionTimestamp")
-    );
+    let told = compose(&at, &external, "down -v").await.errors;
+    assert_contains(&told, "data is kept: it is external");
+    let other = external.replace("db", "other");
+    compose(&at, &other, "-n shop -p other up -d other").await;
+    let told = compose(&at, SHOP, "down -v").await.errors;
+    assert_contains(&told, "data is kept: something else");
+    let claim = at.run("get -n shop pvc data -o yaml").await.fine();
+    assert!(!claim.contains("deletionTimestamp"));
 }
 
 #[tokio::test]
 async fn other_verbs_understand_a_project() {
     let at = Harness::new().await;
     for verb in ["apply", "rollout restart", "scale --replicas 1"] {
-        let done = at.run_with(&format!("{verb} -f -"), SHOP).await;
-        assert_eq!(done.code, 0, "{done:?}");
+        at.run_with(&format!("{verb} -f -"), SHOP).await.succeeded();
     }
     at.run("run db-1 --image db -l compose.pontoon/service=db")
         .await;
     for line in ["logs db", "exec db -- ls"] {
-        assert!(
-            at.run(line)
-                .await
-                .failed()
-                .contains("db is a compose service")
-        );
+        assert_contains(&at.run(line).await.failed(), "db is a compose service");
     }
 }
 
 #[tokio::test]
 async fn a_wait_without_time_checks_once() {
-    let (at, map) = (
-        Harness::new().await,
-        "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}",
-    );
-    assert!(
-        at.run_with("apply --wait --timeout 0 -f -", map)
-            .await
-            .fine()
-            .ends_with("a ready\n")
-    );
+    let at = Harness::new().await;
+    let map = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}";
+    let done = at.run_with("apply --wait --timeout 0 -f -", map).await;
+    assert!(done.fine().ends_with("a ready\n"));
 }
 
 #[test]
@@ -160,19 +136,8 @@ async fn containers_of_an_earlier_release_keep_their_data() {
     let pod = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "db", "image": "db"}]}});
     let old = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "db", "labels": labels},
         "spec": {"selector": {"matchLabels": labels}, "template": pod}});
-    assert_eq!(
-        at.run_with("apply -n default -f -", &old.to_string())
-            .await
-            .code,
-        0
-    );
-    let ready = json!({"status": {"replicas": 1, "readyReplicas": 1}});
-    let done = at
-        .run(&format!(
-            "patch -n default deploy/db --subresource status --type merge -p {ready}"
-        ))
-        .await;
-    assert_eq!(done.code, 0, "{done:?}");
+    let ready = json!({"replicas": 1, "readyReplicas": 1});
+    report(&at, "deploy/db", &old, ready).await;
     for verb in ["stop", "restart", "down", "rm -sf"] {
         let done = at
             .run_with(&format!("compose -n default -f - {verb}"), SHOP)
@@ -180,8 +145,10 @@ async fn containers_of_an_earlier_release_keep_their_data() {
         assert!(done.failed().contains("an earlier release started db"));
     }
     // A released command keeps working, so it only warns.
-    let done = at.run_with("delete -n default -f -", SHOP).await;
-    assert_eq!(done.code, 0, "{done:?}");
+    let done = at
+        .run_with("delete -n default -f -", SHOP)
+        .await
+        .succeeded();
     assert!(done.errors.contains("an earlier release started db"));
 }
 
@@ -195,19 +162,8 @@ async fn commands_warn_before_they_remove_a_container_of_an_earlier_release() {
         let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec});
         let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "db", "labels": labels},
             "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": metadata, "spec": spec}}});
-        for (name, object, status) in [
-            ("pod/db", pod, json!({"status": {"phase": "Running"}})),
-            ("deploy/db", deployment, json!({"status": {"replicas": 1}})),
-        ] {
-            let done = at
-                .run_with("apply -n default -f -", &object.to_string())
-                .await;
-            assert_eq!(done.code, 0, "{done:?}");
-            let patch =
-                format!("patch -n default {name} --subresource status --type merge -p {status}");
-            let done = at.run(&patch).await;
-            assert_eq!(done.code, 0, "{done:?}");
-        }
+        report(&at, "pod/db", &pod, json!({"phase": "Running"})).await;
+        report(&at, "deploy/db", &deployment, json!({"replicas": 1})).await;
         for (words, removes) in [
             ("scale deploy/db --replicas 1", false),
             ("scale deploy/db --replicas 0 --dry-run=client", true),

@@ -6,8 +6,8 @@ use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, Pod};
 use pontoon_api::internal::lenient;
 use pontoon_api::volume::{VOLUMES, annotation, local};
 use pontoon_compose::internal::ServiceState;
-use pontoon_diagnosis::{fields, internal::replication::is_replicated};
-use pontoon_operations::internal::{Found, Session};
+use pontoon_diagnosis::internal::replication::is_replicated;
+use pontoon_operations::internal::{Found, Session, controller_reference};
 use pontoon_types::internal::restart::RESTART;
 use serde_json::Value;
 
@@ -31,7 +31,8 @@ pub(super) async fn leave_out(
     if !pods.iter().any(|it| is_concerned(&lenient(&it.value))) {
         return Ok(warnings);
     }
-    let volumes = visible(session, VOLUMES, &format!("{}={node}", local::NODE)).await?;
+    let on_node = format!("{}={node}", local::NODE);
+    let volumes = session.visible(VOLUMES, "", &on_node, "").await?;
     let volumes = volumes
         .iter()
         .map(|it| lenient::<PersistentVolume>(&it.value));
@@ -39,7 +40,7 @@ pub(super) async fn leave_out(
         it.status.as_ref().and_then(|it| it.phase.as_deref()) == Some("Bound") && !is_replicated(it)
     });
     let claims = bound.filter_map(|it| it.spec?.claim_ref).collect();
-    let is_only_node = visible(session, "nodes", "").await?.len() == 1;
+    let is_only_node = session.visible("nodes", "", "", "").await?.len() == 1;
     let ties = Ties {
         is_only_node,
         claims,
@@ -49,31 +50,18 @@ pub(super) async fn leave_out(
         let Some(why) = ties.keep(&pod.value) else {
             return true;
         };
-        let (namespace, name) = (fields::namespace(&pod.value), fields::name(&pod.value));
-        warnings.push(format!("pod {namespace}/{name} {why} (--force evicts it)"));
+        let name = pod.namespaced_name();
+        warnings.push(format!("pod {name} {why} (--force evicts it)"));
         false
     });
     Ok(warnings)
 }
 
-pub(super) async fn visible(
-    session: &Session,
-    kind: &str,
-    labels: &str,
-) -> Result<Vec<Found>, CliError> {
-    match Box::pin(session.select(kind, "", labels, "")).await {
-        Err(error) if error.is_forbidden() => Ok(Vec::new()),
-        answer => Ok(answer?),
-    }
-}
-
 fn is_concerned(pod: &Pod) -> bool {
-    let mut owners = pod.metadata.owner_references.iter().flatten();
-    let controller = owners.find(|it| it.controller == Some(true));
     annotation(&pod.metadata, RESTART).is_some()
         && pod.metadata.deletion_timestamp.is_none()
         && pod.status.as_ref().and_then(|it| it.phase.as_deref()) == Some("Running")
-        && controller.is_none_or(|it| it.kind != "DaemonSet")
+        && controller_reference(&pod.metadata).is_none_or(|it| it.kind != "DaemonSet")
 }
 
 impl Ties {

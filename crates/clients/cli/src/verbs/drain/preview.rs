@@ -3,12 +3,12 @@
 mod forecast;
 
 use super::{DrainOptions, volumes};
+use crate::verbs::volume::bound::takes_pods;
 use crate::verbs::written::{self, DryRun};
 use crate::{console::Console, error::CliError};
 use k8s_openapi::api::core::v1::Pod;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use pontoon_diagnosis::fields;
-use pontoon_operations::internal::{Found, Session};
+use pontoon_operations::internal::{Found, Session, controller_reference};
 
 impl DrainOptions {
     pub(crate) async fn preview(
@@ -19,17 +19,14 @@ impl DrainOptions {
         self.args.nodes.dry_run.dry_run = DryRun::Server;
         let nodes = self.args.nodes.find(session).await?;
         let names = Vec::from_iter(nodes.iter().map(|it| fields::name(&it.value).to_owned()));
-        let takes_pods = |node: &Found| {
-            !names.iter().any(|it| it == fields::name(&node.value))
-                && !fields::is_true(&node.value, "/spec/unschedulable")
-                && fields::condition(&node.value, "Ready")
-                    .is_some_and(|it| fields::text(it, "/status") == "True")
+        let is_open = |node: &Found| {
+            !names.iter().any(|it| it == fields::name(&node.value)) && takes_pods(&node.value)
         };
         // A drain needs no right to list nodes.
         let is_last = session
             .select("nodes", "", "", "")
             .await
-            .is_ok_and(|all| !all.iter().any(takes_pods));
+            .is_ok_and(|all| !all.iter().any(is_open));
         if is_last {
             let text = "no other node takes pods, so the evicted ones stay Pending";
             written::warn(console, &[text.to_owned()]);
@@ -45,11 +42,7 @@ impl DrainOptions {
                 volumes::warn(session, console, name, &pods).await;
             }
             for pod in &pods {
-                let shown = format!(
-                    "pod {}/{}",
-                    fields::namespace(&pod.value),
-                    fields::name(&pod.value)
-                );
+                let shown = format!("pod {}", pod.namespaced_name());
                 console.line(&format!("{shown} would be evicted"))?;
                 let pod: Pod = pod.typed()?;
                 if !matches!(phase(&pod), Some("Succeeded" | "Failed")) {
@@ -84,14 +77,9 @@ fn phase(pod: &Pod) -> Option<&str> {
     pod.status.as_ref()?.phase.as_deref()
 }
 
-fn controller(pod: &Pod) -> Option<&OwnerReference> {
-    let mut owners = pod.metadata.owner_references.iter().flatten();
-    owners.find(|it| it.controller == Some(true))
-}
-
 fn losses(pod: &Pod) -> Vec<&'static str> {
     let mut losses = Vec::new();
-    if controller(pod).is_none() {
+    if controller_reference(&pod.metadata).is_none() {
         losses.push("has no controller, so nothing replaces it");
     }
     let mut volumes = pod.spec.iter().flat_map(|it| it.volumes.iter().flatten());

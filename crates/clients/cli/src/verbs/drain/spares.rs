@@ -13,11 +13,13 @@ use futures::future::join_all;
 use k8s_openapi::Resource;
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::decode;
 use pontoon_api::internal::surge;
 use pontoon_diagnosis::{fields, wait::obstacle};
-use pontoon_operations::internal::{Found, Session, Subject, diagnosis::Faults, watching};
+use pontoon_operations::internal::{
+    Found, Session, Subject, controller_reference, diagnosis::Faults, watching,
+};
 use serde_json::Value;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -156,11 +158,6 @@ async fn manifest(session: &Session, found: &Found) -> Result<Option<Value>, Cli
     let template = set.spec.and_then(|it| it.template?.spec);
     let may_move = template.is_some_and(|it| !names_node(&it) && surge::may_run_twice(&it));
     Ok(may_move.then(|| successor::manifest(&owner.value, &pod)))
-}
-
-fn controller_reference(object: &ObjectMeta) -> Option<&OwnerReference> {
-    let mut owners = object.owner_references.iter().flatten();
-    owners.find(|it| it.controller == Some(true))
 }
 
 /// An object's controller, if that is a `K`.

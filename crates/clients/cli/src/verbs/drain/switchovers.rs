@@ -35,7 +35,7 @@ pub(super) async fn prepare(
         return Ok(switching);
     }
     let pods = Box::pin(session.select("pods", "", "", &format!("spec.nodeName={node}"))).await?;
-    let nodes = Box::pin(super::kept::visible(session, "nodes", "")).await?;
+    let nodes = Box::pin(session.visible("nodes", "", "", "")).await?;
     let is_open = |name: &String| {
         let found = nodes
             .iter()

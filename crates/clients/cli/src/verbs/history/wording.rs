@@ -70,6 +70,21 @@ mod tests {
     use super::*;
     use pontoon_client::internal::messages::HistoryField;
 
+    /// An object in which one field has changed. Spaces divide its path.
+    fn changed(path: &str, before: Option<&str>, after: Option<&str>) -> HistoryObject {
+        let field = HistoryField {
+            path: path.split(' ').map(str::to_owned).collect(),
+            before: before.map(str::to_owned),
+            after: after.map(str::to_owned),
+        };
+        HistoryObject {
+            action: "changed".into(),
+            fields: vec![field],
+            field_count: 1,
+            ..Default::default()
+        }
+    }
+
     #[test]
     fn an_acknowledgement_shows_no_json() {
         for (before, after, expected) in [
@@ -77,19 +92,8 @@ mod tests {
             (Some("[{"), None, "removed the acknowledgements of"),
             (Some("[{"), Some("[{"), "changed the acknowledgements of"),
         ] {
-            let field = HistoryField {
-                path: ["metadata", "annotations", ACKNOWLEDGED]
-                    .map(str::to_owned)
-                    .into(),
-                before: before.map(str::to_owned),
-                after: after.map(str::to_owned),
-            };
-            let object = HistoryObject {
-                action: "changed".into(),
-                fields: vec![field],
-                field_count: 1,
-                ..Default::default()
-            };
+            let path = format!("metadata annotations {ACKNOWLEDGED}");
+            let object = changed(&path, before, after);
             assert_eq!(history_action(&object), expected);
             assert_eq!(first_field(&object), "");
             assert_eq!(field_lines(&object), ["acknowledgements of findings"]);
@@ -107,17 +111,7 @@ mod tests {
             ("metadata annotations rollout.pontoon/promote", "promoted"),
             ("data a\tb", "changed (data.a\u{fffd}b: 1 -> 2)"),
         ] {
-            let field = HistoryField {
-                path: path.split(' ').map(str::to_owned).collect(),
-                before: Some("1".into()),
-                after: Some("2".into()),
-            };
-            let object = HistoryObject {
-                action: "changed".into(),
-                fields: vec![field],
-                field_count: 1,
-                ..Default::default()
-            };
+            let object = changed(path, Some("1"), Some("2"));
             let row = format!("{}{}", history_action(&object), first_field(&object));
             assert!(row.starts_with(expected), "{row}");
         }

@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_api::internal::surge;
 use pontoon_api::selector::LabelSelector;
 use pontoon_diagnosis::fields;
-use pontoon_operations::internal::Session;
+use pontoon_operations::internal::{Session, controller_reference};
 use pontoon_scheduler::Cluster;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
@@ -151,8 +151,7 @@ impl Snapshot {
     }
 
     fn judge<'a>(&'a self, pod: &'a Pod, drops_data: bool) -> Result<Movable<'a>, &'static str> {
-        let mut owners = pod.metadata.owner_references.iter().flatten();
-        let owner = owners.find(|owner| owner.controller == Some(true));
+        let owner = controller_reference(&pod.metadata);
         let set = owner
             .filter(|owner| owner.kind == "ReplicaSet")
             .and_then(|owner| self.workloads.get(&owner.uid))

@@ -14,6 +14,7 @@ use pontoon_operations::internal::{
 use serde_json::Value;
 use std::{cell::RefCell, time::Duration};
 
+#[allow(deprecated)]
 pub use pontoon_diagnosis::rollout::{Progressed, gist, of, of_deployment, rolled_back};
 
 /// Arguments of `rollout status`.

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{Namespace, Node, Pod};
 use k8s_openapi::api::{node::v1::RuntimeClass, policy::v1::PodDisruptionBudget};
 use pontoon_api::selector::LabelSelector;
 use pontoon_client::{Selection, target, typed::decode};
-use pontoon_operations::internal::Session;
+use pontoon_operations::internal::{Session, controller_reference};
 use pontoon_scheduler::{Cluster, Decision, is_pending, schedule};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
@@ -93,7 +93,7 @@ pub(super) async fn unplaced(
 
 /// None if no controller makes one.
 async fn replacement(session: &Session, pod: &Pod) -> Result<Option<Pod>, CliError> {
-    let Some(owner) = super::controller(pod) else {
+    let Some(owner) = controller_reference(&pod.metadata) else {
         return Ok(None);
     };
     let mut spec = pod.spec.clone().unwrap_or_default();
