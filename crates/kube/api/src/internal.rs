@@ -25,4 +25,4 @@ pub mod surge {
 pub use crate::decode::lenient::{lenient, without_mistyped};
 pub use crate::patch::json::apply_if_tests_hold;
 pub use pontoon_types::internal::restart;
-pub use pontoon_types::internal::{COLOUR_CODE, signals};
+pub use pontoon_types::internal::{COLOUR_CODE, conditions, signals};

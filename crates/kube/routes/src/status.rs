@@ -3,6 +3,7 @@
 use crate::limits::{ANCESTORS, PARENTS};
 use crate::object::Kind;
 use crate::{CONTROLLER, Report};
+use pontoon_types::internal::conditions::keep_transition_time;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -190,11 +191,8 @@ fn dated(new: &Value, old: &Value, now: &str) -> Value {
         .iter()
         .cloned()
         .map(|mut condition| {
-            let same = old.iter().find(|old| {
-                old["type"] == condition["type"] && old["status"] == condition["status"]
-            });
-            condition["lastTransitionTime"] =
-                same.map_or_else(|| now.into(), |same| same["lastTransitionTime"].clone());
+            condition["lastTransitionTime"] = now.into();
+            keep_transition_time(&mut condition, old);
             condition
         });
     let foreign = old

@@ -6,6 +6,9 @@ pub mod changes {
 pub mod compose_feature {
     pub use crate::compose::{NAME, covers};
 }
+pub mod conditions {
+    pub use crate::conditions::*;
+}
 pub mod container_dns {
     pub use crate::compose::container_dns::*;
 }

@@ -18,6 +18,8 @@ mod alerts;
 mod changes;
 #[doc(hidden)]
 mod compose;
+#[doc(hidden)]
+mod conditions;
 pub mod decode;
 #[doc(hidden)]
 mod duration;

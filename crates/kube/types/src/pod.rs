@@ -4,7 +4,7 @@
 //! Kubernetes' `pkg/apis/core/v1/helper/qos`.
 
 use crate::quantity::Quantity;
-use k8s_openapi::api::core::v1::{Container, PodCondition, PodSpec, ResourceRequirements};
+use k8s_openapi::api::core::v1::{Container, Pod, PodCondition, PodSpec, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource;
 use std::collections::BTreeMap;
 
@@ -15,6 +15,41 @@ pub type Amounts = BTreeMap<String, Quantity>;
 #[must_use]
 pub fn is_sidecar(container: &Container) -> bool {
     container.restart_policy.as_deref() == Some("Always")
+}
+
+/// Its init containers, and then the others.
+#[doc(hidden)]
+pub fn all_containers(spec: &PodSpec) -> impl Iterator<Item = &Container> {
+    let init = spec.init_containers.iter().flatten();
+    init.chain(&spec.containers)
+}
+
+/// As [`all_containers`], to change them.
+#[doc(hidden)]
+pub fn all_containers_mut(spec: &mut PodSpec) -> impl Iterator<Item = &mut Container> {
+    let init = spec.init_containers.iter_mut().flatten();
+    init.chain(&mut spec.containers)
+}
+
+/// Its containers, and then its sidecars.
+#[doc(hidden)]
+pub fn lasting_containers(spec: &PodSpec) -> impl Iterator<Item = &Container> {
+    let init = spec.init_containers.iter().flatten();
+    (spec.containers.iter()).chain(init.filter(|it| is_sidecar(it)))
+}
+
+/// Whether the pod has ended for good.
+#[doc(hidden)]
+pub fn is_terminal(pod: &Pod) -> bool {
+    let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
+    matches!(phase, Some("Succeeded" | "Failed"))
+}
+
+/// The node's name, if the pod is bound.
+#[doc(hidden)]
+pub fn node(pod: &Pod) -> Option<&str> {
+    let name = pod.spec.as_ref()?.node_name.as_deref();
+    name.filter(|it| !it.is_empty())
 }
 
 /// Whether a condition of this type and status makes its pod ready.
@@ -138,7 +173,7 @@ pub fn limits(spec: &PodSpec) -> Amounts {
 pub fn qos_class(spec: &PodSpec) -> &'static str {
     let (mut any, mut guaranteed) = (false, true);
     let whole = whole(spec);
-    for container in (spec.containers.iter()).chain(spec.init_containers.iter().flatten()) {
+    for container in all_containers(spec) {
         let sides = [requested, limited].map(|side| side(whole.or(container.resources.as_ref())));
         for name in ["cpu", "memory"] {
             let [request, limit] = (sides.each_ref())

@@ -14,7 +14,7 @@ const REQUIREMENTS: usize = 256;
 pub struct SelectorError(pub String);
 
 /// What one requirement asks of a label.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Operator {
     /// The label is there with one of these values.
     In(Vec<String>),
@@ -31,7 +31,7 @@ pub enum Operator {
 }
 
 /// One requirement.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Requirement {
     /// The label's key.
     pub key: String,
@@ -40,7 +40,18 @@ pub struct Requirement {
 }
 
 impl Requirement {
-    fn matches(&self, value: Option<&str>) -> bool {
+    /// `key` has exactly `value`.
+    #[doc(hidden)]
+    pub fn equals(key: &str, value: &str) -> Self {
+        Self {
+            key: key.to_owned(),
+            operator: Operator::In(vec![value.to_owned()]),
+        }
+    }
+
+    /// Whether a label with this value, or a missing one, satisfies it.
+    #[doc(hidden)]
+    pub fn matches(&self, value: Option<&str>) -> bool {
         let number = || value.and_then(|value| value.parse::<i64>().ok());
         match &self.operator {
             Operator::In(values) => {
@@ -113,15 +124,8 @@ impl LabelSelector {
     /// # Errors
     /// [`SelectorError`] for an operator that does not exist or does not fit its values.
     pub fn from_typed(selector: &TypedSelector) -> Result<Self, SelectorError> {
-        let mut requirements: Vec<Requirement> = selector
-            .match_labels
-            .iter()
-            .flatten()
-            .map(|(key, value)| Requirement {
-                key: key.clone(),
-                operator: Operator::In(vec![value.clone()]),
-            })
-            .collect();
+        let labels = selector.match_labels.as_ref();
+        let Self { mut requirements } = labels.map(Self::from_map).unwrap_or_default();
         for expression in selector.match_expressions.iter().flatten() {
             let values = expression.values.clone().unwrap_or_default();
             let operator = match expression.operator.as_str() {
@@ -156,10 +160,7 @@ impl LabelSelector {
     /// Selects exactly the objects that carry all these labels.
     #[must_use]
     pub fn from_map(labels: &BTreeMap<String, String>) -> Self {
-        let requirement = |(key, value): (&String, &String)| Requirement {
-            key: key.clone(),
-            operator: Operator::In(vec![value.clone()]),
-        };
+        let requirement = |(key, value): (&String, &String)| Requirement::equals(key, value);
         Self {
             requirements: labels.iter().map(requirement).collect(),
         }

@@ -7,6 +7,7 @@ use crate::slot::{Role, Slot};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pontoon_types::internal::conditions::{keep_transition_time, truth};
 use pontoon_types::internal::reports::NODE_SHUTDOWN;
 use pontoon_types::internal::restart::{Outcome, START_PERIOD, UNHEALTHY};
 
@@ -197,20 +198,17 @@ pub(crate) fn of(facts: &Facts<'_>, before: &[PodCondition], now: Timestamp) -> 
         .zip(verdicts)
         .chain(passing(facts))
         .map(|(type_, verdict)| {
-            let status = if verdict.status { "True" } else { "False" };
-            let since = before
-                .iter()
-                .find(|old| old.type_ == type_ && old.status == status)
-                .and_then(|old| old.last_transition_time.clone());
-            PodCondition {
+            let mut condition = PodCondition {
                 type_: type_.to_owned(),
-                status: status.to_owned(),
+                status: truth(verdict.status).to_owned(),
                 reason: verdict.reason.map(str::to_owned),
                 message: verdict.message,
-                last_transition_time: Some(since.unwrap_or(Time(now))),
+                last_transition_time: Some(Time(now)),
                 last_probe_time: None,
                 observed_generation: generation,
-            }
+            };
+            keep_transition_time(&mut condition, before);
+            condition
         })
         .collect();
     for condition in stored(facts.pod) {

@@ -60,8 +60,7 @@ pub fn overlap(a: impl AsRef<Path>, b: impl AsRef<Path>) -> bool {
 
 /// Where the containers of a pod mount a volume.
 pub fn mounts_of<'a>(pod: &'a Pod, volume: &'a Volume) -> impl Iterator<Item = &'a VolumeMount> {
-    let containers =
-        (pod.spec.iter()).flat_map(|it| it.init_containers.iter().flatten().chain(&it.containers));
+    let containers = pod.spec.iter().flat_map(crate::pod::all_containers);
     let mounts = containers.flat_map(|it| it.volume_mounts.iter().flatten());
     mounts.filter(move |it| it.name == volume.name)
 }

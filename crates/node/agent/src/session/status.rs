@@ -9,8 +9,9 @@ use k8s_openapi::api::core::v1::{
     DaemonEndpoint, Node, NodeAddress, NodeCondition, NodeDaemonEndpoints, NodeRuntimeHandler,
     NodeSpec, NodeStatus, NodeSystemInfo,
 };
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_lifecycle::eviction::Resource;
+use pontoon_types::internal::conditions::{keep_transition_time, of_node};
 use pontoon_volumes::internal::{NO_REPLICAS, NODE_FEATURE, NoReplicas, Storage};
 use std::collections::BTreeMap;
 use std::fs;
@@ -318,20 +319,9 @@ fn condition(
     reason: &str,
     message: &str,
 ) -> NodeCondition {
-    let status = if holds { "True" } else { "False" };
-    let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
-    let since = before
-        .iter()
-        .find(|old| old.type_ == type_ && old.status == status)
-        .and_then(|old| old.last_transition_time.clone());
-    NodeCondition {
-        type_: type_.to_owned(),
-        status: status.to_owned(),
-        reason: Some(reason.to_owned()),
-        message: Some(message.to_owned()),
-        last_heartbeat_time: Some(Time(now)),
-        last_transition_time: Some(since.unwrap_or(Time(now))),
-    }
+    let mut condition = of_node(type_, holds, reason, message, now);
+    keep_transition_time(&mut condition, before);
+    condition
 }
 
 /// Whether two sets of conditions say the same; heartbeat times do not count.
@@ -345,6 +335,7 @@ pub(crate) fn same(a: &[NodeCondition], b: &[NodeCondition]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
     #[test]
     fn a_node_says_what_it_has_too_little_of() {
