@@ -84,12 +84,7 @@ pub(crate) fn unless_locked<T>(result: Result<T, Error>) -> Result<Option<T>, Er
 
 /// Refuses a write with 409.
 pub(crate) fn conflict(message: impl Into<String>) -> Stop {
-    Stop::Refused(VerbError::Status {
-        code: 409,
-        reason: "Conflict".into(),
-        message: message.into(),
-        causes: Vec::new(),
-    })
+    Stop::Refused(VerbError::with_code(409, "Conflict", message.into()))
 }
 
 /// Text of others, short enough for a record and unable to steer a terminal.

@@ -7,7 +7,6 @@ mod token_secrets;
 
 use crate::controller::Controller;
 use pontoon_objects::access::Issuer;
-use serde_json::Value;
 use std::sync::Arc;
 
 pub use aggregation::RoleAggregation;
@@ -26,12 +25,4 @@ pub(crate) fn controllers(
             root_certificate,
         }),
     ]
-}
-
-/// Adds an item to a list that may be absent.
-fn push(list: &mut Value, item: Value) {
-    match list {
-        Value::Array(items) => items.push(item),
-        _ => *list = Value::Array(vec![item]),
-    }
 }

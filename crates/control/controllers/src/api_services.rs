@@ -1,10 +1,11 @@
 //! An APIService for each group and version that the cluster serves itself.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use pontoon_api::{Resource as _, reviews};
 use pontoon_custom::definitions;
 use pontoon_objects::Catalogue;
+use pontoon_objects::internal::has_label;
 use pontoon_state::{Change, Key, View, level, records};
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -14,8 +14,7 @@ use crate::summaries::may_differ;
 use behaviour::History;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{
-    HorizontalPodAutoscaler, HorizontalPodAutoscalerCondition, HorizontalPodAutoscalerSpec,
-    HorizontalPodAutoscalerStatus,
+    HorizontalPodAutoscaler, HorizontalPodAutoscalerSpec, HorizontalPodAutoscalerStatus,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use metrics::{Meter, Missing};
@@ -24,6 +23,7 @@ use pontoon_api::usage::Reports;
 use pontoon_objects::internal::memory;
 use pontoon_objects::notes::SCALING;
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
+use pontoon_types::internal::conditions;
 use std::sync::Arc;
 use std::time::Duration;
 use target::Target;
@@ -283,20 +283,7 @@ impl Look<'_> {
     }
 
     fn condition(&mut self, kind: &str, holds: bool, reason: &str, message: &str) {
-        let mut condition = HorizontalPodAutoscalerCondition {
-            type_: kind.to_owned(),
-            status: if holds { "True" } else { "False" }.to_owned(),
-            reason: Some(reason.to_owned()),
-            message: Some(message.to_owned()),
-            last_transition_time: Some(Time(self.now)),
-        };
-        let conditions = self.status.conditions.get_or_insert_default();
-        let Some(known) = conditions.iter_mut().find(|known| known.type_ == kind) else {
-            return conditions.push(condition);
-        };
-        if known.status == condition.status {
-            condition.last_transition_time = known.last_transition_time.take();
-        }
-        *known = condition;
+        let condition = conditions::new(kind, conditions::truth(holds), reason, message, self.now);
+        conditions::set(self.status.conditions.get_or_insert_default(), condition);
     }
 }

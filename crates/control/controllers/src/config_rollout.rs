@@ -5,12 +5,12 @@
 //! the template, so a rollback does not start the same rollout again.
 
 use crate::controller::{Context, Controller, Plan, PlanError};
-use crate::deployment;
 use crate::summaries::{RolloutAnnotations, may};
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use pontoon_api::Resource as _;
 use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE};
+use pontoon_objects::internal::members::annotate;
 use pontoon_objects::internal::memory;
 use pontoon_objects::json::{config_sources, namespace_key};
 use pontoon_objects::notes;
@@ -130,7 +130,7 @@ impl Controller for ConfigRollout {
         if !changed.is_empty() {
             // Each change gives a new template, also one that restores earlier content.
             let stamp = digest(&json!([after, object.meta.generation]));
-            deployment::annotate(&mut next["spec"]["template"], CONFIG, Some(&stamp));
+            annotate(&mut next["spec"]["template"], CONFIG, Some(&stamp));
         }
         if next != workload {
             plan.edit(object, |workload| *workload = next)?;

@@ -7,7 +7,7 @@ use pontoon_api::Part;
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_objects::internal::memory;
 use pontoon_objects::notes::{Edit, Topic};
-use pontoon_state::{Change, DecodeError, Key, Meta, Object, View};
+use pontoon_state::{Change, DecodeError, Key, Object, View};
 use serde::Serialize;
 use serde_json::Value;
 use std::sync::Arc;
@@ -90,10 +90,6 @@ pub(crate) fn keys_of(view: &View, resource: &str) -> Vec<Key> {
 /// Whether the object exists and is not being deleted.
 pub(crate) fn is_live(view: &View, key: &Key) -> bool {
     view.get(key).is_some_and(|it| !it.meta.deleting)
-}
-
-pub(crate) fn has_label(meta: &Meta, label: &str, value: &str) -> bool {
-    meta.labels.get(label).is_some_and(|it| &**it == value)
 }
 
 /// What a plan may know beside the view.

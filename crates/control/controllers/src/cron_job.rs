@@ -21,6 +21,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_api::Resource as _;
 use pontoon_api::batch::{self, Schedule};
 use pontoon_api::deletion::Propagation;
+use pontoon_api::volume::annotation;
 use pontoon_objects::internal::trial::is_trial;
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
@@ -196,9 +197,7 @@ fn runs<'a>(step: &Step<'a>) -> Result<Vec<Run<'a>>, PlanError> {
                 metadata, status, ..
             } = job.content()?;
             let status = status.unwrap_or_default();
-            let is_scheduled = metadata
-                .annotations
-                .is_some_and(|annotations| annotations.contains_key(SCHEDULED));
+            let is_scheduled = annotation(&metadata, SCHEDULED).is_some();
             let is_active = is_scheduled && batch::finished(&status).is_none();
             runs.push((
                 metadata.creation_timestamp,

@@ -8,9 +8,10 @@ use pontoon_api::deletion::CLEANUP;
 use pontoon_custom::definitions::RESOURCE;
 use pontoon_custom::{Definition, Names};
 use pontoon_objects::Catalogue;
-use pontoon_objects::json::{set_condition, timestamp};
+use pontoon_objects::json::set_condition;
 use pontoon_state::{Change, Key, Object, View};
-use serde_json::{Value, json};
+use pontoon_types::internal::conditions;
+use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,6 +111,9 @@ fn status(
         .claims()
         .find(|(_, claim)| taken.contains(claim));
     let accepted = granted(definition, &taken);
+    let condition = |kind: &str, status: &str, reason: &str, message: &str| -> Value {
+        conditions::new(kind, status, reason, message, context.now)
+    };
     let mut conditions = vec![
         match conflict {
             Some((reason, (_, name))) => condition(
@@ -161,8 +165,7 @@ fn status(
     }
     let mut value = object.value()?;
     value["status"]["acceptedNames"] = serde_json::to_value(accepted)?;
-    for mut condition in conditions {
-        condition["lastTransitionTime"] = timestamp(context.now).into();
+    for condition in conditions {
         set_condition(&mut value, condition);
     }
     plan.writes.push(Intent::update_status(object, value));
@@ -203,10 +206,6 @@ fn granted(definition: &Definition, taken: &BTreeSet<(&str, &String)>) -> Names 
         list_kind: free("kind", &wanted.list_kind, &held.list_kind),
         categories: wanted.categories.clone(),
     }
-}
-
-fn condition(kind: &str, status: &str, reason: &str, message: &str) -> Value {
-    json!({"type": kind, "status": status, "reason": reason, "message": message})
 }
 
 fn delete_content(view: &View, resource: &str) -> Plan {

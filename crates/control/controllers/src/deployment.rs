@@ -28,6 +28,7 @@ use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet, Replica
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::Resource as _;
 use pontoon_api::rollout::STANDING;
+use pontoon_api::volume::annotation;
 use pontoon_objects::internal::memory::rollback::Rollback;
 use pontoon_state::{Change, Key, Object, View};
 use sleep::Sleep;
@@ -129,16 +130,6 @@ impl DeploymentController {
     }
 }
 
-/// Sets or removes an annotation.
-pub(crate) fn annotate(object: &mut serde_json::Value, name: &str, value: Option<&str>) {
-    let annotations = &mut object["metadata"]["annotations"];
-    if let Some(value) = value {
-        annotations[name] = value.into();
-    } else if let Some(annotations) = annotations.as_object_mut() {
-        annotations.remove(name);
-    }
-}
-
 /// One ReplicaSet of a Deployment.
 #[derive(Debug, Clone)]
 pub(crate) struct Set {
@@ -190,12 +181,7 @@ impl Set {
     }
 
     pub(crate) fn annotation(&self, name: &str) -> Option<&str> {
-        self.set
-            .metadata
-            .annotations
-            .as_ref()?
-            .get(name)
-            .map(String::as_str)
+        annotation(&self.set.metadata, name)
     }
 
     /// Whether it is the revision that a failed trial returns to.

@@ -1,7 +1,6 @@
 //! The status of a PodDisruptionBudget. It is for people and tools: evictions count by themselves.
 
 use crate::controller::{Context, Controller, Plan, PlanError, keys_of};
-use crate::workload::time;
 use jiff::SignedDuration;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetStatus};
@@ -9,6 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use pontoon_api::Resource as _;
 use pontoon_objects::disruption::Budget;
 use pontoon_state::{Change, Key, View};
+use pontoon_types::internal::conditions;
 
 /// How long an entry that a client wrote to `disruptedPods` stays: Kubernetes' `DeletionTimeout`.
 const DISRUPTED: SignedDuration = SignedDuration::from_mins(2);
@@ -71,13 +71,11 @@ impl Controller for DisruptionController {
         };
         let (balance, generation) = (balance.unwrap_or_default(), base.meta.generation);
         let condition = Condition {
-            type_: "DisruptionAllowed".into(),
-            status: allows.into(),
-            reason: reason.into(),
-            message,
             observed_generation: Some(generation),
-            last_transition_time: time(context.now),
+            ..conditions::new("DisruptionAllowed", allows, reason, &message, context.now)
         };
+        let mut all = before.conditions.clone().unwrap_or_default();
+        conditions::set(&mut all, condition);
         let mut disrupted = before.disrupted_pods.clone().unwrap_or_default();
         disrupted.retain(|_, since| {
             let left = DISRUPTED - context.now.duration_since(since.0);
@@ -93,7 +91,7 @@ impl Controller for DisruptionController {
             current_healthy: number(balance.healthy.len()),
             desired_healthy: number(balance.desired),
             expected_pods: number(balance.expected),
-            conditions: Some(conditions_with(&before, condition)),
+            conditions: Some(all),
             disrupted_pods: (!disrupted.is_empty()).then_some(disrupted),
         };
         if status != before {
@@ -101,18 +99,4 @@ impl Controller for DisruptionController {
         }
         Ok(plan)
     }
-}
-
-/// A condition keeps its time while its status stays.
-fn conditions_with(before: &PodDisruptionBudgetStatus, mut new: Condition) -> Vec<Condition> {
-    let mut conditions = before.conditions.clone().unwrap_or_default();
-    if let Some(known) = conditions.iter_mut().find(|it| it.type_ == new.type_) {
-        if known.status == new.status {
-            new.last_transition_time = known.last_transition_time.clone();
-        }
-        *known = new;
-    } else {
-        conditions.push(new);
-    }
-    conditions
 }

@@ -2,16 +2,14 @@
 //! level exists.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use crate::workload::time;
-use k8s_openapi::api::flowcontrol::v1::{
-    FlowSchema, FlowSchemaCondition, PriorityLevelConfiguration,
-};
+use k8s_openapi::api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use pontoon_api::Resource as _;
 use pontoon_api::flow_control::{self, AUTOUPDATE};
-use pontoon_objects::json::items;
+use pontoon_objects::internal::members::conditions_mut;
 use pontoon_state::records::MEMBERS;
 use pontoon_state::{Change, Key, View, level};
-use serde_json::json;
+use pontoon_types::internal::conditions::{self, Conditions as _};
+use serde_json::Value;
 
 /// Objects written in one plan.
 const WRITES: usize = 200;
@@ -96,25 +94,16 @@ fn conditions(view: &View, context: &Context<'_>) -> Result<Vec<Intent>, PlanErr
             ),
         };
         let message = format!("The PriorityLevelConfiguration {level:?} {outcome}");
-        let wanted = FlowSchemaCondition {
-            type_: Some("Dangling".into()),
-            status: Some(status.into()),
-            reason: Some(reason.into()),
-            message: Some(message),
-            last_transition_time: Some(time(context.now)),
-        };
-        let conditions = schema.status.and_then(|it| it.conditions);
-        let mut own = conditions
-            .iter()
-            .flatten()
-            .filter(|it| it.type_ == wanted.type_);
-        if own.any(|it| it.status == wanted.status && it.message == wanted.message) {
-            continue;
-        }
         let base = stored.object();
         let mut object = base.value()?;
-        let others = items(&object["status"]["conditions"]).filter(|it| it["type"] != "Dangling");
-        object["status"]["conditions"] = others.cloned().chain([json!(wanted)]).collect();
+        let known = object.condition("Dangling");
+        if known.is_some_and(|it| it["status"] == status && it["message"] == message) {
+            continue;
+        }
+        let wanted: Value = conditions::new("Dangling", status, reason, &message, context.now);
+        let all = conditions_mut(&mut object);
+        conditions::remove(all, "Dangling");
+        all.push(wanted);
         writes.push(Intent::update_status(&base, object));
     }
     Ok(writes)

@@ -13,6 +13,7 @@ use crate::ownership::without_owners;
 use pontoon_api::deletion::{FOREGROUND, ORPHAN, Propagation};
 use pontoon_api::kind::Scope;
 use pontoon_objects::Catalogue;
+use pontoon_objects::internal::members;
 use pontoon_state::{Change, Key, Meta, Object, Owner, View};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -143,14 +144,7 @@ pub(crate) fn owner_key(view: &View, dependent: &Key, owner: &Owner) -> Option<K
 
 pub(crate) fn without_finalizer(object: &Arc<Object>, name: &str) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
-    if let Some(metadata) = value["metadata"].as_object_mut()
-        && let Some(serde_json::Value::Array(finalizers)) = metadata.get_mut("finalizers")
-    {
-        finalizers.retain(|finalizer| finalizer != name);
-        if finalizers.is_empty() {
-            metadata.remove("finalizers");
-        }
-    }
+    members::retain(&mut value["metadata"], "finalizers", |it| it != name);
     Ok(Intent::update(object, value))
 }
 

@@ -11,10 +11,10 @@ mod verdict;
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::garbage_collector::without_finalizer;
-use crate::ownership::{OwnerKind, claim, selector};
+use crate::ownership::{OwnerKind, claim, matches, selector};
 use crate::pod;
 use crate::summaries::may;
-use crate::workload::{self, Step, count, nonzero, time};
+use crate::workload::{self, Step, count, nonzero};
 use attempt::{Attempt, Outcome};
 use k8s_openapi::api::batch::v1::{Job, JobCondition, JobSpec, JobStatus};
 use k8s_openapi::api::core::v1::Pod;
@@ -23,6 +23,7 @@ use pontoon_api::batch::{self, Indexes};
 use pontoon_api::deletion::Propagation;
 use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{Change, Key, Meta, Object, Stored, View};
+use pontoon_types::internal::conditions::{self, time};
 use serde_json::json;
 use verdict::Verdict;
 
@@ -183,8 +184,7 @@ fn pods(
     let owned = step.view.of::<Pod>().owned_by(&step.object.meta.uid);
     let ending = owned.filter(|pod| pod.meta().deleting && is_tracked(pod.meta()));
     let unselected = ending.map(Stored::as_object).filter(|pod| {
-        KIND.controller_of(pod).as_ref() == Some(&step.object.key)
-            && !selector.matches(|label| pod.meta.labels.get(label).map(|value| &**value))
+        KIND.controller_of(pod).as_ref() == Some(&step.object.key) && !matches(&selector, &pod.meta)
     });
     if !claimed.writes.is_empty() {
         step.plan.writes = claimed.writes;
@@ -280,14 +280,10 @@ impl<'a> Run<'a> {
         message: &str,
     ) {
         let conditions = self.status.conditions.get_or_insert_default();
-        conditions.retain(|condition| condition.type_ != kind);
+        conditions::remove(conditions, kind);
         conditions.push(JobCondition {
-            type_: kind.into(),
-            status: truth.into(),
-            reason: Some(reason.into()),
-            message: Some(message.into()),
             last_probe_time: Some(time(step.now)),
-            last_transition_time: Some(time(step.now)),
+            ..conditions::new(kind, truth, reason, message, step.now)
         });
     }
 }

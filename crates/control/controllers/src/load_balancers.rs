@@ -17,12 +17,12 @@ use k8s_openapi::api::core::v1::{
     Service,
 };
 use pontoon_api::{Resource as _, pool};
-use pontoon_objects::internal::{allows_host_ports, external_ips::Grants, reserved_ports};
-use pontoon_objects::json::{items, set_condition, timestamp};
+use pontoon_objects::internal::{allows_host_ports, external_ips::Grants, members, reserved_ports};
 use pontoon_objects::traffic::ports::{self as gateway_ports, GIVEN};
 use pontoon_objects::{notes, pools};
 use pontoon_routes::{Port, object::Kind, tenancy};
 use pontoon_state::{Change, Key, Object, Stored, View};
+use pontoon_types::internal::conditions;
 use pontoon_types::internal::traffic::{self, EVERY_NODE, LOCALHOST};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -383,11 +383,7 @@ fn write(
     state(&mut service, LOCALHOST, localhost.map(Ok), now);
     let stated = stated.map(|it| if given.is_ok() { Ok(it) } else { Err(it) });
     state(&mut service, gateway_ports::CONDITION, stated, now);
-    if let Some(note) = annotated {
-        service["metadata"]["annotations"][GIVEN] = note.into();
-    } else if let Some(Value::Object(annotations)) = service["metadata"].get_mut("annotations") {
-        annotations.remove(GIVEN);
-    }
+    members::annotate(&mut service, GIVEN, annotated);
     plan.writes.push(Intent::update_status(&base, service));
     if let Err(message) = given {
         plan.warn(&base, FAILED, message);
@@ -401,19 +397,11 @@ fn state(service: &mut Value, kind: &str, message: Option<Result<&str, &str>>, n
         Some(Err(why)) => ("False", FAILED, why),
         None => {
             if let Some(Value::Array(all)) = service["status"].get_mut("conditions") {
-                all.retain(|condition| condition["type"] != kind);
+                conditions::remove(all, kind);
             }
             return;
         }
     };
-    let same = items(&service["status"]["conditions"])
-        .find(|it| it["type"] == kind && it["status"] == status);
-    let since = same.map_or_else(
-        || timestamp(now).into(),
-        |it| it["lastTransitionTime"].clone(),
-    );
-    let condition = json!({
-        "type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": since,
-    });
-    set_condition(service, condition);
+    let condition = conditions::new(kind, status, reason, message, now);
+    conditions::set(members::conditions_mut(service), condition);
 }

@@ -4,11 +4,12 @@
 //! A service of this name that a user made is left alone. While another service has the address,
 //! this one is headless, and its name still leads there.
 
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::{Namespace, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
 use pontoon_api::{Resource as _, claim};
+use pontoon_objects::internal::has_label;
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::services::ranges;

@@ -6,12 +6,12 @@
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::PLAN_BYTES;
-use crate::workload::time;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceCondition, Pod};
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Propagation;
 use pontoon_state::{Change, Key, Object, View};
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -133,8 +133,15 @@ fn tell(
         return Ok(());
     }
     let mut is_told = true;
-    for wanted in remaining(view, &object.key.name, resources) {
-        is_told &= !set(conditions, wanted, now);
+    for wanted in remaining(view, &object.key.name, resources, now) {
+        let mut unchanged = wanted.clone();
+        conditions::keep_transition_time(&mut unchanged, conditions);
+        // Also a new message gets a new time: it says when the namespace was last looked at, and the
+        // next look waits from then on.
+        if conditions.condition(&wanted.type_) != Some(&unchanged) {
+            conditions::replace(conditions, wanted);
+            is_told = false;
+        }
     }
     if is_told {
         return Ok(());
@@ -143,44 +150,14 @@ fn tell(
     Ok(())
 }
 
-/// Type, status, reason and message of a condition.
-type Told = (&'static str, &'static str, &'static str, String);
-
-/// Puts a condition in the place of the one of its type; whether that changes anything.
-fn set(
-    conditions: &mut Vec<NamespaceCondition>,
-    (kind, status, reason, message): Told,
-    now: Timestamp,
-) -> bool {
-    let mut condition = NamespaceCondition {
-        type_: kind.into(),
-        status: status.into(),
-        reason: Some(reason.into()),
-        message: Some(message),
-        last_transition_time: None,
-    };
-    let found = conditions.iter_mut().find(|found| found.type_ == kind);
-    if let Some(found) = &found {
-        condition
-            .last_transition_time
-            .clone_from(&found.last_transition_time);
-        if **found == condition {
-            return false;
-        }
-    }
-    // Also where only the message is new: it says when the namespace was last looked at, and the
-    // next look waits from then on.
-    condition.last_transition_time = Some(time(now));
-    match found {
-        Some(found) => *found = condition,
-        None => conditions.push(condition),
-    }
-    true
-}
-
 /// What is left, by resource and by finalizer, in the order and the words of Kubernetes' namespace
 /// controller.
-fn remaining(view: &View, namespace: &str, resources: &[Arc<str>]) -> [Told; 5] {
+fn remaining(
+    view: &View,
+    namespace: &str,
+    resources: &[Arc<str>],
+    now: Timestamp,
+) -> [NamespaceCondition; 5] {
     let mut held: BTreeMap<Arc<str>, usize> = BTreeMap::new();
     for object in resources
         .iter()
@@ -246,4 +223,5 @@ fn remaining(view: &View, namespace: &str, resources: &[Arc<str>]) -> [Told; 5] 
             finalizers.2,
         ),
     ]
+    .map(|(kind, status, reason, message)| conditions::new(kind, status, reason, &message, now))
 }

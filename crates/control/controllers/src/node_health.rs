@@ -23,12 +23,13 @@ use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::limits::PLAN_BYTES;
 use crate::pod;
 use crate::summaries::may;
-use crate::workload::time;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition, Pod};
 use pontoon_api::Resource as _;
+use pontoon_objects::internal::members::conditions_mut;
 use pontoon_state::{Change, Key, Object, View};
-use serde_json::{Value, json};
+use pontoon_types::internal::conditions::{self, Conditions as _};
+use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -101,7 +102,7 @@ impl Controller for NodeHealthController {
             return Ok(plan);
         };
         let node: Node = object.content()?;
-        let status = ready(&node).map(|ready| ready.status.as_str());
+        let status = node.condition("Ready").map(|ready| ready.status.as_str());
         let silence = silence(&key.name, context);
         let grace = context.liveness.timing().grace;
         let grace = if status.is_some() {
@@ -147,11 +148,12 @@ fn write_condition(
     condition: Option<Value>,
 ) -> Result<Intent, PlanError> {
     let mut object = node.value()?;
-    let stored = object["status"]["conditions"].as_array();
-    let others = stored.into_iter().flatten().filter(|it| it["type"] != kind);
+    let all = conditions_mut(&mut object);
+    conditions::remove(all, kind);
     // Scripts take the last condition for Ready.
-    let all: Vec<_> = condition.into_iter().chain(others.cloned()).collect();
-    object["status"]["conditions"] = all.into();
+    if let Some(condition) = condition {
+        all.insert(0, condition);
+    }
     Ok(Intent::update_status(node, object))
 }
 
@@ -164,15 +166,6 @@ fn silence(name: &str, context: &Context<'_>) -> Duration {
     Duration::try_from(context.now.duration_since(since)).unwrap_or_default()
 }
 
-fn ready(node: &Node) -> Option<&NodeCondition> {
-    node.status
-        .as_ref()?
-        .conditions
-        .as_ref()?
-        .iter()
-        .find(|condition| condition.type_ == "Ready")
-}
-
 fn mark_unknown(
     plan: &mut Plan,
     object: &Arc<Object>,
@@ -181,12 +174,10 @@ fn mark_unknown(
 ) -> Result<(), PlanError> {
     let mut status = node.status.clone().unwrap_or_default();
     let conditions = status.conditions.get_or_insert_default();
-    let at = time(now);
+
     for kind in OWN_CONDITIONS {
-        let found = conditions
-            .iter_mut()
-            .find(|condition| condition.type_ == kind);
-        let (reason, message) = match &found {
+        let found = conditions.condition(kind);
+        let (reason, message) = match found {
             Some(condition) if condition.status == "Unknown" => continue,
             Some(_) => (
                 "NodeStatusUnknown",
@@ -198,19 +189,10 @@ fn mark_unknown(
             ),
         };
         let unknown = NodeCondition {
-            type_: kind.into(),
-            status: "Unknown".into(),
-            reason: Some(reason.into()),
-            message: Some(message.into()),
-            last_heartbeat_time: found
-                .as_ref()
-                .and_then(|condition| condition.last_heartbeat_time.clone()),
-            last_transition_time: Some(at.clone()),
+            last_heartbeat_time: found.and_then(|it| it.last_heartbeat_time.clone()),
+            ..conditions::new(kind, "Unknown", reason, message, now)
         };
-        match found {
-            Some(condition) => *condition = unknown,
-            None => conditions.push(unknown),
-        }
+        conditions::set(conditions, unknown);
     }
     plan.set_status(object, status)?;
     plan.warn(
@@ -234,10 +216,8 @@ fn unready_pods(
         if !pod::is_ready(&object.decode()?) {
             continue;
         }
-        let condition = json!({
-            "type": "Ready", "status": "False", "reason": "NodeNotReady", "message": "The pod's node is out of reach.",
-            "lastProbeTime": null, "lastTransitionTime": now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-        });
+        let message = "The pod's node is out of reach.";
+        let condition = conditions::of_pod("Ready", "False", "NodeNotReady", message, now);
         plan.set_condition(object, condition);
         plan.warn(object, "NodeNotReady", "Node is not ready".into());
         bytes += object.json.len();

@@ -10,6 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
     LabelSelector as TypedSelector, OwnerReference,
 };
 use pontoon_api::selector::LabelSelector;
+use pontoon_objects::internal::{label, members};
 use pontoon_state::{Change, Key, Lister, Meta, Object, Owner, Stored, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -103,10 +104,7 @@ fn selects(owner: &Object, orphan: &Object) -> bool {
     let owner = owner.decode::<Selecting>().ok();
     owner
         .and_then(|owner| LabelSelector::of_spec(&json!(owner)))
-        .is_some_and(|selector| {
-            !selector.is_empty()
-                && selector.matches(|label| orphan.meta.labels.get(label).map(|value| &**value))
-        })
+        .is_some_and(|selector| !selector.is_empty() && matches(&selector, &orphan.meta))
 }
 
 /// The owner as its dependents name it.
@@ -214,8 +212,8 @@ pub(crate) fn claim_among<'a, K: 'a>(
     Ok(Claimed { owned, writes })
 }
 
-fn matches(selector: &LabelSelector, meta: &Meta) -> bool {
-    selector.matches(|label| meta.labels.get(label).map(|value| &**value))
+pub(crate) fn matches(selector: &LabelSelector, meta: &Meta) -> bool {
+    selector.matches(|name| label(meta, name))
 }
 
 /// Objects of a namespace that a selector matches, found by its first equality where it has one.
@@ -250,21 +248,11 @@ pub(crate) fn without_owners(
 /// Makes `owner` the controller of an object.
 pub(crate) fn add_reference(object: &mut Value, owner: &OwnerOf<'_>) {
     drop_references(object, |uid| *uid == *owner.object.meta.uid);
-    let reference = json!(owner.reference());
-    match object["metadata"]["ownerReferences"].as_array_mut() {
-        Some(references) => references.push(reference),
-        None => object["metadata"]["ownerReferences"] = json!([reference]),
-    }
+    members::list_mut(&mut object["metadata"]["ownerReferences"]).push(json!(owner.reference()));
 }
 
 /// Removes the owner references whose uid `drops` names.
 pub(crate) fn drop_references(object: &mut Value, drops: impl Fn(&str) -> bool) {
-    if let Some(metadata) = object["metadata"].as_object_mut()
-        && let Some(Value::Array(references)) = metadata.get_mut("ownerReferences")
-    {
-        references.retain(|reference| !drops(reference["uid"].as_str().unwrap_or_default()));
-        if references.is_empty() {
-            metadata.remove("ownerReferences");
-        }
-    }
+    let stays = |reference: &Value| !drops(reference["uid"].as_str().unwrap_or_default());
+    members::retain(&mut object["metadata"], "ownerReferences", stays);
 }

@@ -3,16 +3,18 @@
 use crate::clock;
 use crate::node_health::suspicion::Suspicion;
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{ContainerStatus, Node, Pod, PodCondition, PodSpec, PodStatus};
+use k8s_openapi::api::core::v1::{ContainerStatus, Node, Pod, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{DecodeError, Object, Stored, View};
+use pontoon_types::internal::conditions::Conditions as _;
 use pontoon_types::internal::restart::Outcome;
 use serde::Deserialize;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
+
+pub(crate) use pontoon_api::pod::{is_terminal, node};
 
 /// A pod as plans count it. It costs no parsing, unless the pod has changed.
 #[derive(Debug, Clone)]
@@ -116,28 +118,19 @@ pub(crate) fn restarts(pod: &Pod) -> i32 {
         .fold(0, i32::saturating_add)
 }
 
-/// The condition of a type, if the pod has it.
-pub(crate) fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition> {
-    pod.status
-        .as_ref()?
-        .conditions
-        .as_ref()?
-        .iter()
-        .find(|condition| condition.type_ == kind)
+/// When its condition Ready last changed.
+pub(crate) fn readiness_changed(pod: &Pod) -> Option<&Time> {
+    pod.condition("Ready")?.last_transition_time.as_ref()
 }
 
 /// Whether the pod is Ready.
 pub(crate) fn is_ready(pod: &Pod) -> bool {
-    pontoon_api::pod::is_ready(
-        pod.status
-            .iter()
-            .flat_map(|it| it.conditions.iter().flatten()),
-    )
+    pontoon_api::pod::is_ready(pod.conditions())
 }
 
 /// Whether the pod has been Ready for `min_ready` seconds at `now`; if not yet, how long it takes.
 pub(crate) fn availability(pod: &Pod, min_ready: i32, now: Timestamp) -> Availability {
-    let ready = condition(pod, "Ready");
+    let ready = pod.condition("Ready");
     if lacks_nothing(ready.and_then(|it| Outcome::from_reason(it.reason.as_deref()?))) {
         return Availability::Available;
     }
@@ -209,11 +202,6 @@ pub(crate) fn is_pending(pod: Stored<'_, Pod>) -> bool {
     !pod.meta().deleting && summary.is_ok_and(|it| it.phase == Phase::Pending)
 }
 
-/// Whether the pod has ended for good.
-pub(crate) fn is_terminal(pod: &Pod) -> bool {
-    matches!(phase(pod), "Succeeded" | "Failed")
-}
-
 /// Whether the pod is being deleted.
 pub(crate) fn is_deleting(pod: &Pod) -> bool {
     pod.metadata.deletion_timestamp.is_some()
@@ -228,30 +216,13 @@ pub(crate) fn is_active(pod: &Pod) -> bool {
     !is_terminal(pod) && !is_deleting(pod)
 }
 
-/// The node's name, if the pod is bound.
-pub(crate) fn node(pod: &Pod) -> Option<&str> {
-    pod.spec
-        .as_ref()?
-        .node_name
-        .as_deref()
-        .filter(|node| !node.is_empty())
-}
-
 /// When a pod came to its node: when it was placed, or made with a node.
 pub(crate) fn arrived(pod: &Pod) -> Option<Timestamp> {
-    condition(pod, "PodScheduled")
+    pod.condition("PodScheduled")
         .filter(|condition| condition.status == "True")
         .and_then(|condition| condition.last_transition_time.as_ref())
         .or(pod.metadata.creation_timestamp.as_ref())
         .map(|time| time.0)
-}
-
-/// The condition of a pod that is about to be deleted for its node's sake (KEP-3329).
-pub(crate) fn disruption(reason: &str, message: &str, now: Timestamp) -> Value {
-    json!({
-        "type": "DisruptionTarget", "status": "True", "reason": reason, "message": message,
-        "lastProbeTime": null, "lastTransitionTime": now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-    })
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, Meta, View};
+use pontoon_types::internal::conditions::disruption;
 use std::time::Duration;
 
 /// How long a node must have been gone: `quarantineTime` of Kubernetes' pod garbage collector.
@@ -92,7 +93,7 @@ impl Controller for PodCleanup {
         }
         plan.writes.push(Intent::Evict {
             base: object.clone(),
-            condition: pod::disruption(
+            condition: disruption(
                 "DeletionByPodGC",
                 "PodGC: node no longer exists",
                 context.now,

@@ -16,7 +16,7 @@ use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS, HEAD_START};
 use crate::node_health::suspicion;
 use crate::ownership::{OwnerKind, claim_among, selector};
 use crate::pod::{self, Availability, Summarized};
-use crate::workload::{self, PODS, time};
+use crate::workload::{self, PODS};
 use exited::ExitedReplicas;
 use jiff::Timestamp;
 use k8s_openapi::api::admissionregistration::v1::{
@@ -28,10 +28,13 @@ use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_api::Part;
 use pontoon_api::Resource as _;
 use pontoon_api::internal::admission;
+use pontoon_api::volume::annotation;
+use pontoon_objects::internal::has_label;
 use pontoon_objects::limits::GENERATE_PREFIX_BYTES;
 use pontoon_objects::quota::QUOTAS;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use spares::Spares;
@@ -347,11 +350,7 @@ fn rank(pod: &Pod, on_node: &BTreeMap<Arc<str>, usize>, now: Timestamp) -> Rank 
         "Unknown" => 1,
         _ => 2,
     };
-    let cost = pod
-        .metadata
-        .annotations
-        .as_ref()
-        .and_then(|annotations| annotations.get(DELETION_COST)?.parse().ok());
+    let cost = annotation(&pod.metadata, DELETION_COST).and_then(|it| it.parse().ok());
     let restarts = pod
         .status
         .iter()
@@ -359,9 +358,7 @@ fn rank(pod: &Pod, on_node: &BTreeMap<Arc<str>, usize>, now: Timestamp) -> Rank 
         .map(|status| status.restart_count)
         .max();
     let seconds = |time: Option<Timestamp>| time.unwrap_or(now).as_second();
-    let ready_since = pod::condition(pod, "Ready")
-        .and_then(|condition| condition.last_transition_time.as_ref())
-        .map(|time| time.0);
+    let ready_since = pod::readiness_changed(pod).map(|time| time.0);
     (
         pod::node(pod).is_some(),
         phase,
@@ -431,9 +428,11 @@ fn counts(
         }
         let availability = pod.availability(min_ready, now);
         replicas += 1;
-        labelled += i32::from(labels.clone().all(|(label, value)| {
-            meta.labels.get(label.as_str()).map(|value| &**value) == Some(value.as_str())
-        }));
+        labelled += i32::from(
+            labels
+                .clone()
+                .all(|(label, value)| has_label(meta, label, value)),
+        );
         ready += i32::from(availability != Availability::NotReady);
         available += i32::from(availability == Availability::Available);
         if let Availability::In(wait) = availability {
@@ -456,9 +455,7 @@ fn counts(
 /// Keeps the condition ReplicaFailure as long as no pod can be made.
 fn tell_failure(status: &mut ReplicaSetStatus, set: &str, failure: Option<&str>, now: Timestamp) {
     let mut conditions = status.conditions.take().unwrap_or_default();
-    let told = conditions
-        .iter()
-        .find(|condition| condition.type_ == REPLICA_FAILURE);
+    let told = conditions.condition(REPLICA_FAILURE);
     // A refusal may have the pod's name, which is another one at each try.
     let [told, cause] = [
         told.and_then(|condition| condition.message.as_deref()),
@@ -466,14 +463,9 @@ fn tell_failure(status: &mut ReplicaSetStatus, set: &str, failure: Option<&str>,
     ]
     .map(|text| text.map(|text| without_pod_names(text, set)));
     if told != cause {
-        conditions.retain(|condition| condition.type_ != REPLICA_FAILURE);
-        conditions.extend(failure.map(|why| ReplicaSetCondition {
-            type_: REPLICA_FAILURE.into(),
-            status: "True".into(),
-            reason: Some(FAILED_CREATE.into()),
-            message: Some(why.to_owned()),
-            last_transition_time: Some(time(now)),
-        }));
+        conditions::remove(&mut conditions, REPLICA_FAILURE);
+        let failed = |why| conditions::new(REPLICA_FAILURE, "True", FAILED_CREATE, why, now);
+        conditions.extend(failure.map::<ReplicaSetCondition, _>(failed));
     }
     status.conditions = Some(conditions).filter(|conditions| !conditions.is_empty());
 }

@@ -5,10 +5,10 @@ use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::networking::v1::{IPAddress, ParentReference, ServiceCIDR};
 use pontoon_api::{Resource as _, claim};
-use pontoon_objects::json::timestamp;
 use pontoon_objects::services::ranges::{self, MANAGED};
 use pontoon_state::records::{Member, Record as _};
 use pontoon_state::{Change, Key, Stored, View, level};
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use serde_json::json;
 
 const DEFAULT: &str = "kubernetes";
@@ -100,12 +100,8 @@ impl Controller for ServiceRanges {
             ("True", "Ready", "Services can get addresses of this range")
         };
         let stated = cidr.content::<ServiceCIDR>()?.status.unwrap_or_default();
-        let mut conditions = stated.conditions.iter().flatten();
-        if !conditions.any(|it| it.type_ == "Ready" && it.status == status) {
-            let condition = json!({
-                "type": "Ready", "status": status, "reason": reason, "message": message,
-                "lastTransitionTime": timestamp(context.now),
-            });
+        if !stated.conditions.has_status("Ready", status) {
+            let condition = conditions::new("Ready", status, reason, message, context.now);
             plan.set_condition(cidr, condition);
         }
         Ok(plan)

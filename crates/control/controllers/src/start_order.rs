@@ -20,6 +20,7 @@ use pontoon_api::start_order::{self, Dependency, GATE, START_AFTER};
 use pontoon_objects::start_order::{StartAfter, inherited, workload_key};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Meta, Object, Stored, View};
+use pontoon_types::internal::conditions::Conditions as _;
 use pontoon_types::internal::reports::START_BLOCKED;
 use serde_json::Value;
 use std::collections::btree_map::Entry;
@@ -266,9 +267,7 @@ fn next_condition(
     wait: Option<&Wait>,
 ) -> Result<Option<PodCondition>, PlanError> {
     let pod = crate::pod::outline(base)?;
-    let [scheduled, blocked] =
-        ["PodScheduled", START_BLOCKED].map(|it| crate::pod::condition(&pod, it));
-    let was_blocked = blocked.is_some_and(|it| it.status == "True");
+    let (scheduled, was_blocked) = (pod.condition("PodScheduled"), pod.is_true(START_BLOCKED));
     let is_blocked = wait.is_some_and(|it| it.is_blocked);
     let (kind, status, message) = match wait.map(|it| &it.message) {
         _ if was_blocked && !is_blocked => (START_BLOCKED, "False", None),

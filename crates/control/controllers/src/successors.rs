@@ -7,7 +7,7 @@
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::{SUCCESSOR_BUDGET_RETRY, SUCCESSOR_DEADLINE_SECONDS};
-use crate::ownership::{OwnerKind, add_reference, drop_references, selector};
+use crate::ownership::{OwnerKind, add_reference, drop_references, matches, selector};
 use crate::workload::Member;
 use crate::{pod, replica_set};
 use jiff::Timestamp;
@@ -16,8 +16,10 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_objects::disruption::{Budget, is_successor};
+use pontoon_objects::internal::members;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, Stored, View};
+use pontoon_types::internal::conditions::disruption;
 use std::sync::Arc;
 
 const POD: OwnerKind = OwnerKind {
@@ -99,8 +101,7 @@ fn advance(
         return Ok(Some("one of the two has ended"));
     }
     let spec = set.decode::<ReplicaSet>()?.spec.unwrap_or_default();
-    let label = |name: &str| new.object.meta.labels.get(name).map(|value| &**value);
-    if !selector(&spec.selector)?.matches(label) {
+    if !matches(&selector(&spec.selector)?, &new.object.meta) {
         return Ok(Some("the ReplicaSet does not select it"));
     }
     let why = if !new.is_available(spec.min_ready_seconds, now) {
@@ -129,14 +130,12 @@ fn succeed(
     plan.edit(new, |pod| {
         drop_references(pod, |uid| *uid == *old.meta.uid);
         add_reference(pod, &replica_set::KIND.owner(set));
-        if let Some(labels) = pod["metadata"]["labels"].as_object_mut() {
-            labels.remove(SUCCESSOR);
-        }
+        members::remove(&mut pod["metadata"]["labels"], SUCCESSOR);
     })?;
     let message = format!("Pod {} takes the place of {}", new.key.name, old.key.name);
     plan.writes.push(Intent::evict(
         old,
-        pod::disruption("EvictionByRebalance", &message, now),
+        disruption("EvictionByRebalance", &message, now),
     ));
     plan.writes.push(Intent::Unchanged(set.clone()));
     plan.tell(set, "Moved", message);

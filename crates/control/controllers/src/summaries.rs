@@ -2,12 +2,12 @@
 //! them once for each version.
 
 use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Service};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::{pool, rollout};
 use pontoon_objects::summaries::NodeSummary;
 use pontoon_objects::traffic::ports;
 use pontoon_state::{Change, DecodeError, Object, Stored, Summary, View};
+use pontoon_types::internal::conditions::Conditions as _;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
@@ -59,14 +59,14 @@ impl Summary for NodeEntrance {
             let mut addresses = status.addresses.iter().flatten();
             Some(addresses.find(|it| it.type_ == kind)?.address.clone())
         };
-        let mut conditions = status.conditions.iter().flatten();
+
         let ipv6 = NodeSummary::of(object)?.ipv6;
         let version = status.node_info.map(|it| it.kubelet_version);
         Ok(Self {
             internal: address("InternalIP"),
             external: address("ExternalIP"),
             ipv6: ipv6.map(|it| it.to_string()),
-            is_ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
+            is_ready: status.conditions.is_true("Ready"),
             has_agent: version.is_some_and(|it| it.contains("-pontoon")),
         })
     }
@@ -205,16 +205,14 @@ impl Summary for Exposure {
     fn of(object: &Object) -> Result<Self, DecodeError> {
         let service: Service = object.content()?;
         let spec = service.spec.unwrap_or_default();
-        let conditions = service
-            .status
-            .and_then(|it| it.conditions)
-            .unwrap_or_default();
-        let is_ours = |it: &Condition| [pool::CONDITION, ports::CONDITION].contains(&&*it.type_);
+        let conditions = service.status.and_then(|it| it.conditions);
+        let is_told = |kind| conditions.condition(kind).is_some();
         let annotations = service.metadata.annotations.unwrap_or_default();
         Ok(Self {
             is_load_balancer: spec.type_.as_deref() == Some("LoadBalancer"),
             is_local: spec.external_traffic_policy.as_deref() == Some("Local"),
-            was_served: annotations.contains_key(ports::GIVEN) || conditions.iter().any(is_ours),
+            was_served: annotations.contains_key(ports::GIVEN)
+                || [pool::CONDITION, ports::CONDITION].into_iter().any(is_told),
         })
     }
 }

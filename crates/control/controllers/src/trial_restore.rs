@@ -6,8 +6,8 @@ use k8s_openapi::api::core::v1::{ConfigMap, Namespace, PersistentVolumeClaim, Po
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_objects::internal::trial::{self, Hold, Trial};
-use pontoon_objects::json::{items, timestamp};
 use pontoon_state::{Change, Key, Object, View};
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use pontoon_types::internal::reports::{HELD_BACK, TRIAL_NOTICE, TRIAL_ORIGINAL};
 use serde_json::json;
 use std::sync::Arc;
@@ -88,7 +88,7 @@ fn mark(view: &View, pod: &Arc<Object>, context: &Context<'_>) -> Result<Plan, P
         let base = pod.clone();
         return Ok(Plan::of([Intent::Delete { base, options }]));
     }
-    let present = items(&value["status"]["conditions"]).find(|it| it["type"] == HELD_BACK);
+    let present = value.condition(HELD_BACK);
     let (status, reason, message) = match hold {
         Some(Hold::HostNetwork) => (
             "True",
@@ -109,10 +109,7 @@ fn mark(view: &View, pod: &Arc<Object>, context: &Context<'_>) -> Result<Plan, P
         None => return Ok(plan),
     };
     if present.is_none_or(|it| it["reason"] != reason) {
-        let condition = json!({
-            "type": HELD_BACK, "status": status, "reason": reason, "message": message,
-            "lastTransitionTime": timestamp(context.now),
-        });
+        let condition = conditions::new(HELD_BACK, status, reason, message, context.now);
         plan.set_condition(pod, condition);
     }
     Ok(plan)

@@ -26,7 +26,6 @@ pub use claims::ClaimController;
 pub use classes::{AttributesProtection, LocalClass};
 pub use ephemeral::EphemeralClaims;
 pub use phases::VolumeController;
-pub(crate) use provision::only_node;
 
 use crate::controller::{EventType, Intent, Plan, PlanError};
 use crate::summaries::May as _;

@@ -6,7 +6,7 @@ use crate::ownership::OwnerOf;
 use crate::pod::{self, Availability};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::Resource as _;
 use pontoon_state::{Key, Object, View};
 use serde::Serialize;
@@ -235,11 +235,6 @@ pub(crate) fn delete(plan: &mut Plan, owner: &Arc<Object>, pod: &Arc<Object>) {
         "SuccessfulDelete",
         format!("Deleted pod: {}", pod.key.name),
     );
-}
-
-/// A time as objects store it: in whole seconds.
-pub(crate) fn time(now: Timestamp) -> Time {
-    Time(Timestamp::from_second(now.as_second()).unwrap_or(now))
 }
 
 /// How many there are, as a status counts.

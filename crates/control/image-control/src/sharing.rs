@@ -10,12 +10,12 @@ use crate::nodes::Nodes;
 use crate::pins;
 use crate::pulled::PulledName;
 use crate::records::{change, check, stored};
-use k8s_openapi::api::core::v1::{Node, NodeCondition};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::api::core::v1::Node;
+use pontoon_api::internal::conditions::{self, Conditions as _};
 use pontoon_identity::Identity;
 use pontoon_objects::VerbError;
 use pontoon_objects::internal::image_name::normal;
-use pontoon_objects::internal::{OwnStore, readable};
+use pontoon_objects::internal::{OwnStore, find_readable};
 use pontoon_state::View;
 use pontoon_state::records::Record as _;
 use pontoon_wire::internal::node::v1 as wire;
@@ -241,23 +241,17 @@ impl Images {
     /// A node has the condition only after it was once true.
     async fn report_risk(&self, node: &str, names: &[String]) -> Result<(), VerbError> {
         let view: Arc<View> = self.store.replica.view();
-        let conditions = view
-            .of::<Node>()
-            .find("", node)
-            .and_then(|it| readable(it.content())?.status?.conditions);
-        let before = conditions
-            .into_iter()
-            .flatten()
-            .find(|it| it.type_ == AT_RISK && it.status == "True");
-        let (status, reason, message) = match names {
+        let stored: Option<Node> = find_readable(&view, "", node);
+        let before = stored.condition(AT_RISK).filter(|it| it.status == "True");
+        let (holds, reason, message) = match names {
             [] if before.is_none() => return Ok(()),
             [] => (
-                "False",
+                false,
                 "ImagesCopied",
                 "its loaded images are on another node too".to_owned(),
             ),
             _ => (
-                "True",
+                true,
                 "OnlyCopy",
                 format!(
                     "no other ready node has these loaded images: {}. Next: check that other nodes have disk space and reach its TCP port 10250",
@@ -265,18 +259,11 @@ impl Images {
                 ),
             ),
         };
-        if before.and_then(|it| it.message).as_ref() == Some(&message) {
+        if before.and_then(|it| it.message.as_ref()) == Some(&message) {
             return Ok(());
         }
-        let now = Some(Time(self.store.world.now()));
-        let condition = NodeCondition {
-            type_: AT_RISK.to_owned(),
-            status: status.to_owned(),
-            reason: Some(reason.to_owned()),
-            message: Some(message),
-            last_heartbeat_time: now.clone(),
-            last_transition_time: now,
-        };
+        let now = self.store.world.now();
+        let condition = conditions::of_node(AT_RISK, holds, reason, &message, now);
         self.nodes.set_condition(node, condition).await
     }
 }

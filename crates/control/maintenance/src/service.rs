@@ -312,11 +312,5 @@ fn changed() -> Status {
 }
 
 fn conflict(message: String) -> Status {
-    VerbError::Status {
-        code: 409,
-        reason: "Conflict".into(),
-        message,
-        causes: Vec::new(),
-    }
-    .into()
+    VerbError::with_code(409, "Conflict", message).into()
 }

@@ -7,6 +7,7 @@ use pontoon_objects::{Catalogue, Draft, Stop, Target, VerbError};
 use pontoon_state::records::{self, Record as _, Replacement};
 use pontoon_state::{Precondition, Transaction, View};
 use pontoon_types::internal::CORDONED_BY;
+use pontoon_types::internal::conditions::Conditions as _;
 use pontoon_types::internal::reports::{
     MAINTENANCE_NOTICE, UPGRADE_INCOMPLETE, UPGRADE_UNFINISHED,
 };
@@ -146,11 +147,7 @@ pub(crate) fn is_cordoned(view: &View, name: &str) -> bool {
 }
 
 pub(crate) fn is_ready(view: &View, name: &str) -> bool {
-    let conditions = node(view, name).and_then(|it| it.status?.conditions);
-    conditions
-        .iter()
-        .flatten()
-        .any(|it| it.type_ == "Ready" && it.status == "True")
+    node(view, name).is_true("Ready")
 }
 
 fn node(view: &View, name: &str) -> Option<Node> {

@@ -5,7 +5,6 @@ pub mod trust_bundle;
 
 pub use issuer::Issuer;
 
-use crate::json::time;
 use crate::rbac::inherent::node_of;
 use crate::rbac::{Access, Request};
 use crate::{Origin, Review, Stop, User};
@@ -17,6 +16,7 @@ use k8s_openapi::api::core::v1::Node;
 use pontoon_api::validation::Path;
 use pontoon_api::{Body, FieldError};
 use pontoon_state::View;
+use pontoon_types::internal::conditions::time;
 use serde_json::Value;
 
 /// The API group of the requests.

@@ -4,6 +4,7 @@ use k8s_openapi::api::core::v1::{Node, NodeStatus};
 use pontoon_api::Resource as _;
 use pontoon_state::{View, level};
 use pontoon_types::internal::compose_feature;
+use pontoon_types::internal::conditions::Conditions as _;
 
 /// The level from which on every server knows them.
 const LEVEL: u32 = level::REPLICATED_VOLUMES;
@@ -40,11 +41,10 @@ pub fn check_cluster(view: &View) -> Result<(), String> {
 }
 
 fn has_older_agent(status: &NodeStatus) -> bool {
-    let mut conditions = status.conditions.iter().flatten();
     let mut features = status.declared_features.iter().flatten();
     let info = status.node_info.as_ref();
     info.is_some_and(|it| it.kubelet_version.contains("-pontoon"))
-        && conditions.any(|it| it.type_ == "Ready" && it.status == "True")
+        && status.conditions.is_true("Ready")
         && !features.any(|it| it == compose_feature::NAME)
 }
 

@@ -7,7 +7,7 @@ mod inventory;
 mod selector;
 mod usage;
 
-use crate::json::has_label;
+use crate::labels::has_label;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apimachinery::pkg::api::resource;
 use pontoon_api::quantity::Quantity;

@@ -6,7 +6,8 @@ mod compat;
 
 pub use compat::Balance;
 
-use crate::json::has_label;
+use crate::labels::{has_label, label};
+
 use crate::summaries::PodSummary;
 use crate::write::Current;
 use crate::{Catalogue, Cause, Draft, VerbError};
@@ -97,10 +98,8 @@ impl Budget {
     }
 
     fn selects(&self, pod: &Meta) -> bool {
-        let label = |name: &str| pod.labels.get(name).map(AsRef::as_ref);
-        self.selector
-            .as_ref()
-            .is_some_and(|selector| selector.matches(label))
+        let selector = self.selector.as_ref();
+        selector.is_some_and(|it| it.matches(|name| label(pod, name)))
     }
 
     /// Counts the budget's pods.

@@ -210,7 +210,9 @@ impl VerbError {
     }
 
     /// A [`Self::Status`] without causes.
-    pub(crate) fn with_code(code: u16, reason: &str, message: String) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_code(code: u16, reason: &str, message: String) -> Self {
         Self::Status {
             code,
             reason: reason.into(),

@@ -12,6 +12,9 @@ pub mod folder {
 pub mod image_name {
     pub use crate::image_name::*;
 }
+pub mod members {
+    pub use crate::members::*;
+}
 pub mod memory {
     pub use crate::memory::*;
 }
@@ -41,8 +44,9 @@ pub use crate::admission::client_events::is_altered_event;
 pub use crate::admission::pod_security::allows_host_ports;
 pub use crate::history::runs::{latest_runs, runs_since};
 pub use crate::history::{difference::Difference, kind_name, relations::relations};
+pub use crate::labels::{has_label, label};
 pub use crate::quota::rules::Quota;
 pub use crate::target::{core_target, key_target};
-pub use crate::unreadable::readable;
+pub use crate::unreadable::{find_readable, readable};
 pub use crate::volumes::USED_BYTES;
 pub use crate::write::own::OwnStore;

@@ -1,15 +1,14 @@
 //! The members that all objects have, read and written in JSON.
 
-use crate::Target;
 use crate::error::VerbError;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use crate::{Target, members};
 use memchr::memmem::Finder;
 use pontoon_api::kind::Refusal;
 use pontoon_api::limits::OBJECT_BYTES;
 use pontoon_api::validation::{FieldError, Path};
 use pontoon_state::encoding::Encoded;
-use pontoon_state::{Key, Meta, encode};
-use pontoon_types::internal::RESERVED_KEY;
+use pontoon_state::{Key, encode};
+use pontoon_types::internal::{RESERVED_KEY, conditions};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -55,10 +54,6 @@ pub fn namespace_key(name: &str) -> Key {
     Key::new("namespaces", "", name)
 }
 
-pub(crate) fn has_label(meta: &Meta, label: &str, value: &str) -> bool {
-    meta.labels.get(label).is_some_and(|it| &**it == value)
-}
-
 /// The text of a member of `metadata`, empty when absent.
 pub fn meta_text<'a>(object: &'a Value, member: &str) -> &'a str {
     object["metadata"][member].as_str().unwrap_or("")
@@ -85,25 +80,9 @@ pub fn timestamp(now: jiff::Timestamp) -> String {
     format!("{now:.0}")
 }
 
-/// As [`timestamp`], for a typed object.
-pub(crate) fn time(now: jiff::Timestamp) -> Time {
-    Time(jiff::Timestamp::from_second(now.as_second()).unwrap_or(now))
-}
-
 /// Puts a condition in the place of the one of its type.
 pub fn set_condition(object: &mut Value, condition: Value) {
-    let conditions = &mut object["status"]["conditions"];
-    if !conditions.is_array() {
-        *conditions = json!([]);
-    }
-    let Some(list) = conditions.as_array_mut() else {
-        return;
-    };
-    let same = |found: &&mut Value| found["type"] == condition["type"];
-    match list.iter_mut().find(same) {
-        Some(found) => *found = condition,
-        None => list.push(condition),
-    }
+    conditions::replace(members::conditions_mut(object), condition);
 }
 
 /// The items of a list; none when it is absent.
@@ -143,9 +122,7 @@ pub fn bind(pod: &mut Value, node: &str, now: jiff::Timestamp) {
         "lastTransitionTime": timestamp(now),
     });
     set_condition(pod, scheduled);
-    if let Some(status) = pod["status"].as_object_mut() {
-        status.remove("nominatedNodeName");
-    }
+    members::remove(&mut pod["status"], "nominatedNodeName");
 }
 
 /// Checks that a body has the target's kind, and writes it into a body that names none.

@@ -35,7 +35,11 @@ mod image_name;
 #[doc(hidden)]
 pub mod internal;
 pub mod json;
+#[doc(hidden)]
+mod labels;
 pub mod limits;
+#[doc(hidden)]
+mod members;
 #[doc(hidden)]
 mod memory;
 #[doc(hidden)]

@@ -184,11 +184,7 @@ impl Topic {
 
     /// Sets the annotation, or removes it.
     pub fn annotate(&self, holder: &mut Value, text: Option<&str>) {
-        if let Some(text) = text {
-            holder["metadata"]["annotations"][self.annotation] = text.into();
-        } else if let Some(Value::Object(all)) = holder.pointer_mut("/metadata/annotations") {
-            all.remove(self.annotation);
-        }
+        crate::members::annotate(holder, self.annotation, text);
     }
 
     /// Puts a note where the cluster keeps notes, and takes it from the other place. `note` is its

@@ -7,9 +7,11 @@
 use crate::notes::Edit;
 use crate::{Draft, Stop, Target, VerbError};
 use k8s_openapi::api::core::v1::{Node, PodSpec};
+use pontoon_api::pod::all_containers;
 use pontoon_state::records::Record;
 use pontoon_state::{Key, View, level};
 use pontoon_types::internal::NODE_PREFETCHES;
+use pontoon_types::internal::conditions::Conditions as _;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -93,25 +95,20 @@ pub fn is_possible_on(view: &View, node: &str) -> bool {
     let status = node
         .and_then(|it| it.content().ok()?.status)
         .unwrap_or_default();
-    let mut conditions = status.conditions.iter().flatten();
+
     level::of(view) >= LEVEL
         && status
             .declared_features
             .iter()
             .flatten()
             .any(|it| it == NODE_PREFETCHES)
-        && conditions.any(|it| it.type_ == "Ready" && it.status == "True")
+        && status.conditions.is_true("Ready")
 }
 
 /// Whether a pod needs more than the programs of its node.
 #[must_use]
 pub fn has_images(spec: &PodSpec) -> bool {
-    let mut containers = spec
-        .init_containers
-        .iter()
-        .flatten()
-        .chain(&spec.containers);
-    containers.any(|it| it.image.as_deref() != Some("host"))
+    all_containers(spec).any(|it| it.image.as_deref() != Some("host"))
         || spec.volumes.iter().flatten().any(|it| it.image.is_some())
 }
 

@@ -130,6 +130,15 @@ impl Request {
         }
     }
 
+    /// A request of the controller with this name.
+    #[doc(hidden)]
+    pub fn of_controller(name: &str, origin: Origin, world: &World) -> Self {
+        let mut request = Self::new(User::controller(name), origin, world);
+        // Tools that ignore the fields of controllers know them by Kubernetes' names.
+        request.manager = "kube-controller-manager".into();
+        request
+    }
+
     /// Random numbers that come again in the same order when the write is made again.
     #[must_use]
     pub fn entropy(&self) -> &dyn Entropy {

@@ -4,7 +4,8 @@ mod compat;
 
 pub use compat::compiled;
 
-use crate::json::{has_label, meta_text};
+use crate::json::meta_text;
+use crate::labels::has_label;
 use crate::{Origin, Review, Stop, traffic};
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::{Node, Service};

@@ -7,7 +7,7 @@ use pontoon_objects::internal::{memory, prefetch};
 use pontoon_objects::json::{meta_text, timestamp};
 use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::write::Current;
-use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError, traffic};
+use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, VerbError, traffic};
 use pontoon_state::{Key, Object, ObjectRef, Transaction, View, Write};
 use pontoon_world::World;
 use serde_json::Value;
@@ -19,9 +19,7 @@ pub(crate) type Built = (Transaction, Vec<Key>);
 
 /// The request of a controller that planned in `term`.
 pub(crate) fn request(controller: &str, term: Term, world: &World) -> Request {
-    let mut request = Request::new(User::controller(controller), Origin::Controller, world);
-    // Tools that ignore the fields of controllers know them by Kubernetes' names.
-    request.manager = "kube-controller-manager".into();
+    let mut request = Request::of_controller(controller, Origin::Controller, world);
     request.fence = Some(term);
     request
 }

@@ -244,16 +244,8 @@ impl Cluster {
         let (Some(key), Some(uid)) = (pod_key(pod), pod.metadata.uid.as_deref()) else {
             return Wake::NONE;
         };
-        let phase = pod
-            .status
-            .as_ref()
-            .and_then(|status| status.phase.as_deref());
-        let node = pod
-            .spec
-            .as_ref()
-            .and_then(|spec| spec.node_name.as_deref())
-            .filter(|node| !node.is_empty());
-        if matches!(phase, Some("Succeeded" | "Failed")) {
+        let node = pontoon_types::pod::node(pod);
+        if pontoon_types::pod::is_terminal(pod) {
             return self.remove_pod(&key);
         }
         let Some(node) = node else {

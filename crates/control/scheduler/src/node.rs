@@ -5,6 +5,7 @@ use crate::selector::Labels;
 use crate::shape::{Effect, Taint};
 use crate::wake::Wake;
 use k8s_openapi::api::core::v1::Node;
+use pontoon_types::internal::conditions::Conditions as _;
 use pontoon_types::node_features::Features;
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
@@ -63,18 +64,11 @@ impl Description {
                 taints.push(Taint::implied(key));
             }
         };
-        let conditions = status.conditions.unwrap_or_default();
-        if !conditions
-            .iter()
-            .any(|condition| condition.type_ == "Ready")
-        {
+        if status.conditions.condition("Ready").is_none() {
             imply(IMPLIED[0].2);
         }
         for (kind, state, key) in IMPLIED {
-            if conditions
-                .iter()
-                .any(|condition| condition.type_ == kind && condition.status == state)
-            {
+            if status.conditions.has_status(kind, state) {
                 imply(key);
             }
         }

@@ -77,10 +77,7 @@ pub fn is_pending(pod: &Pod) -> bool {
     let Some(spec) = &pod.spec else {
         return false;
     };
-    let phase = pod
-        .status
-        .as_ref()
-        .and_then(|status| status.phase.as_deref());
+
     let ours = spec
         .scheduler_name
         .as_deref()
@@ -92,5 +89,5 @@ pub fn is_pending(pod: &Pod) -> bool {
     ours && !gated
         && spec.node_name.as_deref().is_none_or(str::is_empty)
         && pod.metadata.deletion_timestamp.is_none()
-        && !matches!(phase, Some("Succeeded" | "Failed"))
+        && !pontoon_types::pod::is_terminal(pod)
 }

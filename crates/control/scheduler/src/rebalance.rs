@@ -16,6 +16,7 @@ use crate::place::among;
 use crate::requests::{Amounts, PODS, Requests};
 use crate::slots::Slot;
 use k8s_openapi::api::core::v1::{Node, Pod};
+use pontoon_types::internal::conditions::Conditions as _;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
@@ -72,16 +73,7 @@ pub fn moves(mut cluster: Cluster, nodes: &[Node], pods: &[Pod], movable: &[Pod]
 }
 
 fn is_well(node: &Node) -> bool {
-    let conditions = node
-        .status
-        .iter()
-        .flat_map(|status| status.conditions.iter().flatten());
-    let holds = |kind| {
-        conditions
-            .clone()
-            .any(|one| one.type_ == kind && one.status == "True")
-    };
-    holds("Ready") && !holds("Suspected")
+    node.is_true("Ready") && !node.is_true("Suspected")
 }
 
 fn controller(pod: &Pod) -> Option<&str> {

@@ -6,6 +6,7 @@
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use pontoon_types::pod;
+use pontoon_types::pod::{all_containers, all_containers_mut};
 use pontoon_types::quantity::Quantity as Exact;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -116,12 +117,7 @@ fn held<'a>(spec: &'a PodSpec, status: Option<&PodStatus>) -> Cow<'a, PodSpec> {
         let Some(actual) = &said.resources else {
             continue;
         };
-        let mut all = spec
-            .init_containers
-            .iter()
-            .flatten()
-            .chain(&spec.containers);
-        let asked = all
+        let asked = all_containers(spec)
             .find(|one| one.name == said.name)
             .and_then(|one| one.resources.as_ref()?.requests.as_ref());
         let known = [actual.requests.as_ref(), said.allocated_resources.as_ref()];
@@ -136,12 +132,7 @@ fn held<'a>(spec: &'a PodSpec, status: Option<&PodStatus>) -> Cow<'a, PodSpec> {
             .collect();
         // Of several with one name, the last stays.
         amounts.sort_by_key(|(name, quantity)| amount(name, quantity));
-        let PodSpec {
-            init_containers,
-            containers,
-            ..
-        } = held.to_mut();
-        let mut all = init_containers.iter_mut().flatten().chain(containers);
+        let mut all = all_containers_mut(held.to_mut());
         if let Some(container) = all.find(|one| one.name == said.name) {
             let requests = &mut container.resources.get_or_insert_default().requests;
             requests.insert(BTreeMap::new()).extend(amounts);

@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use pontoon_types::selector::{Operator, Requirement};
 use std::collections::BTreeMap;
 
 /// Labels as objects carry them.
@@ -10,75 +11,38 @@ pub type Labels = BTreeMap<String, String>;
 /// The one field that `matchFields` knows.
 const NAME_FIELD: &str = "metadata.name";
 
-/// One condition on a label.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Requirement {
-    key: String,
-    test: Test,
+/// An operator or value that cannot be read matches nothing, as in Kubernetes.
+fn compile(key: &str, operator: &str, values: Option<&Vec<String>>) -> Requirement {
+    const NEVER: Operator = Operator::In(Vec::new());
+    let values = values.cloned().unwrap_or_default();
+    let number = || match values.as_slice() {
+        [one] => one.parse::<i64>().ok(),
+        _ => None,
+    };
+    let operator = match operator {
+        "In" => Operator::In(values),
+        "NotIn" => Operator::NotIn(values),
+        "Exists" => Operator::Exists,
+        "DoesNotExist" => Operator::DoesNotExist,
+        "Gt" => number().map_or(NEVER, Operator::GreaterThan),
+        "Lt" => number().map_or(NEVER, Operator::LessThan),
+        _ => NEVER,
+    };
+    let key = key.to_owned();
+    Requirement { key, operator }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-enum Test {
-    In(Vec<String>),
-    NotIn(Vec<String>),
-    Exists,
-    DoesNotExist,
-    Above(i64),
-    Below(i64),
-    /// An operator or value that cannot be read: matches nothing, as in Kubernetes.
-    Never,
+/// `key` has another value than `value`, or none.
+pub fn differs(key: &str, value: &str) -> Requirement {
+    Requirement {
+        key: key.to_owned(),
+        operator: Operator::NotIn(vec![value.to_owned()]),
+    }
 }
 
-impl Requirement {
-    /// `key` has exactly `value`.
-    pub fn equals(key: &str, value: &str) -> Self {
-        Self {
-            key: key.to_owned(),
-            test: Test::In(vec![value.to_owned()]),
-        }
-    }
-
-    /// `key` has another value than `value`, or none.
-    pub fn differs(key: &str, value: &str) -> Self {
-        Self {
-            key: key.to_owned(),
-            test: Test::NotIn(vec![value.to_owned()]),
-        }
-    }
-
-    fn new(key: &str, operator: &str, values: Option<&Vec<String>>) -> Self {
-        let values = values.cloned().unwrap_or_default();
-        let number = || match values.as_slice() {
-            [one] => one.parse::<i64>().ok(),
-            _ => None,
-        };
-        let test = match operator {
-            "In" => Test::In(values),
-            "NotIn" => Test::NotIn(values),
-            "Exists" => Test::Exists,
-            "DoesNotExist" => Test::DoesNotExist,
-            "Gt" => number().map_or(Test::Never, Test::Above),
-            "Lt" => number().map_or(Test::Never, Test::Below),
-            _ => Test::Never,
-        };
-        Self {
-            key: key.to_owned(),
-            test,
-        }
-    }
-
-    fn matches(&self, value: Option<&str>) -> bool {
-        let number = || value.and_then(|value| value.parse::<i64>().ok());
-        match &self.test {
-            Test::In(values) => value.is_some_and(|value| values.iter().any(|one| one == value)),
-            Test::NotIn(values) => value.is_none_or(|value| values.iter().all(|one| one != value)),
-            Test::Exists => value.is_some(),
-            Test::DoesNotExist => value.is_none(),
-            Test::Above(bound) => number().is_some_and(|number| number > *bound),
-            Test::Below(bound) => number().is_some_and(|number| number < *bound),
-            Test::Never => false,
-        }
-    }
+fn all_hold(requirements: &[Requirement], labels: &Labels) -> bool {
+    let mut all = requirements.iter();
+    all.all(|one| one.matches(labels.get(&one.key).map(String::as_str)))
 }
 
 /// A label selector: every requirement holds.
@@ -94,11 +58,7 @@ impl Selector {
             requirements.push(Requirement::equals(key, value));
         }
         for one in selector.match_expressions.iter().flatten() {
-            requirements.push(Requirement::new(
-                &one.key,
-                &one.operator,
-                one.values.as_ref(),
-            ));
+            requirements.push(compile(&one.key, &one.operator, one.values.as_ref()));
         }
         Some(Self(requirements))
     }
@@ -125,9 +85,7 @@ impl Selector {
 
     /// Whether all requirements hold for `labels`.
     pub fn matches(&self, labels: &Labels) -> bool {
-        self.0
-            .iter()
-            .all(|one| one.matches(labels.get(&one.key).map(String::as_str)))
+        all_hold(&self.0, labels)
     }
 }
 
@@ -141,21 +99,21 @@ pub struct NodeTerm {
 impl NodeTerm {
     /// Compiles a term.
     pub fn new(term: &NodeSelectorTerm) -> Self {
-        let compile = |list: &Option<Vec<NodeSelectorRequirement>>| {
+        let compile_all = |list: &Option<Vec<NodeSelectorRequirement>>| {
             let list = list.iter().flatten();
-            list.map(|one| Requirement::new(&one.key, &one.operator, one.values.as_ref()))
+            list.map(|one| compile(&one.key, &one.operator, one.values.as_ref()))
                 .collect()
         };
         Self {
-            labels: compile(&term.match_expressions),
-            fields: compile(&term.match_fields),
+            labels: compile_all(&term.match_expressions),
+            fields: compile_all(&term.match_fields),
         }
     }
 
     /// The one node that the term allows by name, if it names one.
     pub fn only_node(&self) -> Option<&str> {
-        self.fields.iter().find_map(|field| match &field.test {
-            Test::In(names) if field.key == NAME_FIELD && names.len() == 1 => {
+        self.fields.iter().find_map(|field| match &field.operator {
+            Operator::In(names) if field.key == NAME_FIELD && names.len() == 1 => {
                 Some(names[0].as_str())
             }
             _ => None,
@@ -168,9 +126,7 @@ impl NodeTerm {
         if self.labels.is_empty() && self.fields.is_empty() {
             return false;
         }
-        self.labels
-            .iter()
-            .all(|one| one.matches(labels.get(&one.key).map(String::as_str)))
+        all_hold(&self.labels, labels)
             && self
                 .fields
                 .iter()

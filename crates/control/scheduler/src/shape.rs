@@ -4,7 +4,7 @@
 //! once per template and counted, not copied, per pod.
 
 use crate::requests::{Amounts, Requests};
-use crate::selector::{NodeTerm, Requirement, Selector};
+use crate::selector::{NodeTerm, Selector, differs};
 use crate::volumes::Needs;
 use k8s_openapi::api::core::v1::{
     Affinity, Container, NodeAffinity, Pod, PodAffinityTerm, PodSpec, Taint as ApiTaint,
@@ -13,7 +13,8 @@ use k8s_openapi::api::core::v1::{
 use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use pontoon_types::node_features::Features;
-use pontoon_types::pod::is_sidecar;
+use pontoon_types::pod::{all_containers, lasting_containers};
+use pontoon_types::selector::Requirement;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -338,11 +339,7 @@ fn constraint(
             .map(NodeTerm::new)
             .collect()
     });
-    let mut containers = spec
-        .init_containers
-        .iter()
-        .flatten()
-        .chain(&spec.containers);
+    let mut containers = all_containers(spec);
     let constraint = NodeConstraint {
         selector,
         terms,
@@ -370,14 +367,8 @@ fn preferred(affinity: Option<&NodeAffinity>) -> Vec<(i64, NodeTerm)> {
 }
 
 fn host_ports(spec: &PodSpec) -> Vec<HostPort> {
-    let sidecars = spec
-        .init_containers
-        .iter()
-        .flatten()
-        .filter(|one| is_sidecar(one));
-    let containers = spec.containers.iter().chain(sidecars);
     let ports = |container: &Container| container.ports.clone().unwrap_or_default();
-    let mut found: Vec<_> = containers
+    let mut found: Vec<_> = lasting_containers(spec)
         .flat_map(ports)
         .filter_map(|port| {
             let number = port.host_port.filter(|number| *number > 0)?;
@@ -467,7 +458,7 @@ fn pod_term(term: &PodAffinityTerm, namespace: &str, labels: &BTreeMap<String, S
     let mut selector = Selector::new(term.label_selector.as_ref());
     for (keys, operator, requirement) in [
         (&term.match_label_keys, "In", Requirement::equals as Asks),
-        (&term.mismatch_label_keys, "NotIn", Requirement::differs),
+        (&term.mismatch_label_keys, "NotIn", differs),
     ] {
         let keys = unmerged(keys.as_deref(), term.label_selector.as_ref(), operator);
         narrow(&mut selector, keys, labels, requirement);

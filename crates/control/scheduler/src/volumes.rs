@@ -2,7 +2,7 @@
 //! gives the result to [`Queue::set_pod_with`](crate::Queue::set_pod_with).
 
 use crate::selector::NodeTerm;
-use k8s_openapi::api::core::v1::NodeSelectorTerm;
+use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm, TopologySelectorTerm};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -48,6 +48,26 @@ impl Reach {
     }
 }
 
+impl Offer {
+    /// One that takes no free volume.
+    #[doc(hidden)]
+    pub const fn at(reach: Reach) -> Self {
+        let free_volume = None;
+        Self { free_volume, reach }
+    }
+}
+
+impl Need {
+    /// The nodes that match one of these terms. `refusal` is what the others are told.
+    #[doc(hidden)]
+    pub fn of(terms: &[NodeSelectorTerm], refusal: &str) -> Self {
+        Self {
+            offers: vec![Offer::at(Reach::of(terms))],
+            refusal: refusal.to_owned(),
+        }
+    }
+}
+
 impl Needs {
     /// The offer that each claim takes on a node.
     ///
@@ -67,5 +87,35 @@ impl Needs {
             taken.push(offer.ok_or(need.refusal.as_str())?);
         }
         Ok(taken)
+    }
+}
+
+/// The requirement that a key has one of these values.
+#[doc(hidden)]
+pub fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
+    NodeSelectorRequirement {
+        key: key.to_owned(),
+        operator: "In".to_owned(),
+        values: Some(values),
+    }
+}
+
+/// The term that only this node matches.
+#[doc(hidden)]
+pub fn only_node(node: &str) -> NodeSelectorTerm {
+    NodeSelectorTerm {
+        match_expressions: None,
+        match_fields: Some(vec![among("metadata.name", vec![node.to_owned()])]),
+    }
+}
+
+/// The nodes of one of a class's `allowedTopologies` that also meet the `further` requirements.
+#[doc(hidden)]
+pub fn within(term: TopologySelectorTerm, further: &[NodeSelectorRequirement]) -> NodeSelectorTerm {
+    let labels = term.match_label_expressions.into_iter().flatten();
+    let labels = labels.map(|label| among(&label.key, label.values));
+    NodeSelectorTerm {
+        match_expressions: Some(labels.chain(further.iter().cloned()).collect()),
+        match_fields: None,
     }
 }

@@ -1,17 +1,11 @@
 //! How a successor passes admission before its controller creates it.
 
-use pontoon_objects::{Origin, Request, User, VerbError, respond};
+use pontoon_objects::{Origin, Request, VerbError, respond};
 use pontoon_world::World;
 
 /// Pods pass admission as those of ReplicaSets do.
 pub fn controller_request(world: &World) -> Request {
-    let mut request = Request::new(
-        User::controller("replicaset-controller"),
-        Origin::Controller,
-        world,
-    );
-    request.manager = "kube-controller-manager".into();
-    request
+    Request::of_controller("replicaset-controller", Origin::Controller, world)
 }
 
 /// Whether the store has failed, and nothing has refused the write.

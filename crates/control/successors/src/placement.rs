@@ -1,15 +1,14 @@
 //! What the scheduler needs in order to say where else a pod could run. It is pure.
 
 use k8s_openapi::api::core::v1::{
-    Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod,
-    PodTemplateSpec,
+    Node, PersistentVolume, PersistentVolumeClaim, Pod, PodTemplateSpec,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
-use pontoon_api::Resource;
+use pontoon_api::{Resource, volume};
 use pontoon_objects::Catalogue;
-use pontoon_objects::internal::readable;
-use pontoon_scheduler::Cluster;
-use pontoon_scheduler::volumes::{Need, Offer, Reach};
+use pontoon_objects::internal::{find_readable, readable};
+use pontoon_scheduler::volumes::{Need, Needs, only_node};
+use pontoon_scheduler::{Cluster, Decision, Queue, schedule};
 use pontoon_state::{Key, Object, Stored, View};
 use serde_json::Value;
 
@@ -61,45 +60,16 @@ pub fn is_pinned(view: &View, pod: Stored<'_, Pod>) -> bool {
         .is_some_and(|owner| owner["spec"]["template"]["spec"]["nodeName"].is_string())
 }
 
-/// The requirement that a key has one of these values.
-pub fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
-    NodeSelectorRequirement {
-        key: key.to_owned(),
-        operator: "In".to_owned(),
-        values: Some(values),
-    }
-}
-
-/// The term that only this node matches.
-pub fn only(node: &str) -> NodeSelectorTerm {
-    NodeSelectorTerm {
-        match_expressions: None,
-        match_fields: Some(vec![among("metadata.name", vec![node.to_owned()])]),
-    }
-}
-
-/// The nodes that match one of these terms. `refusal` is what the others are told.
-pub fn need(terms: &[NodeSelectorTerm], refusal: &str) -> Need {
-    let offer = Offer {
-        free_volume: None,
-        reach: Reach::of(terms),
-    };
-    Need {
-        offers: vec![offer],
-        refusal: refusal.to_owned(),
-    }
-}
-
 /// Only this node.
 pub fn is_node(node: &str) -> Need {
-    need(&[only(node)], "node(s) are not the destination")
+    Need::of(&[only_node(node)], "node(s) are not the destination")
 }
 
 /// The nodes that pass a test.
 pub fn nodes_that(view: &View, fits: impl Fn(&Object) -> bool, refusal: &str) -> Need {
     let nodes = view.list(Node::RESOURCE, None).filter(|node| fits(node));
-    let terms: Vec<_> = nodes.map(|node| only(&node.key.name)).collect();
-    need(&terms, refusal)
+    let terms: Vec<_> = nodes.map(|node| only_node(&node.key.name)).collect();
+    Need::of(&terms, refusal)
 }
 
 /// What the scheduler knows. This reads all pods.
@@ -119,9 +89,26 @@ pub fn cluster(view: &View) -> Cluster {
 
 /// What the volume of a PVC asks of a node.
 pub fn need_of_claim(view: &View, namespace: &str, name: &str) -> Option<Need> {
-    let claim = view.of::<PersistentVolumeClaim>().find(namespace, name)?;
-    let bound = readable(claim.content())?.spec?.volume_name?;
-    let volume = readable(view.of::<PersistentVolume>().find("", &bound)?.content())?;
+    let claim: PersistentVolumeClaim = find_readable(view, namespace, name)?;
+    let volume: PersistentVolume = find_readable(view, "", &claim.spec?.volume_name?)?;
     let terms = volume.spec?.node_affinity?.required?.node_selector_terms;
-    Some(need(&terms, &format!("node(s) do not reach PVC {name}")))
+    Some(Need::of(
+        &terms,
+        &format!("node(s) do not reach PVC {name}"),
+    ))
+}
+
+/// What the volumes that outlive a pod ask of a node.
+pub(crate) fn needs_of_claims(view: &View, pod: &Pod) -> Vec<Need> {
+    let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
+    let lasting = volume::claims_of(pod).filter(|(source, _)| source.ephemeral.is_none());
+    let needs = lasting.filter_map(|(_, claim)| need_of_claim(view, namespace, &claim));
+    needs.collect()
+}
+
+/// Counts the pod on a node that has what it needs, if one takes it.
+pub fn try_place(cluster: &mut Cluster, pod: &Pod, needs: Vec<Need>) -> Option<Decision> {
+    let mut queue = Queue::new();
+    queue.set_pod_with(pod, Needs(needs));
+    schedule(cluster, &queue.take(1)).pop()
 }

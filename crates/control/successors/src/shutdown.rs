@@ -7,7 +7,7 @@
 mod tests;
 
 use crate::placement;
-use crate::placement::{controller, need_of_claim, nodes_that};
+use crate::placement::{controller, needs_of_claims, nodes_that, try_place};
 use crate::pods::{is_active, is_ready, is_starting, replacement, serving};
 use crate::prefetch::{Departure, lacks_images};
 use crate::spares::manifest;
@@ -15,12 +15,10 @@ use k8s_openapi::api::admissionregistration::v1::{
     MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
 };
 use k8s_openapi::api::core::v1::{Node, Pod, Service};
-use pontoon_api::volume;
-use pontoon_objects::internal::OwnStore;
 use pontoon_objects::internal::readable;
+use pontoon_objects::internal::{OwnStore, find_readable, has_label};
 use pontoon_objects::{Start, VerbError};
-use pontoon_scheduler::volumes::Needs;
-use pontoon_scheduler::{Cluster, Decision, Queue, schedule};
+use pontoon_scheduler::{Cluster, Decision};
 use pontoon_state::{Stored, View};
 use pontoon_wire::internal::node::v1::SpareProgress;
 use std::collections::BTreeSet;
@@ -63,11 +61,7 @@ pub fn spares(view: &View, node: &str) -> SpareProgress {
         return progress;
     }
     let mut owners = BTreeSet::new();
-    let serving = view
-        .of::<Pod>()
-        .on_node(node)
-        .filter(is_active)
-        .filter(is_ready);
+    let serving = serving(view, node).into_iter();
     let one_each = serving.filter(|pod| owners.insert(pod.controller().map(|it| it.uid.clone())));
     for set in one_each.filter_map(|pod| Set::of(view, pod)) {
         progress.missing |= set.elsewhere.len() < set.replicas;
@@ -115,15 +109,13 @@ fn place_elsewhere(view: &View, cluster: &mut Cluster, pod: &Pod, node: &str) ->
     let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
     let name = pod.metadata.name.as_deref().unwrap_or_default();
     cluster.remove_pod(&format!("{namespace}/{name}"));
-    let lasting = volume::claims_of(pod).filter(|(source, _)| source.ephemeral.is_none());
-    let needs = lasting.filter_map(|(_, claim)| need_of_claim(view, namespace, &claim));
-    let others = nodes_that(view, |it| &*it.key.name != node, "node(s) shut down");
-    let mut queue = Queue::new();
-    queue.set_pod_with(pod, Needs(needs.chain([others]).collect()));
-    matches!(
-        schedule(cluster, &queue.take(1)).pop(),
-        Some(Decision::Bind { .. })
-    )
+    let mut needs = needs_of_claims(view, pod);
+    needs.push(nodes_that(
+        view,
+        |it| &*it.key.name != node,
+        "node(s) shut down",
+    ));
+    matches!(try_place(cluster, pod, needs), Some(Decision::Bind { .. }))
 }
 
 fn webhook_services(view: &View) -> Vec<Service> {
@@ -140,21 +132,14 @@ fn webhook_services(view: &View) -> Vec<Service> {
         .chain(validating.map(|it| it.client_config));
     let services = clients.filter_map(|client| {
         let named = client.service?;
-        readable(
-            view.of::<Service>()
-                .find(&named.namespace, &named.name)?
-                .content(),
-        )
+        find_readable(view, &named.namespace, &named.name)
     });
     services.collect()
 }
 
 fn selects(service: &Service, pod: Stored<'_, Pod>) -> bool {
     let selector = service.spec.as_ref().and_then(|it| it.selector.as_ref());
-    let label = |name: &str| pod.meta().labels.get(name).map(|value| &**value);
+    let is_on_pod = |(name, value): (&String, &String)| has_label(pod.meta(), name, value);
     service.metadata.namespace.as_deref() == Some(&*pod.key().namespace)
-        && selector.is_some_and(|all| {
-            all.iter()
-                .all(|(name, value)| label(name) == Some(value.as_str()))
-        })
+        && selector.is_some_and(|all| all.iter().all(is_on_pod))
 }

@@ -22,11 +22,11 @@ pub use driver::run_moves;
 
 use crate::limits::MOVE_POLL;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
+use pontoon_api::Revision;
 use pontoon_api::volume;
-use pontoon_api::{Resource, Revision};
-use pontoon_objects::internal::OwnStore;
 use pontoon_objects::internal::readable;
 use pontoon_objects::internal::replication;
+use pontoon_objects::internal::{OwnStore, find_readable};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::{Draft, Start, Stop, VerbError};
 use pontoon_state::records::Record;
@@ -128,13 +128,8 @@ fn volume_key(name: &str) -> Key {
 }
 
 fn is_replicated(view: &View, part: &Part) -> bool {
-    find::<PersistentVolume>(view, "", &part.source)
+    find_readable::<PersistentVolume>(view, "", &part.source)
         .is_some_and(|it| replication::requested(&it).is_some())
-}
-
-/// `None` also for an object that cannot be read.
-fn find<K: Resource>(view: &View, namespace: &str, name: &str) -> Option<K> {
-    readable(view.of::<K>().find(namespace, name)?.content())
 }
 
 /// The pods of a namespace that have one of these claims. Only they are decoded.

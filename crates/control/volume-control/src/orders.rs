@@ -2,19 +2,15 @@
 
 use k8s_openapi::api::core::v1::PersistentVolume;
 use pontoon_api::volume::{self, local};
-use pontoon_objects::internal::readable;
 use pontoon_objects::internal::replication::ReplicatedVolume;
+use pontoon_objects::internal::{has_label, readable};
 use pontoon_objects::volumes::{has_parameter, owner};
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::internal::node::v1::{VolumeOrder, volume_order::Wish};
 
 /// Whether a PersistentVolume is a local one of this node.
 pub fn is_on(volume: &Object, node: &str) -> bool {
-    volume
-        .meta
-        .labels
-        .get(local::NODE)
-        .is_some_and(|name| &**name == node)
+    has_label(&volume.meta, local::NODE, node)
 }
 
 /// The order for one volume of a node, and that volume.

@@ -28,15 +28,13 @@ pub use notes::take_replica_note;
 pub use reboot::prepare_replicas;
 pub use task::run_replicas;
 
-use pontoon_objects::{Origin, Request, User};
+use pontoon_objects::{Origin, Request};
 use pontoon_world::World;
 use std::time::Duration;
 
 /// It asks no webhook, because that may have run on the lost node.
 fn request(world: &World) -> Request {
-    let mut request = Request::new(User::controller("volume-replicator"), Origin::Server, world);
-    request.manager = "kube-controller-manager".into();
-    request
+    Request::of_controller("volume-replicator", Origin::Server, world)
 }
 
 /// A beginning in the future means that a clock was set, and ends the wait.

@@ -9,6 +9,7 @@ use crate::certificates::kept_until;
 use crate::{Registrar, RegistrarError, is_of_join};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Node;
+use pontoon_api::internal::conditions::Conditions as _;
 use pontoon_identity::authority::generations::{Announcement, Stage};
 use pontoon_identity::{CertificateSummary, Target, pem};
 use pontoon_objects::VerbError;
@@ -129,7 +130,7 @@ pub(super) fn awaited<'a>(view: &'a View, rotation: &'a Rotation) -> impl Iterat
         let followed = Crossing::of(view, &node.key().name, rotation).followed;
         // One that was left behind cannot hear the last announcement.
         let is_out = followed.is_empty() && rotation.stage == Stage::Retiring;
-        let is_expected = |node: Node| is_ready(&node) && is_entitled(view, &node, rotation);
+        let is_expected = |node: Node| node.is_true("Ready") && is_entitled(view, &node, rotation);
         followed != digest && !is_out && read(*node).is_some_and(is_expected)
     });
     late.map(|node| &*node.key().name)
@@ -154,7 +155,7 @@ pub(super) fn survey(view: &View, last: Option<&Rotation>, status: &mut wire::Au
         if addresses.any(|it| of_removed.contains(&it)) && !is_revoked(view, name) {
             status.nodes_of_removed_servers.push(name.to_owned());
         }
-        if !is_ready(&node) {
+        if !node.is_true("Ready") {
             status.nodes_down.push(name.to_owned());
         }
         if last.is_some_and(|last| {
@@ -192,9 +193,4 @@ fn existed(node: &Node, at: &str) -> bool {
 fn is_revoked(view: &View, node: &str) -> bool {
     let found = Revocation::find(view, &Target::Node(node.to_owned()).to_string());
     found.is_some_and(|(revocation, _)| !is_of_join(&revocation))
-}
-
-fn is_ready(node: &Node) -> bool {
-    let mut conditions = node.status.iter().flat_map(|it| &it.conditions).flatten();
-    conditions.any(|it| it.type_ == "Ready" && it.status == "True")
 }

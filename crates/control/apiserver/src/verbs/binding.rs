@@ -1,11 +1,12 @@
 //! The pod subresources that are verbs of their own: binding to a node, and eviction.
 
-use super::{Deleted, Verbs, meta_text, timestamp};
+use super::{Deleted, Verbs, meta_text};
 use crate::error::VerbError;
 use crate::request::{Caller, DeleteOptions, Target, Verb, WriteOptions};
 use pontoon_objects::json::{bind, items};
 use pontoon_objects::write::Current;
 use pontoon_objects::{Operation, Start, disruption};
+use pontoon_types::internal::conditions;
 use serde_json::{Value, json};
 
 impl Verbs {
@@ -70,11 +71,8 @@ impl Verbs {
             .is_some_and(|dry| !dry.is_empty());
         let mut pod = target.clone();
         pod.subresource.clear();
-        let condition = json!({
-            "type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI",
-            "message": "Eviction API: evicting", "lastProbeTime": null,
-            "lastTransitionTime": timestamp(self.world.now()),
-        });
+        let message = "Eviction API: evicting";
+        let condition = conditions::disruption("EvictionByEvictionAPI", message, self.world.now());
         self.delete_unchecked(caller, &pod, &options, |draft, current| {
             draft.admit(Operation::Create, target, &mut eviction.clone())?;
             disruption::guard(draft, current)?;

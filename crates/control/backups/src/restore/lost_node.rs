@@ -11,6 +11,7 @@ use crate::records::{self, ONLY, Series, Setting};
 use crate::{Error, Server, catalog, claims};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::Resource as _;
+use pontoon_api::internal::conditions::Conditions as _;
 use pontoon_objects::Request;
 use pontoon_objects::json::namespace_key;
 use pontoon_state::records::{Record as _, Revocation};
@@ -23,16 +24,9 @@ struct Unreachable(bool);
 
 impl Summary for Unreachable {
     fn of(object: &Object) -> Result<Self, DecodeError> {
-        let conditions = object
-            .content::<Node>()?
-            .status
-            .and_then(|it| it.conditions);
-        Ok(Self(conditions.iter().flatten().any(|it| {
-            matches!(
-                (&*it.type_, &*it.status),
-                ("Ready", "Unknown") | ("Suspected", "True")
-            )
-        })))
+        let node: Node = object.content()?;
+        let is_unknown = node.has_status("Ready", "Unknown");
+        Ok(Self(is_unknown || node.is_true("Suspected")))
     }
 }
 

@@ -9,6 +9,7 @@ use k8s_openapi::api::rbac::v1::RoleBinding;
 use pontoon_api::claim::{self, address_claim, port_claim};
 use pontoon_api::{Resource as _, volume};
 use pontoon_objects::Catalogue;
+use pontoon_objects::internal::members::remove_at;
 use pontoon_objects::traffic::ports;
 use pontoon_state::{Key, Object, View};
 use serde::Deserialize as _;
@@ -44,7 +45,7 @@ pub(super) fn renew(
 ) -> Vec<String> {
     let mut notes = Vec::new();
     let given = ["uid", "resourceVersion", "generation", "creationTimestamp"];
-    remove(object, "/metadata", &given);
+    remove_at(object, "/metadata", &given);
     cancel_deletion(object);
     renew_status(resource, object, destination);
     let is_renamed = destination.from != destination.to;
@@ -56,32 +57,32 @@ pub(super) fn renew(
     object["metadata"][member] = destination.to.into();
     match resource {
         Namespace::RESOURCE => {
-            remove(object, "/metadata/labels", &["kubernetes.io/metadata.name"]);
+            remove_at(object, "/metadata/labels", &["kubernetes.io/metadata.name"]);
             if is_renamed {
-                remove(object, "/metadata/labels", &[ports::LABEL]);
-                remove(object, "/metadata/annotations", &[HOSTS]);
+                remove_at(object, "/metadata/labels", &[ports::LABEL]);
+                remove_at(object, "/metadata/annotations", &[HOSTS]);
             } else if let Some(hosts) = object["metadata"]["annotations"][HOSTS].as_str() {
                 notes.push(format!("It may use these host names again: {hosts}."));
             }
         }
-        Pod::RESOURCE => remove(object, "/spec", &["nodeName", "ephemeralContainers"]),
+        Pod::RESOURCE => remove_at(object, "/spec", &["nodeName", "ephemeralContainers"]),
         Service::RESOURCE => notes = free_addresses(object, destination),
         PersistentVolumeClaim::RESOURCE => {
             let bound = "pv.kubernetes.io/bound-by-controller";
             let annotations = [BIND_COMPLETED, bound, volume::SELECTED_NODE];
-            remove(object, "/metadata/annotations", &annotations);
+            remove_at(object, "/metadata/annotations", &annotations);
         }
         Job::RESOURCE if object["spec"]["manualSelector"] != true => {
             let labels = ["controller-uid", "batch.kubernetes.io/controller-uid"];
-            remove(object, "/spec", &["selector"]);
-            remove(object, "/metadata/labels", &labels);
-            remove(object, "/spec/template/metadata/labels", &labels);
+            remove_at(object, "/spec", &["selector"]);
+            remove_at(object, "/metadata/labels", &labels);
+            remove_at(object, "/spec/template/metadata/labels", &labels);
             notes.push("It begins again.".into());
         }
         Secret::RESOURCE if object["type"] == "kubernetes.io/service-account-token" => {
-            remove(object, "", &["data"]);
+            remove_at(object, "", &["data"]);
             let uid = "kubernetes.io/service-account.uid";
-            remove(object, "/metadata/annotations", &[uid]);
+            remove_at(object, "/metadata/annotations", &[uid]);
             notes.push("It gets a new token.".into());
         }
         RoleBinding::RESOURCE => {
@@ -105,7 +106,7 @@ pub(crate) fn cancel_deletion(object: &mut Value) {
     if object["metadata"]["deletionTimestamp"].is_null() {
         return;
     }
-    remove(
+    remove_at(
         object,
         "/metadata",
         &["deletionTimestamp", "deletionGracePeriodSeconds"],
@@ -124,34 +125,24 @@ fn renew_status(resource: &str, object: &mut Value, destination: &Destination<'_
         .is_some()
         && !resource.ends_with(".gateway.networking.k8s.io");
     if !is_of_operator {
-        remove(object, "", &["status"]);
+        remove_at(object, "", &["status"]);
     }
     if let Some(mut earlier) = earlier {
         if !destination.permits_ports {
-            remove(&mut earlier, "", &["status"]);
+            remove_at(&mut earlier, "", &["status"]);
         }
         ports::recall(object, &earlier);
     }
 }
 
 pub(super) fn is_allowed(namespace: &Object, label: &str) -> bool {
-    namespace
-        .meta
-        .labels
-        .get(label)
-        .is_some_and(|it| &**it == "allowed")
+    pontoon_objects::internal::has_label(&namespace.meta, label, "allowed")
 }
 
 pub(super) fn has_lost_privileges(then: &Object, now: &Object) -> bool {
     PRIVILEGES
         .into_iter()
         .any(|it| is_allowed(then, it) && !is_allowed(now, it))
-}
-
-fn remove(object: &mut Value, pointer: &str, members: &[&str]) {
-    if let Some(Value::Object(map)) = object.pointer_mut(pointer) {
-        map.retain(|name, _| !members.contains(&name.as_str()));
-    }
 }
 
 /// A service keeps its address and node ports if they are free. A copy leaves them to the original.
@@ -167,7 +158,7 @@ fn free_addresses(service: &mut Value, destination: &Destination<'_>) -> Vec<Str
         if address.to_bits().wrapping_sub(first) >= count
             || !is_free(address_claim(&address.to_string()))
         {
-            remove(service, "/spec", &["clusterIP", "clusterIPs"]);
+            remove_at(service, "/spec", &["clusterIP", "clusterIPs"]);
             notes.push(format!("It gets another address than {address}."));
         }
     }
@@ -175,14 +166,14 @@ fn free_addresses(service: &mut Value, destination: &Destination<'_>) -> Vec<Str
         && let Some(address) = service["spec"]["loadBalancerIP"].as_str()
     {
         notes.push(format!("The address {address} stays with the original."));
-        remove(service, "/spec", &["loadBalancerIP"]);
+        remove_at(service, "/spec", &["loadBalancerIP"]);
     }
     // The restoring administrator would grant them, whoever wrote them.
     let spec = ServiceSpec::deserialize(&service["spec"]).unwrap_or_default();
     if let Some(addresses) = spec.external_ips.filter(|all| !all.is_empty()) {
-        remove(service, "/spec", &["externalIPs"]);
+        remove_at(service, "/spec", &["externalIPs"]);
         if spec.type_.as_deref() == Some("ClusterIP") {
-            remove(service, "/spec", &["externalTrafficPolicy"]);
+            remove_at(service, "/spec", &["externalTrafficPolicy"]);
         }
         notes.push(format!(
             "It loses its externalIPs, until an administrator adds them again: {}.",
@@ -196,7 +187,7 @@ fn free_addresses(service: &mut Value, destination: &Destination<'_>) -> Vec<Str
         if let Some(port) = port.and_then(|port| u16::try_from(port).ok())
             && !is_free(port_claim(port))
         {
-            remove(service, &pointer, &[member]);
+            remove_at(service, &pointer, &[member]);
             notes.push(format!("It gets another node port than {port}."));
         }
     }

@@ -1,7 +1,8 @@
 //! Makes the built-in roles and bindings, and puts back what is taken out of them. What was added
 //! stays. A key is a namespace, or the empty name for the cluster: a new cluster needs two writes.
 
-use super::push;
+use pontoon_objects::internal::members::list_mut;
+
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::Resource as _;
@@ -82,7 +83,7 @@ fn mended(mut object: Value, wanted: &Value) -> Value {
     let complete = |object: &mut Value, wanted: &Value, list: &str| {
         for item in items(&wanted[list]) {
             if !items(&object[list]).any(|known| known == item) {
-                push(&mut object[list], item.clone());
+                list_mut(&mut object[list]).push(item.clone());
             }
         }
     };

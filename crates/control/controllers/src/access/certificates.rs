@@ -1,7 +1,9 @@
 //! Signs approved requests for client certificates, approves those of nodes that a role entitles,
 //! and removes old requests.
 
-use super::push;
+use pontoon_objects::internal::members::conditions_mut;
+use pontoon_types::internal::conditions;
+
 use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::{SignedDuration, Timestamp};
@@ -163,11 +165,8 @@ fn is_entitled(view: &View, spec: &Spec, node: &User) -> bool {
     may("nodeclient") || (requester.name == node.name && may("selfnodeclient"))
 }
 
-fn note(object: &mut Value, (condition, reason): (&str, &str), message: &str, now: Timestamp) {
-    let now = format!("{now:.0}");
-    let condition = json!({
-        "type": condition, "status": "True", "reason": reason, "message": message,
-        "lastUpdateTime": now, "lastTransitionTime": now,
-    });
-    push(&mut object["status"]["conditions"], condition);
+fn note(object: &mut Value, (kind, reason): (&str, &str), message: &str, now: Timestamp) {
+    let mut condition: Value = conditions::new(kind, "True", reason, message, now);
+    condition["lastUpdateTime"] = json!(conditions::time(now));
+    conditions_mut(object).push(condition);
 }

@@ -11,6 +11,7 @@ use k8s_openapi::api::autoscaling::v2::{
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use k8s_openapi::apimachinery::pkg::api::resource;
 use pontoon_api::Resource as _;
+use pontoon_api::pod::lasting_containers;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::selector::LabelSelector;
 use pontoon_api::usage::{CUSTOM, EXTERNAL, Query, Report, Reports, Usage, Values};
@@ -308,12 +309,7 @@ fn request(pod: &Pod, resource: &str, only: Option<&str>) -> Result<i128, Missin
         let missing = || failed(format!("a pod has no resources.requests.{resource}"));
         return request.map(|it| it.millis().into()).ok_or_else(missing);
     }
-    let containers = pod.spec.iter().flat_map(|spec| {
-        let init = spec.init_containers.iter().flatten();
-        spec.containers
-            .iter()
-            .chain(init.filter(|it| pontoon_api::pod::is_sidecar(it)))
-    });
+    let containers = pod.spec.iter().flat_map(lasting_containers);
     containers
         .filter(|container| only.is_none_or(|name| name == container.name))
         .map(|container| {
@@ -338,8 +334,7 @@ fn is_starting(pod: &Pod, report: &Report, now: Timestamp) -> bool {
         .status
         .as_ref()
         .and_then(|status| status.start_time.as_ref());
-    let changed =
-        pod::condition(pod, "Ready").and_then(|ready| ready.last_transition_time.as_ref());
+    let changed = pod::readiness_changed(pod);
     if changed.is_some_and(|time| clock::is_ahead(time.0, now)) {
         return !pod::is_ready(pod);
     }

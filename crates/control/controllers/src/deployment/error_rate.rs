@@ -4,13 +4,14 @@
 //! have had requests, so its ReplicaSet keeps a mark that they failed too.
 
 use super::trial::Pods;
-use super::{DeploymentController, Rollout, Set, annotate};
+use super::{DeploymentController, Rollout, Set};
 use crate::controller::{Context, Controller, Plan, PlanError};
 use crate::limits::{
     ERROR_RATE_ERRORS, ERROR_RATE_PERIOD, ERROR_RATE_REQUESTS, REJECTED_PERCENT, REJECTED_REQUESTS,
 };
 use pontoon_api::internal::rollout::FAILING_DURING;
 use pontoon_api::rollout::Policy;
+use pontoon_objects::internal::members::annotate;
 use pontoon_state::{Change, Key, View};
 use pontoon_types::internal::signals::RouteTraffic;
 use std::collections::{BTreeMap, BTreeSet};

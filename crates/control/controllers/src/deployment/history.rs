@@ -8,6 +8,7 @@ use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::internal::rollout::FAILING_DURING;
 use pontoon_api::rollout::{CONFIG, PROMOTE, ROLLED_BACK, STANDING};
 use pontoon_api::schema::Schema;
+use pontoon_api::volume::annotation;
 use pontoon_state::{Object, View};
 use pontoon_types::internal::restart::EXITED_REPLICAS;
 use serde_json::{Value, json};
@@ -283,9 +284,7 @@ impl Rollout<'_> {
     /// The revision that the Deployment should name and does not yet.
     pub(crate) fn unwritten_revision<'r>(&self, revisions: &Revisions<'r>) -> Option<&'r str> {
         let revision = revisions.new?.annotation(REVISION)?;
-        let annotations = self.deployment.metadata.annotations.as_ref();
-        let written = annotations.and_then(|annotations| annotations.get(REVISION));
-        (written.map(String::as_str) != Some(revision)).then_some(revision)
+        (annotation(&self.deployment.metadata, REVISION) != Some(revision)).then_some(revision)
     }
 
     /// Deletes old sets beyond the history limit, oldest revision first, if nothing of them runs.

@@ -5,6 +5,7 @@ use crate::controller::{Plan, PlanError};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::internal::rollout::{PREFETCH, PULL_FAILED};
+use pontoon_api::volume::annotation;
 use pontoon_objects::internal::prefetch::{self, Prefetch, State, Subject};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::records::Record as _;
@@ -70,7 +71,6 @@ impl Rollout<'_> {
     }
 
     fn wants_images(&self, revisions: &Revisions<'_>) -> bool {
-        let annotations = self.deployment.metadata.annotations.as_ref();
         self.is_recreate()
             && self.replicas() > 0
             && revisions.new.is_none_or(|set| set.desired() == 0)
@@ -81,9 +81,7 @@ impl Rollout<'_> {
                 .spec
                 .as_ref()
                 .is_some_and(prefetch::has_images)
-            && annotations
-                .and_then(|it| it.get(PREFETCH))
-                .is_none_or(|it| it != "false")
+            && annotation(&self.deployment.metadata, PREFETCH) != Some("false")
     }
 
     /// Whether one is ready, on a node that prefetches.

@@ -1,11 +1,14 @@
 //! What a Deployment says of itself: counts, and the conditions Available and Progressing.
 
 use super::trial::Stage;
-use super::{REVISION, Revisions, Rollout, Set, annotate};
+use super::{REVISION, Revisions, Rollout, Set};
 use crate::clock;
 use crate::controller::{Intent, Plan, PlanError};
 use crate::replica_set::REPLICA_FAILURE;
-use crate::workload::time;
+use pontoon_api::volume::annotation;
+use pontoon_objects::internal::members::annotate;
+use pontoon_types::internal::conditions::{self, Conditions as _, time};
+
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::{DeploymentCondition, DeploymentStatus};
 use pontoon_api::internal::rollout::AWAITING_IMAGES;
@@ -70,9 +73,7 @@ impl Rollout<'_> {
             if let Some(revision) = revision {
                 value["metadata"]["annotations"][REVISION] = revision.into();
             }
-            if !revisions.new.is_some_and(Set::is_good)
-                && value["metadata"]["annotations"].is_object()
-            {
+            if !revisions.new.is_some_and(Set::is_good) {
                 annotate(&mut value, ROLLED_BACK, None);
             }
             plan.writes
@@ -83,8 +84,7 @@ impl Rollout<'_> {
 
     /// A condition as it is stored.
     pub(super) fn condition(&self, kind: &str) -> Option<&DeploymentCondition> {
-        let conditions = self.deployment.status.as_ref()?.conditions.as_ref()?;
-        conditions.iter().find(|condition| condition.type_ == kind)
+        self.deployment.condition(kind)
     }
 
     /// Whether the rollout to this set has passed its deadline.
@@ -93,8 +93,7 @@ impl Rollout<'_> {
             .condition(PROGRESSING)
             .and_then(|it| it.reason.as_deref());
         // A leader of 0.2.0 starts a revision first, and its deadline only with the next status.
-        let annotations = self.deployment.metadata.annotations.as_ref();
-        let reported = annotations.and_then(|it| it.get(REVISION));
+        let reported = annotation(&self.deployment.metadata, REVISION);
         reason == Some(TIMED_OUT) && reported.is_none_or(|it| new.annotation(REVISION) == Some(it))
     }
 
@@ -150,10 +149,7 @@ impl Rollout<'_> {
         let Some((reason, message)) = self.missing_images(revisions) else {
             return conditions.remove(AWAITING_IMAGES);
         };
-        let told = conditions.get(AWAITING_IMAGES);
-        if told.and_then(|it| it.message.as_ref()) != Some(&message) {
-            conditions.set((AWAITING_IMAGES, "True", reason), message, true);
-        }
+        conditions.report((AWAITING_IMAGES, "True", reason), message);
     }
 
     /// Hands on why a ReplicaSet can make no pods: the new one's reason first.
@@ -171,11 +167,8 @@ impl Rollout<'_> {
             return;
         };
         let message = failure.message.clone().unwrap_or_default();
-        let told = conditions.get(REPLICA_FAILURE);
-        if told.and_then(|condition| condition.message.as_ref()) != Some(&message) {
-            let reason = failure.reason.clone().unwrap_or_default();
-            conditions.set((REPLICA_FAILURE, &failure.status, &reason), message, true);
-        }
+        let reason = failure.reason.as_deref().unwrap_or_default();
+        conditions.report((REPLICA_FAILURE, &failure.status, reason), message);
     }
 
     fn set_progressing(
@@ -186,13 +179,11 @@ impl Rollout<'_> {
         before: &DeploymentStatus,
         revisions: &Revisions<'_>,
     ) {
-        let found = conditions.get(PROGRESSING).cloned();
+        let found = conditions.all.condition(PROGRESSING).cloned();
+        let was = found.as_ref().and_then(|it| it.reason.as_deref());
+        let was = was.unwrap_or_default();
         if self.is_paused() {
-            if found
-                .as_ref()
-                .and_then(|condition| condition.reason.as_deref())
-                != Some("DeploymentPaused")
-            {
+            if was != "DeploymentPaused" {
                 conditions.set(
                     (PROGRESSING, "Unknown", "DeploymentPaused"),
                     "Deployment is paused".into(),
@@ -213,10 +204,6 @@ impl Rollout<'_> {
             || self.owner.object.key.name.to_string(),
             |set| set.object.key.name.to_string(),
         );
-        let was = found
-            .as_ref()
-            .and_then(|condition| condition.reason.as_deref())
-            .unwrap_or_default();
         if self.is_complete(revisions) {
             if was != "NewReplicaSetAvailable" || self.unwritten_revision(revisions).is_some() {
                 let message = format!("ReplicaSet \"{name}\" has successfully progressed.");
@@ -297,12 +284,8 @@ struct Conditions {
 }
 
 impl Conditions {
-    fn get(&self, kind: &str) -> Option<&DeploymentCondition> {
-        self.all.iter().find(|it| it.type_ == kind)
-    }
-
     fn remove(&mut self, kind: &str) {
-        self.all.retain(|it| it.type_ != kind);
+        conditions::remove(&mut self.all, kind);
     }
 
     /// The deadline and the trial count from the update time of their conditions.
@@ -317,35 +300,29 @@ impl Conditions {
         }
     }
 
+    /// Sets a condition, unless it has this message already.
+    fn report(&mut self, (kind, truth, reason): (&str, &str, &str), message: String) {
+        if self.all.condition(kind).and_then(|it| it.message.as_ref()) != Some(&message) {
+            self.set((kind, truth, reason), message, true);
+        }
+    }
+
     /// Sets a condition. `touch` renews the update time though truth and reason stay.
     fn set(&mut self, (kind, truth, reason): (&str, &str, &str), message: String, touch: bool) {
-        let (conditions, now) = (&mut self.all, time(self.now));
-        let found = conditions
-            .iter()
-            .position(|condition| condition.type_ == kind);
-        let before = found.map(|at| conditions[at].clone());
-        let same = before.as_ref().filter(|before| before.status == truth);
-        if !touch && same.is_some_and(|before| before.reason.as_deref() == Some(reason)) {
+        let before = self.all.condition(kind);
+        let was = before.and_then(|it| it.reason.as_deref());
+        if !touch && was == Some(reason) && before.is_some_and(|it| it.status == truth) {
             return;
         }
-        let condition = DeploymentCondition {
-            type_: kind.to_owned(),
-            status: truth.to_owned(),
-            reason: Some(reason.to_owned()),
-            message: Some(message),
-            last_transition_time: same
-                .and_then(|before| before.last_transition_time.clone())
-                .or_else(|| Some(now.clone())),
-            last_update_time: Some(now),
+        let mut condition = DeploymentCondition {
+            last_update_time: Some(time(self.now)),
+            ..conditions::new(kind, truth, reason, &message, self.now)
         };
-        match found {
-            // Kubernetes lists Progressing first only until it first changes.
-            Some(at) if conditions[at].reason.as_deref() == Some(CREATED) => {
-                conditions.remove(at);
-                conditions.push(condition);
-            }
-            Some(at) => conditions[at] = condition,
-            None => conditions.push(condition),
+        // Kubernetes lists Progressing first only until it first changes.
+        if was == Some(CREATED) {
+            conditions::keep_transition_time(&mut condition, &self.all);
+            self.remove(kind);
         }
+        conditions::set(&mut self.all, condition);
     }
 }

@@ -8,7 +8,7 @@
 use super::error_rate::{Traffic, Verdict};
 use super::history::without_hash;
 use super::rollout::resolve;
-use super::{Revisions, Rollout, Set, annotate};
+use super::{Revisions, Rollout, Set};
 use crate::clock;
 use crate::controller::{Intent, Plan, PlanError};
 use crate::limits::ERROR_RATE_WATCH_SECONDS;
@@ -16,6 +16,7 @@ use crate::pod;
 use crate::workload::count;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::rollout::{Policy, ROLLED_BACK, STANDING, TRIAL};
+use pontoon_objects::internal::members::annotate;
 use pontoon_objects::internal::memory::rollback::Rollback;
 use pontoon_state::Object;
 use std::sync::Arc;
@@ -267,8 +268,7 @@ impl Rollout<'_> {
             .condition(TRIAL)
             .and_then(|trial| trial.last_update_time.as_ref());
         count(pods.iter().filter(|(_, pod)| {
-            let since =
-                pod::condition(pod, "Ready").and_then(|ready| ready.last_transition_time.as_ref());
+            let since = pod::readiness_changed(pod);
             // A time in the future must not spare a pod its trial, so the stage's time stands in.
             if watched > 0
                 && since.is_some_and(|since| clock::is_ahead(since.0, now))
@@ -316,8 +316,7 @@ impl Rollout<'_> {
             else {
                 continue;
             };
-            let since =
-                pod::condition(pod, "Ready").and_then(|ready| ready.last_transition_time.as_ref());
+            let since = pod::readiness_changed(pod);
             if held_since
                 .is_some_and(|held| created < held || (created == held && since > Some(held)))
             {

@@ -3,7 +3,8 @@
 use super::Claim;
 use super::demand::{Alternative, is_meant};
 use super::search::Pick;
-use crate::volumes::only_node;
+use pontoon_scheduler::volumes::only_node;
+
 use k8s_openapi::api::core::v1::{NodeSelector, NodeSelectorTerm};
 use k8s_openapi::api::resource::v1::{
     AllocationResult, DeviceAllocationConfiguration, DeviceAllocationResult,

@@ -11,6 +11,7 @@ use pontoon_api::Resource as _;
 use pontoon_api::device_claim::{allocation, consumers, is_pod, results};
 use pontoon_objects::devices::{DeviceId, Inventory};
 use pontoon_state::{Change, Key, View};
+use pontoon_types::internal::conditions::disruption;
 
 const EVICTS: &str = "NoExecute";
 
@@ -62,8 +63,7 @@ impl Controller for TaintEviction {
         let pods = pods.filter_map(|it| living(view, &key.namespace, &it.name, &it.uid));
         for base in pods.filter(|it| !it.meta().deleting).map(|it| it.object()) {
             plan.tell(&base, "DeviceTaintManagerEviction", passed.cause.clone());
-            let condition =
-                crate::pod::disruption("DeletionByDeviceTaintManager", &passed.cause, context.now);
+            let condition = disruption("DeletionByDeviceTaintManager", &passed.cause, context.now);
             plan.writes.push(Intent::evict(&base, condition));
         }
         Ok(plan)

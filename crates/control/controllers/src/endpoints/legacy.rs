@@ -2,9 +2,11 @@
 
 use super::members::{Member, MemberPort, members};
 use super::{selector, set_text, wake_services, wake_services_of_node};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::{Endpoints, Node, Service};
 use pontoon_api::Resource as _;
+use pontoon_objects::internal::has_label;
+use pontoon_objects::internal::members::put;
 use pontoon_state::{Change, Key, View};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -82,28 +84,15 @@ impl Controller for EndpointsController {
                 let before = object.value()?;
                 let mut after = before.clone();
                 after["metadata"]["labels"] = wanted["metadata"]["labels"].clone();
-                set_or_remove(&mut after, "subsets", &wanted["subsets"]);
-                set_or_remove(
-                    &mut after["metadata"],
-                    "annotations",
-                    &wanted["metadata"]["annotations"],
-                );
+                put(&mut after, "subsets", wanted["subsets"].clone());
+                let annotations = wanted["metadata"]["annotations"].clone();
+                put(&mut after["metadata"], "annotations", annotations);
                 if after != before {
                     plan.writes.push(Intent::update(object, after));
                 }
             }
         }
         Ok(plan)
-    }
-}
-
-fn set_or_remove(object: &mut Value, name: &str, value: &Value) {
-    if let Some(object) = object.as_object_mut() {
-        if value.is_null() {
-            object.remove(name);
-        } else {
-            object.insert(name.to_owned(), value.clone());
-        }
     }
 }
 

@@ -6,10 +6,12 @@
 
 use super::slices::{MANAGED_BY, RESOURCE, SERVICE_NAME};
 use super::{SERVICES, selector, set_text};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label, keys_of};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointSubset, Endpoints, Service};
 use pontoon_api::Resource as _;
+use pontoon_api::volume::annotation;
+use pontoon_objects::internal::has_label;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use std::net::IpAddr;
@@ -97,10 +99,10 @@ fn is_ours(slice: &Object) -> bool {
 /// selector.
 fn wanted(view: &View, object: &Arc<Object>) -> Result<Vec<Value>, PlanError> {
     let endpoints: Endpoints = object.decode()?;
-    let annotations = endpoints.metadata.annotations.as_ref();
+
     let service = view.get(&Key::new(SERVICES, &object.key.namespace, &object.key.name));
-    let is_skipped = has_label(&object.meta, SKIP, "true")
-        || annotations.is_some_and(|annotations| annotations.contains_key(LEADER));
+    let is_skipped =
+        has_label(&object.meta, SKIP, "true") || annotation(&endpoints.metadata, LEADER).is_some();
     let Some(service) = service.filter(|service| !service.meta.deleting && !is_skipped) else {
         return Ok(Vec::new());
     };

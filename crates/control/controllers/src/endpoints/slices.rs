@@ -2,11 +2,12 @@
 
 use super::members::{Member, MemberPort, members};
 use super::{hints, selector, set_text, wake_services, wake_services_of_node, zones};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError, has_label, keys_of};
+use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::discovery::v1::{EndpointPort, EndpointSlice};
 use pontoon_api::Resource as _;
+use pontoon_objects::internal::has_label;
 use pontoon_state::{Change, Key, Object, View};
 use pontoon_types::internal::traffic::{HEADLESS, SLICE_MANAGER};
 use serde::Deserialize;

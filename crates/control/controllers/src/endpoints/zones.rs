@@ -6,6 +6,7 @@ use crate::summaries::{May as _, may_differ};
 use k8s_openapi::api::core::v1::{Node, Service};
 use pontoon_api::quantity::Quantity;
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
+use pontoon_types::internal::conditions::Conditions as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -43,13 +44,13 @@ impl Summary for NodeWeight {
         let node: Node = object.content()?;
         let taints = node.spec.and_then(|it| it.taints).unwrap_or_default();
         let status = node.status.unwrap_or_default();
-        let mut conditions = status.conditions.iter().flatten();
+
         let cpu = status
             .allocatable
             .as_ref()
             .and_then(|it| it.get("cpu")?.0.parse::<Quantity>().ok());
         Ok(Self {
-            counts: conditions.any(|it| it.type_ == "Ready" && it.status == "True")
+            counts: status.conditions.is_true("Ready")
                 && !taints
                     .iter()
                     .any(|it| CONTROL_PLANE.contains(&it.key.as_str())),

@@ -7,7 +7,9 @@ use jiff::Timestamp;
 use k8s_openapi::api::batch::v1::{JobSpec, PodFailurePolicyRule};
 use k8s_openapi::api::core::v1::{ContainerStateTerminated, Pod};
 use pontoon_api::batch;
+use pontoon_api::volume::annotation;
 use pontoon_state::Object;
+use pontoon_types::internal::conditions::Conditions as _;
 use std::sync::Arc;
 
 pub(super) const INDEX: &str = "batch.kubernetes.io/job-completion-index";
@@ -56,7 +58,7 @@ impl Attempt {
             && !pod::is_terminal(pod)
             && pod.metadata.deletion_grace_period_seconds > Some(0);
         let outcome = match pod::phase(pod) {
-            _ if is_deleted && pod::condition(pod, DISMISSED).is_some() => Outcome::Dismissed,
+            _ if is_deleted && pod.condition(DISMISSED).is_some() => Outcome::Dismissed,
             "Succeeded" => Outcome::Succeeded,
             _ if is_terminating && waits_for_end(job) => Outcome::Open,
             phase if phase == "Failed" || is_deleted => Outcome::Failed(action(&member, job)),
@@ -90,7 +92,7 @@ impl Attempt {
         exits(pod)
             .filter_map(|(_, exit)| exit.finished_at.as_ref())
             .max()
-            .or_else(|| pod::condition(pod, "Ready")?.last_transition_time.as_ref())
+            .or_else(|| pod::readiness_changed(pod))
             .or(pod.metadata.creation_timestamp.as_ref())
             .map(|time| time.0)
     }
@@ -101,8 +103,8 @@ pub(super) fn waits_for_end(job: &JobSpec) -> bool {
     job.pod_replacement_policy.as_deref() == Some("Failed")
 }
 
-fn number(pod: &Pod, annotation: &str) -> Option<i32> {
-    let text = pod.metadata.annotations.as_ref()?.get(annotation)?;
+fn number(pod: &Pod, name: &str) -> Option<i32> {
+    let text = annotation(&pod.metadata, name)?;
     text.parse().ok().filter(|number| *number >= 0)
 }
 
@@ -146,7 +148,7 @@ fn matched(Member { object, pod }: &Member, rule: &PodFailurePolicyRule) -> Opti
         ));
     }
     let pattern = rule.on_pod_conditions.iter().flatten().find(|pattern| {
-        pod::condition(pod, &pattern.type_)
+        pod.condition(&pattern.type_)
             .is_some_and(|found| Some(&found.status) == pattern.status.as_ref())
     })?;
     Some(format!("Pod {path} has condition {}", pattern.type_))

@@ -6,10 +6,12 @@ use crate::clock;
 use crate::controller::{Intent, PlanError};
 use crate::limits::{JOB_BACKOFF_FIRST_SECONDS, JOB_BACKOFF_LONGEST_SECONDS, POD_STEM_BYTES};
 use crate::pod;
-use crate::workload::{self, Step, count, time};
+use crate::workload::{self, Step, count};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EnvVar, EnvVarSource, ObjectFieldSelector, Pod};
 use pontoon_api::batch;
+use pontoon_api::pod::all_containers_mut;
+use pontoon_types::internal::conditions::time;
 use serde_json::json;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -178,12 +180,7 @@ fn with_index(mut pod: Pod, job: &str, index: i32) -> Pod {
     };
     let spec = pod.spec.get_or_insert_default();
     spec.hostname = Some(format!("{job}-{index}"));
-    for container in spec
-        .init_containers
-        .iter_mut()
-        .flatten()
-        .chain(&mut spec.containers)
-    {
+    for container in all_containers_mut(spec) {
         let variables = container.env.get_or_insert_default();
         if variables.iter().all(|own| own.name != variable.name) {
             variables.push(variable.clone());

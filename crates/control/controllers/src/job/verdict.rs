@@ -3,9 +3,10 @@
 
 use super::Run;
 use crate::pod;
-use crate::workload::{Step, time};
+use crate::workload::Step;
 use k8s_openapi::api::batch::v1::JobStatus;
 use pontoon_api::batch::{Indexes, holds};
+use pontoon_types::internal::conditions::time;
 
 const SUCCEEDS: &str = "SuccessCriteriaMet";
 const FAILS: &str = "FailureTarget";

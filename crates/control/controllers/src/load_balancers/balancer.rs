@@ -5,6 +5,7 @@ use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service, ServiceSpec};
 use pontoon_api::pool;
 use pontoon_objects::pools;
 use pontoon_state::{DecodeError, Object, Stored};
+use pontoon_types::internal::conditions::Conditions as _;
 use serde_json::Value;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -56,8 +57,7 @@ impl Balancer {
 
     /// The message of a condition. That of [`pool::CONDITION`] has the addresses, with commas.
     pub(super) fn message(&self, condition: &str) -> Option<&str> {
-        let conditions = self.typed.status.as_ref()?.conditions.as_ref()?;
-        Some(&conditions.iter().find(|it| it.type_ == condition)?.message)
+        Some(&self.typed.condition(condition)?.message)
     }
 
     pub(super) fn annotation(&self, name: &str) -> Option<&str> {

@@ -10,6 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Node, Pod, PodSpec, Taint, Toleration};
 use pontoon_scheduler::tolerates;
 use pontoon_state::{Object, View};
+use pontoon_types::internal::conditions::disruption;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -42,7 +43,7 @@ pub(super) fn evict(
                 );
                 plan.writes.push(Intent::evict(
                     pod_object,
-                    pod::disruption(
+                    disruption(
                         "DeletionByTaintManager",
                         "Taint manager: deleting due to NoExecute taint",
                         now,

@@ -10,7 +10,7 @@ use crate::limits::{
     SUSPICION_POLL,
 };
 use pontoon_state::{Change, Key, View};
-use serde_json::json;
+use pontoon_types::internal::conditions;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -63,10 +63,8 @@ impl Controller for SilenceController {
                  Next: run `systemctl status pontoon-agent` on {0}",
                 key.name
             );
-            let condition = json!({
-                "type": AGENT_SILENT, "status": "True", "reason": "NoHeartbeat", "message": message,
-                "lastTransitionTime": context.now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
-            });
+            let condition =
+                conditions::new(AGENT_SILENT, "True", "NoHeartbeat", &message, context.now);
             plan.writes
                 .push(write_condition(node, AGENT_SILENT, Some(condition))?);
         } else if !is_told_otherwise(&health) {

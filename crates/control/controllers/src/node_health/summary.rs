@@ -4,6 +4,7 @@ use super::silence::AGENT_SILENT;
 use super::suspicion::{SUSPECTED, Suspicion};
 use k8s_openapi::api::core::v1::{NodeCondition, Taint};
 use pontoon_state::{DecodeError, Object, Summary, View};
+use pontoon_types::internal::conditions::Conditions as _;
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -53,8 +54,8 @@ struct Status {
 impl Summary for NodeHealth {
     fn of(object: &Object) -> Result<Self, DecodeError> {
         let Node { spec, status } = object.decode()?;
-        let conditions = status.and_then(|it| it.conditions).unwrap_or_default();
-        let condition = |name: &str| conditions.iter().find(|it| it.type_ == name);
+        let conditions = status.and_then(|it| it.conditions);
+        let condition = |name: &str| conditions.condition(name);
         let probes = condition("PodsUnreachable");
         Ok(Self {
             taints: spec.and_then(|it| it.taints).unwrap_or_default(),

@@ -1,9 +1,11 @@
 //! The taints that stand for a node's conditions.
 
+use super::UNREACHABLE;
 use super::suspicion::SUSPECTED;
-use super::{UNREACHABLE, ready};
 use crate::controller::{Intent, PlanError};
-use crate::workload::time;
+use pontoon_objects::internal::members;
+use pontoon_types::internal::conditions::{Conditions as _, time};
+
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Taint};
 use pontoon_state::Object;
@@ -38,7 +40,7 @@ pub(super) struct Changed {
 /// `evicts`.
 fn wanted(node: &Node, evicts: bool) -> Vec<(&'static str, &'static str)> {
     let mut wanted = Vec::new();
-    let unready = match ready(node).map(|ready| ready.status.as_str()) {
+    let unready = match node.condition("Ready").map(|ready| ready.status.as_str()) {
         Some("True") => None,
         Some("Unknown") => Some(UNREACHABLE),
         // A node that has not said so yet is not ready either.
@@ -50,15 +52,9 @@ fn wanted(node: &Node, evicts: bool) -> Vec<(&'static str, &'static str)> {
             wanted.push((key, NO_EXECUTE));
         }
     }
-    let conditions = node
-        .status
-        .as_ref()
-        .and_then(|status| status.conditions.as_ref());
+
     for (kind, key) in TROUBLES {
-        let mut conditions = conditions.into_iter().flatten();
-        if conditions.any(|condition| condition.type_ == kind && condition.status == "True")
-            && !wanted.contains(&(key, NO_SCHEDULE))
-        {
+        if node.is_true(kind) && !wanted.contains(&(key, NO_SCHEDULE)) {
             wanted.push((key, NO_SCHEDULE));
         }
     }
@@ -116,10 +112,6 @@ pub(super) fn changed(node: &Node, evicts: bool, now: Timestamp) -> Option<Chang
 /// Writes a node's taints.
 pub(super) fn write(object: &Arc<Object>, taints: &[Taint]) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
-    if !taints.is_empty() {
-        value["spec"]["taints"] = serde_json::to_value(taints)?;
-    } else if let Some(spec) = value["spec"].as_object_mut() {
-        spec.remove("taints");
-    }
+    members::put(&mut value["spec"], "taints", serde_json::to_value(taints)?);
     Ok(Intent::update(object, value))
 }

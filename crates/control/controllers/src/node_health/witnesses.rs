@@ -11,9 +11,9 @@ use crate::controller::{Context, Controller, Plan, PlanError, keys_of};
 use crate::limits::{
     FLAP_WINDOW, RETURN_WAIT, RETURN_WAIT_FLAPPING, SUSPICION_POLL, SUSPICION_REVIEW, WITNESS_LEAD,
 };
-use jiff::Timestamp;
 use pontoon_state::{Change, Key, Object, View};
-use serde_json::json;
+use pontoon_types::internal::conditions;
+use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -164,18 +164,16 @@ impl Case<'_> {
     }
 
     fn write(&mut self, suspicion: &Suspicion) -> Result<(), PlanError> {
-        let time = |at: Timestamp| at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
         let reason = match (suspicion.flaps, suspicion.holds) {
             (true, _) => FLAPPING,
             (false, true) => "NotReached",
             (false, false) => "Returned",
         };
-        let mut condition = json!({
-            "type": SUSPECTED, "status": if suspicion.holds { "True" } else { "False" },
-            "reason": reason, "message": suspicion.message, "lastTransitionTime": time(suspicion.since),
-        });
+        let (status, message) = (conditions::truth(suspicion.holds), &suspicion.message);
+        let mut condition: Value =
+            conditions::new(SUSPECTED, status, reason, message, suspicion.since);
         if let Some(since) = suspicion.answers_since {
-            condition["lastHeartbeatTime"] = time(since).into();
+            condition["lastHeartbeatTime"] = json!(conditions::time(since));
         }
         let write = write_condition(self.node, SUSPECTED, Some(condition))?;
         self.plan.writes.push(write);

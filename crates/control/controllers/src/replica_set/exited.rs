@@ -5,7 +5,8 @@
 
 use super::numbered;
 use crate::controller::{Plan, PlanError};
-use crate::deployment::annotate;
+use pontoon_objects::internal::members::annotate;
+
 use crate::limits::EXITED_REPLICAS_COUNT;
 use crate::pod::{self, Summarized};
 use k8s_openapi::api::apps::v1::ReplicaSet;

@@ -12,6 +12,7 @@ use pontoon_api::Resource as _;
 use pontoon_objects::disruption::Budget;
 use pontoon_scheduler::{Decision, PendingPod, Wake, is_pending};
 use pontoon_state::{Key, Object, View};
+use pontoon_types::internal::conditions::disruption;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -272,7 +273,7 @@ fn evictions(pod: &Object, room: &Room<'_>, now: Timestamp) -> Plan {
     // The uid tells nothing of a pod in another namespace.
     let message = format!("Preempted by pod {} on node {}", pod.meta.uid, room.node);
     for &victim in &room.victims {
-        let condition = crate::pod::disruption("PreemptionByScheduler", &message, now);
+        let condition = disruption("PreemptionByScheduler", &message, now);
         plan.writes.push(Intent::evict(victim, condition));
         plan.tell(victim, "Preempted", message.clone());
     }

@@ -15,6 +15,7 @@ use pontoon_objects::sleep::Sleeper;
 use pontoon_objects::start_order::workloads;
 use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{Meta, Object, Stored, View};
+use pontoon_types::internal::conditions::Conditions as _;
 use pontoon_types::internal::reports::START_BLOCKED;
 use pontoon_types::internal::restart::{HOLD, Outcome, STOPPED_WORKLOAD};
 use pontoon_types::volume::annotation;
@@ -103,8 +104,7 @@ pub(super) fn is_stopped(
     let mut are_all_held = !pods.is_empty();
     for pod in pods {
         let pod = pod.content()?;
-        are_all_held &= annotation(&pod.metadata, HOLD).is_some()
-            || crate::pod::condition(&pod, START_BLOCKED).is_some_and(|it| it.status == "True");
+        are_all_held &= annotation(&pod.metadata, HOLD).is_some() || pod.is_true(START_BLOCKED);
     }
     Ok(wants_no_pod || are_all_held)
 }

@@ -6,6 +6,7 @@
 use crate::controller::{Intent, PlanError};
 use crate::{deployment, revisions};
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_objects::internal::members::annotate;
 use pontoon_objects::start_order::workloads;
 use pontoon_state::{DecodeError, Meta, Object, Stored, Summary, View};
 use pontoon_types::internal::container_dns::SERVICE_LABEL;
@@ -51,7 +52,7 @@ pub(super) fn record(view: &View, pod: Stored<'_, Pod>) -> Result<Option<Intent>
         return Ok(None);
     }
     let mut value = workload.value()?;
-    deployment::annotate(&mut value, STARTED_REVISION, Some(&*hash));
+    annotate(&mut value, STARTED_REVISION, Some(&*hash));
     // A write of the status does not raise the generation.
     Ok(Some(Intent::update_status(workload, value)))
 }

@@ -4,9 +4,10 @@ use crate::controller::{Intent, Plan, PlanError};
 use crate::limits::EXTERNAL_IP_PERIOD;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Service, ServiceSpec};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use pontoon_objects::internal::external_ips::{conflict, ungranted};
 use pontoon_state::{DecodeError, Key, Object, Summary, View};
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use pontoon_types::internal::traffic::{EXTERNAL_IP_CONFLICT, EXTERNAL_IPS};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -16,11 +17,7 @@ pub(super) struct IsConcerned(pub(super) bool);
 impl Summary for IsConcerned {
     fn of(object: &Object) -> Result<Self, DecodeError> {
         let service: Service = object.content()?;
-        let conditions = service.status.and_then(|it| it.conditions);
-        let is_noted = conditions
-            .iter()
-            .flatten()
-            .any(|it| it.type_ == EXTERNAL_IPS);
+        let is_noted = service.condition(EXTERNAL_IPS).is_some();
         Ok(Self(
             is_noted || service.spec.is_some_and(|it| it.external_ips.is_some()),
         ))
@@ -60,14 +57,7 @@ impl Cause {
             Self::Conflict(..) => EXTERNAL_IP_CONFLICT,
             Self::Ipv6(_) | Self::NotGranted(_) => "NotGranted",
         };
-        Condition {
-            type_: EXTERNAL_IPS.to_owned(),
-            status: "False".to_owned(),
-            reason: reason.to_owned(),
-            message: self.to_string(),
-            last_transition_time: Time(now),
-            observed_generation: None,
-        }
+        conditions::new(EXTERNAL_IPS, "False", reason, &self.to_string(), now)
     }
 }
 
@@ -84,11 +74,11 @@ pub(super) fn plan(view: &View, key: &Key, now: Timestamp) -> Result<Plan, PlanE
     }
     let status = service.status.get_or_insert_default();
     let conditions = status.conditions.get_or_insert_default();
-    let noted = conditions.iter().find(|it| it.type_ == EXTERNAL_IPS);
+    let noted = conditions.condition(EXTERNAL_IPS);
     if noted.map(|it| &it.message) == wanted.as_ref().map(|it| &it.message) {
         return Ok(plan);
     }
-    conditions.retain(|it| it.type_ != EXTERNAL_IPS);
+    conditions::remove(conditions, EXTERNAL_IPS);
     conditions.extend(wanted);
     plan.writes.push(Intent::update_status(
         object,

@@ -1,13 +1,13 @@
 //! Where a CSI driver has room for a new volume, by its CSIStorageCapacity objects.
 
 use super::Claim;
-use super::provision::among;
+
 use crate::controller::PlanError;
 use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
 use k8s_openapi::api::storage::v1::{CSIDriver, CSIStorageCapacity};
 use pontoon_api::quantity::Quantity;
 use pontoon_api::{Resource as _, volume};
-use pontoon_scheduler::volumes::Reach;
+use pontoon_scheduler::volumes::{Reach, among};
 use pontoon_state::{ObjectRef, View};
 
 /// One that cannot be read promises no room.

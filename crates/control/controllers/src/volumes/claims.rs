@@ -16,7 +16,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::volume::{self, local};
 use pontoon_api::{Part, Resource as _};
 use pontoon_objects::admission::claims::default_class;
+use pontoon_objects::internal::label;
 use pontoon_state::{Change, Key, View};
+use pontoon_types::internal::conditions::{self, Conditions as _};
 
 /// The condition of a claim whose volume is growing.
 const RESIZING: &str = "Resizing";
@@ -170,12 +172,7 @@ fn mismatched(claim: &Claim, volume: &Volume, why: &str) -> Plan {
 fn bind(mut claim: Claim, mut volume: Volume) -> Result<Plan, PlanError> {
     let name = volume.base.key.name.to_string();
     if local::is_local(&volume.object) && local::confirmed(&volume.object).is_none() {
-        let node = volume
-            .base
-            .meta
-            .labels
-            .get(local::NODE)
-            .map_or("", |node| &**node);
+        let node = label(&volume.base.meta, local::NODE).unwrap_or("");
         let message = format!("waiting for node {node:?} to make volume {name}");
         return Ok(claim.tell(Normal, "Provisioning", message));
     }
@@ -231,12 +228,9 @@ fn follow(mut claim: Claim, mut volume: Volume, context: &Context<'_>) -> Result
     }
     if is_local {
         let conditions = status.conditions.get_or_insert_default();
-        conditions.retain(|condition| is_behind || condition.type_ != RESIZING);
-        if is_behind
-            && conditions
-                .iter()
-                .all(|condition| condition.type_ != RESIZING)
-        {
+        if !is_behind {
+            conditions::remove(conditions, RESIZING);
+        } else if conditions.condition(RESIZING).is_none() {
             conditions.push(PersistentVolumeClaimCondition {
                 type_: RESIZING.to_owned(),
                 status: "True".to_owned(),

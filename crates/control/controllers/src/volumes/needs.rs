@@ -8,8 +8,9 @@ use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, 
 use pontoon_api::Part;
 use pontoon_api::volume;
 use pontoon_objects::internal::replication::SWITCHING;
-use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach};
+use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach, only_node};
 use pontoon_state::{Key, View};
+use pontoon_types::internal::conditions::Conditions as _;
 use std::collections::BTreeMap;
 
 /// How far a claim has come. A pod is as far as the last of its claims.
@@ -64,7 +65,7 @@ impl Wanted {
                 let free = offers.iter().filter(|it| it.free_volume.is_some());
                 let reaches = free.map(|it| it.reach.clone()).chain([reach]);
                 room.push(Need {
-                    offers: reaches.map(offer_at).collect(),
+                    offers: reaches.map(Offer::at).collect(),
                     refusal: "node(s) did not have enough free storage".to_owned(),
                 });
             }
@@ -151,10 +152,8 @@ impl Wanted {
 
 /// Whether a move has stopped the claim's pods for its last pass.
 fn is_handed_over(claim: &Claim) -> bool {
-    let conditions = claim.object.status.iter().flat_map(|it| &it.conditions);
-    conditions
-        .flatten()
-        .any(|it| it.type_ == "Moving" && it.reason.as_deref() == Some("Stopped"))
+    let moving = claim.object.condition("Moving");
+    moving.is_some_and(|it| it.reason.as_deref() == Some("Stopped"))
 }
 
 fn unusable(claim: &str, why: &str) -> PlanError {
@@ -171,19 +170,19 @@ fn offers(view: &View, claim: &Claim) -> Result<(Stage, Vec<Offer>), PlanError> 
             return Err(unusable(name, "is switching over to another node"));
         }
         let stage = volume::bound_volume(&claim.object).map_or(Stage::Coming, |_| Stage::Bound);
-        return Ok((stage, vec![offer_at(volume.reach())]));
+        return Ok((stage, vec![Offer::at(volume.reach())]));
     }
     let class = claim.class(view)?.filter(provision::waits_for_pod);
     let class = class.ok_or_else(|| unusable(name, "is not bound yet"))?;
     if let Some(node) = claim.selected_node() {
         return Ok((
             Stage::Coming,
-            vec![offer_at(Reach::of(&[provision::only_node(node)]))],
+            vec![Offer::at(Reach::of(&[only_node(node)]))],
         ));
     }
     let stock = Stock::of(view);
     if let Some(volume) = stock.reserved_for(claim) {
-        return Ok((Stage::Coming, vec![offer_at(volume.reach())]));
+        return Ok((Stage::Coming, vec![Offer::at(volume.reach())]));
     }
     if stock.has_pending_for(claim) {
         return Err(unusable(name, "waits for a new volume to become Available"));
@@ -194,15 +193,7 @@ fn offers(view: &View, claim: &Claim) -> Result<(Stage, Vec<Offer>), PlanError> 
     });
     Ok((
         Stage::Open,
-        free.chain(provision::reach(view, &class, claim).map(offer_at))
+        free.chain(provision::reach(view, &class, claim).map(Offer::at))
             .collect(),
     ))
-}
-
-/// An offer that takes no free volume.
-pub(super) const fn offer_at(reach: Reach) -> Offer {
-    Offer {
-        free_volume: None,
-        reach,
-    }
 }

@@ -3,15 +3,13 @@
 use super::{Claim, Volume, annotate};
 use crate::controller::EventType::{Normal, Warning};
 use crate::controller::{Intent, Plan, PlanError};
-use k8s_openapi::api::core::v1::{
-    Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume,
-};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::Part;
 use pontoon_api::volume::{self, local};
 use pontoon_objects::internal::replication::{self, NODE_REPLICATES, REPLICAS};
 use pontoon_objects::volumes::KEEP_DELETED;
-use pontoon_scheduler::volumes::Reach;
+use pontoon_scheduler::volumes::{Reach, among, only_node, within};
 use pontoon_state::records::MEMBERS;
 use pontoon_state::{Change, Key, View};
 use serde_json::{Value, json};
@@ -48,36 +46,9 @@ pub(super) fn reach(view: &View, class: &StorageClass, claim: &Claim) -> Option<
         .allowed_topologies
         .clone()
         .unwrap_or_else(|| vec![Default::default()]);
-    let terms = allowed.into_iter().map(|term| {
-        let labels = term.match_label_expressions.into_iter().flatten();
-        let labels = labels.map(|label| among(&label.key, label.values));
-        NodeSelectorTerm {
-            match_expressions: Some(
-                labels
-                    .chain(keeps.clone())
-                    .chain(replicates.clone())
-                    .collect(),
-            ),
-            match_fields: None,
-        }
-    });
+    let further = Vec::from_iter(keeps.into_iter().chain(replicates));
+    let terms = allowed.into_iter().map(|term| within(term, &further));
     Some(Reach::of(&terms.collect::<Vec<_>>()))
-}
-
-/// The term that only this node matches.
-pub(crate) fn only_node(node: &str) -> NodeSelectorTerm {
-    NodeSelectorTerm {
-        match_expressions: None,
-        match_fields: Some(vec![among("metadata.name", vec![node.to_owned()])]),
-    }
-}
-
-pub(super) fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
-    NodeSelectorRequirement {
-        key: key.to_owned(),
-        operator: "In".to_owned(),
-        values: Some(values),
-    }
 }
 
 /// Where the volume that is made for a claim is stored.

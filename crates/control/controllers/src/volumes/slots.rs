@@ -3,12 +3,11 @@
 //! Few nodes reach that number. So a placement is checked afterwards, and a pod that does not fit
 //! is placed again without that node.
 
-use super::needs::offer_at;
 use super::{Claim, Volume};
 use crate::controller::PlanError;
 use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
 use k8s_openapi::api::storage::v1::CSINode;
-use pontoon_scheduler::volumes::{Need, Reach};
+use pontoon_scheduler::volumes::Need;
 use pontoon_state::{Key, ObjectRef, View};
 use std::collections::BTreeSet;
 
@@ -67,12 +66,9 @@ pub(super) fn elsewhere(full: &BTreeSet<String>, refusal: &str) -> Need {
         operator: "NotIn".to_owned(),
         values: Some(vec![node.clone()]),
     });
-    let reach = Reach::of(&[NodeSelectorTerm {
+    let term = NodeSelectorTerm {
         match_expressions: None,
         match_fields: Some(others.collect()),
-    }]);
-    Need {
-        offers: vec![offer_at(reach)],
-        refusal: refusal.to_owned(),
-    }
+    };
+    Need::of(&[term], refusal)
 }

@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, PersistentVo
 use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
 use pontoon_api::volume;
+use pontoon_objects::internal::label;
 use pontoon_scheduler::volumes::Reach;
 use pontoon_state::{Change, Key, View};
 use std::collections::BTreeMap;
@@ -80,8 +81,7 @@ impl Stock {
         let fitting = volumes.iter().map(Arc::as_ref).filter(|volume| {
             volume::class_of_volume(&volume.object) == claim.class_name()
                 && volume.mismatch(claim).is_none()
-                && selector
-                    .matches(|label| volume.base.meta.labels.get(label).map(|value| &**value))
+                && selector.matches(|name| label(&volume.base.meta, name))
         });
         let mut fitting: Vec<&Volume> = fitting.collect();
         // Each claim has its own order of equal volumes, so that claims seldom race for one.

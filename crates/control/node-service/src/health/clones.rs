@@ -9,15 +9,15 @@ use crate::limits::{
 use crate::reports::claims::Source;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use k8s_openapi::api::core::v1::{Node, NodeCondition, NodeStatus};
+use k8s_openapi::api::core::v1::{Node, NodeStatus};
 use pontoon_administration::internal::last_join;
 use pontoon_identity::places::Holder;
 use pontoon_objects::VerbError;
-use pontoon_objects::internal::readable;
+use pontoon_objects::internal::find_readable;
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use pontoon_wire::AGENT_PORT;
 use pontoon_wire::internal::node::v1 as wire;
 use pontoon_wire::internal::node::v1::relay_client::RelayClient;
-use serde_json::json;
 use std::sync::Arc;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
@@ -146,7 +146,7 @@ impl Health {
         let (health, node) = (self.clone(), node.to_owned());
         tokio::spawn(async move {
             health
-                .set_cloned(&node, "True", "CloneRefused", &message)
+                .set_cloned(&node, true, "CloneRefused", &message)
                 .await
         });
     }
@@ -158,31 +158,22 @@ impl Health {
             .is_some_and(|age| age > 3 * CLONE_REPORT_SECONDS)
         {
             let message = "no second machine uses this node's key";
-            self.set_cloned(node, "False", "CloneGone", message).await;
+            self.set_cloned(node, false, "CloneGone", message).await;
         }
     }
 
-    async fn set_cloned(&self, node: &str, status: &str, reason: &str, message: &str) {
-        let now = self.reporter.timestamp();
-        let conditions = json!([{
-            "type": CONDITION, "status": status, "reason": reason, "message": message,
-            "lastHeartbeatTime": now, "lastTransitionTime": now,
-        }]);
-        let conditions = conditions.to_string();
-        if let Err(error) = Box::pin(self.reporter.conditions(node, conditions.as_bytes())).await {
+    async fn set_cloned(&self, node: &str, holds: bool, reason: &str, message: &str) {
+        let condition = conditions::of_node(CONDITION, holds, reason, message, self.world.now());
+        if let Err(error) = Box::pin(self.reporter.set_condition(node, condition)).await {
             tracing::warn!(node, %error, "the condition Cloned cannot be written");
         }
     }
 
     /// In seconds. `None` unless the condition is true.
     fn clone_report_age(&self, node: &str) -> Option<u64> {
-        let is_set = |it: &NodeCondition| it.type_ == CONDITION && it.status == "True";
-        let condition = self
-            .node_status(node)?
-            .conditions?
-            .into_iter()
-            .find(is_set)?;
-        let then = condition.last_heartbeat_time?.0.as_second();
+        let all = self.node_status(node)?.conditions;
+        let condition = all.condition(CONDITION).filter(|it| it.status == "True")?;
+        let then = condition.last_heartbeat_time.as_ref()?.0.as_second();
         Some(self.world.now().as_second().abs_diff(then))
     }
 
@@ -193,6 +184,6 @@ impl Health {
     }
 
     fn node_status(&self, node: &str) -> Option<NodeStatus> {
-        readable(self.replica.view().of::<Node>().find("", node)?.content())?.status
+        find_readable::<Node>(&self.replica.view(), "", node)?.status
     }
 }

@@ -8,9 +8,9 @@ use pontoon_api::validation::format;
 use pontoon_objects::Request;
 use pontoon_objects::access::nodes::addresses::{Claimant, hosts};
 use pontoon_objects::access::nodes::labels;
-use pontoon_objects::json::items;
 use pontoon_state::View;
 use pontoon_state::records::{Member, Record as _};
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use pontoon_types::internal::public_address::{
     GATEWAY_UNAVAILABLE, GatewayReason, HOOK_FAILED, HookReason,
 };
@@ -73,7 +73,7 @@ fn end_unreported(taken: &mut Value, stored: &Value) {
         let is_of_kind = |condition: &Value| {
             NodeCondition::deserialize(condition).is_ok_and(|it| it.type_ == kind)
         };
-        if items(&stored["status"]["conditions"]).any(is_of_kind)
+        if stored.conditions().iter().any(is_of_kind)
             && let Some(Value::Array(sent)) = taken.pointer_mut("/status/conditions")
             && !sent.iter().any(is_of_kind)
         {
@@ -121,10 +121,11 @@ impl Reporter {
             taken["status"]["addresses"] = kept.into();
             refusals.extend(refused);
         }
-        let was_restricted =
-            items(&stored["status"]["conditions"]).any(|it| it["type"] == CONDITION);
-        if was_restricted || !refusals.is_empty() {
-            let others = items(&sent["status"]["conditions"]).filter(|it| it["type"] != CONDITION);
+        if stored.condition(CONDITION).is_some() || !refusals.is_empty() {
+            let others = sent
+                .conditions()
+                .iter()
+                .filter(|it| it["type"] != CONDITION);
             // Ready stays in the last place.
             let all = [self.condition(name, &refusals)]
                 .into_iter()
@@ -149,9 +150,9 @@ impl Reporter {
     }
 
     fn condition(&self, node: &str, refusals: &[String]) -> Value {
-        let (status, reason, message) = if refusals.is_empty() {
+        let (holds, reason, message) = if refusals.is_empty() {
             let message = "the node has all that its agent reports";
-            ("False", "Accepted", message.to_owned())
+            (false, "Accepted", message.to_owned())
         } else {
             let refused = refusals[..refusals.len().min(NAMED)].join("; ");
             tracing::warn!(node, refused, "a node does not get all that it reports");
@@ -159,13 +160,10 @@ impl Reporter {
                 "a node may not give itself {refused}. Next: an administrator sets a label with `pontoon label node {node}`, \
                  and an address with `kubectl edit node {node} --subresource status`; then restart the agent"
             );
-            ("True", "NodeRestriction", message)
+            (true, "NodeRestriction", message)
         };
-        let now = self.timestamp();
-        json!({
-            "type": CONDITION, "status": status, "reason": reason, "message": message,
-            "lastHeartbeatTime": now, "lastTransitionTime": now,
-        })
+        let now = self.world.now();
+        json!(conditions::of_node(CONDITION, holds, reason, &message, now))
     }
 }
 

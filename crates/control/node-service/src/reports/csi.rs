@@ -92,12 +92,3 @@ fn read<K: Resource>(view: &View, key: &ObjectRef<K>) -> Result<K, VerbError> {
 fn refused(why: String) -> VerbError {
     VerbError::BadRequest(why)
 }
-
-/// Sets a member of an object. An empty list or map is left out, as in every stored object.
-fn put(parent: &mut Value, member: &str, value: Value) {
-    if !(value.is_null() || value == json!([]) || value == json!({})) {
-        parent[member] = value;
-    } else if let Some(members) = parent.as_object_mut() {
-        members.remove(member);
-    }
-}

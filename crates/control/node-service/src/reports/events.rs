@@ -148,7 +148,7 @@ impl Reporter {
             }
         };
         let name = name_of(node, &event, is_combined);
-        let now = self.timestamp();
+        let now = timestamp(self.world.now());
         event["metadata"] = json!({"name": name, "namespace": namespace});
         for member in ["firstTimestamp", "lastTimestamp"] {
             if event[member].is_null() {

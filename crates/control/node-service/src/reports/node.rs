@@ -3,17 +3,18 @@
 use super::Reporter;
 use super::claims::{Source, first_form};
 use super::resources::with_extended;
-use k8s_openapi::api::core::v1::Node;
+use k8s_openapi::api::core::v1::{Node, NodeCondition};
 use pontoon_api::Resource as _;
 use pontoon_api::{Part, admission};
 use pontoon_objects::Target;
 use pontoon_objects::VerbError;
-use pontoon_objects::internal::core_target;
-use pontoon_objects::json::{items, timestamp};
+use pontoon_objects::internal::{core_target, members};
+use pontoon_objects::json::items;
 use pontoon_objects::summaries::NodeSummary;
 use pontoon_objects::{Draft, Drafted, Stop};
 use pontoon_replication::internal::{NO_REPLICAS, NODE_FEATURE, NODE_REPLICATES};
 use pontoon_state::Key;
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use pontoon_types::internal::reports::UNREACHABLE_NODES;
 use pontoon_volume_control::internal::limits::REPLICA_ERROR_CHARS;
 use serde_json::{Value, json};
@@ -82,8 +83,11 @@ impl Reporter {
             let taken = self.permitted(context, (&target.name, source), sent, &node);
             refresh(&mut node, &taken);
             show_replica_support(&mut node, sent);
-            if is_ready(&node) {
-                untaint(&mut node);
+            // A node that is ready from the start loses the taint that a new one gets.
+            if node.is_true("Ready") {
+                members::retain(&mut node["spec"], "taints", |it| {
+                    !admission::is_not_ready(it)
+                });
             }
             checked(target, node.clone(), &node)
         })
@@ -97,6 +101,17 @@ impl Reporter {
         let sent: Vec<Value> = serde_json::from_slice(conditions).map_err(|error| {
             VerbError::BadRequest(format!("conditions cannot be read: {error}"))
         })?;
+        self.edit_status(name, |node| merge_node_conditions(node, &sent))
+            .await
+    }
+
+    /// Writes a condition that a server has found of a node.
+    pub(crate) async fn set_condition(
+        &self,
+        name: &str,
+        condition: NodeCondition,
+    ) -> Result<(), VerbError> {
+        let sent = [json!(condition)];
         self.edit_status(name, |node| merge_node_conditions(node, &sent))
             .await
     }
@@ -125,11 +140,6 @@ impl Reporter {
         let summary = stored.map(|node| view.summary::<NodeSummary>(node));
         summary.is_some_and(|summary| summary.is_ok_and(|it| it.is_unknown))
     }
-
-    /// The present time as objects carry it.
-    pub(crate) fn timestamp(&self) -> String {
-        timestamp(self.world.now())
-    }
 }
 
 /// The node after the kind's own look at its status.
@@ -156,24 +166,6 @@ pub(crate) fn checked(target: &Target, node: Value, stored: &Value) -> Result<Va
     Ok(object)
 }
 
-fn is_ready(node: &Value) -> bool {
-    items(&node["status"]["conditions"])
-        .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
-}
-
-/// Takes back the taint that a new node gets: this one is ready from the start.
-fn untaint(node: &mut Value) {
-    let Some(spec) = node["spec"].as_object_mut() else {
-        return;
-    };
-    if let Some(Value::Array(taints)) = spec.get_mut("taints") {
-        taints.retain(|taint| !admission::is_not_ready(taint));
-        if taints.is_empty() {
-            spec.remove("taints");
-        }
-    }
-}
-
 /// Takes over what the agent measured. Labels, taints and annotations of people stay.
 fn refresh(node: &mut Value, sent: &Value) {
     for (label, value) in sent["metadata"]["labels"].as_object().into_iter().flatten() {
@@ -191,9 +183,8 @@ fn refresh(node: &mut Value, sent: &Value) {
             node["status"][member] = with_extended(member, value, &node["status"][member]);
         }
     }
-    let conditions: Vec<Value> = items(&sent["status"]["conditions"]).cloned().collect();
-    if !conditions.is_empty() {
-        merge_node_conditions(node, &conditions);
+    if !sent.conditions().is_empty() {
+        merge_node_conditions(node, sent.conditions());
     }
 }
 
@@ -219,46 +210,17 @@ fn merge_node_conditions(node: &mut Value, sent: &[Value]) {
     let mut sent = sent.to_vec();
     if let Some(Value::Object(it)) = sent.iter_mut().find(|it| it["type"] == "PodsUnreachable") {
         // A condition has no field for the nodes that an agent lists in it.
-        if let Some(nodes @ Value::String(_)) = it.remove(UNREACHABLE_NODES) {
-            node["metadata"]["annotations"][UNREACHABLE_NODES] = nodes;
-        } else if let Some(Value::Object(all)) = node.pointer_mut("/metadata/annotations") {
-            all.remove(UNREACHABLE_NODES);
-        }
+        let nodes = it.remove(UNREACHABLE_NODES).unwrap_or_default();
+        members::annotate(node, UNREACHABLE_NODES, nodes.as_str());
     }
-    let stored = &mut node["status"]["conditions"];
+    let stored = members::conditions_mut(node);
+    let ends_with_ready = sent.last().is_some_and(|last| last["type"] == "Ready");
     // An agent that connects does not know since when a condition holds.
-    for condition in sent.iter_mut().filter(|it| it.is_object()) {
-        let is_same =
-            |it: &&Value| it["type"] == condition["type"] && it["status"] == condition["status"];
-        let same = stored.as_array().into_iter().flatten().find(is_same);
-        if let Some(since) = same.and_then(|it| it.get("lastTransitionTime")) {
-            condition["lastTransitionTime"] = since.clone();
-        }
-    }
-    merge_conditions(stored, sent.iter().cloned());
-    if let Some(list) = stored.as_array_mut()
-        && sent.last().is_some_and(|last| last["type"] == "Ready")
-    {
-        list.sort_by_key(|condition| condition["type"] == "Ready");
-    }
-}
-
-/// Conditions by type: what is sent replaces, the rest stays.
-pub(crate) fn merge_conditions(stored: &mut Value, sent: impl Iterator<Item = Value>) {
-    if !stored.is_array() {
-        *stored = json!([]);
-    }
-    let Some(list) = stored.as_array_mut() else {
-        return;
-    };
     for condition in sent {
-        match list
-            .iter_mut()
-            .find(|found| found["type"] == condition["type"])
-        {
-            Some(found) => *found = condition,
-            None => list.push(condition),
-        }
+        conditions::set(stored, condition);
+    }
+    if ends_with_ready {
+        stored.sort_by_key(|condition| condition["type"] == "Ready");
     }
 }
 

@@ -8,6 +8,7 @@ use pontoon_api::kind::Refusal;
 use pontoon_api::schema::{Scalar, Schema, Zero};
 use pontoon_api::{decode, kinds, quantity::Quantity};
 use pontoon_state::{RawJson, View};
+use pontoon_types::internal::conditions;
 use std::sync::LazyLock;
 
 const LASTING: [&str; 5] = [
@@ -101,12 +102,7 @@ fn merged(stored: &PodStatus, sent: Vec<PodCondition>) -> Vec<PodCondition> {
             || it.type_ == "DisruptionTarget"
                 && it.reason.as_deref() == Some("TerminationByKubelet")
     });
-    for condition in own {
-        match all.iter_mut().find(|it| it.type_ == condition.type_) {
-            Some(known) => *known = condition,
-            None => all.push(condition),
-        }
-    }
+    own.for_each(|condition| conditions::replace(&mut all, condition));
     all
 }
 

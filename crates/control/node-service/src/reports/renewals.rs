@@ -2,7 +2,8 @@
 
 use super::Reporter;
 use k8s_openapi::api::core::v1::Node;
-use pontoon_objects::internal::readable;
+use pontoon_objects::internal::find_readable;
+use pontoon_types::internal::conditions::Conditions as _;
 use pontoon_types::internal::reports::RENEWAL_REFUSED;
 use serde_json::Value;
 
@@ -11,10 +12,7 @@ impl Reporter {
     ///
     /// A revoked machine can ask at any rate, so this writes once, and never to a node that is heard.
     pub(crate) async fn report_refused_renewal(&self, node: &str, why: &str) {
-        if self
-            .silence_reason(node)
-            .is_none_or(|it| it == RENEWAL_REFUSED)
-        {
+        if !self.is_silent_without_cause(node) {
             return;
         }
         let message = format!("A machine with a key of this node got no new certificate: {why}.");
@@ -32,14 +30,10 @@ impl Reporter {
         }
     }
 
-    /// `None` unless the node's Ready condition is Unknown.
-    fn silence_reason(&self, node: &str) -> Option<String> {
-        let view = self.replica.view();
-        let status = readable(view.of::<Node>().find("", node)?.content())?.status?;
-        let ready = status
-            .conditions?
-            .into_iter()
-            .find(|it| it.type_ == "Ready")?;
-        (ready.status == "Unknown").then(|| ready.reason.unwrap_or_default())
+    /// Whether the node's Ready condition is Unknown, and does not tell of a refused renewal yet.
+    fn is_silent_without_cause(&self, node: &str) -> bool {
+        let node = find_readable::<Node>(&self.replica.view(), "", node);
+        let ready = node.condition("Ready").filter(|it| it.status == "Unknown");
+        ready.is_some_and(|it| it.reason.as_deref() != Some(RENEWAL_REFUSED))
     }
 }

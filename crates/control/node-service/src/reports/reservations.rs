@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{
     EnvVar, EnvVarSource, Pod, PodResourceClaim, ResourceFieldSelector,
 };
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceSlice};
+use pontoon_api::pod::{all_containers, all_containers_mut};
 use pontoon_api::reservations::{Note, Reservation, has_claims};
 use pontoon_api::{decode, deletion};
 use pontoon_objects::{Catalogue, Target, VerbError};
@@ -103,12 +104,7 @@ fn of_pod(
         };
         let is_generated = entry.resource_claim_name.is_none();
         let own = all.push_mut(reservation(view, [namespace, name], uid, is_generated)?);
-        for container in spec
-            .init_containers
-            .iter()
-            .flatten()
-            .chain(&spec.containers)
-        {
+        for container in all_containers(spec) {
             let uses = container
                 .resources
                 .iter()
@@ -225,12 +221,7 @@ pub(crate) fn for_old_agent(json: Bytes) -> serde_json::Result<Bytes> {
                 ..Default::default()
             }),
         };
-        for container in spec
-            .init_containers
-            .iter_mut()
-            .flatten()
-            .chain(&mut spec.containers)
-        {
+        for container in all_containers_mut(spec) {
             container.env.get_or_insert_default().push(variable.clone());
         }
     }

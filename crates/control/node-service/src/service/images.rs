@@ -14,7 +14,6 @@ use pontoon_wire::internal::node::v1::{
 };
 use pontoon_wire::internal::pontoon::v1::{ImageQuery, InspectedImage};
 use prost::Message as _;
-use serde_json::json;
 use std::sync::Arc;
 use tonic::{Request, Response, Status};
 
@@ -132,8 +131,7 @@ impl Nodes for Fleet {
     }
 
     async fn set_condition(&self, node: &str, condition: NodeCondition) -> Result<(), VerbError> {
-        let (reporter, json) = (&self.0.inner.reporter, json!([condition]).to_string());
-        reporter.conditions(node, json.as_bytes()).await
+        self.0.inner.reporter.set_condition(node, condition).await
     }
 }
 

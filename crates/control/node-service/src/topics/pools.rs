@@ -5,6 +5,7 @@ use super::{Entries, Kind, Topic};
 use k8s_openapi::api::core::v1::{ConfigMap, Node};
 use pontoon_api::Resource as _;
 use pontoon_api::pool::{self, Announcers};
+use pontoon_objects::internal::label;
 use pontoon_objects::internal::trial::is_trial;
 use pontoon_objects::pools;
 use pontoon_state::{ChangeSet, Object, View};
@@ -50,12 +51,12 @@ impl Topic for Pools {
 }
 
 fn entries(view: &View) -> Entries {
-    let is_gateway = |node: &Object| label(node, pool::GATEWAY) == Some("true");
+    let is_gateway = |node: &Object| label(&node.meta, pool::GATEWAY) == Some("true");
     let entries = pools::of(view).into_iter().map(|(name, pool)| {
         let names = |fits: &dyn Fn(&Object) -> bool| -> Vec<String> {
             view.list(Node::RESOURCE, None)
-                .filter(|node| fits(node) && label(node, pool::EXCLUDED).is_none())
-                .filter(|node| pool.nodes.matches(|key| label(node, key)))
+                .filter(|node| fits(node) && label(&node.meta, pool::EXCLUDED).is_none())
+                .filter(|node| pool.nodes.matches(|key| label(&node.meta, key)))
                 .map(|node| node.key.name.to_string())
                 .collect()
         };
@@ -85,8 +86,4 @@ fn entries(view: &View) -> Entries {
         )
     });
     entries.collect()
-}
-
-fn label<'a>(node: &'a Object, key: &str) -> Option<&'a str> {
-    node.meta.labels.get(key).map(|value| &**value)
 }

@@ -2,7 +2,6 @@
 //! the writer's roles. Kubernetes has them in its strategies, so a refusal is a 422.
 
 use crate::devices::{ADMIN_ACCESS, Selector};
-use crate::json::time;
 use crate::rbac::{Access, Request};
 use crate::{Origin, Review, Stop, VerbError};
 use k8s_openapi::Resource as _;
@@ -17,6 +16,7 @@ use pontoon_api::kind::Refusal;
 use pontoon_api::validation::{Errors, FieldErrorKind, Path};
 use pontoon_api::{Body, FieldError, Validated};
 use pontoon_state::Key;
+use pontoon_types::internal::conditions::time;
 use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::BTreeSet;

@@ -107,12 +107,7 @@ impl<'a> PodView<'a> {
 
     /// Init containers, containers, and ephemeral containers, in this order.
     pub(super) fn containers(self) -> impl Iterator<Item = ContainerView<'a>> {
-        let lasting = self
-            .spec
-            .init_containers
-            .iter()
-            .flatten()
-            .chain(&self.spec.containers);
+        let lasting = pontoon_api::pod::all_containers(self.spec);
         let ephemeral = self.spec.ephemeral_containers.iter().flatten();
         lasting
             .map(|it| container_view!(it))

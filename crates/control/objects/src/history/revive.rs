@@ -2,6 +2,7 @@
 //! the old one must be cut or tied anew.
 
 use crate::json::{items, meta_text};
+use crate::members::remove_at;
 use crate::summaries::PodSummary;
 use crate::{Catalogue, services};
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
@@ -88,33 +89,27 @@ pub(super) fn revive(
     match &*key.resource {
         Service::RESOURCE => service(view, transaction, &mut body, &mut notes),
         CLAIMS => notes.extend(volume_claim(view, &mut body, brings)),
-        VOLUMES => remove(&mut body, "/spec/claimRef", &["resourceVersion"]),
+        VOLUMES => remove_at(&mut body, "/spec/claimRef", &["resourceVersion"]),
         Pod::RESOURCE => pod(&mut body),
         Deployment::RESOURCE | DaemonSet::RESOURCE => notes.extend(rerun_note(key, &body)),
         Job::RESOURCE => kept = job(&mut body, &mut notes),
         Secret::RESOURCE if body["type"] == "kubernetes.io/service-account-token" => {
             let account = "kubernetes.io/service-account.uid";
-            remove(&mut body, "/metadata/annotations", &[account]);
-            remove(&mut body, "/data", &["token"]);
+            remove_at(&mut body, "/metadata/annotations", &[account]);
+            remove_at(&mut body, "/data", &["token"]);
             notes.push("it gets a new token".to_owned());
         }
         _ => {}
     }
     let of_the_server = ["uid", "resourceVersion", "generation", "creationTimestamp"];
-    remove(&mut body, "/metadata", &of_the_server);
+    remove_at(&mut body, "/metadata", &of_the_server);
     if key.resource.as_ref() == DEFINITIONS {
-        remove(&mut body, "", &["status"]);
+        remove_at(&mut body, "", &["status"]);
     }
     Revived {
         body,
         status: kept,
         notes,
-    }
-}
-
-fn remove(object: &mut Value, pointer: &str, members: &[&str]) {
-    if let Some(Value::Object(parent)) = object.pointer_mut(pointer) {
-        parent.retain(|name, _| !members.contains(&name.as_str()));
     }
 }
 
@@ -126,7 +121,7 @@ fn service(view: &View, transaction: &Transaction, body: &mut Value, notes: &mut
     let spec = &mut body["spec"];
     let address = spec["clusterIP"].as_str().unwrap_or("").to_owned();
     if is_taken(&claim::address_claim(&address)) {
-        remove(spec, "", &["clusterIP", "clusterIPs"]);
+        remove_at(spec, "", &["clusterIP", "clusterIPs"]);
         notes.push(format!(
             "another service has its address {address}, so it gets a new one"
         ));
@@ -136,7 +131,7 @@ fn service(view: &View, transaction: &Transaction, body: &mut Value, notes: &mut
             .as_u64()
             .and_then(|it| u16::try_from(it).ok());
         if let Some(port) = port.filter(|port| is_taken(&claim::port_claim(*port))) {
-            remove(holder, "", &[member]);
+            remove_at(holder, "", &[member]);
             notes.push(format!(
                 "another service has its node port {port}, so it gets a new one"
             ));
@@ -156,7 +151,7 @@ fn volume_claim(view: &View, body: &mut Value, brings: impl Fn(&Key) -> bool) ->
         "pv.kubernetes.io/bound-by-controller",
     ];
     let was_bound = !body["metadata"]["annotations"][bound[0]].is_null();
-    remove(body, "/metadata/annotations", &bound);
+    remove_at(body, "/metadata/annotations", &bound);
     let name = body["spec"]["volumeName"].as_str()?.to_owned();
     let key = Key::new(VOLUMES, "", &name);
     let why = match view.get(&key) {
@@ -168,8 +163,8 @@ fn volume_claim(view: &View, body: &mut Value, brings: impl Fn(&Key) -> bool) ->
     let Some(why) = why else {
         return Some(format!("its data comes back from volume {name}"));
     };
-    remove(body, "/spec", &["volumeName"]);
-    remove(body, "/metadata/annotations", &[volume::SELECTED_NODE]);
+    remove_at(body, "/spec", &["volumeName"]);
+    remove_at(body, "/metadata/annotations", &[volume::SELECTED_NODE]);
     Some(format!(
         "ITS DATA IS GONE: volume {name} {why}. The PVC gets an empty volume"
     ))
@@ -197,9 +192,9 @@ fn lost_for(object: &Object, claim: &Value) -> Option<&'static str> {
 fn pod(body: &mut Value) {
     let mut managers = items(&body["metadata"]["managedFields"]);
     if managers.all(|entry| entry["fieldsV1"]["f:spec"]["f:nodeName"].is_null()) {
-        remove(body, "/spec", &["nodeName"]);
+        remove_at(body, "/spec", &["nodeName"]);
     }
-    remove(body, "/spec", &["ephemeralContainers"]);
+    remove_at(body, "/spec", &["ephemeralContainers"]);
 }
 
 /// Only pods and ReplicaSets record the stop or exit of a compose service, and they do not come
@@ -227,7 +222,7 @@ fn job(body: &mut Value, notes: &mut Vec<String>) -> Option<Value> {
             "/spec/selector/matchLabels",
             "/spec/template/metadata/labels",
         ] {
-            remove(body, labels, &JOB_UID_LABELS);
+            remove_at(body, labels, &JOB_UID_LABELS);
         }
     }
     let status = serde_json::from_value(body["status"].clone()).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! What ServiceCIDR and IPAddress objects mean for the addresses of services.
 
-use crate::json::has_label;
+use crate::labels::has_label;
 use ipnet::Ipv4Net;
 use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
 use pontoon_api::{Resource as _, claim};

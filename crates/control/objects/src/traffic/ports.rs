@@ -2,7 +2,8 @@
 //! the requests of all teams, so it needs an administrator's word.
 
 use crate::fields::LAST_APPLIED;
-use crate::json::{has_label, items, meta_text, namespace_key};
+use crate::json::{items, meta_text, namespace_key};
+use crate::labels::has_label;
 use crate::outline::{self, Metadata, PodSpec};
 use crate::rbac::{self, Access};
 use crate::write::Source;

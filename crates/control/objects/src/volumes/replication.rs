@@ -249,10 +249,7 @@ pub fn copies(text: &str) -> Option<u8> {
 
 #[must_use]
 pub fn is_capable(node: &Object) -> bool {
-    node.meta
-        .labels
-        .get(NODE_REPLICATES)
-        .is_some_and(|it| &**it == "true")
+    crate::labels::has_label(&node.meta, NODE_REPLICATES, "true")
 }
 
 /// The names of the nodes that can keep a replica.

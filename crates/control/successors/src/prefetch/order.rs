@@ -2,14 +2,14 @@
 
 use crate::limits::{PREFETCH_CANDIDATES, PREFETCH_SUCCESSORS};
 use crate::placement;
-use crate::placement::{need_of_claim, pod_of};
+use crate::placement::{needs_of_claims, pod_of};
 use crate::pods::{is_active, replacement};
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet, StatefulSet};
 use k8s_openapi::api::core::v1::{Node, Pod, Secret};
 use k8s_openapi::api::node::v1::RuntimeClass;
-use pontoon_api::volume;
+use pontoon_api::internal::conditions::Conditions as _;
 use pontoon_objects::internal::prefetch::{Prefetch, State, Subject};
-use pontoon_objects::internal::readable;
+use pontoon_objects::internal::{find_readable, readable};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_scheduler::volumes::Needs;
 use pontoon_scheduler::{Cluster, Decision, Queue, schedule_judged};
@@ -54,15 +54,8 @@ pub(super) enum Relevance {
 
 /// Whether a node is Ready and not cordoned.
 pub(super) fn is_open(view: &View, node: &str) -> bool {
-    let node = view.of::<Node>().find("", node);
-    let node = node
-        .and_then(|it| readable(it.content()))
-        .unwrap_or_default();
-    let conditions = node.status.and_then(|it| it.conditions).unwrap_or_default();
-    node.spec.and_then(|it| it.unschedulable) != Some(true)
-        && conditions
-            .iter()
-            .any(|it| it.type_ == "Ready" && it.status == "True")
+    let node: Node = find_readable(view, "", node).unwrap_or_default();
+    node.is_true("Ready") && node.spec.and_then(|it| it.unschedulable) != Some(true)
 }
 
 pub(super) fn relevance(view: &View, uid: &str, record: &Prefetch) -> Relevance {
@@ -201,11 +194,8 @@ impl<'a> Planner<'a> {
         former: Option<&str>,
         is_allowed: &dyn Fn(&str) -> bool,
     ) -> Vec<String> {
-        let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
-        let lasting = volume::claims_of(pod).filter(|(source, _)| source.ephemeral.is_none());
-        let needs = lasting.filter_map(|(_, claim)| need_of_claim(self.view, namespace, &claim));
         let (mut queue, mut nodes) = (Queue::new(), Vec::new());
-        queue.set_pod_with(pod, Needs(needs.collect()));
+        queue.set_pod_with(pod, Needs(needs_of_claims(self.view, pod)));
         let Some(pending) = queue.take(1).pop() else {
             return nodes;
         };

@@ -1,20 +1,20 @@
 //! Which claims move together, and to which node. It is pure.
 
 use super::steps::{holders, is_cordoned};
-use super::{Move, Part, Stage, claim_names, claimants, find, is_replicated};
+use super::{Move, Part, Stage, claim_names, claimants, is_replicated};
 use k8s_openapi::api::batch::v1::CronJob;
-use k8s_openapi::api::core::v1::{NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::volume::{self, local};
-use pontoon_objects::internal::readable;
+use pontoon_objects::internal::{find_readable, has_label, readable};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::volumes::{has_parameter, left_on};
-use pontoon_scheduler::volumes::{Need, Needs};
-use pontoon_scheduler::{Cluster, Decision, Queue, schedule};
+use pontoon_scheduler::volumes::{Need, within};
+use pontoon_scheduler::{Cluster, Decision};
 use pontoon_state::records::Record as _;
 use pontoon_state::{Object, Stored, View};
 use pontoon_successors::internal::placement::{
-    among, cluster, is_node, is_pinned, need, need_of_claim, nodes_that,
+    cluster, is_node, is_pinned, need_of_claim, nodes_that, try_place,
 };
 use pontoon_wire::internal::pontoon::v1::StartMovesRequest;
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,7 +89,7 @@ pub(super) fn fallback(view: &View, moving: &Move) -> Option<String> {
 /// The moves whose pods are still to be bound to their destinations.
 fn arriving(view: &View) -> impl Iterator<Item = Move> {
     let is_bound = |moving: &Move, part: &Part| {
-        let claim = find(view, &moving.namespace, &part.claim);
+        let claim = find_readable(view, &moving.namespace, &part.claim);
         claim.is_some_and(|it| volume::bound_volume(&it) == Some(&part.copy))
     };
     let all = Move::all(view).map(|(_, moving)| moving);
@@ -241,10 +241,7 @@ fn needs(view: &View, avoid: &[String], moving: &Move, earlier: &[Move]) -> Vec<
         let mut drained = avoid.iter().chain([&moving.from]);
         drained.all(|name| **name != *node.key.name)
     };
-    let keeps = |node: &Object| {
-        let label = node.meta.labels.get(local::NODE_KEEPS);
-        label.is_some_and(|value| &**value == "true")
-    };
+    let keeps = |node: &Object| has_label(&node.meta, local::NODE_KEEPS, "true");
     let wanted = reserved(view, moving);
     let has_room = |node: &Object| {
         let name = &*node.key.name;
@@ -259,20 +256,14 @@ fn needs(view: &View, avoid: &[String], moving: &Move, earlier: &[Move]) -> Vec<
         nodes_that(view, has_room, "node(s) did not have enough free storage"),
     ];
     for part in &moving.parts {
-        let class = find::<PersistentVolume>(view, "", &part.source)
-            .and_then(|it| find(view, "", volume::class_of_volume(&it)));
+        let class = find_readable::<PersistentVolume>(view, "", &part.source)
+            .and_then(|it| find_readable(view, "", volume::class_of_volume(&it)));
         let Some(allowed) = class.and_then(|it: StorageClass| it.allowed_topologies) else {
             continue;
         };
-        let terms = allowed.into_iter().map(|term| {
-            let labels = term.match_label_expressions.into_iter().flatten();
-            NodeSelectorTerm {
-                match_expressions: Some(labels.map(|it| among(&it.key, it.values)).collect()),
-                match_fields: None,
-            }
-        });
+        let terms = allowed.into_iter().map(|term| within(term, &[]));
         let refusal = "node(s) are outside the allowedTopologies of the class";
-        needs.push(need(&terms.collect::<Vec<_>>(), refusal));
+        needs.push(Need::of(&terms.collect::<Vec<_>>(), refusal));
     }
     needs
 }
@@ -281,7 +272,7 @@ fn needs(view: &View, avoid: &[String], moving: &Move, earlier: &[Move]) -> Vec<
 fn reserved(view: &View, moving: &Move) -> i64 {
     let sources = moving.parts.iter();
     sources
-        .filter_map(|part| find::<PersistentVolume>(view, "", &part.source))
+        .filter_map(|part| find_readable::<PersistentVolume>(view, "", &part.source))
         .filter(|source| has_parameter(source, local::ENFORCE_SIZE))
         .map(|source| volume::capacity(&source).units())
         .fold(0, i64::saturating_add)
@@ -345,9 +336,7 @@ fn place(
                 None => nodes_that(view, |it| !tried.contains(&*it.key.name), "were tried"),
             };
             let all = [needs.clone(), other_needs(view, moving, pod), vec![here]];
-            let mut queue = Queue::new();
-            queue.set_pod_with(pod, Needs(all.concat()));
-            match schedule(cluster, &queue.take(1)).pop() {
+            match try_place(cluster, pod, all.concat()) {
                 Some(Decision::Bind { node, .. }) => chosen = Some(node.as_str().to_owned()),
                 Some(Decision::Unschedulable { pod, why, .. }) => {
                     let why = refusal.take().unwrap_or(format!("{pod}: {why}"));

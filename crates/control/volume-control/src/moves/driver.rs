@@ -3,7 +3,7 @@
 
 use super::steps;
 use super::steps::Verified;
-use super::{Move, Stage, choice, find};
+use super::{Move, Stage, choice};
 use crate::limits::{
     MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REPLACEMENT, MOVE_REPLACEMENT_POLL,
     MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL, MOVE_UNREACHABLE, MOVES_AT_ONCE,
@@ -14,8 +14,9 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Revision;
 use pontoon_api::volume::local;
 use pontoon_leader::internal::{Fenced, Next, Runner, StepError, Task, Written, async_trait};
+use pontoon_objects::internal::find_readable;
 use pontoon_objects::volumes::has_parameter;
-use pontoon_objects::{Draft, Origin, Request, Start, Stop, User, VerbError};
+use pontoon_objects::{Draft, Origin, Request, Start, Stop, VerbError};
 use pontoon_state::records::Record as _;
 use pontoon_state::{Replica as _, Stored};
 use pontoon_wire::internal::node::v1::move_order::Order;
@@ -110,10 +111,7 @@ type Step<'a, T> = &'a (dyn Fn(&mut Draft<'_>, &str) -> Result<T, Stop> + Send +
 
 impl Driver {
     fn request(&self, origin: Origin) -> Request {
-        let user = User::controller("volume-mover");
-        let mut request = Request::new(user, origin, &self.world);
-        request.manager = "kube-controller-manager".into();
-        request
+        Request::of_controller("volume-mover", origin, &self.world)
     }
 
     async fn write_as<T: Send>(
@@ -286,7 +284,7 @@ impl Driver {
 
     fn enforces_size(&self, volume: &str) -> bool {
         let view = self.store.view();
-        find(&view, "", volume).is_none_or(|it| has_parameter(&it, local::ENFORCE_SIZE))
+        find_readable(&view, "", volume).is_none_or(|it| has_parameter(&it, local::ENFORCE_SIZE))
     }
 
     /// Stops the pods, and gives a revision at which they are stopped. If that is refused, it waits

@@ -1,17 +1,19 @@
 //! The transactions of a move. Each is a pure function of a view, and can be repeated.
 
-use super::{Move, Part, Stage, choice, find, is_replicated, volume_key};
+use super::{Move, Part, Stage, choice, is_replicated, volume_key};
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
+use pontoon_api::internal::conditions::{self, Condition as _, Conditions as _};
 use pontoon_api::volume::{self, local};
 use pontoon_objects::disruption::{self, Budget};
-use pontoon_objects::internal::readable;
 use pontoon_objects::internal::{core_target, key_target};
-use pontoon_objects::json::{items, set_condition, timestamp};
+use pontoon_objects::internal::{find_readable, members, readable};
+use pontoon_objects::json::{set_condition, timestamp};
 use pontoon_objects::volumes::{KEEP_DELETED, KEPT, has_parameter};
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Operation, Stop, VerbError};
+use pontoon_scheduler::volumes::only_node;
 use pontoon_state::records::Record as _;
 use pontoon_state::{Key, Object, Precondition, Stored, View, Write};
 use pontoon_successors::internal::Departure;
@@ -37,7 +39,7 @@ pub(super) fn refusal(why: impl Into<String>) -> Stop {
 }
 
 pub(super) fn is_cordoned(view: &View, node: &str) -> bool {
-    find::<Node>(view, "", node).and_then(|node| node.spec?.unschedulable) == Some(true)
+    find_readable::<Node>(view, "", node).and_then(|node| node.spec?.unschedulable) == Some(true)
 }
 
 /// Why a move that is not over must be abandoned.
@@ -61,8 +63,7 @@ pub(super) fn obstacle(view: &View, moving: &Move) -> Option<String> {
             return Some(format!("PVC {} or its volume was deleted", part.claim));
         };
         // Without the condition, a pod could have broken the seal.
-        let mut conditions = claim.status.iter().flat_map(|it| &it.conditions).flatten();
-        let shown = conditions.find(|it| it.type_ == MOVING);
+        let shown = claim.condition(MOVING);
         let stops = shown.is_some_and(|it| it.reason.as_deref() == Some("Stopped"));
         let is_intact = claim.spec.and_then(|it| it.volume_name).as_ref() == Some(&part.source)
             && !source.meta.deleting
@@ -84,10 +85,6 @@ pub(super) fn redirection(view: &View, moving: &Move) -> Option<String> {
 fn claim_of<'a>(view: &'a View, moving: &Move, part: &Part) -> Option<&'a Arc<Object>> {
     let claim = view.get(&moving.claim_key(part));
     claim.filter(|claim| *claim.meta.uid == *part.claim_uid)
-}
-
-fn condition<'a>(claim: &'a Value, kind: &str) -> Option<&'a Value> {
-    items(&claim["status"]["conditions"]).find(|it| it["type"] == kind)
 }
 
 /// Reads a move that is not over.
@@ -129,28 +126,22 @@ fn show(
     moving: &Move,
     conditions: &[(&str, &str, String)],
 ) -> Result<(), Stop> {
-    let now = json!(timestamp(draft.request.now));
+    let now = draft.request.now;
     for part in &moving.parts {
         let Some(claim) = claim_of(draft.view, moving, part) else {
             continue;
         };
         let current = Current::of(claim)?;
         let mut claim = current.value.clone();
-        if let Some(status) = claim["status"].as_object_mut()
-            && let Some(Value::Array(all)) = status.get_mut("conditions")
-        {
-            all.retain(|it| it["type"] != MOVING && it["type"] != MOVE_ERROR);
-            if all.is_empty() {
-                status.remove("conditions");
-            }
-        }
+        let is_foreign = |it: &Value| it["type"] != MOVING && it["type"] != MOVE_ERROR;
+        members::retain(&mut claim["status"], "conditions", is_foreign);
         for (kind, reason, message) in conditions {
-            let same = condition(&current.value, kind).filter(|it| it["reason"] == *reason);
-            let since = same.map_or(&now, |it| &it["lastTransitionTime"]);
-            let condition = json!({
-                "type": kind, "status": "True", "reason": reason, "message": message,
-                "lastTransitionTime": since,
-            });
+            let mut condition: Value = conditions::new(kind, "True", reason, message, now);
+            // The time tells since when the move is at this stage, so it changes with the reason.
+            let stored = current.value.condition(kind);
+            if let Some(same) = stored.filter(|it| it["reason"] == *reason) {
+                condition.copy_transition_time(same);
+            }
             set_condition(&mut claim, condition);
         }
         if moving.stage == Stage::Done {
@@ -228,7 +219,7 @@ fn copy_of(source: &Value, name: &str, node: &str) -> Value {
     }
     spec["csi"]["volumeHandle"] = json!(name);
     spec["csi"]["volumeAttributes"][local::SOURCE] = json!("move");
-    spec["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [pontoon_successors::internal::placement::only(node)]}});
+    spec["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [only_node(node)]}});
     json!({
         "apiVersion": "v1",
         "kind": "PersistentVolume",
@@ -349,11 +340,8 @@ fn heed_budgets(draft: &mut Draft<'_>, moving: &Move) -> Result<(), Stop> {
 }
 
 fn evict(draft: &mut Draft<'_>, moving: &Move) -> Result<(), Stop> {
-    let condition = json!({
-        "type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI",
-        "message": format!("its volumes move to node {}", moving.to), "lastProbeTime": null,
-        "lastTransitionTime": timestamp(draft.request.now),
-    });
+    let message = format!("its volumes move to node {}", moving.to);
+    let condition = conditions::disruption("EvictionByEvictionAPI", &message, draft.request.now);
     let options = Options {
         grace_seconds: moving.grace_seconds,
         propagation: None,

@@ -6,7 +6,8 @@
 use super::plan::Step;
 use super::publish::amend;
 use jiff::Timestamp;
-use pontoon_objects::json::{items, set_condition, timestamp};
+use pontoon_api::internal::conditions::{self, Conditions as _};
+use pontoon_objects::json::set_condition;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Stop};
 use serde_json::{Value, json};
@@ -38,15 +39,11 @@ fn marked(mut pod: Value, primary: &str, now: Timestamp) -> Value {
     if pod["status"]["phase"] != "Succeeded" {
         pod["status"]["phase"] = json!("Failed");
     }
-    let condition = json!({
-        "type": "DisruptionTarget", "status": "True", "reason": REASON,
-        "message": format!("node {primary} has taken its volume over"), "lastProbeTime": null,
-        "lastTransitionTime": timestamp(now),
-    });
-    set_condition(&mut pod, condition);
+    let message = format!("node {primary} has taken its volume over");
+    set_condition(&mut pod, conditions::disruption(REASON, &message, now));
     pod
 }
 
 fn is_marked(pod: &Value) -> bool {
-    items(&pod["status"]["conditions"]).any(|it| it["reason"] == REASON)
+    pod.conditions().iter().any(|it| it["reason"] == REASON)
 }

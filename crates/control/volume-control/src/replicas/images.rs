@@ -4,6 +4,7 @@
 use super::workload::Workload;
 use crate::limits::{REPLICA_PULL_TIMEOUT, REPLICA_PULLED_PODS, REPLICA_PULLS_PER_NODE};
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::pod::all_containers_mut;
 use pontoon_identity::places::Holder;
 use pontoon_leader::internal::Fenced;
 use pontoon_objects::internal::prefetch::{has_images, is_possible_on};
@@ -140,12 +141,7 @@ fn message(view: &View, key: &Key) -> Option<Assign> {
     pod.status = None;
     let spec = pod.spec.as_mut()?;
     spec.node_name = None;
-    for container in spec
-        .init_containers
-        .iter_mut()
-        .flatten()
-        .chain(&mut spec.containers)
-    {
+    for container in all_containers_mut(spec) {
         if container.image_pull_policy.as_deref() == Some("Always") {
             container.image_pull_policy = Some("IfNotPresent".to_owned());
         }

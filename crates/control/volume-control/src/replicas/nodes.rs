@@ -2,6 +2,7 @@
 
 use k8s_openapi::api::core::v1::{Node, Taint};
 use pontoon_administration::internal::is_of_join;
+use pontoon_api::internal::conditions::Conditions as _;
 use pontoon_objects::internal::readable;
 use pontoon_objects::internal::replication::is_capable;
 use pontoon_state::records::{Record as _, Revocation};
@@ -22,15 +23,10 @@ pub(super) struct NodeState {
 impl Summary for NodeState {
     fn of(object: &Object) -> Result<Self, DecodeError> {
         let node: Node = object.content()?;
+        let is_healthy = node.is_true("Ready") && !node.is_true("Suspected");
         let spec = node.spec.unwrap_or_default();
-        let conditions = node.status.and_then(|it| it.conditions).unwrap_or_default();
-        let holds = |kind: &str| {
-            conditions
-                .iter()
-                .any(|it| it.type_ == kind && it.status == "True")
-        };
         Ok(Self {
-            is_healthy: holds("Ready") && !holds("Suspected"),
+            is_healthy,
             is_capable: is_capable(object),
             is_cordoned: spec.unschedulable == Some(true),
             labels: object.meta.labels.clone(),

@@ -7,7 +7,7 @@ use super::workload::{Capacity, Workload};
 use crate::limits::{CANDIDATE_PATIENCE, REBUILD_DELAY, REBUILDS_PER_NODE};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::volume;
-use pontoon_objects::internal::readable;
+use pontoon_objects::internal::find_readable;
 use pontoon_objects::internal::replication::{ReplicatedVolume, capable_nodes};
 use pontoon_objects::volumes::left_on;
 use pontoon_replication::internal::{Activity, Nodes, Phase};
@@ -194,12 +194,8 @@ fn newcomer(workload: &Workload<'_>, record: &ReplicatedVolume, beside: &Nodes) 
             .iter()
             .filter_map(|it| NodeState::get(view, it).zone()),
     );
-    let class = view
-        .of::<StorageClass>()
-        .find("", volume::class_of_volume(workload.volume));
-    let class = class
-        .and_then(|it| readable(it.content()))
-        .unwrap_or_default();
+    let class = volume::class_of_volume(workload.volume);
+    let class: StorageClass = find_readable(view, "", class).unwrap_or_default();
     let mut ranked = Vec::new();
     for name in capable_nodes(view) {
         let node = NodeState::get(view, name);

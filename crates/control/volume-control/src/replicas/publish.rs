@@ -4,16 +4,18 @@ use super::plan::{Cause, Step};
 use super::{finalizers, placement};
 use k8s_openapi::api::core::v1::PersistentVolume;
 use pontoon_api::deletion::Options;
+use pontoon_api::internal::conditions;
 use pontoon_api::volume::{SELECTED_NODE, local};
 use pontoon_objects::internal::key_target;
+pub(super) use pontoon_objects::internal::members::annotate;
 use pontoon_objects::internal::replication::{self, SWITCHING};
-use pontoon_objects::json::timestamp;
 use pontoon_objects::volumes::owner;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Stop};
 use pontoon_replication::internal::{NODE_REPLICATES, Phase, ReplicaSummary, SUMMARY, Summary};
+use pontoon_scheduler::volumes::{among, only_node};
 use pontoon_state::Key;
-use pontoon_successors::internal::placement::{among, only};
+
 use pontoon_successors::internal::pods::replacement;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -45,7 +47,7 @@ pub(super) fn replicated(
     }
     volume["metadata"]["labels"][local::NODE] = json!(primary);
     // An older agent lacks the label, and would mount the image without its mirror.
-    let mut term = only(primary);
+    let mut term = only_node(primary);
     term.match_expressions = Some(vec![among(NODE_REPLICATES, vec!["true".to_owned()])]);
     volume["spec"]["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [term]}});
     amend(draft, current, volume)?;
@@ -98,7 +100,7 @@ pub(super) fn withdrawn(
 ) -> Result<(), Stop> {
     let mut object = current.value.clone();
     annotate(&mut object, SUMMARY, None);
-    object["spec"]["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [only(node)]}});
+    object["spec"]["nodeAffinity"] = json!({"required": {"nodeSelectorTerms": [only_node(node)]}});
     amend(draft, current, object)?;
     let claim = owner(draft.view, volume);
     edit_claim(draft, claim.as_ref(), |it| annotate(it, SUMMARY, None))
@@ -126,14 +128,6 @@ pub(super) fn event(step: &Step<'_>, cause: Cause, from: &str) -> Option<Value> 
             "namespace": &*claim.key.namespace, "name": &*claim.key.name,
         },
     }))
-}
-
-pub(super) fn annotate(object: &mut Value, name: &str, value: Option<&str>) {
-    if let Some(value) = value {
-        object["metadata"]["annotations"][name] = json!(value);
-    } else if let Some(Value::Object(all)) = object.pointer_mut("/metadata/annotations") {
-        all.remove(name);
-    }
 }
 
 pub(super) fn amend(
@@ -211,11 +205,8 @@ fn delete_pods(draft: &mut Draft<'_>, step: &Step<'_>) -> Result<(), Stop> {
     let (config, switchover) = (step.record.config(), step.record.switchover.as_ref());
     let evicts = config.phase == Phase::Stopping && switchover.is_some_and(|it| it.is_requested);
     let to = switchover.map_or(&config.primary, |it| &it.to);
-    let condition = json!({
-        "type": "DisruptionTarget", "status": "True", "reason": "VolumePrimaryChanged",
-        "message": format!("its volume moves to node {to}"), "lastProbeTime": null,
-        "lastTransitionTime": timestamp(draft.request.now),
-    });
+    let message = format!("its volume moves to node {to}");
+    let condition = conditions::disruption("VolumePrimaryChanged", &message, draft.request.now);
     for &pod in &step.workload.pods {
         let grace_seconds = match pod.meta().node.as_deref().map(|it| it == config.primary) {
             Some(true) if evicts && !pod.meta().deleting => None,

@@ -7,10 +7,10 @@ use pontoon_objects::internal::replication::ReplicatedVolume;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::volumes::owner;
 use pontoon_replication::internal::Nodes;
-use pontoon_scheduler::volumes::{Need, Needs};
-use pontoon_scheduler::{Cluster, Decision, Queue, schedule};
+use pontoon_scheduler::volumes::Need;
+use pontoon_scheduler::{Cluster, Decision};
 use pontoon_state::{Key, Stored, View};
-use pontoon_successors::internal::placement::{cluster, is_node, need_of_claim};
+use pontoon_successors::internal::placement::{cluster, is_node, need_of_claim, try_place};
 use pontoon_successors::internal::pods::{is_active, replacement};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -134,12 +134,8 @@ impl<'a> Workload<'a> {
     /// Counts the pod on the node, if that takes it.
     fn place(&self, cluster: &mut Cluster, pod: &Pod, node: &str) -> bool {
         let needs = self.needs.iter().cloned().chain([is_node(node)]);
-        let mut queue = Queue::new();
-        queue.set_pod_with(pod, Needs(needs.collect()));
-        matches!(
-            schedule(cluster, &queue.take(1)).pop(),
-            Some(Decision::Bind { .. })
-        )
+        let decision = try_place(cluster, pod, needs.collect());
+        matches!(decision, Some(Decision::Bind { .. }))
     }
 
     fn remove_pods(&self, cluster: &mut Cluster) {

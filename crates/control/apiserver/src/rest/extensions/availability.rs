@@ -20,9 +20,10 @@ use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use pontoon_api::{Part, Resource as _, kinds};
 use pontoon_identity::authority::front_proxy;
 use pontoon_leader::internal::{Fenced, Next, StepError, Task, async_trait};
-use pontoon_objects::json::{items, meta_text, set_condition, timestamp};
+use pontoon_objects::json::{meta_text, set_condition};
 use pontoon_objects::{Origin, Request, Start, User};
 use pontoon_state::Key;
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -133,11 +134,7 @@ fn is_listed(server: &ApiServer, extension: &Extension) -> bool {
 }
 
 fn is_announced(server: &ApiServer, extension: &Extension) -> bool {
-    let service = APIService::deserialize(&extension.object).ok();
-    let conditions = service.and_then(|service| service.status?.conditions);
-    let mut conditions = conditions.iter().flatten();
-    is_listed(server, extension)
-        && conditions.any(|found| found.type_ == "Available" && found.status == "True")
+    is_listed(server, extension) && extension.object.is_true("Available")
 }
 
 /// Whether a service account has the role to read the ConfigMap. An extension reads it when it
@@ -250,15 +247,12 @@ async fn report(
         Ok(_) => ("True", "Passed", "all checks passed".into()),
         Err((reason, message)) => ("False", reason, message),
     };
-    if items(&extension.object["status"]["conditions"]).any(|found| {
-        found["type"] == "Available" && found["status"] == status && found["reason"] == reason
-    }) {
+    let found = extension.object.condition("Available");
+    if found.is_some_and(|it| it["status"] == status && it["reason"] == reason) {
         return Ok(());
     }
-    let condition = json!({
-        "type": "Available", "status": status, "reason": reason, "message": message,
-        "lastTransitionTime": timestamp(server.verbs.world.now()),
-    });
+    let now = server.verbs.world.now();
+    let condition: Value = conditions::new("Available", status, reason, &message, now);
     let kind =
         kinds::by_kind("apiregistration.k8s.io/v1", "APIService").expect("the kind is built in");
     let target = Target::new(kind, "", meta_text(&extension.object, "name")).part("status");

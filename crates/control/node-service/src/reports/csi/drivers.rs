@@ -1,6 +1,7 @@
 //! The drivers of a node in its CSINode and in its labels, and the volumes that it uses.
 
-use super::put;
+use pontoon_objects::internal::members::put;
+
 use crate::reports::Reporter;
 use k8s_openapi::api::core::v1::Node;
 use pontoon_api::validation::format;

@@ -1,7 +1,8 @@
 //! The last step in the growth of a claim. The driver's resizer leaves it to the node.
 
-use super::{Used, put};
+use super::Used;
 use crate::reports::Reporter;
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
@@ -9,6 +10,8 @@ use pontoon_api::volume;
 use pontoon_csi::notes::{Expansion, PodVolume};
 use pontoon_objects::VerbError;
 use pontoon_objects::internal::core_target;
+use pontoon_objects::internal::members::put;
+use pontoon_types::internal::conditions;
 use serde_json::{Value, json};
 
 const FAILED: &str = "NodeResizeError";
@@ -21,7 +24,7 @@ impl Reporter {
         asked: &PodVolume,
         outcome: &Expansion,
     ) -> Result<(), VerbError> {
-        let now = self.timestamp();
+        let now = self.world.now();
         let written = self.write(|draft| {
             let Some((claim, volume)) = Used::find(draft.view, node, asked)?.bound else {
                 return Ok(());
@@ -31,12 +34,8 @@ impl Reporter {
                 .part("status");
             let current = draft.current(&target)?;
             let mut claim = current.value.clone();
-            conclude(
-                &mut claim["status"],
-                outcome,
-                &volume::capacity(&volume),
-                &now,
-            );
+            let capacity = volume::capacity(&volume);
+            conclude(&mut claim["status"], outcome, &capacity, now);
             draft.amend(&target, &current, claim)?;
             Ok(())
         });
@@ -44,7 +43,7 @@ impl Reporter {
     }
 }
 
-fn conclude(status: &mut Value, outcome: &Expansion, capacity: &Quantity, now: &str) {
+fn conclude(status: &mut Value, outcome: &Expansion, capacity: &Quantity, now: Timestamp) {
     let mut conditions = status["conditions"].as_array().cloned().unwrap_or_default();
     match outcome {
         // The volume has grown again meanwhile. The node will follow.
@@ -61,10 +60,7 @@ fn conclude(status: &mut Value, outcome: &Expansion, capacity: &Quantity, now: &
             conditions.retain(|it| over.iter().all(|name| it["type"] != *name));
         }
         Expansion::Failed(why) | Expansion::Infeasible(why) => {
-            match conditions.iter_mut().find(|it| it["type"] == FAILED) {
-                Some(condition) => condition["message"] = json!(why),
-                None => conditions.push(json!({"type": FAILED, "status": "True", "message": why, "lastTransitionTime": now})),
-            }
+            conditions::set_message(&mut conditions, FAILED, why, now);
         }
     }
     if matches!(outcome, Expansion::Infeasible(_)) {

@@ -3,6 +3,7 @@
 
 use crate::reports::Reporter;
 use bytes::Bytes;
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume};
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
@@ -10,11 +11,11 @@ use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::local;
 use pontoon_csi::local::{DAMAGED, Faults, Note, UNRESERVED, UNSIZED};
 use pontoon_objects::VerbError;
-use pontoon_objects::internal::readable;
 use pontoon_objects::internal::{core_target, key_target};
-use pontoon_objects::json::items;
+use pontoon_objects::internal::{members, readable};
 use pontoon_objects::volumes::{SPACE, kept_since, owner};
 use pontoon_state::{Key, View};
+use pontoon_types::internal::conditions::{self, Conditions as _};
 use pontoon_volume_control::internal::orders::is_on;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -65,7 +66,7 @@ impl Reporter {
 
     /// The write before this one has brought the server's view up to date.
     async fn write_faults(&self, node: &str, faults: &Faults) -> Result<(), VerbError> {
-        let (view, now, none) = (self.replica.view(), self.timestamp(), BTreeMap::new());
+        let (view, now, none) = (self.replica.view(), self.world.now(), BTreeMap::new());
         let volumes = view
             .of::<PersistentVolume>()
             .labelled(None, local::NODE, node);
@@ -75,7 +76,7 @@ impl Reporter {
             let changed = |view: &View| {
                 let claim = owner(view, &own_volume(view, node, &volume)?)?;
                 let mut object = readable(view.get(&claim)?.value())?;
-                set_faults(&mut object, faults, &now).then_some((claim, object))
+                set_faults(&mut object, faults, now).then_some((claim, object))
             };
             if changed(&view).is_none() {
                 continue;
@@ -143,25 +144,15 @@ fn own_volume(view: &View, node: &str, key: &Key) -> Option<PersistentVolume> {
 }
 
 /// Gives a claim the conditions that its node has reported. Tells whether that is a change.
-fn set_faults(claim: &mut Value, faults: &BTreeMap<String, String>, now: &str) -> bool {
-    let before: Vec<Value> = items(&claim["status"]["conditions"]).cloned().collect();
-    let mut conditions = before.clone();
+fn set_faults(claim: &mut Value, faults: &BTreeMap<String, String>, now: Timestamp) -> bool {
+    let mut all = claim.conditions().to_vec();
     for kind in [DAMAGED, UNRESERVED, UNSIZED] {
-        let at = conditions.iter().position(|it| it["type"] == kind);
-        match (at, faults.get(kind)) {
-            (Some(at), Some(message)) => conditions[at]["message"] = json!(message),
-            (Some(at), None) => drop(conditions.remove(at)),
-            (None, Some(message)) => conditions.push(json!({
-                "type": kind, "status": "True", "message": message, "lastTransitionTime": now,
-            })),
-            (None, None) => {}
+        match faults.get(kind) {
+            Some(message) => conditions::set_message(&mut all, kind, message, now),
+            None => conditions::remove(&mut all, kind),
         }
     }
-    let is_changed = conditions != before;
-    if !conditions.is_empty() {
-        claim["status"]["conditions"] = conditions.into();
-    } else if let Some(status) = claim["status"].as_object_mut() {
-        status.remove("conditions");
-    }
+    let is_changed = all != claim.conditions();
+    members::put(&mut claim["status"], "conditions", all.into());
     is_changed
 }

@@ -18,6 +18,7 @@ use k8s_openapi::api::networking::v1::ServiceCIDR;
 use pontoon_api::{Resource as _, pool};
 use pontoon_routes::tenancy;
 use pontoon_state::{DecodeError, View};
+use pontoon_types::internal::conditions::Conditions as _;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
@@ -91,11 +92,7 @@ fn balances(service: &Service) -> (Vec<&LoadBalancerIngress>, Option<&str>) {
     };
     let ingress = status.load_balancer.iter().flat_map(|it| &it.ingress);
     let addresses = ingress.flatten().filter(|it| it.ip.is_some());
-    let of_pool = status
-        .conditions
-        .iter()
-        .flatten()
-        .find(|it| it.type_ == pool::CONDITION);
+    let of_pool = status.conditions.condition(pool::CONDITION);
     (addresses.collect(), of_pool.map(|it| it.message.as_str()))
 }
 
