@@ -33,6 +33,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const NOW: &str = "2026-01-01T00:00:00Z";
+const DEPLOYMENTS: &str = "deployments.apps";
 
 /// More plans than any change needs: beyond them, controllers undo each other's work.
 const STEPS: usize = 2_000;
@@ -88,8 +89,7 @@ impl Cluster {
             cluster.woken.extend(keys.map(|key| (index, key)));
         }
         let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default", "uid": "default"}});
-        let key = Key::new("namespaces", "", "default");
-        cluster.apply(Transaction::default().put(key, encode(&namespace).unwrap()));
+        cluster.put(Key::new("namespaces", "", "default"), &namespace);
         cluster.work();
         cluster
     }
@@ -112,6 +112,17 @@ impl Cluster {
             }
         }
         matches!(outcome, Some(Outcome::Committed { .. }))
+    }
+
+    /// Stores an object past admission.
+    fn put(&mut self, key: Key, object: &Value) {
+        self.apply(Transaction::default().put(key, encode(object).unwrap()));
+    }
+
+    /// Does what somebody wants, which must be valid.
+    #[track_caller]
+    fn commit(&mut self, intents: impl IntoIterator<Item = Intent>) {
+        assert!(self.carry_out(intents.into_iter().collect()));
     }
 
     /// Does what somebody wants, unless it is not valid.
@@ -309,6 +320,17 @@ impl Cluster {
         }
         object
     }
+}
+
+fn update(base: &Arc<Object>, part: Part, change: impl FnOnce(&mut Value)) -> Intent {
+    let (base, mut object) = (base.clone(), base.value().unwrap());
+    change(&mut object);
+    Intent::Update { base, object, part }
+}
+
+fn deletion(base: Arc<Object>) -> Intent {
+    let options = Options::default();
+    Intent::Delete { base, options }
 }
 
 /// The spec of a workload. The bits of `choice` select its options.

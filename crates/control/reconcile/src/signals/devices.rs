@@ -29,12 +29,10 @@ impl Rack {
                 "apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "uid": name, "labels": {"rack": name}},
                 "status": {"allocatable": {"cpu": "1", "pods": "200"}, "conditions": [{"type": "Ready", "status": "True"}]},
             });
-            cluster.apply(
-                Transaction::default().put(Key::new("nodes", "", name), encode(&node).unwrap()),
-            );
+            cluster.put(Key::new("nodes", "", name), &node);
         }
         let spec = json!({"selectors": selectors("device.driver == 'd.test'"), "config": [config("class")]});
-        cluster.add(VERSION, "DeviceClass", "gpu", json!({"spec": spec}));
+        cluster.add_spec(VERSION, "DeviceClass", "gpu", spec);
         Self {
             scheduling: Scheduling::new(&cluster.view, 0),
             seen: cluster.view.clone(),
@@ -49,8 +47,7 @@ impl Rack {
         if spec["pool"].is_null() {
             spec["pool"] = json!({"name": name, "resourceSliceCount": 1});
         }
-        self.cluster
-            .add(VERSION, "ResourceSlice", name, json!({"spec": spec}));
+        self.cluster.add_spec(VERSION, "ResourceSlice", name, spec);
     }
 
     fn offer(&mut self, node: &str, devices: Value) {
@@ -71,12 +68,8 @@ impl Rack {
         spec.as_object_mut()
             .unwrap()
             .extend(more.as_object().unwrap().clone());
-        self.cluster.add(
-            "v1",
-            "Pod",
-            &format!("default/{name}"),
-            json!({"spec": spec}),
-        );
+        self.cluster
+            .add_spec("v1", "Pod", &format!("default/{name}"), spec);
     }
 
     /// The fate of a pod with a claim of its name.
@@ -109,17 +102,6 @@ impl Rack {
             .map_or(Value::Null, |it| it.value().unwrap())
     }
 
-    fn edit(&mut self, path: &str, part: Part, change: impl FnOnce(&mut Value)) {
-        let base = self.cluster.at(path).unwrap();
-        let mut object = base.value().unwrap();
-        change(&mut object);
-        assert!(
-            self.cluster
-                .carry_out(vec![Intent::Update { base, object, part }])
-        );
-        self.cluster.settle();
-    }
-
     fn observe(&mut self) {
         let view = self.cluster.view.clone();
         for change in view.changes_since(&self.seen) {
@@ -141,10 +123,10 @@ impl Rack {
             .scheduling
             .preempt(&self.seen, self.cluster.world.now())
         {
-            assert!(self.cluster.carry_out(plan.writes));
+            self.cluster.commit(plan.writes);
         }
         while let Some((_, writes)) = self.scheduling.reservation(&self.seen) {
-            assert!(self.cluster.carry_out(writes));
+            self.cluster.commit(writes);
         }
         crate::allocating::build(
             &mut self.scheduling,

@@ -36,9 +36,7 @@ fn its_name_leads_to_the_address_while_another_service_has_that() {
     cluster.add("v1", "Service", "default/resolver", spec);
     cluster.add("v1", "Namespace", "kube-system", json!({}));
     assert!(cluster.has_address("None") && cluster.says(SLICE, "10.43.0.10"));
-    let base = cluster.at("services/default/resolver").unwrap();
-    let options = Options::default();
-    assert!(cluster.carry_out(vec![Intent::Delete { base, options }]));
+    cluster.commit([deletion(cluster.at("services/default/resolver").unwrap())]);
     cluster.settle();
     assert!(cluster.has_address("10.43.0.10") && cluster.says(SLICE, "10.43.0.10"));
 }
@@ -51,8 +49,7 @@ fn a_users_service_of_that_name_is_left_alone() {
         "apiVersion": "v1", "kind": "Service", "spec": {"clusterIP": "None"},
         "metadata": {"namespace": "kube-system", "name": "kube-dns", "uid": "own"},
     });
-    let key = Key::new("services", "kube-system", "kube-dns");
-    cluster.apply(Transaction::default().put(key, encode(&own).unwrap()));
+    cluster.put(Key::new("services", "kube-system", "kube-dns"), &own);
     let before = cluster.at(SERVICE).unwrap().revision;
     let range = json!({"spec": {"cidrs": ["10.43.0.0/16"]}});
     cluster.add("networking.k8s.io/v1", "ServiceCIDR", "kubernetes", range);

@@ -6,7 +6,6 @@ mod records;
 use super::*;
 use pontoon_objects::notes::{CONFIG, LABEL, ROUTING};
 use pontoon_state::level;
-use std::time::Duration;
 
 const INGRESS: &str = "ingresses.networking.k8s.io/default/web";
 const SERVED: &str = "services/default/served";
@@ -32,16 +31,8 @@ impl Cluster {
         workload["spec"]["template"]["spec"]["containers"][0]["envFrom"] =
             json!([{"configMapRef": {"name": "conf"}}]);
         self.add("v1", "ConfigMap", "default/conf", json!({}));
-        assert!(self.carry_out(vec![Intent::Create(workload)]));
+        self.commit([Intent::Create(workload)]);
         self.settle();
-    }
-
-    fn add_gateway(&mut self, name: &str, address: &str) {
-        let status = json!({
-            "nodeInfo": {"kubeletVersion": "v1.36.0-pontoon"}, "conditions": [{"type": "Ready", "status": "True"}],
-            "addresses": [{"type": "InternalIP", "address": address}],
-        });
-        self.add("v1", "Node", name, json!({"status": status}));
     }
 
     /// Changes an object, and lets no controller work yet.
@@ -49,7 +40,7 @@ impl Cluster {
         let base = self.at(path).unwrap();
         let mut object = base.value().unwrap();
         change(&mut object);
-        self.apply(Transaction::default().put(base.key.clone(), encode(&object).unwrap()));
+        self.put(base.key.clone(), &object);
     }
 
     fn switch(&mut self, value: &str) {
@@ -83,13 +74,6 @@ impl Cluster {
 
     fn is_rolled(&self) -> bool {
         !self.json(WORKLOAD)["spec"]["template"]["metadata"]["annotations"].is_null()
-    }
-
-    fn let_pass(&mut self, seconds: u64) {
-        self.clock.advance(Duration::from_secs(seconds));
-        self.woken
-            .extend(std::mem::take(&mut self.timers).into_keys());
-        self.settle();
     }
 }
 

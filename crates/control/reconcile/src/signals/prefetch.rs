@@ -6,8 +6,6 @@ use pontoon_controllers::scheduling::Scheduling;
 use pontoon_objects::internal::prefetch::{Prefetch, State};
 use pontoon_state::records::Record as _;
 
-const DEPLOYMENTS: &str = "deployments.apps";
-
 impl Cluster {
     /// Four ready pods on three nodes with these features, and a change to the image `j`.
     fn recreating(features: &[&str]) -> Self {
@@ -61,13 +59,8 @@ fn old_pods_stay_until_the_images_are_pulled_and_new_ones_follow_the_images() {
     cluster.answer_prefetch(State::Done(vec!["o2".into(); 3]));
     assert_eq!(cluster.stopping_pods(), 4);
     assert!(!cluster.deployment_says("AwaitingImages"));
-    let ended = cluster
-        .view
-        .list("pods", None)
-        .cloned()
-        .map(Intent::Remove)
-        .collect();
-    assert!(cluster.carry_out(ended));
+    let view = cluster.view.clone();
+    cluster.commit(view.list("pods", None).cloned().map(Intent::Remove));
     cluster.pass(0);
     assert_eq!(cluster.images(), "jjjj");
     let placements = Scheduling::new(&cluster.view, 0).round().into_iter();

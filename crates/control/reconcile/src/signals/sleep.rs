@@ -4,8 +4,6 @@ use super::*;
 use pontoon_api::sleep::{NODE_WAKES, SLEEP_AFTER, Stage, State};
 use pontoon_objects::sleep::Sleeper;
 
-const DEPLOYMENTS: &str = "deployments.apps";
-
 impl Cluster {
     /// Four ready pods behind an Ingress, about which the nodes `o0` and `o1` are being asked.
     fn asking(rollout: &[(&str, &str)]) -> Self {
@@ -18,14 +16,7 @@ impl Cluster {
         });
         let made = [("Node", 0), ("Node", 1), ("Service", 1)]
             .map(|(kind, name)| cluster.made(kind, name, true));
-        assert!(
-            cluster.carry_out(
-                made.into_iter()
-                    .chain([ingress])
-                    .map(Intent::Create)
-                    .collect()
-            )
-        );
+        cluster.commit(made.into_iter().chain([ingress]).map(Intent::Create));
         cluster.edit("nodes", Part::Status, |it| {
             it["status"]["declaredFeatures"] = json!([NODE_WAKES])
         });
@@ -103,14 +94,9 @@ fn it_wakes_when_no_request_could_wake_it_any_more() {
     ] {
         let mut cluster = Cluster::asleep(&[]);
         let base = cluster.pick(resource, 0).unwrap();
-        let mut object = base.value().unwrap();
-        object["status"] = older.clone();
+
         let change = match resource {
-            "nodes" => Intent::Update {
-                base,
-                object,
-                part: Part::Status,
-            },
+            "nodes" => update(&base, Part::Status, |it| it["status"] = older.clone()),
             _ => Intent::Remove(base),
         };
         assert!(cluster.carry_out(vec![change]));

@@ -4,6 +4,7 @@
 use super::*;
 use pontoon_state::level;
 use pontoon_state::records::{Member, Record as _, Wish};
+use std::time::Duration;
 
 const INGRESSES: &str = "ingresses.networking.k8s.io";
 const LIST: &str = "configmaps/kube-system/pontoon-excused-traffic";
@@ -35,6 +36,30 @@ impl Cluster {
             object["metadata"]["namespace"] = namespace.into();
         }
         assert!(self.carry_out(vec![Intent::Create(object)]), "{path}");
+        self.settle();
+    }
+
+    pub(super) fn add_spec(&mut self, version: &str, kind: &str, path: &str, spec: Value) {
+        self.add(version, kind, path, json!({"spec": spec}));
+    }
+
+    pub(super) fn edit_one(&mut self, path: &str, part: Part, change: impl FnOnce(&mut Value)) {
+        self.commit([update(&self.at(path).unwrap(), part, change)]);
+        self.settle();
+    }
+
+    pub(super) fn add_gateway(&mut self, name: &str, address: &str) {
+        let status = json!({
+            "nodeInfo": {"kubeletVersion": "v1.36.0-pontoon"}, "conditions": [{"type": "Ready", "status": "True"}],
+            "addresses": [{"type": "InternalIP", "address": address}],
+        });
+        self.add("v1", "Node", name, json!({"status": status}));
+    }
+
+    pub(super) fn let_pass(&mut self, seconds: u64) {
+        self.clock.advance(Duration::from_secs(seconds));
+        self.woken
+            .extend(std::mem::take(&mut self.timers).into_keys());
         self.settle();
     }
 
@@ -78,22 +103,13 @@ fn an_upgrade_excuses_and_lists_what_was_there_and_nothing_else() {
     for name in ["kube-system", "shop"] {
         cluster.add("v1", "Namespace", name, json!({}));
     }
-    let status = json!({
-        "nodeInfo": {"kubeletVersion": "v1.36.0-pontoon"}, "conditions": [{"type": "Ready", "status": "True"}],
-        "addresses": [{"type": "InternalIP", "address": "192.0.2.1"}],
-    });
-    cluster.add("v1", "Node", "one", json!({"status": status}));
+    cluster.add_gateway("one", "192.0.2.1");
     cluster.add_ingress("default/first", "/");
     cluster.add_ingress("shop/old", "/old");
     cluster.add_balancer("shop/old", 80);
     let container =
         json!({"name": "a", "image": "a", "ports": [{"containerPort": 1, "hostPort": 443}]});
-    cluster.add(
-        "v1",
-        "Pod",
-        "shop/old",
-        json!({"spec": {"containers": [container]}}),
-    );
+    cluster.add_spec("v1", "Pod", "shop/old", json!({"containers": [container]}));
     assert_eq!(cluster.view.count("traffic.pontoon", None), 0);
 
     cluster.run_at(level::TENANTS);
@@ -117,22 +133,15 @@ fn an_upgrade_excuses_and_lists_what_was_there_and_nothing_else() {
     cluster.drop_object("services/shop/old");
     cluster.add_balancer("shop/old", 80);
     assert!(cluster.says("services/shop/old", "belongs to the gateway"));
-    let base = cluster.at("namespaces//shop").unwrap();
-    let mut object = base.value().unwrap();
-    object["metadata"]["labels"]["pontoon/gateway-ports"] = "allowed".into();
-    let part = Part::Main;
-    assert!(cluster.carry_out(vec![Intent::Update { base, object, part }]));
-    cluster.settle();
+    cluster.edit_one("namespaces//shop", Part::Main, |it| {
+        it["metadata"]["labels"]["pontoon/gateway-ports"] = "allowed".into();
+    });
     assert!(cluster.says("services/shop/new", "192.0.2.1"));
     cluster.drop_object(&old);
     assert!(cluster.at(LIST).is_none());
 
     cluster.drop_object(&format!("{INGRESSES}/default/first"));
     assert!(cluster.says(&new, "for an hour"));
-    cluster.clock.advance(std::time::Duration::from_secs(3_600));
-    cluster
-        .woken
-        .extend(std::mem::take(&mut cluster.timers).into_keys());
-    cluster.settle();
+    cluster.let_pass(3_600);
     assert!(!cluster.says(&new, "belongs to"));
 }

@@ -6,8 +6,6 @@ use pontoon_api::rollout::{PROMOTE, ROLLED_BACK};
 use pontoon_objects::internal::memory::rollback::Rollback;
 use std::time::Duration;
 
-const DEPLOYMENTS: &str = "deployments.apps";
-
 impl Cluster {
     /// A Deployment with four ready pods of the image `i`, which read the ConfigMap `o1`.
     pub(super) fn serving(annotations: &[(&str, &str)], strategy: Value) -> Self {
@@ -29,18 +27,9 @@ impl Cluster {
     }
 
     pub(super) fn edit(&mut self, resource: &str, part: Part, change: impl Fn(&mut Value)) {
-        let writes = self.view.list(resource, None).map(|base| {
-            let mut object = base.value().unwrap();
-            change(&mut object);
-            Intent::Update {
-                base: base.clone(),
-                object,
-                part,
-            }
-        });
-        self.carry_out(writes.collect());
-        self.work();
-        assert_eq!(self.missed(), Vec::<String>::new());
+        let all = self.view.list(resource, None);
+        self.carry_out(all.map(|base| update(base, part, &change)).collect());
+        self.settle();
     }
 
     pub(super) fn set_image(&mut self, image: &str) {
@@ -73,8 +62,7 @@ impl Cluster {
                 .extract_if(.., |_, due| *due <= now)
                 .map(|(work, _)| work),
         );
-        self.work();
-        assert_eq!(self.missed(), Vec::<String>::new());
+        self.settle();
     }
 
     /// The images of all pods, sorted and joined.
@@ -100,6 +88,11 @@ impl Cluster {
 }
 
 const CAREFUL: [(&str, &str); 2] = [("canary", "1"), ("auto-rollback", "true")];
+
+/// A serving cluster with the annotations [`CAREFUL`] and this one.
+fn careful_with(annotation: (&str, &str)) -> Cluster {
+    Cluster::serving(&[CAREFUL[0], CAREFUL[1], annotation], json!({}))
+}
 
 #[test]
 fn a_healthy_canary_is_promoted_and_becomes_the_revision_to_return_to() {
@@ -136,10 +129,7 @@ fn a_canary_fails_by_its_probe_and_by_deadlines() {
         ("20s", false, 20, "not ready within 20s"),
         ("1h", false, 600, "no progress"),
     ] {
-        let mut cluster = Cluster::serving(
-            &[CAREFUL[0], CAREFUL[1], ("ready-within", within)],
-            json!({}),
-        );
+        let mut cluster = careful_with(("ready-within", within));
         cluster.set_image("j");
         cluster.report("j", was_ready, 0);
         cluster.pass(5);
@@ -153,10 +143,7 @@ fn a_canary_fails_by_its_probe_and_by_deadlines() {
 
 #[test]
 fn a_manual_canary_outlasts_the_deadline_another_template_and_scaling() {
-    let mut cluster = Cluster::serving(
-        &[CAREFUL[0], CAREFUL[1], ("promotion", "manual")],
-        json!({}),
-    );
+    let mut cluster = careful_with(("promotion", "manual"));
     for image in ["j", "k"] {
         cluster.set_image(image);
         cluster.report(image, true, 0);
@@ -204,10 +191,7 @@ fn a_revision_that_fails_after_it_replaced_all_pods_is_rolled_back_once() {
 
 #[test]
 fn changed_data_rolls_pods_and_a_rollback_does_not_start_that_again() {
-    let mut cluster = Cluster::serving(
-        &[CAREFUL[0], CAREFUL[1], ("on-config-change", "true")],
-        json!({}),
-    );
+    let mut cluster = careful_with(("on-config-change", "true"));
     cluster.edit("configmaps", Part::Main, |map| {
         map["metadata"]["labels"] = labels(false)
     });

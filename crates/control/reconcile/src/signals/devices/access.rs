@@ -60,9 +60,10 @@ fn admin_access_needs_a_label_and_holds_nothing() {
         &rack.answer_to_claim(admin.clone()),
         "admin-access: true` label on the containing namespace",
     );
-    rack.edit("namespaces//default", Part::Main, |it| {
-        it["metadata"]["labels"] = json!({"resource.kubernetes.io/admin-access": "true"});
-    });
+    rack.cluster
+        .edit_one("namespaces//default", Part::Main, |it| {
+            it["metadata"]["labels"] = json!({"resource.kubernetes.io/admin-access": "true"});
+        });
     rack.offer("a", json!([{"name": "x"}]));
     for (name, exactly) in [("p", admin.clone()), ("q", json!({})), ("r", admin)] {
         assert_eq!(rack.ask(name, one(exactly)), "a x");
@@ -92,16 +93,9 @@ fn a_driver_reports_on_its_node_and_does_not_allocate() {
             vec![node.into()],
         )]
         .into();
-        let (base, mut object, part) = (
-            rack.cluster.pick(CLAIMS, 0).unwrap(),
-            rack.stored("p"),
-            Part::Status,
-        );
-        object["status"][field] = value;
-        says(
-            &rack.answer(&driver, Intent::Update { base, object, part }),
-            words,
-        );
+        let claim = rack.cluster.pick(CLAIMS, 0).unwrap();
+        let write = update(&claim, Part::Status, |it| it["status"][field] = value);
+        says(&rack.answer(&driver, write), words);
     }
 }
 

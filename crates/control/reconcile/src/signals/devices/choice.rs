@@ -185,12 +185,8 @@ fn an_allocation_that_cannot_be_written_holds_up_no_other() {
     let mut rack = Rack::new();
     rack.offer("a", on_buses(&[0; 3]));
     let many = vec![config("many"); 32];
-    rack.cluster.add(
-        VERSION,
-        "DeviceClass",
-        "wordy",
-        json!({"spec": {"config": many}}),
-    );
+    rack.cluster
+        .add_spec(VERSION, "DeviceClass", "wordy", json!({"config": many}));
     let wordy = json!({"name": "s", "exactly": {"deviceClassName": "wordy"}});
     rack.claim(
         "p",
@@ -211,13 +207,7 @@ fn a_selector_that_fails_on_one_node_holds_the_pod_back() {
     rack.offer("b", json!([{"name": "y"}]));
     let fast = one(json!({"selectors": selectors("device.attributes['d.test'].fast")}));
     says(&rack.ask("p", fast), "CEL runtime error");
-    let (base, options) = (
-        rack.cluster.view.find(SLICES, "", "b").unwrap().clone(),
-        Options::default(),
-    );
-    assert!(
-        rack.cluster
-            .carry_out(vec![Intent::Delete { base, options }])
-    );
+    let slice = rack.cluster.view.find(SLICES, "", "b").unwrap().clone();
+    rack.cluster.commit([deletion(slice)]);
     assert_eq!(rack.fate("p"), "a x");
 }

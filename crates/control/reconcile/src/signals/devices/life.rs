@@ -35,7 +35,7 @@ fn a_pod_gets_a_claim_from_its_template_and_gives_the_device_back_when_it_ends()
         claim["status"]["reservedFor"][0]["uid"],
         pod["metadata"]["uid"]
     );
-    rack.edit("pods/default/p", Part::Status, |it| {
+    rack.cluster.edit_one("pods/default/p", Part::Status, |it| {
         it["status"]["phase"] = json!("Succeeded")
     });
     assert_eq!(rack.stored(name), Value::Null);
@@ -52,9 +52,8 @@ fn a_shared_claim_draws_pods_to_its_node_and_outlasts_its_deletion_until_the_las
     assert_eq!([rack.ask("p", any_device()), rack.fate("q")], ["a x", "a"]);
     rack.pod("far", "p", json!({"nodeSelector": {"rack": "b"}}));
     says(&rack.fate("far"), "didn't reach the devices");
-    let (base, options) = (rack.cluster.pick(CLAIMS, 0).unwrap(), Options::default());
-    rack.cluster
-        .carry_out(vec![Intent::Delete { base, options }]);
+    let claim = rack.cluster.pick(CLAIMS, 0).unwrap();
+    rack.cluster.carry_out(vec![deletion(claim)]);
     says(&rack.fate("far"), "is being deleted");
     for pod in ["p", "q", "direct"] {
         assert_eq!(results(&rack.stored("p")).len(), 1, "{pod}");
@@ -80,9 +79,10 @@ fn a_taint_evicts_and_repels_those_who_do_not_tolerate_it() {
     ] {
         assert_eq!(rack.ask(name, devices), "a x");
     }
-    rack.edit(&format!("{SLICES}//a"), Part::Main, |it| {
-        it["spec"]["devices"][0]["taints"] = json!([{"key": "hot", "effect": "NoExecute"}]);
-    });
+    rack.cluster
+        .edit_one(&format!("{SLICES}//a"), Part::Main, |it| {
+            it["spec"]["devices"][0]["taints"] = json!([{"key": "hot", "effect": "NoExecute"}]);
+        });
     let evicted = |it: &Cluster| {
         ["p", "q", "r"].map(|pod| it.says(&format!("pods/default/{pod}"), "DeletionByDeviceTaint"))
     };
@@ -140,12 +140,8 @@ fn a_pod_keeps_its_device_while_its_volume_is_made() {
     let (modes, size) = (["ReadWriteOnce"], json!({"storage": "1Gi"}));
     let spec =
         json!({"storageClassName": "slow", "accessModes": modes, "resources": {"requests": size}});
-    rack.cluster.add(
-        "v1",
-        "PersistentVolumeClaim",
-        "default/v",
-        json!({"spec": spec}),
-    );
+    rack.cluster
+        .add_spec("v1", "PersistentVolumeClaim", "default/v", spec);
     rack.claim("p", any_device());
     rack.pod(
         "p",
@@ -162,8 +158,7 @@ fn a_pod_keeps_its_device_while_its_volume_is_made() {
         "storageClassName": "slow", "accessModes": modes, "capacity": size,
         "csi": {"driver": "v.test", "volumeHandle": "v"}, "claimRef": {"namespace": "default", "name": "v"},
     });
-    rack.cluster
-        .add("v1", "PersistentVolume", "v", json!({"spec": spec}));
+    rack.cluster.add_spec("v1", "PersistentVolume", "v", spec);
     assert_eq!(rack.fate("p"), "b x");
 }
 

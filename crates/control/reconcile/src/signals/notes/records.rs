@@ -6,6 +6,7 @@ use pontoon_controllers::autoscaler::Autoscaler;
 use pontoon_objects::internal::memory::{self, migration};
 use pontoon_objects::notes::{SCALING, Topic};
 use pontoon_objects::{Origin, Stop};
+use std::time::Duration;
 
 const SCALER: &str = "horizontalpodautoscalers.autoscaling/default/web";
 const FORGED: &str = "configmaps/conf=forged";
@@ -112,7 +113,7 @@ impl Cluster {
     fn overwrite(&mut self, topic: Topic, note: &Object, text: &str) {
         let mut event = note.value().unwrap();
         topic.annotate(&mut event, Some(text));
-        self.apply(Transaction::default().put(note.key.clone(), encode(&event).unwrap()));
+        self.put(note.key.clone(), &event);
     }
 
     fn delete_events(&mut self) {
@@ -147,12 +148,7 @@ fn a_policy_that_refuses_every_event_holds_up_no_controller() {
             ("ValidatingAdmissionPolicy", policy),
             ("ValidatingAdmissionPolicyBinding", binding),
         ] {
-            cluster.add(
-                "admissionregistration.k8s.io/v1",
-                kind,
-                "none",
-                json!({"spec": spec}),
-            );
+            cluster.add_spec("admissionregistration.k8s.io/v1", kind, "none", spec);
         }
         cluster.origin = Origin::Controller;
         assert!(
@@ -182,17 +178,12 @@ fn clients_may_delete_a_note_and_not_write_one() {
         "regarding": {"namespace": "default"}, "eventTime": "2026-01-01T00:00:00.000000Z", "type": "Normal",
         "reportingController": "a", "reportingInstance": "a", "action": "a", "reason": "a",
     });
-    let update = Intent::Update {
-        base: base.clone(),
-        object: base.value().unwrap(),
-        part: Part::Main,
-    };
+    let update = update(&base, Part::Main, |_| {});
     for forgery in [event(&name), Intent::Create(other_form), update] {
         let refusal = cluster.refusal_of_client(forgery).unwrap();
         assert!(refusal.contains("only the cluster writes"), "{refusal}");
     }
-    let options = Options::default();
-    for allowed in [event("app.config"), Intent::Delete { base, options }] {
+    for allowed in [event("app.config"), deletion(base)] {
         assert_eq!(cluster.refusal_of_client(allowed), None);
     }
 }
@@ -306,7 +297,7 @@ fn a_migration_of_many_notes_takes_several_plans() {
     for name in (0..250).map(|it| format!("i{it}")) {
         (ingress["metadata"]["name"], ingress["metadata"]["uid"]) = (json!(name), json!(name));
         let key = Key::new("ingresses.networking.k8s.io", "default", &name);
-        cluster.apply(Transaction::default().put(key, encode(&ingress).unwrap()));
+        cluster.put(key, &ingress);
     }
     cluster
         .controllers
@@ -322,8 +313,7 @@ fn records_go_with_their_object_and_its_namespace() {
     cluster.add("v1", "Namespace", "shop", json!({}));
     cluster.add_ingress("shop/web", "/shop");
     assert_eq!(cluster.memories(), 3);
-    let (base, options) = (cluster.at("namespaces//shop").unwrap(), Options::default());
-    assert!(cluster.carry_out(vec![Intent::Delete { base, options }]));
+    cluster.commit([deletion(cluster.at("namespaces//shop").unwrap())]);
     cluster.settle();
     assert!(cluster.at("namespaces//shop").is_none());
     assert_eq!(cluster.memories(), 2);
