@@ -5,7 +5,7 @@ mod apply;
 mod bad_input;
 mod custom_resources;
 mod grpc;
-pub(crate) mod kube_rs;
+mod kube_rs;
 mod kubectl;
 mod plan;
 mod pruning;

@@ -8,10 +8,13 @@ mod rehearsals;
 pub(crate) mod site;
 mod trial_restore;
 
-use pontoon_tests::{binary, eventually};
+use crate::cli::{Cli, Kubectl, Via};
+use crate::expect::assert_has;
+use crate::files::files;
+use pontoon_tests::eventually;
 use site::Site;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Each start of a pod adds to `starts` what it found in `row`.
 const SHOP: &str = r#"
@@ -55,11 +58,8 @@ spec:
 "#;
 
 fn open_shop(site: &Site, replicas: usize) {
-    let manifest = SHOP.replace("REPLICAS", &replicas.to_string());
-    let _ = site
-        .servers
-        .call(site.via(), binary(), ["apply", "-f", "-"], &manifest)
-        .ok();
+    site.servers
+        .submit(SHOP.replace("REPLICAS", &replicas.to_string()));
     for number in 0..replicas {
         site.until(
             &format!("exec db-{number} -n shop -- cat /data/starts"),
@@ -69,8 +69,8 @@ fn open_shop(site: &Site, replicas: usize) {
 }
 
 fn write_row(site: &Site, pod: &str, row: &str) {
-    let words = ["exec", "-i", pod, "-n", "shop", "--", "tee", "/data/row"];
-    let _ = site.servers.call(site.via(), binary(), words, row).ok();
+    let write = format!("exec -i {pod} -n shop -- tee /data/row");
+    let _ = site.servers.feed(&write, row).ok();
 }
 
 /// Waits for the pod to have started on a volume with this row, and on no other since the first.
@@ -89,34 +89,27 @@ fn set_target(site: &Site) {
     assert!(!site.run("backup target").contains(passphrase.trim()));
 }
 
-#[track_caller]
-fn has(text: &str, wanted: &str) {
-    assert!(text.contains(wanted), "{wanted:?} is not in:\n{text}");
-}
-
-pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(directory)
-        .unwrap()
-        .map(|it| it.unwrap().path());
-    let found = entries.flat_map(|it| if it.is_dir() { files(&it) } else { vec![it] });
-    let mut found: Vec<PathBuf> = found.collect();
-    found.sort();
-    found
+/// Damages each pack of a restic repository. A second call repairs them.
+pub(crate) fn flip_bits(repository: &str) {
+    for pack in files(&Path::new(repository).join("data")) {
+        let mut bytes = fs::read(&pack).unwrap();
+        bytes[20] ^= 1;
+        fs::write(pack, bytes).unwrap();
+    }
 }
 
 #[test]
 fn a_claim_and_a_namespace_come_back_and_a_damaged_backup_costs_no_data() {
-    let mut site = Site::new();
-    site.join("n1");
+    let site = Site::with_node();
     open_shop(&site, 1);
-    has(
+    assert_has(
         &site.ask("cluster check").stdout,
         "No backup has the data of PVC shop/data-db-0",
     );
     write_row(&site, "db-0", "saved");
     set_target(&site);
-    has(&site.run("backup now --wait"), "Volumes: 1 copied.");
-    has(
+    assert_has(&site.run("backup now --wait"), "Volumes: 1 copied.");
+    assert_has(
         &site.run("why pvc/data-db-0 -n shop"),
         "Its newest copy is from backup",
     );
@@ -124,28 +117,22 @@ fn a_claim_and_a_namespace_come_back_and_a_damaged_backup_costs_no_data() {
         site.path("target/volumes/shop/data-db-0"),
         site.path("passphrase"),
     );
-    let dump = [
-        "--no-cache",
-        "--no-lock",
-        "-r",
-        &repository,
-        "-p",
-        &passphrase,
-        "dump",
-        "latest",
-        "/data/row",
-    ];
-    assert_eq!(site.servers.call(1, "restic", dump, "").ok(), "saved");
+    let dump =
+        format!("--no-cache --no-lock -r {repository} -p {passphrase} dump latest /data/row");
+    assert_eq!(
+        site.servers.call(1, "restic", dump.split(' '), "").ok(),
+        "saved"
+    );
 
     write_row(&site, "db-0", "spoilt");
     let former = site.run("get pvc data-db-0 -n shop -o jsonpath={.spec.volumeName}");
     let unasked = site.ask("restore pvc/data-db-0 -n shop");
-    has(
+    assert_has(
         &unasked.stdout,
         &format!("Its present data stays in volume {former}"),
     );
-    has(&unasked.failed(), "--yes");
-    has(
+    assert_has(&unasked.failed(), "--yes");
+    assert_has(
         &site.run("restore pvc/data-db-0 -n shop --yes"),
         "PVC shop/data-db-0 is restored.",
     );
@@ -165,23 +152,15 @@ fn a_claim_and_a_namespace_come_back_and_a_damaged_backup_costs_no_data() {
         "c2VzYW1l"
     );
 
-    has(&site.run("backup check"), "No damage");
-    for pack in files(&Path::new(&repository).join("data")) {
-        let mut bytes = fs::read(&pack).unwrap();
-        bytes[20] ^= 1;
-        fs::write(pack, bytes).unwrap();
-    }
+    assert_has(&site.run("backup check"), "No damage");
+    flip_bits(&repository);
     write_row(&site, "db-0", "precious");
-    has(
-        &site.ask("restore pvc/data-db-0 -n shop --yes").failed(),
-        "is not restored",
-    );
+    site.servers
+        .refuses("restore pvc/data-db-0 -n shop --yes", "is not restored");
     assert_eq!(site.run("exec db-0 -n shop -- cat /data/row"), "precious");
-    has(
-        &site.ask("backup check").failed(),
-        "volumes/shop/data-db-0 is damaged",
-    );
-    has(&site.run("why"), "has damaged backups");
+    site.servers
+        .refuses("backup check", "volumes/shop/data-db-0 is damaged");
+    assert_has(&site.run("why"), "has damaged backups");
 }
 
 #[test]
@@ -206,10 +185,8 @@ fn a_backup_outlives_its_leader_and_tells_of_a_target_that_is_full_or_gone() {
     // The first backup waits for the node, whose agent is away.
     assert_eq!(site.agents[0].stop(), 0);
     set_target(&site);
-    eventually("the leader has begun", || {
-        let config = Path::new(&target).join("volumes/shop/data-db-0/config");
-        config.exists().then_some(()).ok_or_else(String::new)
-    });
+    let config = Path::new(&target).join("volumes/shop/data-db-0/config");
+    eventually("the leader has begun", || config.exists());
     let leader = site.servers.await_leader(1);
     site.servers.kill(leader);
     site.agents[0].run_on(&site.machines[0], &[]);
@@ -220,27 +197,26 @@ fn a_backup_outlives_its_leader_and_tells_of_a_target_that_is_full_or_gone() {
         .skip(1)
         .filter(|it| !it.contains("completes"));
     assert_eq!(rounds.count(), 1, "{listed}");
-    has(&site.run("backup cancel"), "No backup is running.");
+    assert_has(&site.run("backup cancel"), "No backup is running.");
 
     site.run("exec db-0 -n shop -- dd if=/dev/urandom of=/data/large bs=1M count=8");
     let full = site.ask("backup now --wait");
     assert_eq!(full.code, 1, "{full:?}");
-    has(&site.run("why"), "No space left");
+    assert_has(&site.run("why"), "No space left");
     site.run("exec db-0 -n shop -- rm /data/large");
 
     // An empty directory is what a share that is gone leaves.
     mount();
     site.run("backup now");
     site.until("why", "waits for its target");
-    has(&site.run("why"), "mounted on this machine");
-    has(
+    assert_has(&site.run("why"), "mounted on this machine");
+    assert_has(
         &site.ask("cluster check").stdout,
         "PROBLEM  target    The backup waits",
     );
     eventually("the metrics tell", || {
-        let metrics = site
-            .servers
-            .kubectl(site.via(), ["get", "--raw", "/metrics"])
+        let metrics = Kubectl(&Via(&site.servers, site.via()))
+            .ask("get --raw /metrics")
             .stdout;
         let count = metrics.split_once("\npontoon_backup_problems ");
         let has_problems = count.is_some_and(|(_, it)| !it.starts_with('0'));
@@ -283,10 +259,10 @@ fn a_restored_cluster_gets_the_volumes_of_lost_nodes_and_leaves_the_others() {
             "cluster restore --from {target} --data-dir {} --passphrase-file {file}",
             into.display()
         );
-        site.servers.pontoon(1, words.split(' '))
+        site.servers.ask(&words)
     };
-    has(&restore("wrong").failed(), "passphrase");
-    has(&restore("passphrase").ok(), "Volumes: 3 copied.");
+    assert_has(&restore("wrong").failed(), "passphrase");
+    assert_has(&restore("passphrase").ok(), "Volumes: 3 copied.");
     site.servers.start(1, &[]);
     site.until(
         &format!("why pvc/data-{} -n shop", pods[2]),
@@ -306,10 +282,10 @@ fn a_restored_cluster_gets_the_volumes_of_lost_nodes_and_leaves_the_others() {
     let survivor = format!("exec {} -n shop -- cat /data/row /data/starts", pods[0]);
     assert_eq!(site.run(&survivor), "newerfound .\n");
 
-    has(&site.run("why"), "is paused");
-    has(&site.ask("backup now").failed(), "--take-over");
+    assert_has(&site.run("why"), "is paused");
+    site.servers.refuses("backup now", "--take-over");
     assert_eq!(files(Path::new(&target)), before);
     site.run("backup target --take-over --keep-last 1");
-    has(&site.run("backup now --wait"), "Volumes: 3 copied.");
-    has(&site.run("backup list"), "made by an earlier cluster");
+    assert_has(&site.run("backup now --wait"), "Volumes: 3 copied.");
+    assert_has(&site.run("backup list"), "made by an earlier cluster");
 }

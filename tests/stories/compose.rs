@@ -1,5 +1,7 @@
 //! The compose files of the examples run as they are.
 
+use crate::cli::Cli;
+use crate::expect::{assert_has, until_holds};
 use pontoon_tests::{Cluster, Engines, Output, binary, eventually, root, shop_images};
 use serde_json::{Value, json};
 use std::{fs, path::Path};
@@ -9,14 +11,9 @@ fn apply(cluster: &Cluster, variable: &str, file: &Path) -> Output {
     cluster.call("env", [variable, &program, "apply", "-f", &file], "")
 }
 
+#[track_caller]
 fn answers(expected: &str, ask: impl Fn() -> Output) {
-    eventually(&format!("the answer has {expected}"), || {
-        let said = ask();
-        said.stdout
-            .contains(expected)
-            .then_some(())
-            .ok_or(format!("{said:?}"))
-    });
+    until_holds(expected, ask, |said| said.stdout.contains(expected));
 }
 
 #[test]
@@ -31,10 +28,7 @@ fn three_applications_run_from_their_compose_files() {
     let pontoon = |words: &str| cluster.pontoon(words.split(' '));
     let curl = |words: &str| cluster.call("curl", format!("-sSk -m 5 {words}").split(' '), "");
     let refusal = apply(&cluster, "DB_PASSWORD=", &example("orders")).failed();
-    assert!(
-        refusal.contains("compose.yaml:7: the variable DB_PASSWORD"),
-        "{refusal}"
-    );
+    assert_has(&refusal, "compose.yaml:7: the variable DB_PASSWORD");
     let _ = pontoon("get namespace orders").failed();
     for name in ["orders", "pages", "hello"] {
         let _ = apply(&cluster, "DB_PASSWORD=a$(b)$$c", &example(name)).ok();
@@ -63,15 +57,13 @@ fn three_applications_run_from_their_compose_files() {
 
     // A server becomes a task, and the other services leave the file.
     let task = "name: orders\nservices: {web: {image: 'example.test/shop/web:1', restart: 'no', command: 'sh -c :'}}";
-    let program = binary().display().to_string();
-    let said = cluster
-        .call("env", [&program, "apply", "-f", "-"], task)
-        .ok();
+    let said = cluster.submit(task);
     let pruned = Vec::from_iter(said.lines().filter_map(|it| it.strip_suffix(" pruned")));
     assert_eq!(pruned, ["service/web-ports"]);
-    answers("every container ended without an error", || {
-        pontoon("why -n orders service/web")
-    });
+    cluster.until_prints(
+        "why -n orders service/web",
+        "every container ended without an error",
+    );
     an_account_that_only_writes_restarts_nothing(&cluster);
     a_service_follows_the_network_namespace_of_another(&cluster);
     a_stopped_or_removed_dependency_blocks_no_replacement(&cluster);
@@ -103,15 +95,11 @@ fn a_service_follows_the_network_namespace_of_another(cluster: &Cluster) {
     let text = format!(
         "name: joined\nservices: {{vpn: {{{keys}}}, app: {{{keys}, network_mode: 'service:vpn'}}}}"
     );
-    let program = binary().display().to_string();
-    let _ = cluster
-        .call("env", [&program, "apply", "-f", "-"], &text)
-        .ok();
-    let pontoon = |words: &str| cluster.pontoon(words.split(' '));
+    cluster.submit(text);
     let await_one_namespace = || {
         eventually("both have one network namespace", || {
             let [vpn, app] = ["vpn", "app"].map(|name| {
-                pontoon(&format!(
+                cluster.ask(&format!(
                     "exec -n joined deploy/{name} -- busybox readlink /proc/self/ns/net"
                 ))
             });
@@ -121,7 +109,7 @@ fn a_service_follows_the_network_namespace_of_another(cluster: &Cluster) {
         });
     };
     await_one_namespace();
-    let _ = pontoon("delete pod -n joined -l compose.pontoon/service=vpn").ok();
+    cluster.must("delete pod -n joined -l compose.pontoon/service=vpn");
     await_one_namespace();
 }
 
@@ -142,17 +130,9 @@ fn an_account_that_only_writes_restarts_nothing(cluster: &Cluster) {
         let text = format!(
             "name: ci\nservices: {{a: {{image: i, pull_policy: never, scale: 0, environment: [PASS={password}]}}}}"
         );
-        let said = cluster
-            .call(
-                "env",
-                [variable.as_str(), &program, "apply", "-f", "-"],
-                &text,
-            )
-            .ok();
-        assert!(
-            said.contains(&format!("deployment.apps/a {action}")),
-            "{said}"
-        );
+        let words = [variable.as_str(), &program, "apply", "-f", "-"];
+        let said = cluster.call("env", words, &text).ok();
+        assert_has(&said, &format!("deployment.apps/a {action}"));
     }
 }
 
@@ -176,9 +156,10 @@ fn a_built_image_runs_as_the_named_user_and_follows_its_files() {
     for id in ["1234", "4321"] {
         write("passwd", &format!("app:x:{id}:{id}::/:/bin/sh\n"));
         up();
-        answers(&format!("uid={id}"), || {
-            cluster.pontoon("exec -n built deploy/app -- /etc/busybox id".split(' '))
-        });
+        cluster.until_prints(
+            "exec -n built deploy/app -- /etc/busybox id",
+            &format!("uid={id}"),
+        );
     }
     let exec = |flags: &str, program: &str| {
         let line = format!("exec -n built deploy/app {flags} -- /etc/busybox {program}");
@@ -271,12 +252,7 @@ fn dockers_commands_keep_an_images_volume_until_it_is_given_up() {
     done("down");
     starts("up -d", "<aaaaabb>");
     done("down -v");
-    assert_eq!(
-        cluster
-            .pontoon("get pods,pvc -n day -o name".split(' '))
-            .ok(),
-        ""
-    );
+    assert_eq!(cluster.must("get pods,pvc -n day -o name"), "");
 
     // An image that the cluster can get is not built.
     let (image, archive) = ("example.test/day:1", format!("{directory}/day.tar"));

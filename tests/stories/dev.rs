@@ -4,31 +4,24 @@ mod dev_detached;
 pub(crate) mod rootless;
 mod tutorial;
 
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{assert_has_all, until_empty, until_equals, until_holds};
+use crate::manifests::{app_pod, documents, host, pod_spec, service};
 use nix::sys::signal::Signal;
+use pontoon_fixtures::Edit;
 use pontoon_tests::{
-    Cluster, Process, User, control_groups_of, eventually, mounts_below, processes_of,
+    Cluster, NetworkTraces, Process, User, control_groups_of, eventually, mounts_below,
+    processes_of,
 };
 use std::path::PathBuf;
 
 /// A pod and a service. The pod's program is found on the machine by what it sleeps.
 pub(crate) fn sleeper(seconds: &str) -> String {
-    format!(
-        r#"
-apiVersion: v1
-kind: Pod
-metadata: {{name: sleeper, labels: {{app: sleeper}}}}
-spec:
-  terminationGracePeriodSeconds: 2
-  containers: [{{name: main, image: host, command: [sleep, "{seconds}"], resources: {{limits: {{memory: 64Mi}}}}}}]
----
-apiVersion: v1
-kind: Service
-metadata: {{name: sleeper}}
-spec:
-  selector: {{app: sleeper}}
-  ports: [{{port: 80}}]
-"#
-    )
+    let container = host(&["sleep", seconds]).set("/resources/limits/memory", "64Mi");
+    documents(&[
+        app_pod("sleeper", pod_spec(2, container)),
+        service("sleeper", 80),
+    ])
 }
 
 /// The program of [`sleeper`].
@@ -37,6 +30,31 @@ pub(crate) fn program_of(cluster: &Cluster, seconds: &str) -> Option<Process> {
     processes
         .into_iter()
         .find(|process| process.command == format!("sleep {seconds}"))
+}
+
+/// Applies [`sleeper`], waits until it is ready, and gives the pid of its program.
+#[track_caller]
+pub(crate) fn start_sleeper(cluster: &Cluster, seconds: &str) -> i32 {
+    cluster.apply(&sleeper(seconds));
+    cluster.wait("condition=Ready", "pod/sleeper");
+    pid_of(cluster, seconds).expect("the pod's program is found from outside")
+}
+
+pub(crate) fn pid_of(cluster: &Cluster, seconds: &str) -> Option<i32> {
+    program_of(cluster, seconds).map(|process| process.pid)
+}
+
+/// Ends the cluster. Nothing of it is left, and its network is as it was `before`.
+#[track_caller]
+fn assert_clean_end(
+    cluster: &mut Cluster,
+    signal: Signal,
+    groups: &[PathBuf],
+    before: &NetworkTraces,
+) {
+    assert_eq!(cluster.stop(signal), 0, "{}", cluster.log());
+    assert_nothing_left(cluster, groups);
+    assert_eq!(&cluster.namespace().traces(), before);
 }
 
 /// Everything that a cluster with a running pod holds: its processes, and the directories of its control groups.
@@ -49,13 +67,8 @@ pub(crate) fn holdings(cluster: &Cluster) -> (Vec<Process>, Vec<PathBuf>) {
 /// Nothing of the cluster is left: `groups` are the control groups it had.
 #[track_caller]
 pub(crate) fn assert_nothing_left(cluster: &Cluster, groups: &[PathBuf]) {
-    eventually("every process of the cluster ends", || {
-        let left = processes_of(cluster.directory(), Some(cluster.namespace().inode()));
-        if left.is_empty() {
-            Ok(())
-        } else {
-            Err(format!("{left:?}"))
-        }
+    until_empty("every process of the cluster ends", || {
+        processes_of(cluster.directory(), Some(cluster.namespace().inode()))
     });
     assert_eq!(mounts_below(cluster.directory()), Vec::<String>::new());
     let left: Vec<_> = groups.iter().filter(|group| group.exists()).collect();
@@ -69,26 +82,18 @@ fn dev_prints_what_it_made_and_leaves_nothing_when_it_ends() {
         let before = cluster.namespace().traces();
         cluster.run();
         cluster.wait_for_node();
-        let printed = cluster.log();
-        for made in [
-            cluster.kubeconfig().display().to_string(),
-            "https://127.0.0.1:".to_owned(),
-            "node-1".to_owned(),
-        ] {
-            assert!(
-                printed.contains(&made),
-                "{made} is not in what was printed:\n{printed}"
-            );
-        }
+        let kubeconfig = cluster.kubeconfig().display().to_string();
+        assert_has_all(
+            &cluster.log(),
+            &[&kubeconfig, "https://127.0.0.1:", "node-1"],
+        );
         cluster.apply(&sleeper("81001"));
         cluster.wait("condition=Ready", "pod/sleeper");
         let (processes, groups) = holdings(&cluster);
         assert!(program_of(&cluster, "81001").is_some(), "{processes:?}");
         assert!(!groups.is_empty(), "a limited pod has a control group");
         assert_ne!(cluster.namespace().traces(), before, "a pod has a link");
-        assert_eq!(cluster.stop(signal), 0, "{}", cluster.log());
-        assert_nothing_left(&cluster, &groups);
-        assert_eq!(cluster.namespace().traces(), before);
+        assert_clean_end(&mut cluster, signal, &groups, &before);
     }
 }
 
@@ -97,16 +102,9 @@ fn a_cluster_that_is_told_to_end_while_it_starts_leaves_nothing() {
     let mut cluster = Cluster::new(User::Root, &[]);
     let before = cluster.namespace().traces();
     cluster.launch();
-    eventually("the node's network is begun", || {
-        if cluster.namespace().traces() == before {
-            Err("there is nothing of it".to_owned())
-        } else {
-            Ok(())
-        }
-    });
-    assert_eq!(cluster.stop(Signal::SIGINT), 0, "{}", cluster.log());
-    assert_nothing_left(&cluster, &[]);
-    assert_eq!(cluster.namespace().traces(), before);
+    let traces = || cluster.namespace().traces();
+    until_holds("the node's network is begun", traces, |it| *it != before);
+    assert_clean_end(&mut cluster, Signal::SIGINT, &[], &before);
 }
 
 #[test]
@@ -114,32 +112,18 @@ fn kept_pods_outlive_dev_and_are_found_again() {
     let mut cluster = Cluster::new(User::Root, &["--keep-pods"]);
     cluster.run();
     cluster.wait_for_node();
-    cluster.apply(&sleeper("81002"));
-    cluster.wait("condition=Ready", "pod/sleeper");
-    let first = program_of(&cluster, "81002").unwrap();
+    let first = start_sleeper(&cluster, "81002");
     assert_eq!(cluster.stop(Signal::SIGINT), 0, "{}", cluster.log());
-    assert_eq!(
-        program_of(&cluster, "81002").map(|process| process.pid),
-        Some(first.pid)
-    );
+    assert_eq!(pid_of(&cluster, "81002"), Some(first));
     cluster.run();
     cluster.wait_for_node();
     cluster.wait("condition=Ready", "pod/sleeper");
-    let restarts = [
-        "get",
-        "pod",
-        "sleeper",
-        "-o",
-        "jsonpath={.status.containerStatuses[0].restartCount}",
-    ];
-    assert_eq!(cluster.kubectl(restarts).ok(), "0");
-    assert_eq!(
-        program_of(&cluster, "81002").map(|process| process.pid),
-        Some(first.pid)
-    );
+    let restarts = "{.status.containerStatuses[0].restartCount}";
+    assert_eq!(Kubectl(&cluster).field("pod sleeper", restarts), "0");
+    assert_eq!(pid_of(&cluster, "81002"), Some(first));
     let _ = cluster.kubectl(["delete", "pod", "sleeper"]).ok();
-    eventually("its program ends", || {
-        program_of(&cluster, "81002").map_or(Ok(()), |process| Err(format!("{process:?}")))
+    until_equals("its program ends", None::<i32>, || {
+        pid_of(&cluster, "81002")
     });
 }
 
@@ -149,25 +133,15 @@ fn a_killed_dev_leaves_pods_running_and_the_next_ends_them() {
     let before = cluster.namespace().traces();
     cluster.run();
     cluster.wait_for_node();
-    cluster.apply(&sleeper("81003"));
-    cluster.wait("condition=Ready", "pod/sleeper");
-    let first = program_of(&cluster, "81003").unwrap();
+    let first = start_sleeper(&cluster, "81003");
     let (_, groups) = holdings(&cluster);
     cluster.kill();
-    assert_eq!(
-        program_of(&cluster, "81003").map(|process| process.pid),
-        Some(first.pid)
-    );
+    assert_eq!(pid_of(&cluster, "81003"), Some(first));
     cluster.run();
     cluster.wait_for_node();
     cluster.wait("condition=Ready", "pod/sleeper");
-    assert_eq!(
-        program_of(&cluster, "81003").map(|process| process.pid),
-        Some(first.pid)
-    );
-    assert_eq!(cluster.stop(Signal::SIGINT), 0, "{}", cluster.log());
-    assert_nothing_left(&cluster, &groups);
-    assert_eq!(cluster.namespace().traces(), before);
+    assert_eq!(pid_of(&cluster, "81003"), Some(first));
+    assert_clean_end(&mut cluster, Signal::SIGINT, &groups, &before);
 }
 
 #[test]
@@ -192,38 +166,27 @@ fn pods_run_again_after_a_restart_of_the_machine_as_root_and_as_an_ordinary_user
         let address = cluster.exec("sleeper", &["ip", "-o", "-4", "address", "show", "eth0"]);
         assert!(address.ok().contains("10."), "it has its network");
         let (_, groups) = holdings(&cluster);
-        assert_eq!(cluster.stop(Signal::SIGINT), 0, "{}", cluster.log());
-        assert_nothing_left(&cluster, &groups);
-        assert_eq!(cluster.namespace().traces(), before);
+        assert_clean_end(&mut cluster, Signal::SIGINT, &groups, &before);
     }
 }
 
 #[test]
 fn a_directory_in_use_a_taken_port_or_network_and_a_newer_format_are_refused() {
     let cluster = Cluster::start();
-    let run = |mut command: std::process::Command| {
+    let refusal = |mut command: std::process::Command| {
         let output = command.output().unwrap();
-        (
-            output.status.code(),
-            String::from_utf8_lossy(&output.stderr).into_owned(),
-        )
+        let error = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert_eq!(output.status.code(), Some(1), "{error}");
+        error
     };
-    let (code, error) = run(cluster.dev_command(&[]));
+    let error = refusal(cluster.dev_command(&[]));
     let directory = cluster.data_dir().display().to_string();
-    assert_eq!(code, Some(1), "{error}");
     assert!(
         error.contains(&directory) && error.contains("in use"),
         "{error}"
     );
 
-    let server = cluster
-        .kubectl([
-            "config",
-            "view",
-            "-o",
-            "jsonpath={.clusters[0].cluster.server}",
-        ])
-        .ok();
+    let server = Kubectl(&cluster).must("config view -o jsonpath={.clusters[0].cluster.server}");
     let address = server.trim_start_matches("https://").trim();
     let other = cluster.home().join("other");
     let dev = |listen: &str| {
@@ -233,8 +196,7 @@ fn a_directory_in_use_a_taken_port_or_network_and_a_newer_format_are_refused() {
             .arg(&other);
         command
     };
-    let (code, error) = run(dev(address));
-    assert_eq!(code, Some(1), "{error}");
+    let error = refusal(dev(address));
     assert!(
         error.contains(address) && error.to_lowercase().contains("in use"),
         "{error}"
@@ -242,12 +204,8 @@ fn a_directory_in_use_a_taken_port_or_network_and_a_newer_format_are_refused() {
 
     // Both would answer for the same addresses, and whoever ends first would take them from the other.
     let before = cluster.namespace().traces();
-    let (code, error) = run(dev("127.0.0.1:0"));
-    assert_eq!(code, Some(1), "{error}");
-    assert!(
-        error.contains("another Pontoon") && error.contains("--pod-cidr"),
-        "{error}"
-    );
+    let error = refusal(dev("127.0.0.1:0"));
+    assert_has_all(&error, &["another Pontoon", "--pod-cidr"]);
 
     let newer = r#"{"format": 1000, "cluster": "c", "node": 1}"#;
     let formats: Vec<PathBuf> = find(&cluster.data_dir(), "format");
@@ -262,8 +220,7 @@ fn a_directory_in_use_a_taken_port_or_network_and_a_newer_format_are_refused() {
     let mut command = dev("127.0.0.1:0");
     command.args(["--pod-cidr", "10.245.0.0/16"]);
     command.args(["--service-cidr", "10.97.0.0/16"]);
-    let (code, error) = run(command);
-    assert_eq!(code, Some(1), "{error}");
+    let error = refusal(command);
     assert!(error.contains("1000") && error.contains("newer"), "{error}");
     assert_eq!(
         std::fs::read_to_string(other.join(place)).unwrap(),

@@ -7,13 +7,15 @@ mod signal_rules;
 mod traces;
 mod why_machines;
 
-use pontoon_tests::{Cluster, eventually};
+use crate::cli::Cli;
+use crate::expect::{assert_has, until_has};
+use crate::manifests::{config_map, deployment, documents, host, object, pod_spec};
+use pontoon_fixtures::Edit;
+use pontoon_tests::Cluster;
+use serde_json::json;
 
 fn says(cluster: &Cluster, words: &str, wanted: &str) -> String {
-    eventually(wanted, || {
-        let told = cluster.pontoon(words.split(' ')).ok();
-        told.contains(wanted).then(|| told.clone()).ok_or(told)
-    })
+    until_has(wanted, || cluster.must(words))
 }
 
 /// Runs the first `Next:` of an answer as a shell reads it.
@@ -24,7 +26,6 @@ fn follow(cluster: &Cluster, answer: &str) -> String {
 }
 
 fn a_viewer_reads_and_cannot_acknowledge(cluster: &Cluster) {
-    let run = |words: &str| cluster.pontoon(words.split(' '));
     cluster.apply(
         "{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: ann, namespace: shop},
           roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view},
@@ -36,15 +37,11 @@ fn a_viewer_reads_and_cannot_acknowledge(cluster: &Cluster) {
         !told.contains("Secret") && !told.contains("Webhook"),
         "{told}"
     );
-    eventually("the acknowledgement is refused", || {
-        let told = run("ack broken -n shop --as ann").failed();
-        told.contains("patch").then_some(()).ok_or(told)
+    until_has("patch", || {
+        cluster.ask("ack broken -n shop --as ann").failed()
     });
-    assert!(
-        !run("get pod broken -n shop -o json")
-            .ok()
-            .contains("acknowledged")
-    );
+    let pod = cluster.must("get pod broken -n shop -o json");
+    assert!(!pod.contains("acknowledged"));
 }
 
 #[test]
@@ -71,9 +68,9 @@ fn why_sees_sockets_and_logs_and_its_commands_work() {
         "why",
         "Effect: Service shop/shy leads to port 8080",
     );
-    assert!(
-        told.contains("Pod shop/shy runs and is ready, but listens on port 8080 only at 127.0.0.1"),
-        "{told}"
+    assert_has(
+        &told,
+        "Pod shop/shy runs and is ready, but listens on port 8080 only at 127.0.0.1",
     );
 }
 
@@ -81,40 +78,19 @@ fn why_sees_sockets_and_logs_and_its_commands_work() {
 fn a_wait_succeeds_only_for_the_configuration_that_was_applied() {
     let cluster = Cluster::start();
     cluster.wait_for_node();
-    let file = cluster.home().join("web.yaml");
     let apply = |mode: &str, timeout: &str| {
-        let manifest = format!(
-            "
-{{apiVersion: v1, kind: Secret, metadata: {{name: conf}}, stringData: {{MODE: {mode}}}}}
----
-{{apiVersion: v1, kind: ConfigMap, metadata: {{name: conf}}, data: {{LABEL: {mode}}}}}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {{name: web, annotations: {{rollout.pontoon/on-config-change: 'true'}}}}
-spec:
-  selector: {{matchLabels: {{app: web}}}}
-  template:
-    metadata: {{labels: {{app: web}}}}
-    spec:
-      terminationGracePeriodSeconds: 0
-      containers:
-      - name: web
-        image: host
-        command: [sleep, '1000']
-        envFrom: [{{secretRef: {{name: conf}}}}, {{configMapRef: {{name: conf}}}}]
-        readinessProbe: {{exec: {{command: [sh, -c, '[ $MODE != bad ]']}}, periodSeconds: 1}}
-"
-        );
-        std::fs::write(&file, manifest).unwrap();
-        cluster.pontoon([
-            "apply",
-            "-f",
-            file.to_str().unwrap(),
-            "--wait",
-            "--timeout",
-            timeout,
-        ])
+        let container = host(&["sleep", "1000"]).with(json!({
+            "name": "web",
+            "envFrom": [{"secretRef": {"name": "conf"}}, {"configMapRef": {"name": "conf"}}],
+            "readinessProbe": {"exec": {"command": ["sh", "-c", "[ $MODE != bad ]"]}, "periodSeconds": 1},
+        }));
+        let follows = json!({"rollout.pontoon/on-config-change": "true"});
+        let manifest = documents(&[
+            object("v1", "Secret", "conf").set("/stringData/MODE", mode),
+            config_map("conf").set("/data/LABEL", mode),
+            deployment("web", pod_spec(0, container)).set("/metadata/annotations", follows),
+        ]);
+        cluster.feed(&format!("apply -f - --wait --timeout {timeout}"), &manifest)
     };
     let _ = apply("good", "60s").ok();
     let told = apply("bad", "1s").failed();
@@ -127,14 +103,8 @@ fn a_wait_does_not_succeed_for_a_pod_without_a_probe_that_crashes_at_once() {
     let cluster = Cluster::start();
     cluster.wait_for_node();
     let apply = |name: &str, script: &str, timeout: &str| {
-        let manifest = format!(
-            "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: {name}}}, spec: {{
-              selector: {{matchLabels: {{app: {name}}}}}, template: {{metadata: {{labels: {{app: {name}}}}},
-              spec: {{terminationGracePeriodSeconds: 0,
-                containers: [{{name: main, image: host, command: [sh, -c, '{script}']}}]}}}}}}}}"
-        );
-        let words = ["apply", "-f", "-", "--wait", "--timeout", timeout];
-        cluster.call(pontoon_tests::binary(), words, &manifest)
+        let manifest = deployment(name, pod_spec(0, host(&["sh", "-c", script]))).to_string();
+        cluster.feed(&format!("apply -f - --wait --timeout {timeout}"), &manifest)
     };
     let _ = apply("steady", "sleep 1000", "60s").ok();
     let told = apply("brief", "sleep 0.2; exit 1", "3s").failed();

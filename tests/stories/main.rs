@@ -1,7 +1,7 @@
 //! Stories: what a user, an operator or an architect relies on, end to end.
 //!
-//! Each module is a subject, and a suite in `tests/suites/suites.toml`. A new story goes into its
-//! subject. `make test` runs only the stories that the suite `core` names there.
+//! Each module of the first list is a subject, and a suite in `tests/suites/suites.toml`. A new story
+//! goes into its subject. `make test` runs only the stories that the suite `core` names there.
 #![allow(clippy::unwrap_used)]
 
 mod api;
@@ -20,3 +20,15 @@ mod servers;
 mod storage;
 mod upgrades;
 mod workloads;
+
+// Steps that subjects share. They hold no test.
+mod background;
+mod cli;
+mod dns_servers;
+mod expect;
+mod files;
+mod kube_client;
+mod manifests;
+mod membership;
+mod registry;
+mod visitor;

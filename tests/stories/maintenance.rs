@@ -1,11 +1,12 @@
 //! `cluster upgrade` and `cluster reboot` with real updaters.
 
+use crate::cli::Cli;
 use pontoon_release::internal::testing::{Publisher, wrapper};
 use pontoon_tests::{Lan, Output, binary, eventually, testdata};
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 use std::{fs, thread};
@@ -35,8 +36,8 @@ impl Machines {
         machines
             .lan
             .apply(&fs::read_to_string(testdata("maintenance.yaml")).unwrap());
-        machines.says("rollout status deployment/web", "web");
-        machines.says("wait pod/single --for=condition=Ready", "single");
+        machines.prints("rollout status deployment/web", "web");
+        machines.prints("wait pod/single --for=condition=Ready", "single");
         machines
     }
 
@@ -75,7 +76,7 @@ impl Machines {
         );
         fs::write(root.join("agent.flags"), flags).unwrap();
         self.control(number, "start agent");
-        self.shows(&format!("get node n{number}"), " Ready");
+        self.until_prints(&format!("get node n{number}"), " Ready");
     }
 
     fn root(&self, number: u8) -> PathBuf {
@@ -95,37 +96,13 @@ impl Machines {
         assert!(command.status().unwrap().success(), "{words}");
     }
 
-    fn run(&self, words: &str) -> Output {
-        self.lan.servers.pontoon(1, words.split(' '))
-    }
-
-    #[track_caller]
-    fn says(&self, words: &str, part: &str) {
-        let output = self.run(words).ok();
-        assert!(output.contains(part), "{output}");
-    }
-
     #[track_caller]
     fn fails(&self, words: &str, part: &str) {
-        let output = self.run(words);
+        let output = self.ask(words);
         assert!(
             output.code == 1 && output.stderr.contains(part),
-            "{}{}",
-            output.stdout,
-            output.stderr
+            "{output:?}"
         );
-    }
-
-    #[track_caller]
-    fn shows(&self, words: &str, part: &str) {
-        eventually(part, || {
-            let output = self.run(words);
-            output
-                .stdout
-                .contains(part)
-                .then_some(())
-                .ok_or(output.stdout + &output.stderr)
-        });
     }
 
     /// The arguments of the `cluster upgrade` that `why` suggests a day later, or else its answer.
@@ -149,7 +126,7 @@ impl Machines {
     }
 
     fn await_health(&self) {
-        self.shows("cluster reboot --dry-run", "in this order");
+        self.until_prints("cluster reboot --dry-run", "in this order");
     }
 
     /// The command that upgrades to a release.
@@ -212,6 +189,12 @@ impl Machines {
     }
 }
 
+impl Cli for Machines {
+    fn execute(&self, program: &Path, line: &str, input: &str) -> Output {
+        self.lan.servers.execute(program, line, input)
+    }
+}
+
 impl Drop for Machines {
     fn drop(&mut self) {
         for number in (1..=self.nodes).filter(|_| thread::panicking()) {
@@ -241,22 +224,22 @@ fn a_site_serves_through_an_upgrade_whose_leader_dies_and_through_its_undo() {
             .release(VERSION, &wrapper(&binary(), "new")),
     );
     machines.fails(&format!("{upgrade} --as=tenant"), "Forbidden");
-    machines.says(&format!("{upgrade} --dry-run"), "server/1,node");
+    machines.prints(&format!("{upgrade} --dry-run"), "server/1,node");
     machines.fails("cluster upgrade --status", "no upgrade has been started");
     machines.under_requests(|| {
-        machines.says(&format!("{upgrade} --detach"), "is running");
+        machines.prints(&format!("{upgrade} --detach"), "is running");
         machines.fails("cluster reboot", "is still open");
-        machines.shows("cluster upgrade --status", "checking");
+        machines.until_prints("cluster upgrade --status", "checking");
         machines.control(machines.lan.servers.await_leader(1), "crash server");
-        machines.says("cluster upgrade --attach", "is done");
+        machines.prints("cluster upgrade --attach", "is done");
         machines.assert_build("new");
-        machines.shows(
+        machines.until_prints(
             "get configmap pontoon-maintenance -n kube-system -o yaml",
             "unfinished",
         );
-        assert!(!machines.run("why").stdout.contains("--finish"));
+        assert!(!machines.ask("why").stdout.contains("--finish"));
 
-        machines.says("cluster upgrade --undo", "is done");
+        machines.prints("cluster upgrade --undo", "is done");
         machines.assert_build("old");
     });
 }
@@ -270,12 +253,12 @@ fn the_only_server_upgrades_itself_and_a_node_and_finishes() {
     noise.take(5 << 20).read_to_end(&mut program).unwrap();
     let upgrade = machines.upgrade(&machines.publisher.release(VERSION, &program));
     machines.under_requests(|| {
-        machines.says(&upgrade, "is done");
+        machines.prints(&upgrade, "is done");
         let finish = eventually("`why` offers to finish", || {
             machines.upgrade_advice_tomorrow()
         });
         assert_eq!(finish, "cluster upgrade --finish");
-        machines.says(&finish, "is done");
+        machines.prints(&finish, "is done");
         eventually("the offer is gone", || {
             match machines.upgrade_advice_tomorrow() {
                 Ok(again) => Err(again),
@@ -318,29 +301,29 @@ fn a_site_serves_through_bad_releases_and_a_reboot() {
             &format!("{upgrade} --timeout=20s"),
             "returned to its old version",
         );
-        machines.shows("why", "returned to its old version");
+        machines.until_prints("why", "returned to its old version");
         machines.await_health();
         machines.assert_build("old");
-        machines.says("cluster upgrade --cancel", "was cancelled");
+        machines.prints("cluster upgrade --cancel", "was cancelled");
 
-        machines.shows(
+        machines.until_prints(
             "cluster reboot --dry-run",
             "Pod default/single goes down with n2",
         );
-        let ignoring = machines.run("cluster reboot --dry-run --ignore-namespace=default");
+        let ignoring = machines.ask("cluster reboot --dry-run --ignore-namespace=default");
         assert!(!ignoring.ok().contains("PodDisruptionBudget"));
-        machines.says("cordon n3", "n3");
-        machines.says(
+        machines.prints("cordon n3", "n3");
+        machines.prints(
             "cluster reboot --detach",
             "PodDisruptionBudget default/single",
         );
-        machines.shows("cluster reboot --status", "waits for PodDisruptionBudget");
-        machines.says("delete pdb single", "single");
-        machines.says("cluster reboot --attach", "is done");
+        machines.until_prints("cluster reboot --status", "waits for PodDisruptionBudget");
+        machines.prints("delete pdb single", "single");
+        machines.prints("cluster reboot --attach", "is done");
     });
     for number in 1..=3 {
         assert_eq!(machines.read(number, "boot-id"), "boot+");
-        let node = machines.run(&format!("get node n{number}")).ok();
+        let node = machines.ask(&format!("get node n{number}")).ok();
         assert_eq!(node.contains("SchedulingDisabled"), number == 3, "{node}");
     }
 }

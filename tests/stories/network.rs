@@ -8,6 +8,9 @@ mod network_policies;
 mod public_address;
 mod routes;
 
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{until_equals, until_holds};
+use crate::manifests::{documents, host, pod, pod_spec};
 use pontoon_tests::{Cluster, eventually};
 use std::io::{self, Write as _};
 use std::net::TcpStream;
@@ -104,14 +107,6 @@ metadata: {name: alone}
 spec:
   selector: {name: web-0}
   ports: [{port: 80, targetPort: http}]
----
-apiVersion: v1
-kind: Pod
-metadata: {name: asker}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers: [{name: main, image: host, command: [sleep, infinity]}]
----
 ";
 
 fn start() -> Cluster {
@@ -125,69 +120,33 @@ fn start() -> Cluster {
             )
         })
         .collect();
-    cluster.apply(&format!("{pods}{SERVICES}"));
+    let asker = documents(&[pod("asker", pod_spec(1, host(&["sleep", "infinity"])))]);
+    cluster.apply(&format!("{pods}{SERVICES}{asker}"));
     for pod in ["pod/web-0", "pod/web-1", "pod/web-2", "pod/asker"] {
         cluster.wait("condition=Ready", pod);
     }
-    eventually("all three are endpoints", || {
-        let answer = cluster
-            .kubectl([
-                "get",
-                "endpoints",
-                "web",
-                "-o",
-                "jsonpath={.subsets[0].addresses[*].ip}",
-            ])
-            .ok();
-        if answer.split(' ').filter(|ip| !ip.is_empty()).count() == 3 {
-            Ok(())
-        } else {
-            Err(answer)
-        }
+    until_equals("all three are endpoints", 3_usize, || {
+        let addresses = jsonpath(&cluster, "endpoints/web", ".subsets[0].addresses[*].ip");
+        addresses.split_whitespace().count()
     });
     cluster
 }
 
 fn jsonpath(cluster: &Cluster, what: &str, path: &str) -> String {
-    cluster
-        .kubectl(["get", what, "-o", &format!("jsonpath={{{path}}}")])
-        .ok()
+    Kubectl(cluster).field(what, &format!("{{{path}}}"))
 }
+
+/// The flags with which curl says only the page, or why it has none.
+const CURL: &str = "--silent --show-error --fail --max-time 30";
 
 /// Asks over HTTP from inside a pod.
 fn ask_from(cluster: &Cluster, pod: &str, url: &str) -> String {
-    cluster
-        .exec(
-            pod,
-            &[
-                "curl",
-                "--silent",
-                "--show-error",
-                "--fail",
-                "--max-time",
-                "30",
-                url,
-            ],
-        )
-        .ok()
+    cluster.must(&format!("exec {pod} -- curl {CURL} {url}"))
 }
 
 /// Asks over HTTP from the node.
 fn ask_from_node(cluster: &Cluster, url: &str) -> String {
-    cluster
-        .call(
-            "curl",
-            [
-                "--silent",
-                "--show-error",
-                "--fail",
-                "--max-time",
-                "30",
-                url,
-            ],
-            "",
-        )
-        .ok()
+    cluster.call("curl", CURL.split(' ').chain([url]), "").ok()
 }
 
 fn names_answer(cluster: &Cluster) {
@@ -330,18 +289,11 @@ fn an_unready_pod_leaves(cluster: &Cluster) {
         })
     });
     let ready = r#".status.conditions[?(@.type=="Ready")].status"#;
-    eventually("the API shows it", || {
-        let status = jsonpath(cluster, "pod/web-2", ready);
-        (status == "False").then_some(()).ok_or(status)
+    until_equals("the API shows it", "False", || {
+        jsonpath(cluster, "pod/web-2", ready)
     });
-    eventually("its name goes as well", || {
-        let answer = cluster.exec("asker", &["getent", "ahostsv4", "peers"]).ok();
-        if answer.contains(&pod) {
-            Err(answer)
-        } else {
-            Ok(())
-        }
-    });
+    let peers = || cluster.must("exec asker -- getent ahostsv4 peers");
+    until_holds("its name goes as well", peers, |it| !it.contains(&pod));
 }
 
 fn get(address: &str) -> io::Result<String> {

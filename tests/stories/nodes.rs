@@ -6,7 +6,14 @@ mod interfaces;
 mod ipv6;
 mod operating;
 
+use crate::backups::site::plug_in;
+use crate::cli::Cli;
+use crate::expect::until_has;
+use crate::manifests::{deployment, documents, host, pod_spec};
+use crate::membership::join_node;
+use pontoon_fixtures::Edit;
 use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, eventually};
+use serde_json::Value;
 
 const SERVER: &str = "192.168.77.100:6443";
 
@@ -46,21 +53,7 @@ spec:
 
 /// A machine's network, linked to the bridge of the servers'.
 pub(crate) fn machine(servers: &Servers, number: u8) -> NetworkNamespace {
-    let machine = NetworkNamespace::new();
-    let there = machine.path();
-    let there = there.file_name().unwrap().to_str().unwrap();
-    let port = format!("port{number}");
-    let run = |words: &str| servers.namespace().run("ip", words);
-    run(&format!(
-        "link add {port} type veth peer name uplink netns {there}"
-    ));
-    run(&format!("link set {port} master switch up"));
-    machine.run(
-        "ip",
-        &format!("address add 192.168.77.{number}/24 dev uplink"),
-    );
-    machine.run("ip", "link set uplink up");
-    machine
+    plug_in(servers, "192.168.77", number.into())
 }
 
 fn asked(servers: &Servers, from: &str, url: &str) -> Result<String, String> {
@@ -114,21 +107,12 @@ impl Machines {
             agents,
         }
     }
-
-    /// Applies a manifest.
-    pub(crate) fn apply(&self, manifest: &str) {
-        let path = self.servers.directory().join("manifest.yaml");
-        std::fs::write(&path, manifest).unwrap();
-        let words = ["apply", "-f", path.to_str().unwrap()];
-        let applied = self.servers.pontoon(1, words);
-        assert_eq!(applied.code, 0, "{}", applied.stderr);
-    }
 }
 
 #[test]
 fn pods_of_three_machines_reach_each_other_by_address_and_name() {
     let machines = Machines::start();
-    machines.apply(&manifest(&NAMES));
+    machines.servers.submit(manifest(&NAMES));
     let Machines {
         mut servers,
         networks,
@@ -139,15 +123,8 @@ fn pods_of_three_machines_reach_each_other_by_address_and_name() {
         .iter()
         .map(|name| {
             let pod = format!("pod/web-{name}");
-            let words = ["wait", "--for=condition=Ready", &pod, "--timeout=60s"];
-            let waited = servers.pontoon(1, words);
-            assert_eq!(waited.code, 0, "{}", waited.stderr);
-            let path = "-o=jsonpath={.status.podIP}";
-            servers
-                .pontoon(1, ["get", &pod, path])
-                .ok()
-                .trim()
-                .to_owned()
+            servers.must(&format!("wait --for=condition=Ready {pod} --timeout=60s"));
+            servers.field(&pod, "{.status.podIP}").trim().to_owned()
         })
         .collect();
     // Each pod from each other one, and nobody's address is translated.
@@ -165,11 +142,7 @@ fn pods_of_three_machines_reach_each_other_by_address_and_name() {
     eventually("the service leads to every machine", || {
         let said = asked(&servers, "web-one", "http://web.default.svc.cluster.local/")?;
         seen.extend(said.split(' ').next().map(str::to_owned));
-        if seen.len() == 3 {
-            Ok(())
-        } else {
-            Err(format!("{seen:?}"))
-        }
+        (seen.len() == 3).then_some(()).ok_or(format!("{seen:?}"))
     });
     for machine in 1..=3 {
         let url = format!("http://192.168.77.{machine}:30080/");
@@ -204,44 +177,25 @@ fn a_node_takes_pods_in_a_cluster_that_encrypts_only_if_it_has_wireguard() {
     let mut probe = servers.namespace().command("ip");
     let probe = probe.args(["link", "add", "probe", "type", "wireguard"]);
     let has_wireguard = probe.output().unwrap().status.success();
-    let joining = [
-        "--server",
-        &Servers::url(1),
-        "--token",
-        &servers.token(1, "agent"),
-    ];
-    let _agent = AgentProcess::start(&servers, "one", &joining);
+    let _agent = join_node(&servers, "one", &[]);
     let pontoon = |words: &str| servers.pontoon(1, words.split(' '));
     let ready = r#"{.status.conditions[?(@.type=="Ready")].status}"#;
     let _ = pontoon("label namespace kube-system pontoon/node-encryption=wireguard").ok();
     if has_wireguard {
-        eventually("the node encrypts", || {
-            let rules = servers.namespace().run("ip", "rule");
-            rules.contains("112:").then_some(()).ok_or(rules)
-        });
-        return shows(&servers, "node/one", ready, "True");
+        until_has("112:", || servers.namespace().run("ip", "rule"));
+        return servers.until_field("node/one", ready, "True");
     }
-    shows(&servers, "node/one", ready, "False");
+    servers.until_field("node/one", ready, "False");
     let why = pontoon("why node/one").stdout;
     assert!(why.contains("has no WireGuard"), "{why}");
     let _ = pontoon("label namespace kube-system pontoon/node-encryption=off --overwrite").ok();
-    shows(&servers, "node/one", ready, "True");
-}
-
-fn shows(servers: &Servers, object: &str, template: &str, expected: &str) {
-    eventually(&format!("{object} shows {expected}"), || {
-        let shown = servers
-            .pontoon(1, ["get", object, &format!("-o=jsonpath={template}")])
-            .ok();
-        (shown.trim() == expected).then_some(()).ok_or(shown)
-    });
+    servers.until_field("node/one", ready, "True");
 }
 
 /// From outside the cluster, each of these machines leads to the pods of all machines.
 fn the_load_balancer_answers_at(servers: &Servers, machines: [u8; 3]) {
     let addresses = machines.map(|number| format!("192.168.77.{number}"));
-    shows(
-        servers,
+    servers.until_field(
         "service/web",
         "{.status.loadBalancer.ingress[*].ip}",
         &addresses.join(" "),
@@ -265,8 +219,8 @@ fn the_load_balancer_answers_at(servers: &Servers, machines: [u8; 3]) {
 fn a_machine_gets_another_address(servers: &Servers, machine: &NetworkNamespace, pods: &[String]) {
     machine.run("ip", "address del 192.168.77.3/24 dev uplink");
     machine.run("ip", "address add 192.168.77.33/24 dev uplink");
-    let template = "{.status.hostIP} {.status.containerStatuses[0].restartCount}";
-    shows(servers, "pod/web-three", template, "192.168.77.33 0");
+    let template = "{.status.hostIP},{.status.containerStatuses[0].restartCount}";
+    servers.until_field("pod/web-three", template, "192.168.77.33,0");
     for (from, to) in [("web-one", &pods[2]), ("web-three", &pods[0])] {
         eventually(&format!("{to} answers {from}"), || {
             asked(servers, from, &format!("http://{to}:8080/"))
@@ -275,30 +229,23 @@ fn a_machine_gets_another_address(servers: &Servers, machine: &NetworkNamespace,
 }
 
 /// A pod that begins on the third machine, and can move to the first.
-const MOVABLE: &str = "---
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: movable}
-spec:
-  selector: {matchLabels: {app: movable}}
-  template:
-    metadata: {labels: {app: movable}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      nodeSelector: {takes: movable}
-      containers: [{name: main, image: host, command: [sleep, '600']}]
-";
+fn movable() -> Value {
+    let spec = pod_spec(1, host(&["sleep", "600"]));
+    deployment("movable", spec.set("/nodeSelector/takes", "movable"))
+}
 
 #[test]
 fn a_dead_machine_loses_its_traffic_and_one_without_an_agent_keeps_it() {
     let mut machines = Machines::start();
     let label = |servers: &Servers, node| servers.pontoon(1, ["label", node, "takes=movable"]).ok();
     label(&machines.servers, "node/three");
-    machines.apply(&(manifest(&NAMES) + MOVABLE));
+    machines
+        .servers
+        .submit(manifest(&NAMES) + &documents(&[movable()]));
     let servers = &machines.servers;
     let condition = |node: &str, kind: &str, field: &str, expected: &str| {
         let template = format!("{{.status.conditions[?(@.type=='{kind}')].{field}}}");
-        shows(servers, &format!("node/{node}"), &template, expected);
+        servers.until_field(&format!("node/{node}"), &template, expected);
     };
     let served_by = |nodes: &str| {
         eventually(&format!("{nodes} serve"), || {
@@ -310,12 +257,7 @@ fn a_dead_machine_loses_its_traffic_and_one_without_an_agent_keeps_it() {
         });
     };
     served_by("one three two");
-    shows(
-        servers,
-        "deployment/movable",
-        "{.status.readyReplicas}",
-        "1",
-    );
+    servers.until_field("deployment/movable", "{.status.readyReplicas}", "1");
     for kind in ["PodsUnreachable", "ServicesUnreachable", "DNSUnreachable"] {
         for node in NAMES {
             condition(node, kind, "status", "False");

@@ -4,5 +4,5 @@ pub(crate) mod continuity;
 mod crash;
 mod disks;
 mod ha;
-pub(crate) mod repair;
+mod repair;
 mod survivor;

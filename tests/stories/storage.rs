@@ -2,21 +2,20 @@
 
 mod moves;
 
+use crate::cli::{Cli, Kubectl};
+use crate::expect::until_equals;
+use crate::manifests::{documents, pvc};
+use crate::membership::join_node;
+use crate::registry::load_hello;
+use pontoon_fixtures::Edit;
 use pontoon_tests::{
-    AgentProcess, Cluster, Engines, Servers, User, binary, client_program, eventually, root,
-    testdata,
+    Cluster, Engines, Servers, User, binary, client_program, eventually, root, testdata,
 };
 use std::io::Write as _;
 use std::path::Path;
-use std::process::Command;
 
 /// Each start of the program adds a line to a file in the volume.
-const MANIFEST: &str = r#"
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: data}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}
----
+const WRITER: &str = r#"
 apiVersion: v1
 kind: Pod
 metadata: {name: writer}
@@ -51,46 +50,26 @@ spec:
 
 const DIRECTORY: &str = "jsonpath={.items[0].metadata.annotations.pontoon/directory}";
 
-fn until(what: &str, wanted: &str, mut look: impl FnMut() -> String) {
-    eventually(what, || {
-        let found = look();
-        if found == wanted { Ok(()) } else { Err(found) }
-    });
-}
-
-fn run(servers: &Servers, words: &str) -> String {
-    servers.pontoon(1, words.split(' ')).ok()
-}
-
-fn apply(servers: &Servers, manifest: &str) {
-    let _ = servers
-        .call(1, binary(), ["apply", "-f", "-"], manifest)
-        .ok();
-}
-
 #[test]
 fn data_outlives_pods_and_agents_within_a_size_that_can_grow() {
     let mut servers = Servers::of(1);
-    let joining = [
-        "--server",
-        &Servers::url(1),
-        "--token",
-        &servers.token(1, "agent"),
-    ];
-    let mut agent = AgentProcess::start(&servers, "one", &joining);
-    apply(&servers, MANIFEST);
-    run(&servers, "wait --for=condition=Ready pod/writer");
-    let data = run(&servers, &format!("get pv -o {DIRECTORY}"));
+    let mut agent = join_node(&servers, "one", &[]);
+    let writer = |size: &str| {
+        let claim = pvc("data").set("/spec/resources/requests/storage", size);
+        format!("{}---{WRITER}", documents(&[claim]))
+    };
+    servers.submit(writer("32Mi"));
+    servers.must("wait --for=condition=Ready pod/writer");
+    let data = servers.must(&format!("get pv -o {DIRECTORY}"));
     let data = Path::new(data.trim());
     let log = || std::fs::read_to_string(data.join("log")).unwrap_or_default();
-    until("the pod writes", "start\n", log);
+    until_equals("the pod writes", "start\n", log);
     assert_eq!(
-        run(&servers, "exec writer -- stat -c %g /data/log"),
+        servers.must("exec writer -- stat -c %g /data/log"),
         "4321\n"
     );
     let fill = "exec writer -- dd if=/dev/zero of=/data/large bs=1M count=40";
-    let full = servers.pontoon(1, fill.split(' ')).failed();
-    assert!(full.contains("No space left"), "{full}");
+    servers.refuses(fill, "No space left");
     let page = |path: &str| {
         let path = format!("/api/v1/nodes/one/proxy/{path}");
         servers.kubectl(1, ["get", "--raw", &path]).ok()
@@ -112,19 +91,13 @@ fn data_outlives_pods_and_agents_within_a_size_that_can_grow() {
     });
     assert!(page("stats/summary").contains(r#""pvcRef":{"name":"data","namespace":"default"}"#));
 
-    run(&servers, "delete pod writer");
-    run(
-        &servers,
-        r#"patch pvc data -p {"spec":{"resources":{"requests":{"storage":"96Mi"}}}}"#,
-    );
-    run(
-        &servers,
-        "wait --for=jsonpath={.status.capacity.storage}=96Mi pvc/data",
-    );
-    apply(&servers, &MANIFEST.replace("32Mi", "96Mi"));
-    until("the next pod finds the data", "start\nstart\n", log);
-    run(&servers, "wait --for=condition=Ready pod/writer");
-    run(&servers, fill);
+    servers.must("delete pod writer");
+    servers.must(r#"patch pvc data -p {"spec":{"resources":{"requests":{"storage":"96Mi"}}}}"#);
+    servers.must("wait --for=jsonpath={.status.capacity.storage}=96Mi pvc/data");
+    servers.submit(writer("96Mi"));
+    until_equals("the next pod finds the data", "start\nstart\n", log);
+    servers.must("wait --for=condition=Ready pod/writer");
+    servers.must(fill);
 
     // The node loses its agent, its container and its mount, and no server is there.
     assert_eq!(agent.stop(), 0);
@@ -132,22 +105,19 @@ fn data_outlives_pods_and_agents_within_a_size_that_can_grow() {
     std::fs::write(data.join("end"), "").unwrap();
     nix::mount::umount2(data.parent().unwrap(), nix::mount::MntFlags::MNT_DETACH).unwrap();
     agent.launch_on(servers.namespace(), &[]);
-    until(
+    until_equals(
         "the node mounts the volume by itself",
         "start\nstart\nstart\n",
         log,
     );
 
     servers.start(1, &[]);
-    run(&servers, "delete pvc data --wait=false");
+    servers.must("delete pvc data --wait=false");
     assert_eq!(log(), "start\nstart\nstart\n");
-    run(&servers, "delete pod writer");
-    run(
-        &servers,
-        "wait --for=jsonpath={.status.phase}=Released pv --all",
-    );
-    run(&servers, "delete pv --all");
-    until("the volume goes", "", || run(&servers, "get pv -o name"));
+    servers.must("delete pod writer");
+    servers.must("wait --for=jsonpath={.status.phase}=Released pv --all");
+    servers.must("delete pv --all");
+    until_equals("the volume goes", "", || servers.must("get pv -o name"));
     assert_eq!(
         std::fs::read_dir(data.ancestors().nth(3).unwrap())
             .unwrap()
@@ -164,20 +134,12 @@ fn without_root_a_volume_is_a_directory_and_an_ephemeral_one_goes_with_its_pod()
     let data = cluster.pontoon(["get", "pv", "-o", DIRECTORY]).ok();
     let file = Path::new(data.trim()).join("file");
     assert!(file.exists());
-    until("the claim's author is warned", "once-scratch", || {
-        let about = "jsonpath={.items[*].involvedObject.name}";
-        cluster
-            .kubectl([
-                "get",
-                "events",
-                "--field-selector=reason=SizeNotEnforced",
-                "-o",
-                about,
-            ])
-            .ok()
+    until_equals("the claim's author is warned", "once-scratch", || {
+        let events = "events --field-selector=reason=SizeNotEnforced";
+        Kubectl(&cluster).field(events, "{.items[*].involvedObject.name}")
     });
     let _ = cluster.pontoon(["delete", "pod", "once"]).ok();
-    until("claim and volume go", "", || {
+    until_equals("claim and volume go", "", || {
         cluster.pontoon(["get", "pvc,pv", "-o", "name"]).ok()
     });
     assert!(!file.exists());
@@ -247,22 +209,10 @@ spec:
 fn local_and_csi_volumes_pass_from_runtime_to_runtime() {
     let engines = Engines::start(&root());
     let servers = Servers::of(1);
-    let (url, token) = (Servers::url(1), servers.token(1, "agent"));
     let flags = engines.flags("process,containerd,docker");
-    let agent = AgentProcess::start(
-        &servers,
-        "one",
-        &[
-            "--server", &url, "--token", &token, &flags[0], &flags[1], &flags[2],
-        ],
-    );
-    let (store, image) = (
-        servers.directory().join("store"),
-        servers.directory().join("hello.tar"),
-    );
+    let agent = join_node(&servers, "one", &flags.each_ref().map(String::as_str));
+    let store = servers.directory().join("store");
     std::fs::create_dir_all(store.join("inline")).unwrap();
-    let built = Command::new(root().join("examples/hello/build.sh")).output();
-    std::fs::write(&image, built.unwrap().stdout).unwrap();
     let mut driver = std::fs::read_to_string(testdata("storage/driver.yaml")).unwrap();
     for (word, path) in [
         ("@python@", client_program("python3")),
@@ -272,34 +222,25 @@ fn local_and_csi_volumes_pass_from_runtime_to_runtime() {
     ] {
         driver = driver.replace(word, path.to_str().unwrap());
     }
-    apply(&servers, &driver);
-    apply(&servers, MANIFEST.split("---").next().unwrap());
-    run(
-        &servers,
-        "wait --for=condition=Ready node/one --timeout=60s",
-    );
+    servers.submit(driver);
+    servers.submit(pvc("data"));
+    servers.must("wait --for=condition=Ready node/one --timeout=60s");
     let mut signed = String::new();
     for runtime in ["containerd", "docker", "process"] {
-        run(
-            &servers,
-            &format!("image load --runtime {runtime} {}", image.display()),
-        );
-        apply(&servers, &SIGNER.replace("RUNTIME", runtime));
-        run(
-            &servers,
-            &format!(
-                "wait --for=jsonpath={{.status.phase}}=Succeeded pod/{runtime} --timeout=120s"
-            ),
-        );
+        load_hello(&servers, runtime);
+        servers.submit(SIGNER.replace("RUNTIME", runtime));
+        servers.must(&format!(
+            "wait --for=jsonpath={{.status.phase}}=Succeeded pod/{runtime} --timeout=120s"
+        ));
         signed += &format!("{runtime}\n");
-        until(
+        until_equals(
             "the pod finds what the others wrote",
-            &signed.repeat(2),
-            || run(&servers, &format!("logs {runtime}")),
+            signed.repeat(2),
+            || servers.must(&format!("logs {runtime}")),
         );
-        run(&servers, &format!("delete pod {runtime}"));
+        servers.must(&format!("delete pod {runtime}"));
     }
-    run(&servers, "delete pvc data");
-    run(&servers, "delete pv --all");
-    until("the volume goes", "", || run(&servers, "get pv -o name"));
+    servers.must("delete pvc data");
+    servers.must("delete pv --all");
+    until_equals("the volume goes", "", || servers.must("get pv -o name"));
 }

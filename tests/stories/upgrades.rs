@@ -4,14 +4,19 @@
 mod old_backups;
 mod old_compose;
 
-use crate::api::refused_events::APPLICATION;
+use crate::api::refused_events::application;
+use crate::background::Stop;
+use crate::backups::site::servers_at_switch;
+use crate::cli::{Cli, Kubectl};
+use crate::membership::{kubeconfig_names, voters};
 use crate::nodes::machine;
-use crate::servers::continuity::{Counting, Stop, whole};
+use crate::servers::continuity::Counting;
 use pontoon_tests::{
     AgentProcess, Caller, NetworkNamespace, ProxyProcess, Servers, binary, eventually, old_binary,
-    root, testdata,
+    root,
 };
 use std::collections::BTreeSet;
+use std::path::Path;
 
 const FIRST: &str = "https://192.168.77.101:6443";
 
@@ -40,7 +45,7 @@ fn nobody_notices_an_upgrade_or_the_way_back() {
                 for number in 1..=3 {
                     assert_eq!(servers.stop(number), 0);
                     servers.start(number, flags);
-                    whole(&servers, number);
+                    voters(&servers, number, 3);
                 }
                 for (machine, agent) in &mut nodes {
                     assert_eq!(agent.stop(), 0);
@@ -57,11 +62,8 @@ fn nobody_notices_an_upgrade_or_the_way_back() {
     });
     for (counting, count) in [&kubectl, &cli].into_iter().zip(counted) {
         assert_eq!(*counting.errors.lock().unwrap(), Vec::<String>::new());
-        let stored = servers.pontoon(
-            1,
-            ["get", "configmap", counting.object, "-o=jsonpath={.data.n}"],
-        );
-        assert_eq!(stored.ok().trim(), count.to_string());
+        let stored = servers.field(&format!("configmap {}", counting.object), "{.data.n}");
+        assert_eq!(stored.trim(), count.to_string());
     }
     assert_eq!(containers(&servers), before);
     println!("the clients counted to {counted:?}");
@@ -75,39 +77,14 @@ fn new_formats_wait_as_long_as_a_server_says_so() {
     let old = root().join("crates/pontoon/testdata/data-directories/0.1.0-format-3.tar.gz");
     let directory = servers.data_dir(1);
     std::fs::create_dir(&directory).unwrap();
+    let (old, directory) = (old.to_str().unwrap(), directory.to_str().unwrap());
     let _ = servers
-        .call(
-            1,
-            "tar",
-            [
-                "-xf",
-                old.to_str().unwrap(),
-                "-C",
-                directory.to_str().unwrap(),
-            ],
-            "",
-        )
+        .call(1, "tar", ["-xf", old, "-C", directory], "")
         .ok();
     for formats in ["off", "auto"] {
-        servers.start(
-            1,
-            &[
-                "--encryption-key-command",
-                "printf %064d 0",
-                "--new-formats",
-                formats,
-            ],
-        );
-        let made = servers.kubectl(
-            1,
-            [
-                "create",
-                "clusterrole",
-                "new",
-                "--verb=get",
-                "--resource=pods",
-            ],
-        );
+        let key = ["--encryption-key-command", "printf %064d 0"];
+        servers.start(1, &[key, ["--new-formats", formats]].concat());
+        let made = Kubectl(&servers).ask("create clusterrole new --verb=get --resource=pods");
         match formats {
             "off" => assert!(made.failed().contains("upgrade all servers first")),
             _ => assert!(made.ok().contains("created")),
@@ -119,13 +96,7 @@ fn new_formats_wait_as_long_as_a_server_says_so() {
 #[test]
 fn controllers_keep_their_memory_through_an_upgrade() {
     let mut servers = Servers::of(1);
-    let mut agent = AgentProcess::new(&servers, "one");
-    agent.install(&old_binary());
-    let token = servers.token(1, "agent");
-    agent.run_on(
-        servers.namespace(),
-        &["--server", &Servers::url(1), "--token", &token],
-    );
+    let _agent = join(&servers, "one", &old_binary());
     let kubectl = |servers: &Servers, line: &str| servers.kubectl(1, line.split(' '));
     let runs = |servers: &Servers, colour: &str, revisions: usize| {
         eventually(colour, || {
@@ -136,7 +107,7 @@ fn controllers_keep_their_memory_through_an_upgrade() {
         assert_eq!(sets.lines().count(), revisions, "{sets}");
     };
     let _ = servers
-        .call(1, old_binary(), ["apply", "-f", "-"], APPLICATION)
+        .call(1, old_binary(), ["apply", "-f", "-"], &application())
         .ok();
     runs(&servers, "red", 1);
 
@@ -154,20 +125,7 @@ fn controllers_keep_their_memory_through_an_upgrade() {
 
 /// Gives three servers their addresses, and starts the first.
 fn first_server() -> Servers {
-    let mut servers = Servers::new();
-    servers.namespace().run(
-        "ip",
-        "link add switch address 02:00:00:00:00:01 up type bridge",
-    );
-    for number in 1..=3 {
-        servers.namespace().run(
-            "ip",
-            &format!("address add 192.168.77.10{number}/24 dev switch"),
-        );
-        servers.listen(number, &format!("192.168.77.10{number}:6443"));
-    }
-    servers.start(1, &[]);
-    servers
+    servers_at_switch("192.168.77")
 }
 
 fn three_servers() -> Servers {
@@ -178,13 +136,8 @@ fn three_servers() -> Servers {
             &["--join", FIRST, "--token", &servers.token(1, "server")],
         );
     }
-    whole(&servers, 1);
-    eventually("the kubeconfig names all servers", || {
-        let text = std::fs::read_to_string(servers.kubeconfig(1)).unwrap();
-        text.contains(".103:6443")
-            .then_some(())
-            .ok_or_else(String::new)
-    });
+    voters(&servers, 1, 3);
+    kubeconfig_names(&servers, 1, &[".103:6443".to_owned()]);
     servers
 }
 
@@ -199,18 +152,20 @@ fn node(servers: &Servers, number: u8) -> (NetworkNamespace, AgentProcess) {
     (machine, agent)
 }
 
+/// Joins a node in the servers' network whose agent is `program`.
+fn join(servers: &Servers, name: &str, program: &Path) -> AgentProcess {
+    let mut agent = AgentProcess::new(servers, name);
+    agent.install(program);
+    let (url, token) = (Servers::url(1), servers.token(1, "agent"));
+    agent.run(servers, &["--server", &url, "--token", &token]);
+    agent
+}
+
 /// Gives the pods that ask.
 fn begin_load(servers: &Servers) -> Vec<String> {
-    let _ = servers
-        .pontoon(
-            1,
-            ["apply", "-f", testdata("upgrades.yaml").to_str().unwrap()],
-        )
-        .ok();
+    servers.submit(include_str!("../testdata/upgrades.yaml"));
     let pods = eventually("each node has its pod", || {
-        let names = servers
-            .pontoon(1, ["get", "pods", "-l", "app=load", "-o=name"])
-            .ok();
+        let names = servers.must("get pods -l app=load -o=name");
         let pods: Vec<String> = names.lines().map(str::to_owned).collect();
         (pods.len() == 2).then_some(pods).ok_or(names)
     });

@@ -5,8 +5,10 @@ mod rollout_errors;
 pub(crate) mod rollouts;
 mod sleep;
 
+use crate::cli::Cli;
+use crate::expect::assert_has;
 use crate::nodes::Machines;
-use pontoon_tests::{eventually, root};
+use pontoon_tests::{Servers, eventually, root};
 
 const WORKLOADS: &str = r#"apiVersion: v1
 kind: Service
@@ -60,8 +62,8 @@ spec:
 "#;
 
 /// The output of a command, or its error.
-fn attempt(machines: &Machines, line: &str) -> Result<String, String> {
-    let done = machines.servers.pontoon(1, line.split(' '));
+fn attempt(servers: &Servers, line: &str) -> Result<String, String> {
+    let done = servers.ask(line);
     if done.code == 0 {
         Ok(done.stdout)
     } else {
@@ -69,17 +71,13 @@ fn attempt(machines: &Machines, line: &str) -> Result<String, String> {
     }
 }
 
-#[track_caller]
-fn run(machines: &Machines, line: &str) -> String {
-    attempt(machines, line).expect(line)
-}
-
 #[test]
 fn every_kind_of_workload_runs_real_pods() {
     let machines = Machines::start();
-    machines.apply(WORKLOADS);
+    let servers = &machines.servers;
+    servers.submit(WORKLOADS);
     for file in ["nightly-backup/backup.yaml", "bad-version/web.yaml"] {
-        machines.apply(&std::fs::read_to_string(root().join("examples").join(file)).unwrap());
+        servers.submit(std::fs::read_to_string(root().join("examples").join(file)).unwrap());
     }
     std::thread::scope(|scope| {
         for part in [
@@ -87,24 +85,23 @@ fn every_kind_of_workload_runs_real_pods() {
             jobs_complete,
             a_bad_version_takes_itself_back,
         ] {
-            let machines = &machines;
-            scope.spawn(move || part(machines));
+            scope.spawn(move || part(servers));
         }
     });
-    daemons_stay_on_a_drained_node(&machines);
+    daemons_stay_on_a_drained_node(servers);
 }
 
-fn stateful_pods_keep_names_and_data(machines: &Machines) {
+fn stateful_pods_keep_names_and_data(servers: &Servers) {
     for line in [
         "describe sts/db",
         "set env sts/db VERSION=v2",
         "rollout undo sts/db",
     ] {
-        run(machines, line);
-        run(machines, "rollout status sts/db --timeout=120s");
-        let address = run(machines, "get pod db-1 -o jsonpath={.status.podIP}");
+        servers.must(line);
+        servers.must("rollout status sts/db --timeout=120s");
+        let address = servers.must("get pod db-1 -o jsonpath={.status.podIP}");
         eventually("the name db-1.peers leads to the pod", || {
-            let found = attempt(machines, "exec db-0 -- getent hosts db-1.peers")?;
+            let found = attempt(servers, "exec db-0 -- getent hosts db-1.peers")?;
             found
                 .starts_with(&format!("{address} "))
                 .then_some(())
@@ -112,85 +109,68 @@ fn stateful_pods_keep_names_and_data(machines: &Machines) {
         });
     }
     assert_eq!(
-        run(machines, "exec db-1 -- cat /srv/data/starts"),
+        servers.must("exec db-1 -- cat /srv/data/starts"),
         "v1\nv2\nv1\n"
     );
-    assert!(run(machines, "rollout history sts/db").contains("\n3 "));
+    servers.prints("rollout history sts/db", "\n3 ");
     let resize = |size: &str| {
         let path = "/spec/volumeClaimTemplates/0/spec/resources/requests/storage";
         attempt(
-            machines,
+            servers,
             &format!(
                 r#"patch sts/db --type=json -p [{{"op":"replace","path":"{path}","value":"{size}"}}]"#
             ),
         )
     };
     resize("32Mi").unwrap();
-    run(
-        machines,
-        "wait pvc/data-db-1 --for=jsonpath={.spec.resources.requests.storage}=32Mi",
+    servers.must("wait pvc/data-db-1 --for=jsonpath={.spec.resources.requests.storage}=32Mi");
+    assert_has(
+        &resize("16Mi").unwrap_err(),
+        "may only request more storage",
     );
-    assert!(
-        resize("16Mi")
-            .unwrap_err()
-            .contains("may only request more storage")
-    );
-    run(machines, "scale sts/db --replicas=0 --timeout=60s");
+    servers.must("scale sts/db --replicas=0 --timeout=60s");
 }
 
-fn jobs_complete(machines: &Machines) {
-    run(machines, "create job now --from cronjob/backup");
-    run(
-        machines,
-        "wait --for=condition=Complete job/parts job/now --timeout=120s",
-    );
-    assert!(run(machines, "logs job/now").starts_with("wrote data-"));
-    let logs = run(machines, "logs job/parts --all-pods");
+fn jobs_complete(servers: &Servers) {
+    servers.must("create job now --from cronjob/backup");
+    servers.must("wait --for=condition=Complete job/parts job/now --timeout=120s");
+    assert!(servers.must("logs job/now").starts_with("wrote data-"));
+    let logs = servers.must("logs job/parts --all-pods");
     assert_eq!(
         ["part 0", "part 1", "part 2"].map(|part| logs.matches(part).count()),
         [1; 3]
     );
-    assert!(run(machines, "describe job/parts").contains("3 Succeeded / 0 Failed"));
+    servers.prints("describe job/parts", "3 Succeeded / 0 Failed");
 }
 
-fn a_bad_version_takes_itself_back(machines: &Machines) {
+fn a_bad_version_takes_itself_back(servers: &Servers) {
     let status = "rollout status deploy/web --timeout=120s";
-    run(machines, status);
-    let pods = run(machines, "get pods -l app=web -o name");
-    run(machines, "set env deploy/web VERSION=bad");
-    let told = attempt(machines, status).unwrap_err();
-    assert!(
-        told.contains("revision 2 was rolled back to revision 1"),
-        "{told}"
-    );
+    servers.must(status);
+    let pods = servers.must("get pods -l app=web -o name");
+    servers.must("set env deploy/web VERSION=bad");
+    let told = attempt(servers, status).unwrap_err();
+    assert_has(&told, "revision 2 was rolled back to revision 1");
     eventually("only the first pods are left", || {
-        let left = attempt(machines, "get pods -l app=web -o name")?;
+        let left = attempt(servers, "get pods -l app=web -o name")?;
         (left == pods).then_some(()).ok_or(left)
     });
-    run(
-        machines,
-        "annotate deploy/web --overwrite rollout.pontoon/promotion=manual rollout.pontoon/healthy-for=0s",
-    );
-    run(machines, "set env deploy/web VERSION=v2");
-    run(machines, "wait --for=condition=Trial deploy/web");
-    assert!(run(machines, "rollout status deploy/web --watch=false").contains("canary"));
-    run(machines, "rollout promote deploy/web");
-    run(machines, status);
+    let manual = "rollout.pontoon/promotion=manual rollout.pontoon/healthy-for=0s";
+    servers.must(&format!("annotate deploy/web --overwrite {manual}"));
+    servers.must("set env deploy/web VERSION=v2");
+    servers.must("wait --for=condition=Trial deploy/web");
+    servers.prints("rollout status deploy/web --watch=false", "canary");
+    servers.must("rollout promote deploy/web");
+    servers.must(status);
 }
 
-fn daemons_stay_on_a_drained_node(machines: &Machines) {
-    run(
-        machines,
-        "wait ds/agent --for=jsonpath={.status.numberReady}=3 --timeout=120s",
+fn daemons_stay_on_a_drained_node(servers: &Servers) {
+    servers.must("wait ds/agent --for=jsonpath={.status.numberReady}=3 --timeout=120s");
+    assert_has(
+        &attempt(servers, "drain one").unwrap_err(),
+        "--ignore-daemonsets",
     );
-    assert!(
-        attempt(machines, "drain one")
-            .unwrap_err()
-            .contains("--ignore-daemonsets")
-    );
-    run(machines, "drain one --ignore-daemonsets");
-    let left = run(
-        machines,
+    servers.must("drain one --ignore-daemonsets");
+    let left = servers.must(
         "get pods --field-selector spec.nodeName=one -o jsonpath={.items[*].metadata.labels.app}",
     );
     assert_eq!(left, "agent");

@@ -1,24 +1,75 @@
 //! Bad input through the REST API and through the CLI: a precise answer, and nothing changed.
 
-use crate::api::kube_rs::client;
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{until_has, until_holds};
+use crate::kube_client::with_client;
+use crate::manifests::host;
 use http::{Method, Request};
 use http_body_util::BodyExt;
 use kube::Client;
 use kube::client::Body;
-use pontoon_tests::{Cluster, eventually};
+use pontoon_fixtures::Edit;
+use pontoon_tests::Cluster;
 use serde_json::{Value, json};
+use std::fmt::Display;
 
-/// What is sent and what comes back: its name, method, path, media type and body, then the HTTP code, the Status' reason and words of its message.
-type Case = (
-    &'static str,
-    Method,
-    &'static str,
-    &'static str,
-    String,
-    u16,
-    &'static str,
-    &'static str,
-);
+/// A request that is to be refused.
+struct Attempt {
+    name: &'static str,
+    method: Method,
+    path: &'static str,
+    media: &'static str,
+    body: String,
+}
+
+/// What is sent and what comes back: the HTTP code, the Status' reason and words of its message.
+struct Case {
+    attempt: Attempt,
+    code: u16,
+    reason: &'static str,
+    words: &'static str,
+}
+
+impl Attempt {
+    fn method(self, method: Method) -> Self {
+        Self { method, ..self }
+    }
+
+    fn media(self, media: &'static str) -> Self {
+        Self { media, ..self }
+    }
+
+    fn gets(self, code: u16, reason: &'static str, words: &'static str) -> Case {
+        Case {
+            attempt: self,
+            code,
+            reason,
+            words,
+        }
+    }
+
+    fn gets_bad_request(self, words: &'static str) -> Case {
+        self.gets(400, "BadRequest", words)
+    }
+
+    fn gets_invalid(self, words: &'static str) -> Case {
+        self.gets(422, "Invalid", words)
+    }
+}
+
+fn post(name: &'static str, path: &'static str, body: impl Display) -> Attempt {
+    Attempt {
+        name,
+        method: Method::POST,
+        path,
+        media: JSON,
+        body: body.to_string(),
+    }
+}
+
+fn get(name: &'static str, path: &'static str) -> Attempt {
+    post(name, path, "").method(Method::GET)
+}
 
 const JSON: &str = "application/json";
 const YAML: &str = "application/yaml";
@@ -63,295 +114,124 @@ fn service(more: &Value) -> String {
 }
 
 fn malformed() -> Vec<Case> {
-    let post = Method::POST;
-    let text = str::to_owned;
     vec![
-        (
-            "malformed JSON",
-            post.clone(),
-            MAPS,
-            JSON,
-            text("{\"a\":"),
-            400,
-            "BadRequest",
-            "",
-        ),
-        (
-            "malformed YAML",
-            post.clone(),
-            MAPS,
-            YAML,
-            text("a: ["),
-            400,
-            "BadRequest",
-            "",
-        ),
-        (
+        post("malformed JSON", MAPS, "{\"a\":").gets_bad_request(""),
+        post("malformed YAML", MAPS, "a: [")
+            .media(YAML)
+            .gets_bad_request(""),
+        post(
             "wrong type",
-            post.clone(),
             MAPS,
-            JSON,
-            text(r#"{"metadata":{"name":"x"},"data":[1]}"#),
-            400,
-            "BadRequest",
-            "data",
-        ),
-        (
+            r#"{"metadata":{"name":"x"},"data":[1]}"#,
+        )
+        .gets_bad_request("data"),
+        post(
             "wrong type of a number",
-            post.clone(),
             DEPLOYMENTS,
-            JSON,
-            text(r#"{"metadata":{"name":"x"},"spec":{"replicas":"two"}}"#),
-            400,
-            "BadRequest",
-            "replicas",
-        ),
-        (
-            "unknown kind",
-            post.clone(),
-            "/api/v1/namespaces/default/bananas",
-            JSON,
-            text("{}"),
+            r#"{"metadata":{"name":"x"},"spec":{"replicas":"two"}}"#,
+        )
+        .gets_bad_request("replicas"),
+        post("unknown kind", "/api/v1/namespaces/default/bananas", "{}").gets(
             404,
             "NotFound",
             "could not find the requested resource",
         ),
-        (
+        post(
             "another kind",
-            post.clone(),
             MAPS,
-            JSON,
-            text(r#"{"apiVersion":"v1","kind":"Banana","metadata":{"name":"x"}}"#),
-            400,
-            "BadRequest",
-            "Banana",
-        ),
-        (
-            "oversized object",
-            post.clone(),
-            PODS,
-            JSON,
-            big(),
-            413,
-            "RequestEntityTooLarge",
-            "1572864",
-        ),
-        (
-            "alias bomb",
-            post.clone(),
-            MAPS,
-            YAML,
-            alias_bomb(),
-            400,
-            "BadRequest",
-            "",
-        ),
-        (
-            "deep nesting",
-            post.clone(),
-            MAPS,
-            JSON,
-            deep(20_000),
-            400,
-            "BadRequest",
-            "",
-        ),
-        (
-            "deep YAML",
-            post.clone(),
-            MAPS,
-            YAML,
-            deep(20_000),
-            400,
-            "BadRequest",
-            "",
-        ),
-        (
+            r#"{"apiVersion":"v1","kind":"Banana","metadata":{"name":"x"}}"#,
+        )
+        .gets_bad_request("Banana"),
+        post("oversized object", PODS, big()).gets(413, "RequestEntityTooLarge", "1572864"),
+        post("alias bomb", MAPS, alias_bomb())
+            .media(YAML)
+            .gets_bad_request(""),
+        post("deep nesting", MAPS, deep(20_000)).gets_bad_request(""),
+        post("deep YAML", MAPS, deep(20_000))
+            .media(YAML)
+            .gets_bad_request(""),
+        post(
             "unknown field",
-            post,
             "/api/v1/namespaces/default/configmaps?fieldValidation=Strict",
-            JSON,
-            text(r#"{"metadata":{"name":"x"},"date":{}}"#),
-            400,
-            "BadRequest",
-            "unknown field \"date\"",
-        ),
+            r#"{"metadata":{"name":"x"},"date":{}}"#,
+        )
+        .gets_bad_request("unknown field \"date\""),
     ]
 }
 
 fn invalid() -> Vec<Case> {
-    let post = Method::POST;
-    let container = |more: Value| {
-        let mut container = json!({"name": "c", "image": "host"});
-        container
-            .as_object_mut()
-            .unwrap()
-            .extend(more.as_object().unwrap().clone());
-        pod(&container)
-    };
+    let container = |more: Value| pod(&json!({"name": "c", "image": "host"}).with(more));
     let ports = json!({"ports": [{"name": "a", "port": 80}, {"name": "b", "port": 80}]});
     let host_ports = json!({"ports": [{"containerPort": 80, "hostPort": 80}, {"containerPort": 81, "hostPort": 80}]});
     vec![
-        (
-            "illegal name",
-            post.clone(),
-            MAPS,
-            JSON,
-            r#"{"metadata":{"name":"A b"}}"#.into(),
-            422,
-            "Invalid",
-            "metadata.name: Invalid value: \"A b\"",
-        ),
-        (
+        post("illegal name", MAPS, r#"{"metadata":{"name":"A b"}}"#)
+            .gets_invalid("metadata.name: Invalid value: \"A b\""),
+        post(
             "long name",
-            post.clone(),
             MAPS,
-            JSON,
-            json!({"metadata": {"name": "x".repeat(254)}}).to_string(),
-            422,
-            "Invalid",
-            "no more than 253",
-        ),
-        (
+            json!({"metadata": {"name": "x".repeat(254)}}),
+        )
+        .gets_invalid("no more than 253"),
+        post(
             "negative quantity",
-            post.clone(),
             PODS,
-            JSON,
             container(json!({"resources": {"requests": {"cpu": "-1"}}})),
-            422,
-            "Invalid",
-            "must be greater than or equal to 0",
-        ),
-        (
+        )
+        .gets_invalid("must be greater than or equal to 0"),
+        post(
             "request above limit",
-            post.clone(),
             PODS,
-            JSON,
             container(json!({"resources": {"requests": {"cpu": "2"}, "limits": {"cpu": "1"}}})),
-            422,
-            "Invalid",
-            "cpu limit",
-        ),
-        (
+        )
+        .gets_invalid("cpu limit"),
+        post(
             "no quantity",
-            post.clone(),
             PODS,
-            JSON,
             container(json!({"resources": {"requests": {"cpu": "much"}}})),
-            400,
-            "BadRequest",
-            "quantit",
-        ),
-        (
+        )
+        .gets_bad_request("quantit"),
+        post(
             "selector that misses its template",
-            post.clone(),
             DEPLOYMENTS,
-            JSON,
             deployment(),
-            422,
-            "Invalid",
-            "`selector` does not match template `labels`",
-        ),
-        (
-            "service ports that clash",
-            post.clone(),
-            SERVICES,
-            JSON,
-            service(&ports),
-            422,
-            "Invalid",
-            "Duplicate value",
-        ),
-        (
-            "host ports that clash",
-            post.clone(),
-            PODS,
-            JSON,
-            container(host_ports),
-            422,
-            "Invalid",
-            "Duplicate value",
-        ),
-        (
+        )
+        .gets_invalid("`selector` does not match template `labels`"),
+        post("service ports that clash", SERVICES, service(&ports)).gets_invalid("Duplicate value"),
+        post("host ports that clash", PODS, container(host_ports)).gets_invalid("Duplicate value"),
+        post(
             "address that is taken",
-            post.clone(),
             SERVICES,
-            JSON,
             service(&json!({"clusterIP": "10.96.0.1", "ports": [{"port": 80}]})),
-            422,
-            "Invalid",
-            "provided IP is already allocated",
-        ),
-        (
+        )
+        .gets_invalid("provided IP is already allocated"),
+        post(
             "missing namespace",
-            post,
             "/api/v1/namespaces/nowhere/configmaps",
-            JSON,
-            r#"{"metadata":{"name":"x"}}"#.into(),
-            404,
-            "NotFound",
-            "namespaces \"nowhere\" not found",
-        ),
-        (
+            r#"{"metadata":{"name":"x"}}"#,
+        )
+        .gets(404, "NotFound", "namespaces \"nowhere\" not found"),
+        post(
             "stale resourceVersion",
-            Method::PUT,
             THERE,
-            JSON,
-            r#"{"metadata":{"name":"there","resourceVersion":"1"}}"#.into(),
-            409,
-            "Conflict",
-            "the object has been modified",
-        ),
-        (
+            r#"{"metadata":{"name":"there","resourceVersion":"1"}}"#,
+        )
+        .method(Method::PUT)
+        .gets(409, "Conflict", "the object has been modified"),
+        post(
             "10,001 operations",
-            Method::PATCH,
             THERE,
-            "application/json-patch+json",
-            Value::from(vec![json!({"op": "remove", "path": "/data"}); 10_001]).to_string(),
-            413,
-            "RequestEntityTooLarge",
-            "10000",
-        ),
-        (
-            "patch of nothing known",
-            Method::PATCH,
-            THERE,
-            "text/plain",
-            "x".into(),
-            415,
-            "UnsupportedMediaType",
-            "",
-        ),
-        (
-            "unknown verb",
-            Method::POST,
-            THERE,
-            JSON,
-            "{}".into(),
-            405,
-            "MethodNotAllowed",
-            "",
-        ),
-        (
-            "bad selector",
-            Method::GET,
-            "/api/v1/pods?labelSelector=a%3D%3D%3Db",
-            JSON,
-            String::new(),
-            400,
-            "BadRequest",
-            "",
-        ),
-        (
-            "bad continue",
-            Method::GET,
-            "/api/v1/pods?continue=nonsense",
-            JSON,
-            String::new(),
-            400,
-            "BadRequest",
-            "continue",
-        ),
+            Value::from(vec![json!({"op": "remove", "path": "/data"}); 10_001]),
+        )
+        .method(Method::PATCH)
+        .media("application/json-patch+json")
+        .gets(413, "RequestEntityTooLarge", "10000"),
+        post("patch of nothing known", THERE, "x")
+            .method(Method::PATCH)
+            .media("text/plain")
+            .gets(415, "UnsupportedMediaType", ""),
+        post("unknown verb", THERE, "{}").gets(405, "MethodNotAllowed", ""),
+        get("bad selector", "/api/v1/pods?labelSelector=a%3D%3D%3Db").gets_bad_request(""),
+        get("bad continue", "/api/v1/pods?continue=nonsense").gets_bad_request("continue"),
     ]
 }
 
@@ -380,12 +260,8 @@ async fn send(
 async fn objects(client: &Client) -> Vec<Value> {
     let mut all = Vec::new();
     for path in [MAPS, PODS, SERVICES, DEPLOYMENTS] {
-        all.push(
-            send(client, &Method::GET, path, JSON, String::new())
-                .await
-                .1["items"]
-                .clone(),
-        );
+        let (_, list) = send(client, &Method::GET, path, JSON, String::new()).await;
+        all.push(list["items"].clone());
     }
     all
 }
@@ -393,39 +269,24 @@ async fn objects(client: &Client) -> Vec<Value> {
 #[test]
 fn rest_answers_bad_input_precisely_and_changes_nothing() {
     let cluster = Cluster::start();
-    let _ = cluster
-        .kubectl(["create", "configmap", "there", "--from-literal=a=b"])
-        .ok();
-    let kubeconfig = cluster.kubeconfig();
-    let wrong = cluster.namespace().inside(|| {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .unwrap();
-        runtime.block_on(async {
-            let client = client(&kubeconfig).await;
-            let before = objects(&client).await;
-            let mut wrong = Vec::new();
-            for (name, method, path, media, body, code, reason, words) in
-                malformed().into_iter().chain(invalid())
-            {
-                let answer = send(&client, &method, path, media, body).await;
-                let message = answer.1["message"].as_str().unwrap_or_default();
-                let status = answer.1["kind"] == "Status" && answer.1["code"] == answer.0;
-                if answer.0 != code
-                    || answer.1["reason"] != reason
-                    || !status
-                    || !message.contains(words)
-                {
-                    wrong.push(format!(
-                        "{name}: wanted {code} {reason} {words:?}, got {} {}",
-                        answer.0, answer.1
-                    ));
-                }
+    Kubectl(&cluster).must("create configmap there --from-literal=a=b");
+    let wrong = with_client(&cluster, async |client| {
+        let before = objects(&client).await;
+        let mut wrong = Vec::new();
+        for case in malformed().into_iter().chain(invalid()) {
+            let (sent, code, reason, words) = (case.attempt, case.code, case.reason, case.words);
+            let (got, body) = send(&client, &sent.method, sent.path, sent.media, sent.body).await;
+            let message = body["message"].as_str().unwrap_or_default();
+            let status = body["kind"] == "Status" && body["code"] == got;
+            if got != code || body["reason"] != reason || !status || !message.contains(words) {
+                wrong.push(format!(
+                    "{}: wanted {code} {reason} {words:?}, got {got} {body}",
+                    sent.name
+                ));
             }
-            assert_eq!(objects(&client).await, before, "something was changed");
-            wrong
-        })
+        }
+        assert_eq!(objects(&client).await, before, "something was changed");
+        wrong
     });
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
@@ -488,11 +349,7 @@ fn the_cli_answers_bad_input_precisely_with_exit_codes_and_applies_all_or_nothin
     let good = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: good}\n---\n";
     let mut wrong = Vec::new();
     for (name, manifest, words) in manifests() {
-        let answer = cluster.call(
-            pontoon_tests::binary(),
-            ["apply", "-f", "-"],
-            &format!("{good}{manifest}"),
-        );
+        let answer = cluster.feed("apply -f -", &format!("{good}{manifest}"));
         if answer.code != 1 || !answer.stderr.contains(words) || answer.stderr.len() > 4_000 {
             wrong.push(format!(
                 "{name}: wanted exit 1 and {words:?}, got {} {} {}",
@@ -502,38 +359,30 @@ fn the_cli_answers_bad_input_precisely_with_exit_codes_and_applies_all_or_nothin
     }
     let large = cluster.home().join("large.json");
     std::fs::write(&large, big()).unwrap();
-    let large = large.to_str().unwrap();
-    let cases: [(&[&str], i32, &str); 11] = [
-        (&["create", "-f", large], 1, "at most 1572864 are allowed"),
-        (&["get", "bananas"], 1, "bananas"),
-        (&["get", "pod", "nobody"], 1, "pods \"nobody\" not found"),
+    let create_large = format!("create -f {}", large.display());
+    let cases = [
+        (create_large.as_str(), 1, "at most 1572864 are allowed"),
+        ("get bananas", 1, "bananas"),
+        ("get pod nobody", 1, "pods \"nobody\" not found"),
+        ("get pods -l a===b", 1, "unable to parse requirement"),
+        ("get pods -o bananas", 2, "bananas"),
         (
-            &["get", "pods", "-l", "a===b"],
-            1,
-            "unable to parse requirement",
-        ),
-        (&["get", "pods", "-o", "bananas"], 2, "bananas"),
-        (
-            &["apply", "-f", "/nonexistent/file.yaml"],
+            "apply -f /nonexistent/file.yaml",
             1,
             "/nonexistent/file.yaml",
         ),
+        ("scale deployment/nobody --replicas 2", 1, "nobody"),
+        ("logs nobody", 1, "nobody"),
+        ("delete configmap nobody", 1, "nobody"),
+        ("frobnicate", 2, "frobnicate"),
         (
-            &["scale", "deployment/nobody", "--replicas", "2"],
-            1,
-            "nobody",
-        ),
-        (&["logs", "nobody"], 1, "nobody"),
-        (&["delete", "configmap", "nobody"], 1, "nobody"),
-        (&["frobnicate"], 2, "frobnicate"),
-        (
-            &["get", "pods", "--kubeconfig", "/nonexistent/config"],
+            "get pods --kubeconfig /nonexistent/config",
             1,
             "/nonexistent/config",
         ),
     ];
     for (arguments, code, words) in cases {
-        let answer = cluster.pontoon(arguments);
+        let answer = cluster.ask(arguments);
         if answer.code != code || !answer.stderr.contains(words) {
             wrong.push(format!(
                 "{arguments:?}: wanted exit {code} and {words:?}, got {} {} {}",
@@ -548,61 +397,33 @@ fn the_cli_answers_bad_input_precisely_with_exit_codes_and_applies_all_or_nothin
 #[test]
 fn a_pod_that_cannot_run_says_why() {
     let cluster = Cluster::start();
-    let manifest = |name: &str, image: &str, command: &str| {
-        format!(
-            "apiVersion: v1\nkind: Pod\nmetadata: {{name: {name}}}\nspec: {{containers: [{{name: main, image: '{image}', command: [{command}]}}]}}\n---\n"
-        )
-    };
-    cluster.apply(
-        &[
-            manifest("image", "docker.io/library/nginx:1", "nginx"),
-            manifest("command", "host", "no-such-program-anywhere"),
-        ]
-        .concat(),
-    );
-    let state = |pod: &str, path: &str| {
-        cluster
-            .kubectl([
-                "get",
-                "pod",
-                pod,
-                "-o",
-                &format!("jsonpath={{.status.containerStatuses[0].{path}}}"),
-            ])
-            .ok()
-    };
-    eventually("the image is refused", || {
-        let waiting = state("image", "state.waiting");
-        let named = [
-            "ErrImagePull",
-            "ImagePullBackOff",
-            "InvalidImageName",
-            "ErrImageNeverPull",
-        ]
-        .iter()
-        .any(|reason| waiting.contains(reason));
-        if named && waiting.contains("nginx") {
-            Ok(())
-        } else {
-            Err(waiting)
-        }
-    });
-    eventually("the command is missed", || {
-        let all = state("command", "state") + &state("command", "lastState");
-        if all.contains("no-such-program-anywhere") {
-            Ok(())
-        } else {
-            Err(all)
-        }
-    });
-    for (pod, words) in [("image", "nginx"), ("command", "no-such-program-anywhere")] {
-        eventually("`pontoon why` tells", || {
-            let why = cluster.pontoon(["why", &format!("pod/{pod}")]);
-            if why.stdout.contains(words) {
-                Ok(())
-            } else {
-                Err(format!("{why:?}"))
-            }
-        });
+    let kubectl = Kubectl(&cluster);
+    for (name, image, command) in [
+        ("image", "docker.io/library/nginx:1", "nginx"),
+        ("command", "host", "no-such-program-anywhere"),
+    ] {
+        let container = host(&[command]).set("/image", image);
+        kubectl.submit(crate::manifests::pod(
+            name,
+            json!({"containers": [container]}),
+        ));
     }
+    let state = |pod: &str, path: &str| {
+        kubectl.field(pod, &format!("{{.status.containerStatuses[0].{path}}}"))
+    };
+    let reasons = [
+        "ErrImagePull",
+        "ImagePullBackOff",
+        "InvalidImageName",
+        "ErrImageNeverPull",
+    ];
+    let waiting = || state("pod/image", "state.waiting");
+    until_holds("the image is refused", waiting, |waiting| {
+        reasons.iter().any(|reason| waiting.contains(reason)) && waiting.contains("nginx")
+    });
+    until_has("no-such-program-anywhere", || {
+        state("pod/command", "state") + &state("pod/command", "lastState")
+    });
+    cluster.until_prints("why pod/image", "nginx");
+    cluster.until_prints("why pod/command", "no-such-program-anywhere");
 }

@@ -1,13 +1,17 @@
 //! Operators as people write them, and the other programs that extend a cluster.
 
-use crate::api::kube_rs;
+use crate::background::spawn;
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{assert_has, until_equals};
+use crate::kube_client::with_client;
 use futures::StreamExt as _;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams};
 use kube::runtime::controller::{Action, Controller};
 use kube::runtime::watcher;
 use kube::{Api, Client, Resource as _, ResourceExt as _};
-use pontoon_tests::{Cluster, client_program, eventually, root, testdata};
+use pontoon_fixtures::until;
+use pontoon_tests::{Cluster, client_program, root, testdata};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +22,7 @@ fn example(path: &str) -> String {
 
 #[track_caller]
 fn has(printed: &str, words: &str) {
-    let plain = printed.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(plain.contains(words), "{printed}");
+    assert_has(&Vec::from_iter(printed.split_whitespace()).join(" "), words);
 }
 
 #[test]
@@ -27,33 +30,18 @@ fn the_example_operator_waits_for_its_service_and_then_keeps_copies() {
     let cluster = Cluster::start();
     let kubectl = |line: &str| cluster.kubectl(line.split(' '));
     let pontoon = |line: &str| cluster.pontoon(line.split(' '));
-    has(
-        &cluster
-            .pontoon(["apply", "-f", &example("redis-slave")])
-            .ok(),
-        "redisslave.example.com/cache created",
-    );
-    let mut operator = cluster
-        .command(client_program("kopf"))
-        .args([
-            "run",
-            "--quiet",
-            "--standalone",
-            "-A",
-            &example("redis-slave/redis_operator.py"),
-        ])
-        .env("PYTHONDONTWRITEBYTECODE", "1")
-        .spawn()
-        .unwrap();
+    let applied = cluster.pontoon(["apply", "-f", &example("redis-slave")]);
+    has(&applied.ok(), "redisslave.example.com/cache created");
+    let mut kopf = cluster.command(client_program("kopf"));
+    kopf.args(["run", "--quiet", "--standalone", "-A"]);
+    kopf.arg(example("redis-slave/redis_operator.py"));
+    let operator = spawn(kopf.env("PYTHONDONTWRITEBYTECODE", "1"));
     cluster.wait("jsonpath={.status.phase}=Waiting", "redis-slave/cache");
     has(&kubectl("get deploy cache").failed(), "NotFound");
 
     cluster.apply(&std::fs::read_to_string(example("guestbook/redis.yaml")).unwrap());
     cluster.wait("jsonpath={.status.ready}=1", "redis-slave/cache");
-    has(
-        &kubectl("scale redis-slave/cache --replicas=2").ok(),
-        "scaled",
-    );
+    Kubectl(&cluster).prints("scale redis-slave/cache --replicas=2", "scaled");
     cluster.wait("jsonpath={.status.ready}=2", "redis-slave/cache");
     for (line, words) in [
         (
@@ -75,16 +63,11 @@ fn the_example_operator_waits_for_its_service_and_then_keeps_copies() {
     let moved =
         kubectl(r#"patch redis-slave/cache --type=merge -p {"spec":{"wait-for-service":"b"}}"#);
     has(&moved.failed(), "copies cannot move to another server");
-    operator.kill().unwrap();
-    operator.wait().unwrap();
+    drop(operator);
 
-    has(
-        &kubectl("delete crd redis-slaves.example.com").ok(),
-        "deleted",
-    );
-    eventually("what its objects owned goes", || {
-        let left = kubectl("get deploy,pods -l redis-slave -o name").ok();
-        if left.is_empty() { Ok(()) } else { Err(left) }
+    Kubectl(&cluster).prints("delete crd redis-slaves.example.com", "deleted");
+    until_equals("what its objects owned goes", "", || {
+        kubectl("get deploy,pods -l redis-slave -o name").ok()
     });
 }
 
@@ -151,7 +134,7 @@ async fn restart_story(client: Client) {
     };
     let maps: Api<ConfigMap> = Api::default_namespaced(client.clone());
     let run_until = async |wanted: [&str; 2]| {
-        let followed = kube_rs::eventually("the ConfigMaps follow", async || {
+        let followed = until("the ConfigMaps follow", async || {
             let listed = maps
                 .list(&ListParams::default().labels("kept"))
                 .await
@@ -159,7 +142,7 @@ async fn restart_story(client: Client) {
             let found = listed
                 .into_iter()
                 .map(|map| format!("{}={}", map.name_any(), map.data.unwrap()["version"]));
-            found.eq(wanted).then_some(())
+            found.eq(wanted)
         });
         tokio::select! {
             () = Box::pin(control(client.clone(), kind.clone())) => panic!("the controller ended"),
@@ -180,13 +163,5 @@ fn a_restarted_controller_catches_up_with_what_it_missed() {
     let cluster = Cluster::start();
     cluster.apply(&std::fs::read_to_string(example("redis-slave/definition.yaml")).unwrap());
     cluster.wait("condition=Established", "crd/redis-slaves.example.com");
-    let kubeconfig = cluster.kubeconfig();
-    cluster.namespace().inside(|| {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .unwrap();
-        runtime
-            .block_on(async { Box::pin(restart_story(kube_rs::client(&kubeconfig).await)).await });
-    });
+    with_client(&cluster, restart_story);
 }

@@ -3,6 +3,8 @@
 //! The controller keeps a Secret for every ConfigMap labelled `site`, owns it, puts it back when somebody deletes it, and holds the
 //! ConfigMap by a finalizer until it has cleaned up.
 
+use crate::kube_client::with_client;
+use crate::manifests::{config_map, host, pod, pod_spec};
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use kube::api::{DeleteParams, ListParams, ObjectMeta, Patch, PatchParams, PostParams};
@@ -10,40 +12,17 @@ use kube::runtime::controller::{Action, Controller};
 use kube::runtime::finalizer::{Event, finalizer};
 use kube::runtime::{WatchStreamExt, reflector, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
-use pontoon_tests::{Cluster, PATIENCE};
+use pontoon_fixtures::{Edit, typed, until};
+use pontoon_tests::Cluster;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 /// What holds a site until its controller has cleaned up.
 const FINALIZER: &str = "tests.pontoon.dev/site";
-
-/// A client of the kube crate that uses the cluster's kubeconfig as it is.
-pub(crate) async fn client(kubeconfig: &Path) -> Client {
-    Client::try_from(client_config(kubeconfig).await).unwrap()
-}
-
-pub(crate) async fn client_config(kubeconfig: &Path) -> kube::Config {
-    let config = kube::config::Kubeconfig::read_from(kubeconfig).unwrap();
-    kube::Config::from_custom_kubeconfig(config, &kube::config::KubeConfigOptions::default())
-        .await
-        .unwrap()
-}
-
-pub(crate) async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {
-    let start = Instant::now();
-    loop {
-        if let Some(value) = probe().await {
-            return value;
-        }
-        assert!(start.elapsed() < PATIENCE, "{what}: not in time");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
-}
 
 async fn keep_secret(site: Arc<ConfigMap>, client: Client) -> Result<Action, Failure> {
     let secrets: Api<Secret> = Api::namespaced(client, "default");
@@ -116,19 +95,8 @@ impl std::fmt::Display for FailureOf {
 impl std::error::Error for FailureOf {}
 
 fn site(name: &str, greeting: &str) -> ConfigMap {
-    let labels = BTreeMap::from([("site".to_owned(), "yes".to_owned())]);
-    ConfigMap {
-        metadata: ObjectMeta {
-            name: Some(name.to_owned()),
-            labels: Some(labels),
-            ..ObjectMeta::default()
-        },
-        data: Some(BTreeMap::from([(
-            "greeting".to_owned(),
-            greeting.to_owned(),
-        )])),
-        ..ConfigMap::default()
-    }
+    let site = config_map(name).set("/metadata/labels/site", "yes");
+    typed(site.set("/data/greeting", greeting))
 }
 
 fn greeting(secret: &Secret) -> Option<String> {
@@ -158,7 +126,7 @@ async fn controller_story(client: Client) {
         .await
         .unwrap();
     let read = async || secrets.get_opt("kube-rs").await.unwrap();
-    let made = eventually("the secret is made", read).await;
+    let made = until("the secret is made", read).await;
     assert_eq!(greeting(&made).as_deref(), Some("hello"));
     assert_eq!(made.owner_references()[0].kind, "ConfigMap");
 
@@ -167,7 +135,7 @@ async fn controller_story(client: Client) {
         .patch("kube-rs", &PatchParams::default(), &change)
         .await
         .unwrap();
-    eventually("the secret follows", async || {
+    until("the secret follows", async || {
         read()
             .await
             .filter(|secret| greeting(secret).as_deref() == Some("good day"))
@@ -178,7 +146,7 @@ async fn controller_story(client: Client) {
         .delete("kube-rs", &DeleteParams::default())
         .await
         .unwrap();
-    eventually("the secret comes back", async || {
+    until("the secret comes back", async || {
         read().await.filter(|secret| secret.uid() != made.uid())
     })
     .await;
@@ -187,19 +155,11 @@ async fn controller_story(client: Client) {
         .delete("kube-rs", &DeleteParams::default())
         .await
         .unwrap();
-    eventually("the site goes after clean-up", async || {
-        sites
-            .get_opt("kube-rs")
-            .await
-            .unwrap()
-            .is_none()
-            .then_some(())
+    until("the site goes after clean-up", async || {
+        sites.get_opt("kube-rs").await.unwrap().is_none()
     })
     .await;
-    eventually("what it owned goes", async || {
-        read().await.is_none().then_some(())
-    })
-    .await;
+    until("what it owned goes", async || read().await.is_none()).await;
     let namespaces: Api<k8s_openapi::api::core::v1::Namespace> = Api::all(client);
     assert_eq!(
         namespaces.get("default").await.unwrap().annotations()["cleaned-up"],
@@ -219,41 +179,25 @@ async fn reflector_story(client: Client) {
     let reflecting = tokio::spawn(stream);
     store.wait_until_ready().await.unwrap();
     assert!(store.state().is_empty());
-    let pod = json!({
-        "metadata": {"name": "reflected", "labels": {"run": "reflected"}},
-        "spec": {"terminationGracePeriodSeconds": 1, "containers": [{"name": "main", "image": "host", "command": ["sleep", "infinity"]}]},
-    });
-    pods.create(
-        &PostParams::default(),
-        &serde_json::from_value(pod).unwrap(),
-    )
-    .await
-    .unwrap();
+    let pod = pod("reflected", pod_spec(1, host(&["sleep", "infinity"])));
+    let pod = typed(pod.set("/metadata/labels/run", "reflected"));
+    pods.create(&PostParams::default(), &pod).await.unwrap();
     let phase = |pod: &Pod| pod.status.as_ref().and_then(|status| status.phase.clone());
-    eventually("the store sees it run", async || {
+    until("the store sees it run", async || {
         store.find(|pod| phase(pod).as_deref() == Some("Running"))
     })
     .await;
     pods.delete("reflected", &DeleteParams::default())
         .await
         .unwrap();
-    eventually("the store sees it go", async || {
-        store.state().is_empty().then_some(())
-    })
-    .await;
+    until("the store sees it go", async || store.state().is_empty()).await;
     reflecting.abort();
 }
 
 async fn paging_story(client: Client) {
     let maps: Api<ConfigMap> = Api::namespaced(client, "default");
     for number in 0..7 {
-        let map = ConfigMap {
-            metadata: ObjectMeta {
-                name: Some(format!("page-{number}")),
-                ..ObjectMeta::default()
-            },
-            ..ConfigMap::default()
-        };
+        let map = typed(config_map(&format!("page-{number}")));
         maps.create(&PostParams::default(), &map).await.unwrap();
     }
     let mut names = Vec::new();
@@ -282,22 +226,14 @@ async fn paging_story(client: Client) {
 #[test]
 fn a_controller_and_a_reflector_of_the_kube_crate_do_their_work() {
     let cluster = Cluster::start();
-    let kubeconfig = cluster.kubeconfig();
-    cluster.namespace().inside(|| {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .unwrap();
-        runtime.block_on(async {
-            let client = client(&kubeconfig).await;
-            let version = client.apiserver_version().await.unwrap();
-            assert_eq!(
-                (version.major.as_str(), version.minor.as_str()),
-                ("1", "36")
-            );
-            controller_story(client.clone()).await;
-            reflector_story(client.clone()).await;
-            paging_story(client).await;
-        });
+    with_client(&cluster, async |client| {
+        let version = client.apiserver_version().await.unwrap();
+        assert_eq!(
+            (version.major.as_str(), version.minor.as_str()),
+            ("1", "36")
+        );
+        controller_story(client.clone()).await;
+        reflector_story(client.clone()).await;
+        paging_story(client).await;
     });
 }

@@ -1,23 +1,15 @@
 //! `pontoon plan` against a running cluster: what it foretells is what happens, and nothing happens before.
 
+use crate::cli::Cli;
+use crate::expect::assert_has_all;
+use crate::manifests::{deployment, documents, host, pod_spec};
+use pontoon_fixtures::Edit;
 use pontoon_tests::Cluster;
 
-fn deployment(replicas: u32, cpu: &str, seconds: &str) -> String {
-    format!(
-        r#"
-apiVersion: apps/v1
-kind: Deployment
-metadata: {{name: web}}
-spec:
-  replicas: {replicas}
-  selector: {{matchLabels: {{app: web}}}}
-  template:
-    metadata: {{labels: {{app: web}}}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers: [{{name: main, image: host, command: [sleep, "{seconds}"], resources: {{requests: {{cpu: "{cpu}"}}}}}}]
-"#
-    )
+fn web(replicas: u32, cpu: &str, seconds: &str) -> String {
+    let container = host(&["sleep", seconds]).set("/resources/requests/cpu", cpu);
+    let web = deployment("web", pod_spec(1, container));
+    documents(&[web.set("/spec/replicas", replicas)])
 }
 
 #[test]
@@ -41,7 +33,7 @@ fn a_plan_says_which_pods_would_come_and_go_and_where_and_writes_nothing() {
             .collect()
     };
 
-    let planned = plan(&deployment(2, "10m", "82001"));
+    let planned = plan(&web(2, "10m", "82001"));
     assert_eq!(planned.code, 1, "{planned:?}");
     assert_eq!(
         rows(&planned.stdout),
@@ -54,10 +46,8 @@ fn a_plan_says_which_pods_would_come_and_go_and_where_and_writes_nothing() {
     );
     assert_eq!(cluster.kubectl(["get", "deployments,pods"]).ok(), "");
 
-    let _ = cluster
-        .pontoon(["apply", "-f", file.to_str().unwrap(), "--wait"])
-        .ok();
-    let unchanged = plan(&deployment(2, "10m", "82001"));
+    cluster.must(&format!("apply -f {} --wait", file.display()));
+    let unchanged = plan(&web(2, "10m", "82001"));
     assert_eq!(
         (unchanged.code, unchanged.stderr.as_str()),
         (0, ""),
@@ -65,18 +55,17 @@ fn a_plan_says_which_pods_would_come_and_go_and_where_and_writes_nothing() {
     );
     assert!(!unchanged.stdout.contains("Pods:"), "{unchanged:?}");
 
-    let rollout = plan(&deployment(2, "10m", "82002"));
+    let rollout = plan(&web(2, "10m", "82002"));
     assert!(
         rollout.stdout.ends_with("Pods: 2 new, 2 removed.\n"),
         "{rollout:?}"
     );
 
     let names = cluster.kubectl(["get", "pods", "-o", "name"]).ok();
-    let too_large = plan(&deployment(3, "4000", "82003"));
-    assert!(
-        too_large.stdout.contains("Insufficient cpu")
-            && too_large.stdout.contains("would fit nowhere"),
-        "{too_large:?}"
+    let too_large = plan(&web(3, "4000", "82003"));
+    assert_has_all(
+        &too_large.stdout,
+        &["Insufficient cpu", "would fit nowhere"],
     );
     assert_eq!(cluster.kubectl(["get", "pods", "-o", "name"]).ok(), names);
 }

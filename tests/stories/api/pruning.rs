@@ -1,6 +1,8 @@
 //! Files are the truth: `apply --prune`, and the folder that a server keeps applied.
 
-use pontoon_tests::{Cluster, Output, User, binary, eventually};
+use crate::cli::Cli;
+use crate::expect::until_equals;
+use pontoon_tests::{Cluster, Output, User};
 
 /// A ConfigMap for each letter, in four lines.
 fn maps(names: &str) -> String {
@@ -18,8 +20,7 @@ fn present(cluster: &Cluster) -> String {
 }
 
 fn prune(cluster: &Cluster, names: &str) -> Output {
-    let words = ["apply", "--prune", "--applyset", "shop", "-f", "-"];
-    cluster.call(binary(), words, &maps(names))
+    cluster.feed("apply --prune --applyset shop -f -", &maps(names))
 }
 
 #[test]
@@ -60,17 +61,9 @@ fn a_folder_is_kept_applied_and_only_whole_files_prune() {
     std::fs::write(&file, maps("abc")).unwrap();
     cluster.add_arguments(&["--manifests-dir", folder.to_str().unwrap()]);
     cluster.run();
-    let becomes = |wanted: &str| {
-        eventually(wanted, || {
-            let found = present(&cluster);
-            (found == wanted).then_some(()).ok_or(found)
-        });
-    };
+    let becomes = |wanted: &str| until_equals("the maps", wanted, || present(&cluster));
     let only_complains = |words: &str| {
-        eventually(words, || {
-            let told = cluster.pontoon(["why"]).stdout;
-            told.contains(words).then_some(()).ok_or(told)
-        });
+        cluster.until_prints("why", words);
         assert_eq!(present(&cluster), "abc");
     };
     becomes("abc");

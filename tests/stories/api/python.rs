@@ -1,6 +1,9 @@
 //! The Python `kubernetes` package, as an operator's script uses it.
 
-use pontoon_tests::{Cluster, binary, testdata};
+use crate::cli::Cli;
+use crate::manifests::{config_map, documents};
+use pontoon_fixtures::Edit;
+use pontoon_tests::{Cluster, testdata};
 
 #[test]
 fn the_python_client_reads_writes_watches_and_understands_refusals() {
@@ -14,17 +17,14 @@ fn a_watch_that_is_cut_inside_transactions_misses_no_event() {
     let cluster = Cluster::start();
     let apply = |names: Vec<String>, bytes: usize| {
         let text = "x".repeat(bytes);
-        let maps = names.iter().map(|name| {
-            format!(
-                "apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, labels: {{watched: a}}}}\ndata: {{text: {text}}}\n"
-            )
-        });
-        let manifest = maps.collect::<Vec<_>>().join("---\n");
-        let _ = cluster.call(binary(), ["apply", "-f", "-"], &manifest).ok();
+        let map = |name: &String| {
+            let map = config_map(name).set("/metadata/labels/watched", "a");
+            map.set("/data/text", text.as_str())
+        };
+        cluster.submit(documents(&Vec::from_iter(names.iter().map(map))));
     };
     apply(vec!["first".into()], 1);
-    let version = "-o=jsonpath={.metadata.resourceVersion}";
-    let start = cluster.pontoon(["get", "configmap", "first", version]).ok();
+    let start = cluster.field("configmap first", "{.metadata.resourceVersion}");
     // One transaction fits into an HTTP chunk, and one does not.
     for bytes in [4_000, 32_000] {
         apply(

@@ -1,6 +1,13 @@
 //! No controller depends on an Event.
 
-use pontoon_tests::{AgentProcess, Servers, binary, eventually};
+use crate::cli::{Cli, Kubectl};
+use crate::manifests::{
+    config_map, deployment, documents, host, ingress, object, pod_spec, service,
+};
+use crate::membership::join_node;
+use pontoon_fixtures::Edit;
+use pontoon_tests::Servers;
+use serde_json::json;
 
 const POLICY: &str = r#"
 apiVersion: admissionregistration.k8s.io/v1
@@ -17,83 +24,44 @@ metadata: {name: no-events}
 spec: {policyName: no-events, validationActions: [Deny]}
 "#;
 
-pub(crate) const APPLICATION: &str = r#"
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: web}
-data: {COLOUR: red}
----
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web, annotations: {rollout.pontoon/on-config-change: "true"}}
-spec:
-  selector: {matchLabels: {app: web}}
-  template:
-    metadata: {labels: {app: web}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers:
-      - {name: main, image: host, command: [sh, -c, "echo $COLOUR; exec sleep 600"], envFrom: [{configMapRef: {name: web}}]}
----
-apiVersion: autoscaling/v2
-kind: HorizontalPodAutoscaler
-metadata: {name: web}
-spec:
-  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}
-  minReplicas: 2
-  maxReplicas: 2
----
-apiVersion: v1
-kind: Service
-metadata: {name: web}
-spec: {selector: {app: web}, ports: [{port: 80}]}
----
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata: {name: web}
-spec:
-  rules:
-  - host: web.test
-    http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: web, port: {number: 80}}}}]}
-"#;
+/// Two pods print the colour in their ConfigMap, and follow its changes.
+pub(crate) fn application() -> String {
+    let container = host(&["sh", "-c", "echo $COLOUR; exec sleep 600"])
+        .set("/envFrom", json!([{"configMapRef": {"name": "web"}}]));
+    let follows = json!({"rollout.pontoon/on-config-change": "true"});
+    let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"});
+    let two = json!({"scaleTargetRef": target, "minReplicas": 2, "maxReplicas": 2});
+    documents(&[
+        config_map("web").set("/data/COLOUR", "red"),
+        deployment("web", pod_spec(1, container)).set("/metadata/annotations", follows),
+        object("autoscaling/v2", "HorizontalPodAutoscaler", "web").set("/spec", two),
+        service("web", 80),
+        ingress("web", "web.test"),
+    ])
+}
 
 #[test]
 fn controllers_work_while_a_policy_refuses_every_event() {
     let servers = Servers::of(1);
-    let joining = [
-        "--server",
-        &Servers::url(1),
-        "--token",
-        &servers.token(1, "agent"),
-    ];
-    let _agent = AgentProcess::start(&servers, "one", &joining);
-    let apply = |manifest: &str| servers.call(1, binary(), ["apply", "-f", "-"], manifest);
-    let kubectl = |line: &str| servers.kubectl(1, line.split(' '));
-    let shows = |line: &str, wanted: &str| {
-        eventually(line, || {
-            let shown = kubectl(line).stdout;
-            shown.contains(wanted).then_some(()).ok_or(shown)
-        })
-    };
+    let _agent = join_node(&servers, "one", &[]);
+    let kubectl = Kubectl(&servers);
     let refusal = |name: &str| {
         let event = "apiVersion: v1\nkind: Event\ninvolvedObject: {namespace: default}";
-        apply(&format!(
-            "{event}\nreason: Forged\nmetadata: {{name: {name}}}"
-        ))
-        .failed()
+        let event = format!("{event}\nreason: Forged\nmetadata: {{name: {name}}}");
+        servers.feed("apply -f -", &event).failed()
     };
-    let _ = apply(POLICY).ok();
+    servers.submit(POLICY);
     assert!(refusal("any").contains("denied request"));
 
-    let _ = apply(APPLICATION).ok();
-    shows("logs -l app=web", "red\nred\n");
-    shows("get ingress web -o=jsonpath={.status}", "\"ip\"");
-    shows("get events", "ConfigWatched");
+    servers.submit(application());
+    kubectl.until_prints("logs -l app=web", "red\nred\n");
+    kubectl.until_prints("get ingress web -o=jsonpath={.status}", "\"ip\"");
+    kubectl.until_prints("get events", "ConfigWatched");
 
-    let uid = kubectl("get deployment web -o=jsonpath={.metadata.uid}").ok();
+    let uid = kubectl.must("get deployment web -o=jsonpath={.metadata.uid}");
     assert!(refusal(&format!("{}.config", uid.trim())).contains("only the cluster writes"));
-    let _ = kubectl("delete events --all --wait=false").ok();
-    let _ = kubectl(r#"patch configmap web -p {"data":{"COLOUR":"blue"}}"#).ok();
-    shows("logs -l app=web", "blue\nblue\n");
-    assert_eq!(kubectl("get replicasets -o=name").ok().lines().count(), 2);
+    kubectl.must("delete events --all --wait=false");
+    kubectl.must(r#"patch configmap web -p {"data":{"COLOUR":"blue"}}"#);
+    kubectl.until_prints("logs -l app=web", "blue\nblue\n");
+    assert_eq!(kubectl.must("get replicasets -o=name").lines().count(), 2);
 }

@@ -30,11 +30,12 @@
 //! more fields than Kubernetes' answer, but no other values. A path of `keep` whose recorded value
 //! is null must be absent. "*" stands for a value that differs from run to run.
 
-use crate::api::kube_rs::client_config;
+use crate::kube_client::{block_on, client_config};
 use futures::StreamExt;
 use http::{Method, Request};
 use kube::Client;
 use kube::client::Body;
+use pontoon_fixtures::until;
 use pontoon_tests::{PATIENCE, Servers, testdata};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -104,11 +105,7 @@ fn play(file: &str) {
     let servers = Servers::of(1);
     let kubeconfig = servers.kubeconfig(1);
     let played = servers.namespace().inside(|| {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()
-            .unwrap();
-        runtime.block_on(async {
+        block_on(async {
             let mut config = client_config(&kubeconfig).await;
             // Scenes expect answers such as 429, which the client would retry for minutes.
             config.default_retry = false;
@@ -214,11 +211,8 @@ impl Player {
         self.send("POST", "/api/v1/namespaces", Some(&body)).await;
         // Pods need it.
         let account = format!("/api/v1/namespaces/{name}/serviceaccounts/default");
-        let start = Instant::now();
-        while self.send("GET", &account, None).await.code != 200 {
-            assert!(start.elapsed() < PATIENCE, "{name} gets no service account");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let exists = async || self.send("GET", &account, None).await.code == 200;
+        until(&format!("{name} gets its service account"), exists).await;
     }
 
     async fn step(&mut self, step: &Step) -> Result<(), String> {

@@ -1,27 +1,20 @@
 //! Mistakes made with kubectl, Helm and `pontoon`, and taken back.
 
+use crate::cli::{Cli, Kubectl, Via};
+use crate::expect::assert_has;
+use crate::manifests::{deployment, documents, host, object, pod_spec};
+use pontoon_fixtures::Edit;
 use pontoon_tests::{
     Cluster, Lan, Output, Postgres, Servers, binary, client_program, eventually, testdata,
 };
 
-const WEB: &str = "
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web}
-spec:
-  replicas: 1
-  selector: {matchLabels: {app: web}}
-  template:
-    metadata: {labels: {app: web}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers: [{name: main, image: host, command: [sleep, '600']}]
----
-apiVersion: v1
-kind: Secret
-metadata: {name: login}
-stringData: {password: hunter2}
-";
+/// A Deployment and a Secret.
+fn web(command: &[&str]) -> String {
+    documents(&[
+        deployment("web", pod_spec(1, host(command))).set("/spec/replicas", 1),
+        object("v1", "Secret", "login").set("/stringData/password", "hunter2"),
+    ])
+}
 
 const HISTORY: &str = "history -o json";
 
@@ -38,23 +31,18 @@ fn commands(history: Output) -> Vec<String> {
 fn runs_of_kubectl_and_of_the_cli_are_listed_read_by_time_and_undone() {
     let mut servers = Servers::new();
     servers.start(1, &["--history-seconds", "10"]);
-    let pontoon = |line: &str| servers.pontoon(1, line.split(' '));
     let replicas = |at: &str| {
-        pontoon(&format!(
+        servers.ask(&format!(
             "get deploy web -o jsonpath={{.spec.replicas}}{at}"
         ))
     };
-    let _ = servers
-        .call(1, client_program("kubectl"), ["apply", "-f", "-"], WEB)
-        .ok();
+    Kubectl(&servers).submit(web(&["sleep", "600"]));
     let then = format!(" --at {}", jiff::Timestamp::now());
     assert_eq!(replicas(&then).ok(), "1");
-    let _ = servers
-        .kubectl(1, ["scale", "deploy/web", "--replicas=2"])
-        .ok();
-    let _ = pontoon("delete deploy/web secret/login").ok();
+    Kubectl(&servers).must("scale deploy/web --replicas=2");
+    servers.must("delete deploy/web secret/login");
     assert_eq!(
-        commands(pontoon(HISTORY)),
+        commands(servers.ask(HISTORY)),
         ["pontoon", "kubectl scale", "kubectl apply"]
     );
     let recalled = eventually("the revision is compacted", || {
@@ -63,26 +51,19 @@ fn runs_of_kubectl_and_of_the_cli_are_listed_read_by_time_and_undone() {
         is_recalled.then_some(read.stdout).ok_or(read.stderr)
     });
     assert_eq!(recalled, "1");
-    assert!(
-        replicas(" --at 2h ago")
-            .failed()
-            .contains("the history reaches back to")
+    assert_has(
+        &replicas(" --at 2h ago").failed(),
+        "the history reaches back to",
     );
 
-    let plan = pontoon("undo --dry-run").ok();
-    assert!(
-        plan.contains("secret/login in default would be created"),
-        "{plan}"
-    );
-    assert!(
-        plan.contains("Plan: 2 to create, 0 to change, 0 to delete"),
-        "{plan}"
-    );
+    let plan = servers.must("undo --dry-run");
+    assert_has(&plan, "secret/login in default would be created");
+    assert_has(&plan, "Plan: 2 to create, 0 to change, 0 to delete");
     assert!(
         !plan.contains("hunter2") && !plan.contains("aHVudGVyMg"),
         "{plan}"
     );
-    assert!(pontoon("undo").failed().contains("there is no terminal"));
+    servers.refuses("undo", "there is no terminal");
     let at_terminal = |answer: &str| {
         let line = format!("{} undo --summary", binary().display());
         servers
@@ -91,37 +72,35 @@ fn runs_of_kubectl_and_of_the_cli_are_listed_read_by_time_and_undone() {
     };
     assert_eq!((at_terminal("\n"), replicas("").code), (1, 1));
     assert_eq!((at_terminal("y\n"), replicas("").ok().as_str()), (0, "2"));
-    let _ = pontoon("wait --for=jsonpath={.status.replicas}=2 deploy/web --timeout=60s").ok();
+    servers.must("wait --for=jsonpath={.status.replicas}=2 deploy/web --timeout=60s");
 
-    let listed = pontoon("history deploy/web").ok();
-    assert!(
-        listed.contains("scaled deployment.apps/web in default (spec.replicas: 1 -> 2)"),
-        "{listed}"
+    let listed = servers.must("history deploy/web");
+    assert_has(
+        &listed,
+        "scaled deployment.apps/web in default (spec.replicas: 1 -> 2)",
     );
     let revision = |command: &str| {
         let row = listed.lines().find(|row| row.contains(command)).unwrap();
         row.split(' ').next().unwrap()
     };
-    let refused = pontoon(&format!("undo {} --yes", revision("kubectl apply"))).failed();
-    assert!(
-        refused.contains("deployment.apps/web in default: pontoon-admin has changed it since"),
-        "{refused}"
+    servers.refuses(
+        &format!("undo {} --yes", revision("kubectl apply")),
+        "deployment.apps/web in default: pontoon-admin has changed it since",
     );
     for command in ["kubectl scale", "kubectl apply"] {
-        let _ = pontoon(&format!("undo {} --yes", revision(command))).ok();
+        servers.must(&format!("undo {} --yes", revision(command)));
     }
-    assert_eq!(pontoon("get deploy,secrets -o name").ok(), "");
+    assert_eq!(servers.must("get deploy,secrets -o name"), "");
 }
 
 #[test]
 fn why_names_the_change_that_broke_a_workload_and_its_undo_runs_as_printed() {
     let cluster = Cluster::start();
-    let pontoon = |line: &str| cluster.pontoon(line.split(' '));
-    let _ = cluster.apply(&WEB.replace("[sleep, '600']", "[sh, -c, 'exec sleep ${PAUSE:-600}']"));
-    let _ = pontoon("rollout status deploy/web --timeout=30s").ok();
-    let _ = pontoon("set env deploy/web PAUSE=never").ok();
+    cluster.apply(&web(&["sh", "-c", "exec sleep ${PAUSE:-600}"]));
+    cluster.must("rollout status deploy/web --timeout=30s");
+    cluster.must("set env deploy/web PAUSE=never");
     let undo = eventually("why names the change", || {
-        let said = pontoon("why -n default").stdout;
+        let said = cluster.ask("why -n default").stdout;
         let undo = said
             .lines()
             .find_map(|it| Some(it.split_once(" pontoon undo ")?.1));
@@ -129,13 +108,9 @@ fn why_names_the_change_that_broke_a_workload_and_its_undo_runs_as_printed() {
         undo.map(|rest| format!("undo {rest}"))
             .ok_or_else(|| said.clone())
     });
-    let _ = pontoon(&undo).ok();
-    let _ = pontoon("rollout status deploy/web --timeout=30s").ok();
-    assert!(
-        !pontoon("get deploy/web -o jsonpath={.spec}")
-            .ok()
-            .contains("never")
-    );
+    cluster.must(&undo);
+    cluster.must("rollout status deploy/web --timeout=30s");
+    assert!(!cluster.field("deploy/web", "{.spec}").contains("never"));
 }
 
 #[test]
@@ -152,18 +127,11 @@ fn an_upgrade_and_an_uninstall_of_helm_are_undone_and_helm_goes_on_from_there() 
             .ok()
     };
     let releases = || helm("print(*(release['status'] for release in helm.history('shop')))");
-    let spec = || {
-        cluster
-            .kubectl(["get", "widget/shop", "-ojsonpath={.spec}"])
-            .ok()
-    };
+    let spec = || Kubectl(&cluster).field("widget/shop", "{.spec}");
     let upgrade = "helm.upgrade(chart, 'shop', {'size': 2, 'color': ''}, namespace='default')";
     helm("helm.install(chart, 'shop', namespace='default')");
     helm(upgrade);
-    assert_eq!(
-        commands(cluster.pontoon(HISTORY.split(' '))),
-        ["helm", "helm"]
-    );
+    assert_eq!(commands(cluster.ask(HISTORY)), ["helm", "helm"]);
     let _ = cluster.pontoon(["undo", "--yes"]).ok();
     assert_eq!(
         [spec(), releases()],
@@ -183,31 +151,19 @@ fn an_upgrade_and_an_uninstall_of_helm_are_undone_and_helm_goes_on_from_there() 
 #[test]
 fn a_deleted_namespace_comes_back_after_a_change_of_leader_with_every_row_of_its_postgres() {
     let mut lan = Lan::of_servers("192.168.78.200");
-    let leader = eventually("a server leads", || {
-        lan.servers.leader(1).ok_or(String::new())
-    });
+    let leader = lan.servers.await_leader(1);
     let [via, other] = [leader % 3 + 1, (leader + 1) % 3 + 1];
     lan.join_agent(via, &format!("https://192.168.78.{via}:6443"));
     let db = Postgres::start(&lan.servers, via, "shop");
     let writer = db.writer(&lan.servers, via);
     writer.await_more(50);
 
-    let _ = lan
-        .servers
-        .kubectl(leader, ["delete", "namespace", "shop", "--wait=false"])
-        .ok();
+    Kubectl(&Via(&lan.servers, leader)).must("delete namespace shop --wait=false");
     let history = |servers: &Servers, via| servers.pontoon(via, ["history", "-o", "json"]).ok();
     let listed = history(&lan.servers, leader);
     lan.servers.kill(leader);
     assert_eq!(history(&lan.servers, other), listed);
-    let undone = lan
-        .servers
-        .pontoon(via, ["undo", "--yes", "--summary"])
-        .ok();
-    assert!(
-        undone.contains("its data comes back from volume"),
-        "{undone}"
-    );
+    Via(&lan.servers, via).prints("undo --yes --summary", "its data comes back from volume");
 
     writer.await_more(50);
     let acknowledged = writer.stop();

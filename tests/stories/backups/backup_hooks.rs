@@ -1,14 +1,12 @@
 //! A pod's commands run before and after the moment of its backup.
 
-use pontoon_tests::{Cluster, eventually};
+use crate::cli::Cli;
+use crate::expect::until_holds;
+use crate::manifests::{documents, pvc};
+use pontoon_tests::Cluster;
 
 /// The command before does what the file `before` says.
 const POD: &str = r#"
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: data}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}
----
 apiVersion: v1
 kind: Pod
 metadata:
@@ -30,10 +28,8 @@ fn prepare(cluster: &Cluster, before: &str) {
 
 #[track_caller]
 fn log_begins(cluster: &Cluster, wanted: &str) {
-    eventually(wanted, || {
-        let log = cluster.exec("db", &["cat", "/data/log"]).stdout;
-        log.starts_with(wanted).then_some(()).ok_or(log)
-    });
+    let log = || cluster.exec("db", &["cat", "/data/log"]).stdout;
+    until_holds(wanted, log, |log| log.starts_with(wanted));
 }
 
 #[test]
@@ -42,11 +38,12 @@ fn the_command_after_a_backup_runs_also_after_a_failure_and_after_a_crash() {
     let [target, secret] = ["target", "secret"].map(|it| cluster.directory().join(it));
     std::fs::write(&secret, "correct horse battery").unwrap();
     let (target, secret) = (target.display(), secret.display());
-    let set = format!("backup target {target} --passphrase-file {secret}");
-    let _ = cluster.pontoon(set.split(' ')).ok();
+    cluster.must(&format!(
+        "backup target {target} --passphrase-file {secret}"
+    ));
     let back_up = |cluster: &Cluster| cluster.pontoon(["backup", "now", "--wait"]);
     let _ = back_up(&cluster).ok();
-    cluster.apply(POD);
+    cluster.apply(&format!("{}---{POD}", documents(&[pvc("data")])));
     cluster.wait("condition=Ready", "pod/db");
 
     prepare(&cluster, "true");
@@ -58,8 +55,7 @@ fn the_command_after_a_backup_runs_also_after_a_failure_and_after_a_crash() {
 
     prepare(&cluster, "echo locked; exit 7");
     let _ = back_up(&cluster).failed();
-    let listed = cluster.pontoon(["backup", "list", "latest"]).ok();
-    assert!(listed.contains("exited with 7: locked"), "{listed}");
+    cluster.prints("backup list latest", "exited with 7: locked");
     log_begins(&cluster, "before\nafter\n");
 
     prepare(&cluster, "rm /data/before; sleep 20");

@@ -1,5 +1,6 @@
 //! A host path is listed or backed up, and comes back before its pod starts.
 
+use crate::expect::{assert_has_all, until_holds};
 use pontoon_tests::{Cluster, eventually};
 use std::fs;
 
@@ -45,10 +46,7 @@ fn a_pod_waits_for_its_lost_host_path_and_a_copy_of_its_namespace_gets_a_pvc() {
         "backup target {root}/target --passphrase-file {root}/secret"
     ));
     let made = run("backup now --wait");
-    assert!(
-        made.contains("1 copied, 1 not covered") && made.contains("/cache"),
-        "{made}"
-    );
+    assert_has_all(&made, &["1 copied, 1 not covered", "/cache"]);
     let name = made
         .split_whitespace()
         .find(|it| it.starts_with("hostpath/"))
@@ -61,10 +59,8 @@ fn a_pod_waits_for_its_lost_host_path_and_a_copy_of_its_namespace_gets_a_pvc() {
     assert_eq!([row_in("copy"), row_in("shop")], ["saved", "later"]);
 
     run("delete pod db -n shop");
-    eventually("the pod is gone", || {
-        let pods = run("get pods -n shop");
-        (!pods.contains("db")).then_some(()).ok_or(pods)
-    });
+    let pods = || run("get pods -n shop");
+    until_holds("the pod is gone", pods, |pods| !pods.contains("db"));
     fs::remove_dir_all(format!("{root}/rows")).unwrap();
     cluster.apply(&pod);
     let command = eventually("`why` names the command", || {

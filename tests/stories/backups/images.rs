@@ -1,37 +1,22 @@
 //! An image that no registry has comes back with its cluster.
 
+use super::set_target;
 use super::site::Site;
-use super::{has, set_target};
-use pontoon_tests::root;
+use crate::cli::Cli;
+use crate::expect::assert_has;
+use crate::manifests::{deployment, pod_spec};
+use crate::registry::{hello_archive, hello_container};
 use std::fs;
-use std::process::Command;
-
-const WEB: &str = "
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web}
-spec:
-  selector: {matchLabels: {app: web}}
-  template:
-    metadata: {labels: {app: web}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers: [{name: main, image: 'example.test/hello:1', imagePullPolicy: Never}]
-";
 
 #[test]
 fn a_loaded_image_comes_back_after_all_machines_are_lost() {
-    let mut site = Site::new();
-    site.join("n1");
-    let [archive, manifest, target, passphrase, dumped] =
-        ["hello.tar", "web.yaml", "target", "passphrase", "dumped"].map(|it| site.path(it));
-    let image = Command::new(root().join("examples/hello/build.sh")).output();
-    fs::write(&archive, image.unwrap().stdout).unwrap();
-    fs::write(&manifest, WEB).unwrap();
-    site.run(&format!("image load {archive}"));
-    site.run(&format!("apply -f {manifest}"));
+    let mut site = Site::with_node();
+    let [target, passphrase, dumped] = ["target", "passphrase", "dumped"].map(|it| site.path(it));
+    site.run(&format!("image load {}", hello_archive(&site.servers)));
+    site.servers
+        .submit(deployment("web", pod_spec(1, hello_container())));
     set_target(&site);
-    has(&site.run("backup now --wait"), "Volumes: 0 copied.");
+    assert_has(&site.run("backup now --wait"), "Volumes: 0 copied.");
     let listed = site.run("backup list latest -o json");
     let listed: serde_json::Value = serde_json::from_str(&listed).unwrap();
     assert_eq!(listed["images"][0]["name"], "example.test/hello:1");
@@ -51,7 +36,7 @@ fn a_loaded_image_comes_back_after_all_machines_are_lost() {
         "cluster restore --from {target} --passphrase-file {passphrase} --data-dir {} --forget-nodes --yes",
         data.display()
     );
-    let _ = site.servers.pontoon(1, restore.split(' ')).ok();
+    site.servers.must(&restore);
     site.servers.start(1, &[]);
     site.join("n2");
     site.until("exec deploy/web -- ls /www", "index.html");

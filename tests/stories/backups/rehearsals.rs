@@ -1,7 +1,8 @@
 //! A restore is rehearsed beside the running original.
 
 use crate::backups::site::Site;
-use pontoon_tests::binary;
+use crate::cli::Cli;
+use crate::expect::assert_has;
 
 /// The database notes each connection in `hits`, and answers with its namespace. At its start, and
 /// as `ask`, it calls the addresses in `peers`.
@@ -76,29 +77,20 @@ spec:
 const ASK: &str = "python3 /app/db.py ask";
 const REHEARSE: &str = "backup rehearse shop --allow-host-image --timeout 10m";
 
-fn with_input(site: &Site, words: &str, input: &str) {
-    let _ = site
-        .servers
-        .call(site.via(), binary(), words.split(' '), input)
-        .ok();
-}
-
-#[track_caller]
-fn has(text: &str, wanted: &str) {
-    assert!(text.contains(wanted), "{wanted:?} is not in:\n{text}");
-}
-
 #[test]
 fn a_rehearsal_passes_for_a_sound_backup_fails_for_a_broken_one_and_never_calls_the_original() {
-    let mut site = Site::new();
-    site.join("n1");
-    with_input(&site, "apply -f -", SHOP);
+    let site = Site::with_node();
+    site.servers.submit(SHOP);
     let ask_original = format!("exec db-0 -n shop -- {ASK}");
     site.until("get pod db-0 -n shop", "1/1");
     let pod = site.run("get pod db-0 -n shop -o jsonpath={.status.podIP}");
     let service = site.run("get service db -n shop -o jsonpath={.spec.clusterIP}");
     let peers = format!("{pod}:80 {service}:80 192.168.79.1:30080");
-    with_input(&site, "exec -i db-0 -n shop -- tee /data/peers", &peers);
+    let write = |file: &str, text: &str| {
+        let line = format!("exec -i db-0 -n shop -- tee /data/{file}");
+        site.servers.feed(&line, text).ok()
+    };
+    write("peers", &peers);
     site.until(&ask_original, "shop shop shop shop");
     let state = || {
         [
@@ -111,34 +103,28 @@ fn a_rehearsal_passes_for_a_sound_backup_fails_for_a_broken_one_and_never_calls_
     let before = state();
     site.run(&format!("backup target {}", site.path("target")));
     site.run("backup now --wait");
-    has(
-        &site.ask("backup rehearse shop").failed(),
-        "--allow-host-image",
-    );
+    site.servers
+        .refuses("backup rehearse shop", "--allow-host-image");
 
     let said = site.run(&format!("{REHEARSE} -- {ASK}"));
-    has(&said, "| nobody nobody nobody pontoon-rehearsal-");
-    has(&said, "Left out: networkpolicy open.");
-    has(&said, "The rehearsal of shop passed");
-    has(
+    assert_has(&said, "| nobody nobody nobody pontoon-rehearsal-");
+    assert_has(&said, "Left out: networkpolicy open.");
+    assert_has(&said, "The rehearsal of shop passed");
+    assert_has(
         &site.ask("cluster check").stdout,
         "The rehearsal of shop last passed",
     );
     assert_eq!(state(), before);
 
-    with_input(
-        &site,
-        "exec -i db-0 -n shop -- tee /data/db",
-        &"garbage ".repeat(200),
-    );
+    write("db", &"garbage ".repeat(200));
     site.run("backup now --wait");
     site.run(&format!("{REHEARSE} --every 1d"));
     let broken = site.ask("backup rehearse shop");
-    has(&broken.stdout, "file is not a database");
-    has(
+    assert_has(&broken.stdout, "file is not a database");
+    assert_has(
         &broken.failed(),
         "container main of pod db-0 exits with code 1",
     );
-    has(&site.run("why"), "shop/Rehearsal has failed");
+    assert_has(&site.run("why"), "shop/Rehearsal has failed");
     assert_eq!(state(), before);
 }

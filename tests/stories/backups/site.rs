@@ -2,6 +2,9 @@
 
 use pontoon_tests::{AgentProcess, NetworkNamespace, Output, Servers, eventually};
 
+/// The first three numbers of a /24.
+const SUBNET: &str = "192.168.79";
+
 pub struct Site {
     /// By the order of their joins.
     pub agents: Vec<AgentProcess>,
@@ -14,30 +17,23 @@ pub struct Site {
 impl Site {
     /// Server `n` listens at 192.168.79.10`n`. The first one runs.
     pub fn new() -> Self {
-        let mut servers = Servers::new();
-        let switch = servers.namespace();
-        switch.run(
-            "ip",
-            "link add switch address 02:00:00:00:00:01 type bridge",
-        );
-        switch.run("ip", "link set switch up");
-        for number in 1..=3 {
-            let address = format!("192.168.79.10{number}");
-            let add = format!("address add {address}/24 dev switch");
-            servers.namespace().run("ip", &add);
-            servers.listen(number, &format!("{address}:6443"));
-        }
-        servers.start(1, &[]);
         Self {
             agents: Vec::new(),
             disks: Vec::new(),
-            servers,
+            servers: servers_at_switch(SUBNET),
             machines: Vec::new(),
         }
     }
 
+    /// With the node `n1`.
+    pub fn with_node() -> Self {
+        let mut site = Self::new();
+        site.join("n1");
+        site
+    }
+
     pub fn url(server: u8) -> String {
-        format!("https://192.168.79.10{server}:6443")
+        format!("https://{SUBNET}.10{server}:6443")
     }
 
     /// The server that commands ask.
@@ -47,19 +43,7 @@ impl Site {
 
     /// Joins a new machine with an empty disk.
     pub fn join(&mut self, name: &str) {
-        let (machine, number) = (NetworkNamespace::new(), self.machines.len());
-        let (switch, path) = (self.servers.namespace(), machine.path());
-        let link = format!(
-            "link add port{number} type veth peer name uplink netns {}",
-            path.display()
-        );
-        switch.run("ip", &link);
-        switch.run("ip", &format!("link set port{number} master switch up"));
-        machine.run(
-            "ip",
-            &format!("address add 192.168.79.{}/24 dev uplink", number + 1),
-        );
-        machine.run("ip", "link set uplink up");
+        let machine = plug_in(&self.servers, SUBNET, self.machines.len() + 1);
         let token = self.run(&format!("cluster token create --role agent --node {name}"));
         let (flags, disk) = (
             ["--server", &Self::url(self.via()), "--token", token.trim()],
@@ -77,9 +61,8 @@ impl Site {
     /// Nobody hears of a machine again.
     pub fn lose(&mut self, machine: usize) {
         self.agents[machine].kill();
-        self.servers
-            .namespace()
-            .run("ip", &format!("link delete port{machine}"));
+        let unplug = format!("link delete port{}", machine + 1);
+        self.servers.namespace().run("ip", &unplug);
     }
 
     /// A path in the site's directory.
@@ -105,4 +88,30 @@ impl Site {
             said.contains(wanted).then_some(()).ok_or(said)
         });
     }
+}
+
+/// Server `n` of three listens at number 10`n` of the switch. The first one runs.
+pub fn servers_at_switch(subnet: &str) -> Servers {
+    let mut servers = Servers::new();
+    let add = "link add switch address 02:00:00:00:00:01 up type bridge";
+    servers.namespace().run("ip", add);
+    for number in 1..=3 {
+        let add = format!("address add {subnet}.10{number}/24 dev switch");
+        servers.namespace().run("ip", &add);
+        servers.listen(number, &format!("{subnet}.10{number}:6443"));
+    }
+    servers.start(1, &[]);
+    servers
+}
+
+/// A new machine with this number in the subnet. Its link at the switch is `portNUMBER`.
+pub fn plug_in(servers: &Servers, subnet: &str, number: usize) -> NetworkNamespace {
+    let (switch, machine) = (servers.namespace(), NetworkNamespace::new());
+    let peer = format!("peer name uplink netns {}", machine.path().display());
+    switch.run("ip", &format!("link add port{number} type veth {peer}"));
+    switch.run("ip", &format!("link set port{number} master switch up"));
+    let address = format!("address add {subnet}.{number}/24 dev uplink");
+    machine.run("ip", &address);
+    machine.run("ip", "link set uplink up");
+    machine
 }

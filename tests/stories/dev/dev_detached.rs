@@ -1,7 +1,9 @@
 //! `pontoon dev` in the background: its ports on the machine, `stop` and `reset`.
 
+use crate::cli::Cli;
 use crate::dev::rootless::{RANGES, equip};
 use crate::dev::{assert_nothing_left, holdings, program_of, sleeper};
+use crate::expect::{assert_has, until_has};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use pontoon_tests::{Cluster, Output, User, eventually};
@@ -35,24 +37,7 @@ spec: {defaultBackend: {service: {name: web, port: {number: 7000}}}}
 
 fn dev(cluster: &Cluster, words: &str) -> Output {
     let data_dir = format!("--data-dir={}", cluster.data_dir().display());
-    cluster.pontoon(
-        ["dev"]
-            .into_iter()
-            .chain(words.split(' '))
-            .chain([&*data_dir]),
-    )
-}
-
-#[track_caller]
-fn says(words: &str, run: impl Fn() -> Output) {
-    eventually(words, || {
-        let output = run();
-        output
-            .stdout
-            .contains(words)
-            .then_some(())
-            .ok_or(format!("{output:?}"))
-    });
+    cluster.ask(&format!("dev {words} {data_dir}"))
 }
 
 #[test]
@@ -71,16 +56,16 @@ fn a_users_cluster_answers_on_localhost_and_is_reset_after_a_kill() {
     assert!(banner.contains("http://127.0.0.1:8080"), "{banner}");
 
     cluster.apply(WEB);
-    says("7000/tcp of Service default/web", || {
-        cluster.pontoon(["why", "node/node-1"])
-    });
+    cluster.until_prints("why node/node-1", "7000/tcp of Service default/web");
     drop(taken);
     for port in [7000, 30700, 7001, 8081, 8080] {
         let url = format!("http://127.0.0.1:{port}/");
-        says("<title>", || cluster.call("curl", ["-sSm5", &url], ""));
+        until_has("<title>", || {
+            cluster.call("curl", ["-sSm5", &url], "").stdout
+        });
     }
-    says("127.0.0.1", || cluster.pontoon(["get", "ingress"]));
-    says("127.0.0.1:8080", || cluster.pontoon(["why", "ingress/web"]));
+    cluster.until_prints("get ingress", "127.0.0.1");
+    cluster.until_prints("why ingress/web", "127.0.0.1:8080");
     let _ = cluster.pontoon(["delete", "service/web"]).ok();
     eventually("the port closes", || {
         bind().map(drop).map_err(|error| error.to_string())
@@ -105,11 +90,7 @@ fn stop_ends_kept_pods_and_the_next_start_runs_them_again() {
     let cluster = Cluster::new(User::Root, &[]);
     let notes = cluster.data_dir().join("notes");
     fs::create_dir_all(&notes).unwrap();
-    assert!(
-        dev(&cluster, "reset --yes")
-            .failed()
-            .contains("not the directory")
-    );
+    assert_has(&dev(&cluster, "reset --yes").failed(), "not the directory");
     let before = cluster.namespace().traces();
     for more in [" --keep-pods", ""] {
         let _ = dev(
@@ -128,10 +109,6 @@ fn stop_ends_kept_pods_and_the_next_start_runs_them_again() {
         assert_nothing_left(&cluster, &groups);
         assert_eq!(cluster.namespace().traces(), before);
     }
-    assert!(
-        dev(&cluster, "reset --yes")
-            .failed()
-            .contains("nothing is deleted")
-    );
+    assert_has(&dev(&cluster, "reset --yes").failed(), "nothing is deleted");
     assert!(notes.exists());
 }

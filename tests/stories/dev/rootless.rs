@@ -1,11 +1,17 @@
 //! The same without root: an ordinary user's cluster is in namespaces of its own.
 
-use crate::dev::{program_of, sleeper};
+use crate::background::spawn;
+use crate::cli::Cli;
+use crate::dev::{assert_nothing_left, pid_of, start_sleeper};
+use crate::dns_servers::resolve_all;
+use crate::expect::until_holds;
+use crate::manifests::{app_pod, documents, host, pod_spec, service};
+use crate::registry::configure_registry;
 use nix::sys::signal::Signal;
-use pontoon_tests::shop_images;
-use pontoon_tests::{Cluster, User, eventually, mounts_below, processes_of, root, testdata};
+use pontoon_fixtures::Edit;
+use pontoon_tests::{Cluster, User, eventually, root, shop_images, testdata};
+use serde_json::json;
 use std::fs;
-use std::net::UdpSocket;
 use std::process::{Command, Stdio};
 
 /// A range by name and one by number, which together have the usual size.
@@ -129,24 +135,6 @@ fn nginx_and_postgresql_begin_as_root_and_change_their_user() {
     }
 }
 
-/// Answers each question for an IPv4 address with 127.0.0.1, until none has come for a while.
-fn resolve(socket: &UdpSocket) {
-    let mut query = [0; 512];
-    socket
-        .set_read_timeout(Some(pontoon_tests::PATIENCE))
-        .unwrap();
-    while let Ok((_, peer)) = socket.recv_from(&mut query) {
-        let name = query[12..].iter().position(|byte| *byte == 0).unwrap();
-        let mut answer = query[..12 + name + 5].to_vec();
-        let is_a = answer.ends_with(&[0, 1, 0, 1]);
-        answer[2..12].copy_from_slice(&[0x81, 0x80, 0, 1, 0, is_a.into(), 0, 0, 0, 0]);
-        if is_a {
-            answer.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4, 127, 0, 0, 1]);
-        }
-        socket.send_to(&answer, peer).unwrap();
-    }
-}
-
 #[test]
 fn the_node_pulls_by_the_resolver_and_the_localhost_of_the_machine_and_pods_reach_neither() {
     let mut cluster = Cluster::new(User::Ordinary, &[]);
@@ -156,7 +144,7 @@ fn the_node_pulls_by_the_resolver_and_the_localhost_of_the_machine_and_pods_reac
     machine.run("ip", "address add 192.168.77.254/32 dev lo");
     let mut server = cluster.command("python3");
     let server = server.args(["-m", "http.server", "5000"]);
-    let mut server = server.stderr(Stdio::null()).spawn().unwrap();
+    let _server = spawn(server.stderr(Stdio::null()));
     cluster.run();
     cluster.wait_for_node();
     let machine = cluster.namespace();
@@ -164,13 +152,9 @@ fn the_node_pulls_by_the_resolver_and_the_localhost_of_the_machine_and_pods_reac
         let connected = machine.inside(|| std::net::TcpStream::connect("127.0.0.1:5000"));
         connected.map_err(|error| error.to_string())
     });
-    let resolver = machine.inside(|| UdpSocket::bind("127.0.0.53:53").unwrap());
-    std::thread::spawn(move || resolve(&resolver));
+    resolve_all(machine, [127, 0, 0, 1], 1);
     for registry in ["registry.test:5000", "localhost:5000", "127.0.0.1:5000"] {
-        let settings = cluster.data_dir().join("registries").join(registry);
-        fs::create_dir_all(&settings).unwrap();
-        let server = format!("server = \"http://{registry}\"");
-        fs::write(settings.join("hosts.toml"), server).unwrap();
+        configure_registry(&cluster.data_dir(), registry, registry);
         let image = format!("{registry}/owned:1");
         let _ = cluster.pontoon(["image", "pull", &image]).ok();
     }
@@ -184,8 +168,6 @@ fn the_node_pulls_by_the_resolver_and_the_localhost_of_the_machine_and_pods_reac
         let saw = once(&cluster, name, "localhost:5000/owned:1", more, script);
         assert_eq!(saw, "192.168.77.254\nSucceeded");
     }
-    server.kill().unwrap();
-    server.wait().unwrap();
 }
 
 #[test]
@@ -202,82 +184,39 @@ fn an_ordinary_user_runs_reaches_and_ends_a_cluster() {
     let before = cluster.namespace().traces();
     cluster.run();
     cluster.wait_for_node();
-    cluster.apply(&sleeper("82001"));
-    let web = r#"
-apiVersion: v1
-kind: Pod
-metadata: {name: web, labels: {app: web}}
-spec:
-  terminationGracePeriodSeconds: 1
-  containers:
-  - name: main
-    image: host
-    command: [python3, -m, http.server, "8080"]
-    workingDir: /usr/share/doc
-    readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1}
----
-apiVersion: v1
-kind: Service
-metadata: {name: web}
-spec:
-  selector: {app: web}
-  ports: [{port: 80, targetPort: 8080}]
-"#;
-    cluster.apply(web);
-    cluster.wait("condition=Ready", "pod/sleeper");
+    let first = start_sleeper(&cluster, "82001");
+    let probe = json!({"tcpSocket": {"port": 8080}, "periodSeconds": 1});
+    let container = host(&["python3", "-m", "http.server", "8080"])
+        .with(json!({"workingDir": "/usr/share/doc", "readinessProbe": probe}));
+    cluster.apply(&documents(&[
+        app_pod("web", pod_spec(1, container)),
+        service("web", 8080),
+    ]));
     cluster.wait("condition=Ready", "pod/web");
-    eventually("a service answers by its name from a pod", || {
-        let answer = cluster.exec(
-            "sleeper",
-            &[
-                "curl",
-                "--silent",
-                "--show-error",
-                "--fail",
-                "--max-time",
-                "5",
-                "http://web.default.svc.cluster.local/",
-            ],
-        );
-        if answer.code == 0 && answer.stdout.contains("<title>") {
-            Ok(())
-        } else {
-            Err(format!("{answer:?}"))
-        }
+    let curl = "exec sleeper -- curl --silent --show-error --fail --max-time 5";
+    let page = || cluster.ask(&format!("{curl} http://web.default.svc.cluster.local/"));
+    until_holds("a service answers by its name from a pod", page, |answer| {
+        answer.code == 0 && answer.stdout.contains("<title>")
     });
-    assert_eq!(
-        cluster
-            .exec("sleeper", &["curl", "--silent", "--fail", "http://web/"])
-            .code,
-        0
-    );
-    let first = program_of(&cluster, "82001").expect("the pod's program is found from outside");
+    cluster.must("exec sleeper -- curl --silent --fail http://web/");
 
     cluster.kill();
     assert_eq!(
-        program_of(&cluster, "82001").map(|process| process.pid),
-        Some(first.pid),
+        pid_of(&cluster, "82001"),
+        Some(first),
         "a killed dev leaves its pods"
     );
     cluster.run();
     cluster.wait_for_node();
     cluster.wait("condition=Ready", "pod/sleeper");
     assert_eq!(
-        program_of(&cluster, "82001").map(|process| process.pid),
-        Some(first.pid),
+        pid_of(&cluster, "82001"),
+        Some(first),
         "the next finds them"
     );
 
     assert_eq!(cluster.stop(Signal::SIGTERM), 0, "{}", cluster.log());
-    eventually("every process of the cluster ends", || {
-        let left = processes_of(cluster.directory(), Some(cluster.namespace().inode()));
-        if left.is_empty() {
-            Ok(())
-        } else {
-            Err(format!("{left:?}"))
-        }
-    });
-    assert_eq!(mounts_below(cluster.directory()), Vec::<String>::new());
+    assert_nothing_left(&cluster, &[]);
     assert_eq!(
         cluster.namespace().traces(),
         before,

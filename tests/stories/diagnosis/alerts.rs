@@ -1,5 +1,7 @@
 //! A webhook hears of a lasting fault once, and of its end.
 
+use crate::cli::Cli;
+use crate::expect::until_has;
 use nix::sys::signal::Signal;
 use pontoon_tests::{Cluster, eventually};
 use serde_json::Value;
@@ -30,17 +32,6 @@ fn receive(webhook: &TcpListener, answer: u16) -> String {
 #[test]
 fn a_fault_is_told_once_across_a_failed_delivery_and_a_restart() {
     let mut cluster = Cluster::start();
-    let run = |cluster: &Cluster, line: &str| cluster.pontoon(line.split(' ')).ok();
-    let until = |cluster: &Cluster, line: &str, wanted: &str| {
-        eventually(wanted, || {
-            let said = run(cluster, line);
-            if said.contains(wanted) {
-                Ok(said)
-            } else {
-                Err(said)
-            }
-        })
-    };
     // The first one never answers, and must not hold up the webhook.
     let [_stuck, heartbeat] = ["127.0.0.1:9097", "127.0.0.1:9098"].map(|address| {
         cluster
@@ -48,12 +39,8 @@ fn a_fault_is_told_once_across_a_failed_delivery_and_a_restart() {
             .inside(move || TcpListener::bind(address).unwrap())
     });
     heartbeat.set_nonblocking(true).unwrap();
-    run(
-        &cluster,
-        "-n kube-public create configmap pontoon-cluster --from-literal=name=prod",
-    );
-    run(
-        &cluster,
+    cluster.must("-n kube-public create configmap pontoon-cluster --from-literal=name=prod");
+    cluster.must(
         "-n kube-system create secret generic pontoon-alerts --from-literal=url=http://127.0.0.1:9099/hush --from-literal=after=2s \
          --from-literal=stuck.url=http://127.0.0.1:9097 --from-literal=heartbeat.url=http://127.0.0.1:9098 \
          --from-literal=console-url=https://console.test",
@@ -61,9 +48,9 @@ fn a_fault_is_told_once_across_a_failed_delivery_and_a_restart() {
     eventually("a heartbeat comes", || {
         heartbeat.accept().map_err(|it| it.to_string())
     });
-    assert!(!until(&cluster, "why", "the webhook is not reached").contains("hush"));
+    assert!(!until_has("the webhook is not reached", || cluster.must("why")).contains("hush"));
     // Otherwise alerts about the stuck receiver would come at any time.
-    run(&cluster, "-n kube-system ack secret/pontoon-alerts");
+    cluster.must("-n kube-system ack secret/pontoon-alerts");
     let webhook = cluster
         .namespace()
         .inside(|| TcpListener::bind("127.0.0.1:9099").unwrap());
@@ -88,17 +75,15 @@ fn a_fault_is_told_once_across_a_failed_delivery_and_a_restart() {
         );
     }
     eventually("the delivery is recorded", || {
-        let sent = run(
-            &cluster,
-            "-n kube-system get configmap pontoon-alerts -o jsonpath={.data.sent}",
-        );
+        let sent =
+            cluster.must("-n kube-system get configmap pontoon-alerts -o jsonpath={.data.sent}");
         let receivers: Value = serde_json::from_str(&sent).unwrap();
         let letters = receivers[""]["alerts"].as_str().unwrap();
         letters.ends_with('y').then_some(()).ok_or(sent)
     });
     assert_eq!(cluster.stop(Signal::SIGTERM), 0);
     cluster.run();
-    run(&cluster, "delete pod web");
+    cluster.must("delete pod web");
     let told = about_web(200);
     assert!(told.starts_with("resolved: "), "{told}");
 }

@@ -1,8 +1,9 @@
 //! What docs/reference/metrics.md says of metrics is what there is.
 
+use crate::files::files;
 use pontoon_tests::{Cluster, root};
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 fn documented() -> BTreeSet<String> {
     let text = std::fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
@@ -17,12 +18,7 @@ fn documented() -> BTreeSet<String> {
 
 /// Names in the product's sources that are formed as metrics' are: `pontoon_<component>_<noun>…`.
 fn counted(folder: &Path, names: &mut BTreeSet<String>) {
-    for entry in std::fs::read_dir(folder).unwrap() {
-        let path: PathBuf = entry.unwrap().path();
-        if path.is_dir() {
-            counted(&path, names);
-            continue;
-        }
+    for path in files(folder) {
         if path.extension().is_none_or(|extension| extension != "rs") {
             continue;
         }

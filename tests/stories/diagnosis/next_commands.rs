@@ -6,7 +6,9 @@
 mod inventory;
 mod shop;
 
+use crate::backups::flip_bits;
 use crate::backups::site::Site;
+use crate::cli::Cli;
 use shop::{Before, SERVE, Shop};
 use std::time::Duration;
 use std::{fs, thread};
@@ -107,16 +109,10 @@ fn failed_backup(site: &Site) {
 }
 
 fn damaged_backup(site: &Site, shop: &Shop<'_>) {
-    let flip_bits = || {
-        for pack in crate::backups::files(site.path("target/volumes/data/data/data").as_ref()) {
-            let mut bytes = fs::read(&pack).unwrap();
-            bytes[20] ^= 1;
-            fs::write(pack, bytes).unwrap();
-        }
-    };
-    flip_bits();
+    let repository = site.path("target/volumes/data/data");
+    flip_bits(&repository);
     let _ = site.ask("backup check").failed();
-    flip_bits();
+    flip_bits(&repository);
     shop.follow("why pvc/data -n data", "backup check", Before::Served);
 }
 
@@ -179,7 +175,7 @@ fn restored_cluster(site: &mut Site) {
         "cluster restore --from {target} --passphrase-file {secret} --data-dir {}",
         data.display()
     );
-    let _ = site.servers.pontoon(1, restore.split(' ')).ok();
+    site.servers.must(&restore);
     site.servers.start(1, &[]);
     site.until(
         "exec deployment/web -n data -- echo agent-is-back",
@@ -188,15 +184,9 @@ fn restored_cluster(site: &mut Site) {
     Shop::at(site, "data").follow("why", "backup target --take-over", Before::Served);
 }
 
-fn one_node() -> Site {
-    let mut site = Site::new();
-    site.join("n1");
-    site
-}
-
 #[test]
 fn commands_for_a_namespace_do_no_harm() {
-    let site = &one_node();
+    let site = &Site::with_node();
     let scenarios: [fn(&Site); 8] = [
         wrong_setting,
         unread_setting,
@@ -217,12 +207,12 @@ fn commands_for_a_namespace_do_no_harm() {
 /// Rehearsals need backups that no other scenario breaks.
 #[test]
 fn commands_for_rehearsals_do_no_harm() {
-    failed_rehearsal(&one_node());
+    failed_rehearsal(&Site::with_node());
 }
 
 #[test]
 fn commands_after_the_loss_of_a_machine_do_no_harm() {
-    let mut site = one_node();
+    let mut site = Site::with_node();
     lost_node(&mut site);
     restored_cluster(&mut site);
 }

@@ -1,8 +1,9 @@
 //! `why` names causes that no status shows, with a real gateway, DNS server and kernel.
 
-use pontoon_tests::{Cluster, PATIENCE, User, eventually};
-use std::io::{Read as _, Write as _};
-use std::net::TcpStream;
+use crate::manifests::{app_pod, documents, host, ingress, pod_spec, service};
+use crate::visitor::front_page;
+use pontoon_fixtures::Edit;
+use pontoon_tests::{Cluster, User, eventually};
 
 /// `front` answers 500, and fails at four things. Each loop has its own pace.
 const SHOP: &str = r#"
@@ -37,41 +38,23 @@ spec:
           def log_message(self, *_): print('ERROR checkout failed', flush=True)
       http.server.HTTPServer(('', 8080), Shop).serve_forever()
 ---
-apiVersion: v1
-kind: Pod
-metadata: {name: cart, labels: {app: cart}}
-spec:
-  terminationGracePeriodSeconds: 0
-  containers: [{name: main, image: host, command: [busybox, httpd, -f, -p, '8080']}]
----
-{apiVersion: v1, kind: Service, metadata: {name: front}, spec: {selector: {app: front}, ports: [{port: 80, targetPort: 8080}]}}
----
-{apiVersion: v1, kind: Service, metadata: {name: cart}, spec: {selector: {app: cart}, ports: [{port: 80, targetPort: 8080}]}}
----
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: backend-only}
 spec: {podSelector: {matchLabels: {app: cart}}, ingress: [{from: [{podSelector: {matchLabels: {tier: backend}}}]}]}
----
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata: {name: site}
-spec: {rules: [{host: shop.test, http: {paths: [{path: /, pathType: Prefix, backend: {service: {name: front, port: {number: 80}}}}]}}]}
 "#;
-
-fn visit(cluster: &Cluster) -> std::io::Result<usize> {
-    let mut stream = cluster
-        .namespace()
-        .inside(|| TcpStream::connect("127.0.0.1:80"))?;
-    stream.set_read_timeout(Some(PATIENCE))?;
-    stream.write_all(b"GET / HTTP/1.1\r\nHost: shop.test\r\nConnection: close\r\n\r\n")?;
-    stream.read_to_end(&mut Vec::new())
-}
 
 #[test]
 fn why_follows_a_failing_site_to_what_its_pod_fails_at() {
     let cluster = Cluster::start_as(User::Root);
-    cluster.apply(SHOP);
+    let cart = host(&["busybox", "httpd", "-f", "-p", "8080"]);
+    let others = documents(&[
+        app_pod("cart", pod_spec(0, cart)),
+        service("front", 8080),
+        service("cart", 8080),
+        ingress("front", "shop.test").set("/metadata/name", "site"),
+    ]);
+    cluster.apply(&format!("{SHOP}{others}"));
     for part in [
         "Ingress default/site fails its visitors",
         "ERROR checkout failed",
@@ -83,7 +66,7 @@ fn why_follows_a_failing_site_to_what_its_pod_fails_at() {
         "may not list nodes",
     ] {
         eventually(part, || {
-            visit(&cluster).map_err(|error| error.to_string())?;
+            front_page(&cluster, "shop.test")?;
             let told = cluster.pontoon(["why", "-n", "default"]).stdout;
             told.contains(part).then_some(()).ok_or(told)
         });

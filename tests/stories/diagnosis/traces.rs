@@ -1,5 +1,9 @@
 //! Traces as a collector sees them. It asks for mTLS and a header.
 
+use crate::cli::{Cli, Kubectl};
+use crate::kube_client::block_on;
+use crate::manifests::{documents, host, ingress, pod, service};
+use crate::visitor::{send_request, with_status};
 use nix::sys::signal::Signal;
 use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{
     TraceService, TraceServiceServer,
@@ -9,10 +13,10 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 };
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::{Span, span::SpanKind, status::StatusCode};
+use pontoon_fixtures::Edit;
 use pontoon_tests::{Cluster, PATIENCE, User, eventually};
+use serde_json::json;
 use std::collections::BTreeSet;
-use std::io::{self, Read as _, Write as _};
-use std::net::TcpStream;
 use std::sync::{Arc, Mutex};
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::transport::{Certificate, Identity, Server, ServerTlsConfig};
@@ -60,11 +64,7 @@ impl Collector {
         let tls = mutual_tls(cluster);
         let service = TraceServiceServer::new(self.clone());
         std::thread::spawn(move || {
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-                .unwrap();
-            runtime.block_on(async move {
+            block_on(async move {
                 let listener = tokio::net::TcpListener::from_std(listener).unwrap();
                 let incoming = TcpListenerStream::new(listener);
                 let server = Server::builder()
@@ -167,32 +167,6 @@ spec:
           socketserver.ThreadingTCPServer(("", 8080), Echo).serve_forever()
 "#;
 
-const INGRESS: &str = "
-apiVersion: v1
-kind: Service
-metadata: {name: traced}
-spec: {selector: {app: traced}, ports: [{port: 80, targetPort: 8080}]}
----
-apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata: {name: traced}
-spec:
-  rules:
-  - host: traced.test
-    http:
-      paths:
-      - {path: /shop, pathType: Prefix, backend: {service: {name: traced, port: {number: 80}}}}
-";
-
-const BROKEN_POD: &str = "
-apiVersion: v1
-kind: Pod
-metadata: {name: broken}
-spec:
-  restartPolicy: Never
-  containers: [{name: main, image: host, command: [/missing/hunter2]}]
-";
-
 /// What one write of a deployment causes, down to the runtime.
 const EXPECTED: [&str; 6] = [
     "StartContainer",
@@ -215,24 +189,15 @@ fn visit(cluster: &Cluster, status: &str) -> String {
          Cookie: a=hunter2\r\ntraceparent: 00-{TRACE}-0101010101010101-01\r\ntracestate: a=b\r\n\r\n"
     );
     eventually(&format!("the gateway answers {status}"), || {
-        let answer = cluster.namespace().inside(|| -> io::Result<String> {
-            let mut stream = TcpStream::connect(("127.0.0.1", 80))?;
-            stream.set_read_timeout(Some(PATIENCE))?;
-            stream.write_all(request.as_bytes())?;
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer)?;
-            Ok(answer)
-        });
-        match answer {
-            Ok(answer) if answer.split(' ').nth(1) == Some(status) => Ok(answer),
-            other => Err(format!("{other:?}")),
-        }
+        let answer = send_request(cluster.namespace(), "127.0.0.1", &request, PATIENCE)?;
+        with_status(answer, status)
     })
 }
 
 /// The Service has no pods yet.
 fn failures_have_an_error_status(cluster: &Cluster, collector: &Collector) {
-    let _ = cluster.apply(BROKEN_POD);
+    let spec = json!({"restartPolicy": "Never", "containers": [host(&["/missing/hunter2"])]});
+    Kubectl(cluster).submit(pod("broken", spec));
     let proxy = "/api/v1/namespaces/default/services/traced:80/proxy/a";
     let _ = cluster
         .kubectl(["get", "--raw", &format!("{proxy}?key=hunter2")])
@@ -256,11 +221,7 @@ fn one_trace_follows_a_write_through_either_front(cluster: &Cluster, collector: 
     let name = "POST /apis/apps/v1/namespaces/{namespace}/deployments";
     collector.expect_whole_trace(&collector.span(name, STATUS, "201"));
 
-    let file = cluster.home().join("traced.yaml");
-    std::fs::write(&file, DEPLOYMENT.replace("traced}", "traced-too}")).unwrap();
-    let _ = cluster
-        .pontoon(["apply", "-f", file.to_str().unwrap()])
-        .ok();
+    cluster.submit(DEPLOYMENT.replace("traced}", "traced-too}"));
     let name = "pontoon.v1.Objects/Apply";
     collector.expect_whole_trace(&collector.span(name, "rpc.response.status_code", "OK"));
 }
@@ -293,7 +254,8 @@ fn a_collector_gets_whole_traces_with_errors_and_none_with_always_off() {
     cluster.set_variable("OTEL_SERVICE_NAME", "unsampled");
     cluster.set_variable("OTEL_TRACES_SAMPLER", "always_off");
     cluster.run();
-    let _ = cluster.apply(INGRESS);
+    let shop = ingress("traced", "traced.test").set("/spec/rules/0/http/paths/0/path", "/shop");
+    cluster.apply(&documents(&[service("traced", 8080), shop]));
     visit(&cluster, "503");
     // A process sends its waiting spans before it ends.
     assert_eq!(cluster.stop(Signal::SIGTERM), 0);

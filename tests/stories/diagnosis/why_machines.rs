@@ -1,25 +1,13 @@
 //! `why` about servers that fail while a quorum remains, and about pods that share a network.
 
-use pontoon_tests::{Servers, binary, eventually};
-
-fn says(servers: &Servers, words: &str, part: &str) {
-    eventually(part, || {
-        let answer = servers.pontoon(1, words.split(' '));
-        let text = answer.stdout + &answer.stderr;
-        text.contains(part).then_some(()).ok_or(text)
-    });
-}
+use crate::cli::Cli;
+use crate::expect::until_succeeds;
+use crate::files::binary_ahead;
+use pontoon_tests::Servers;
 
 /// Server 3 crashes, and starts with its clock ahead.
 fn restart_ahead(servers: &mut Servers, offset: &str) {
-    let program = servers.directory().join(offset);
-    let script = format!(
-        "#!/bin/sh\nexport LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1) FAKETIME=+{offset} \
-         DONT_FAKE_MONOTONIC=1\nexec '{}' \"$@\"\n",
-        binary().display()
-    );
-    let words = ["/dev/stdin", program.to_str().unwrap()];
-    let _ = servers.call(1, "install", words, &script).ok();
+    let program = binary_ahead(servers, offset);
     servers.install(&program);
     servers.kill(3);
     servers.launch(3, &[]);
@@ -32,27 +20,22 @@ fn why_names_a_server_that_keeps_crashing_has_a_wrong_clock_or_is_down() {
         servers.kill(3);
         servers.start(3, &[]);
     }
-    says(&servers, "why", "is in a crash loop");
+    servers.until("why", "is in a crash loop");
     // From five minutes on, its peers would refuse the certificate that it issues at its start.
     restart_ahead(&mut servers, "3m");
-    says(&servers, "why", "s ahead of that of member 1");
+    servers.until("why", "s ahead of that of member 1");
     restart_ahead(&mut servers, "400d");
-    says(&servers, "why", "s ahead of this machine's");
+    servers.until("why", "s ahead of this machine's");
     servers.kill(3);
-    says(
-        &servers,
-        "why",
-        "does not answer the leader at 127.0.1.3:6444.",
-    );
+    servers.until("why", "does not answer the leader at 127.0.1.3:6444.");
 }
 
 #[test]
 fn a_pod_in_the_network_of_another_is_judged_by_the_policies_of_that_one() {
     let servers = Servers::of(1);
     let apply = |manifest: String| {
-        eventually("the object is applied", || {
-            let output = servers.call(1, binary(), ["apply", "-f", "-"], &manifest);
-            (output.code == 0).then_some(()).ok_or(output.stderr)
+        until_succeeds("the object is applied", || {
+            servers.feed("apply -f -", &manifest)
         });
     };
     for (name, annotation, rules) in [
@@ -77,10 +60,9 @@ spec: {{podSelector: {{matchLabels: {{app: {name}}}}}, policyTypes: [Ingress, Eg
         ));
     }
     for ends in ["app --to db", "vpn --to db", "app --to vpn"] {
-        says(&servers, &format!("why {ends} --port 80"), "is allowed");
+        servers.until(&format!("why {ends} --port 80"), "is allowed");
     }
-    says(
-        &servers,
+    servers.until(
         "why app --from db --port 80",
         "isolated by NetworkPolicy vpn",
     );

@@ -1,35 +1,15 @@
 //! Addresses that move between machines, and ranges of service addresses.
 
-use pontoon_tests::{Lan, Servers, binary, eventually};
+use crate::cli::Cli;
+use crate::expect::until_has;
+use pontoon_tests::{Lan, Servers};
 
 const WEB: &str = "192.168.78.200";
 
 fn fetch(lan: &Lan, url: &str) -> String {
-    lan.servers
-        .call(
-            1,
-            "curl",
-            [
-                "-s",
-                "--connect-timeout",
-                "3",
-                "-m",
-                "20",
-                "-w",
-                " %{http_code}",
-                url,
-            ],
-            "",
-        )
-        .stdout
-}
-
-#[track_caller]
-fn comes(expected: &str, look: impl Fn() -> String) {
-    eventually(expected, || {
-        let seen = look();
-        seen.contains(expected).then_some(()).ok_or(seen)
-    });
+    let words = "-s --connect-timeout 3 -m 20 -w".split(' ');
+    let words = words.chain([" %{http_code}", url]);
+    lan.servers.call(1, "curl", words, "").stdout
 }
 
 fn run(servers: &Servers, words: &str) -> String {
@@ -48,16 +28,18 @@ fn an_address_of_a_pool_follows_the_pods_and_outlives_agent_node_and_servers() {
     lan.apply(include_str!("../../testdata/balanced.yaml"));
     let health = |lan: &Lan, node: u8| fetch(lan, &format!("192.168.78.{node}:30099"));
     let served_by = |node: u8| format!("n{node} 192.168.78.100 200");
-    (1..=3).for_each(|node| comes("} 200", || health(&lan, node)));
+    for node in 1..=3 {
+        until_has("} 200", || health(&lan, node));
+    }
     lan.apply(
         "apiVersion: v1\nkind: Service\nmetadata: {name: direct, annotations: {pontoon/all-ports: 'true'}}\n\
          spec: {externalIPs: [192.168.78.2], selector: {app: web}, ports: [{port: 8123, targetPort: 8080}]}",
     );
-    comes(" 200", || fetch(&lan, "192.168.78.2:8123"));
+    until_has(" 200", || fetch(&lan, "192.168.78.2:8123"));
     // The node keeps its other ports.
-    comes("} 200", || fetch(&lan, "192.168.78.2:10256/healthz"));
+    until_has("} 200", || fetch(&lan, "192.168.78.2:10256/healthz"));
     run(&lan.servers, "create service loadbalancer late --tcp 80");
-    comes("pool default has no free", || {
+    until_has("pool default has no free", || {
         run(&lan.servers, "get events")
     });
 
@@ -67,19 +49,19 @@ fn an_address_of_a_pool_follows_the_pods_and_outlives_agent_node_and_servers() {
          metadata: {name: edge, labels: {pontoon/gateway: ''}, annotations: {pontoon/address-pool: edge}}",
     );
     for address in ["192.168.78.210", "fd78::210"] {
-        comes("[2]", || format!("{:?}", lan.holders(address)));
+        until_has("[2]", || format!("{:?}", lan.holders(address)));
     }
     run(&lan.servers, "create ingress web --default-backend web:80");
     for url in ["http://192.168.78.210", "http://[fd78::210]"] {
-        comes(" 200", || fetch(&lan, url));
+        until_has(" 200", || fetch(&lan, url));
     }
 
     let first = lan.holder(WEB, None);
-    comes(&served_by(first), || fetch(&lan, WEB));
+    until_has(&served_by(first), || fetch(&lan, WEB));
     run(&lan.servers, &format!("label node n{first} idle=true"));
-    comes("} 503", || health(&lan, first));
+    until_has("} 503", || health(&lan, first));
     let second = lan.holder(WEB, Some(first));
-    comes(&served_by(second), || fetch(&lan, WEB));
+    until_has(&served_by(second), || fetch(&lan, WEB));
 
     let stays = |lan: &Lan| {
         let began = std::time::Instant::now();
@@ -97,23 +79,23 @@ fn an_address_of_a_pool_follows_the_pods_and_outlives_agent_node_and_servers() {
 
     lan.servers.kill(1);
     lan.set_port(second, "down");
-    comes(&served_by(6 - first - second), || fetch(&lan, WEB));
+    until_has(&served_by(6 - first - second), || fetch(&lan, WEB));
 }
 
 #[test]
 fn kubectl_reaches_a_healthy_server_at_the_shared_address() {
     let shared = "fd78::200";
     let mut lan = Lan::of_servers(shared);
-    comes("server: https://[fd78::200]:6443", || {
+    until_has("server: https://[fd78::200]:6443", || {
         run(&lan.servers, "config view")
     });
     let first = lan.holder(shared, None);
     lan.servers.kill(first);
     let second = lan.holder(shared, Some(first));
-    comes("kube-system", || run(&lan.servers, "get namespaces"));
+    until_has("kube-system", || run(&lan.servers, "get namespaces"));
     // The last server has no majority.
     lan.servers.kill(6 - first - second);
-    comes("[]", || format!("{:?}", lan.holders(shared)));
+    until_has("[]", || format!("{:?}", lan.holders(shared)));
 }
 
 #[test]
@@ -122,7 +104,7 @@ fn a_node_beside_the_holder_does_not_take_the_shared_address_for_its_own() {
     let mut lan = Lan::of_servers(shared);
     let holder = lan.holder(shared, None);
     lan.join_agent(holder, &format!("https://{shared}:6443"));
-    comes(&format!(" 192.168.78.{holder} "), || {
+    until_has(&format!(" 192.168.78.{holder} "), || {
         run(&lan.servers, "get nodes -o wide")
     });
 }
@@ -134,19 +116,10 @@ fn a_server_refuses_an_address_that_it_cannot_share() {
         ("10.0.0.1:6443", "without a port"),
         ("192.0.2.9", "no Ethernet interface"),
     ] {
-        let directory = servers.data_dir(1);
-        let words = [
-            "server",
-            "--shared-address",
-            address,
-            "--data-dir",
-            directory.to_str().unwrap(),
-        ];
-        let refused = servers.call(1, binary(), words, "");
-        assert!(
-            refused.code != 0 && refused.stderr.contains(why),
-            "{}",
-            refused.stderr
+        let directory = servers.data_dir(1).display().to_string();
+        servers.refuses(
+            &format!("server --shared-address {address} --data-dir {directory}"),
+            why,
         );
     }
 }
@@ -155,17 +128,12 @@ fn a_server_refuses_an_address_that_it_cannot_share() {
 fn a_second_range_serves_when_the_first_is_full_and_stays_while_it_is_needed() {
     let mut servers = Servers::new();
     servers.start(1, &["--service-cidr", "10.96.0.0/28"]);
-    let apply = |manifest: &str| {
-        servers
-            .call(1, binary(), ["apply", "-f", "-"], manifest)
-            .ok()
-    };
     let service = |n| {
         format!(
             "apiVersion: v1\nkind: Service\nmetadata: {{name: s{n}}}\nspec: {{ports: [{{port: 80}}]}}\n---\n"
         )
     };
-    apply(&(0..12).map(service).collect::<String>());
+    servers.submit((0..12).map(service).collect::<String>());
     let create = || {
         run(
             &servers,
@@ -173,18 +141,18 @@ fn a_second_range_serves_when_the_first_is_full_and_stays_while_it_is_needed() {
         )
     };
     assert!(create().contains("range is full"));
-    apply(
+    servers.submit(
         "apiVersion: networking.k8s.io/v1\nkind: ServiceCIDR\nmetadata: {name: more}\nspec: {cidrs: [10.97.0.0/30]}\n---\n\
          apiVersion: networking.k8s.io/v1\nkind: IPAddress\nmetadata: {name: 10.97.0.1}\nspec: {parentRef: {resource: a, name: b}}",
     );
     assert_eq!(create(), "10.97.0.2");
-    comes("services/default/more", || {
+    until_has("services/default/more", || {
         run(&servers, "get ip 10.97.0.2")
     });
     let range = || run(&servers, "get servicecidr more -o yaml");
-    comes("reason: Ready", range);
+    until_has("reason: Ready", range);
     run(&servers, "delete servicecidr more --wait=false");
-    comes("reason: Terminating", range);
+    until_has("reason: Terminating", range);
     run(&servers, "delete service more");
-    comes("NotFound", range);
+    until_has("NotFound", range);
 }

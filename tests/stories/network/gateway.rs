@@ -1,52 +1,34 @@
 //! The gateway's process: when it runs, and that no request fails while things around it change.
 
+use crate::background::pids_with;
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{assert_has, until_has, until_holds};
+use crate::manifests::ingress;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use pontoon_tests::{Cluster, PATIENCE, User, eventually, processes_of};
+use pontoon_tests::{Cluster, PATIENCE, User, eventually};
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
-fn ingress(service: &str) -> String {
-    format!(
-        "apiVersion: networking.k8s.io/v1
-kind: Ingress
-metadata: {{name: {service}}}
-spec:
-  rules:
-  - host: {service}.test
-    http:
-      paths:
-      - {{path: /, pathType: Prefix, backend: {{service: {{name: {service}, port: {{number: 80}}}}}}}}
-"
-    )
-}
-
 fn with_pods(user: User) -> Cluster {
     let cluster = Cluster::start_as(user);
-    cluster.apply(&crate::workloads::rollouts::manifest().replace("replicas: 4", "replicas: 2"));
+    cluster.apply(&crate::workloads::rollouts::manifest(2));
     rolled_out(&cluster);
     cluster
 }
 
 fn rolled_out(cluster: &Cluster) {
-    let _ = cluster
-        .pontoon(["rollout", "status", "deployment/web", "--timeout=120s"])
-        .ok();
+    cluster.must("rollout status deployment/web --timeout=120s");
 }
 
 fn gateways(cluster: &Cluster) -> Vec<i32> {
-    let mut all = processes_of(cluster.directory(), None);
-    all.retain(|process| process.command.contains("__gateway"));
-    all.iter().map(|process| process.pid).collect()
+    pids_with(cluster.directory(), "__gateway")
 }
 
 fn gateways_become(cluster: &Cluster, what: &str, holds: impl Fn(&[i32]) -> bool) {
-    eventually(what, || {
-        let found = gateways(cluster);
-        holds(&found).then_some(()).ok_or(format!("{found:?}"))
-    });
+    until_holds(what, || gateways(cluster), |found| holds(found));
 }
 
 /// Keeps its connection until it is told to close it, and never repeats a request.
@@ -122,33 +104,24 @@ fn upgrade(cluster: &mut Cluster) {
     });
 }
 
-fn shows(part: &str, text: impl Fn() -> String) {
-    eventually(part, || {
-        let text = text();
-        text.contains(part).then_some(()).ok_or(text)
-    });
-}
-
 #[test]
 fn no_request_fails_while_pods_roll_and_the_agent_is_killed_and_upgraded() {
     let mut cluster = with_pods(User::Root);
-    cluster.apply(&ingress("web"));
+    Kubectl(&cluster).submit(ingress("web", "web.test"));
     eventually("the Ingress is served", || visit(&cluster, 80, "web"));
     let first = gateways(&cluster);
     under_load(&mut cluster, 80, |cluster| {
         cluster.kill();
         visit(cluster, 80, "web").unwrap();
         cluster.run();
-        let _ = cluster
-            .pontoon(["set", "env", "deployment/web", "VERSION=v1"])
-            .ok();
+        cluster.must("set env deployment/web VERSION=v1");
         rolled_out(cluster);
-        shows("v1", || visit(cluster, 80, "web").unwrap());
+        until_has("v1", || visit(cluster, 80, "web").unwrap());
         assert_eq!(gateways(cluster), first, "the next agent finds the gateway");
         upgrade(cluster);
     });
-    shows(r#""path":"/long","status":200"#, || access_log(&cluster));
-    shows(
+    until_has(r#""path":"/long","status":200"#, || access_log(&cluster));
+    until_has(
         r#"pontoon_gateway_requests_total{route="Ingress/default/web",code="2xx"}"#,
         || cluster.kubectl(["get", "--raw", "/metrics"]).ok(),
     );
@@ -165,7 +138,7 @@ fn no_request_fails_while_pods_roll_and_the_agent_is_killed_and_upgraded() {
     for _ in 0..6 {
         visit(&cluster, 80, "web").unwrap();
     }
-    shows(r#""cause":"#, || access_log(&cluster));
+    until_has(r#""cause":"#, || access_log(&cluster));
 }
 
 #[test]
@@ -176,11 +149,11 @@ fn without_root_the_gateway_is_reached_from_the_machine_and_runs_only_for_routes
         .namespace()
         .inside(|| TcpListener::bind("127.0.0.1:8080"))
         .unwrap();
-    cluster.apply(&ingress("web"));
-    shows("port 8080 cannot be opened: another program", || {
+    Kubectl(&cluster).submit(ingress("web", "web.test"));
+    until_has("port 8080 cannot be opened: another program", || {
         cluster.kubectl(["describe", "nodes"]).ok()
     });
-    shows("gateway.ports{80}", || {
+    until_has("gateway.ports{80}", || {
         cluster.kubectl(["get", "events", "-o", "json"]).ok()
     });
     drop(other);
@@ -196,11 +169,7 @@ fn without_root_the_gateway_is_reached_from_the_machine_and_runs_only_for_routes
 
     let _ = cluster.pontoon(["delete", "ingress", "web"]).ok();
     gateways_become(&cluster, "it ends with the last route", <[i32]>::is_empty);
-    assert!(
-        visit(&cluster, 8080, "web")
-            .unwrap_err()
-            .contains("refused")
-    );
+    assert_has(&visit(&cluster, 8080, "web").unwrap_err(), "refused");
 
     for (name, spec) in [
         (
@@ -215,12 +184,13 @@ fn without_root_the_gateway_is_reached_from_the_machine_and_runs_only_for_routes
     ] {
         let service =
             format!("apiVersion: v1\nkind: Service\nmetadata: {{name: {name}}}\nspec: {{{spec}}}");
-        cluster.apply(&format!("{service}\n---\n{}", ingress(name)));
+        let ingress = ingress(name, &format!("{name}.test"));
+        cluster.apply(&format!("{service}\n---\n{ingress}"));
     }
     for name in ["headless", "alias"] {
         eventually(name, || visit(&cluster, 8080, name));
     }
-    shows("externalName localhost has only loopback", || {
+    until_has("externalName localhost has only loopback", || {
         cluster.kubectl(["describe", "nodes"]).ok()
     });
     assert!(visit(&cluster, 8080, "inside").unwrap_err().contains("503"));

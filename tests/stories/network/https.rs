@@ -1,12 +1,14 @@
 //! Certificates by themselves, from Debian's `pebble` and with Debian's `bind9`, in the servers' network namespace.
 
-use pontoon_tests::{AgentProcess, Servers, binary, eventually};
+use crate::background::Logged;
+use crate::cli::Cli;
+use crate::dns_servers::{Bind, KEY};
+use crate::expect::until_has;
+use crate::membership::{join_node, voters};
+use pontoon_tests::{Servers, binary, eventually};
 use serde_json::{Value, json};
-use std::fs::{self, File};
-use std::process::Child;
+use std::fs;
 
-/// The key for TSIG and for external account binding: "a key for tests and for nothing else" in base64.
-const KEY: &str = "YSBrZXkgZm9yIHRlc3RzIGFuZCBmb3Igbm90aGluZyBlbHNl";
 const ZONE: &str = "$TTL 1\n@ SOA ns ops 1 1 1 1 1\n@ NS ns\n@ A 127.0.0.1\nns A 127.0.0.1\nwww A 127.0.0.1\n\
     alpn A 127.0.0.1\n_acme-challenge.alias CNAME proofs\n";
 const DNS: &str =
@@ -16,8 +18,9 @@ const LASTING: u16 = 14000;
 const BRIEF: u16 = 14010;
 
 struct Stage {
+    /// They end before the servers' directory goes.
+    daemons: Vec<Logged>,
     servers: Servers,
-    daemons: Vec<Child>,
 }
 
 impl Stage {
@@ -27,23 +30,16 @@ impl Stage {
             daemons: Vec::new(),
         };
         let own = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-        let named = format!(
-            r#"options {{ directory "."; pid-file none; session-keyfile none; recursion no; notify no;
-                 dnssec-validation no; listen-on port 5353 {{ 127.0.0.1; }}; listen-on-v6 {{ none; }}; }};
-               controls {{ }};
-               key acme {{ algorithm hmac-sha256; secret "{KEY}"; }};
-               zone shop.test {{ type primary; file "zone"; update-policy {{ grant acme zonesub TXT; }}; }};"#
-        );
         stage.write("pebble.crt", &own.cert.pem());
         stage.write("pebble.key", &own.signing_key.serialize_pem());
         stage.write("key", KEY);
-        stage.write("zone", ZONE);
-        stage.write("named.conf", &named);
-        stage.daemon(
-            "named",
-            "/usr/sbin/named -g -n 1 -c DIR/named.conf",
-            " running\n",
-        );
+        let bind = Bind {
+            address: "127.0.0.1",
+            zone: ZONE,
+            key_name: "acme",
+            types: "TXT",
+        };
+        stage.daemons.push(bind.start(&stage.servers));
         for (port, seconds) in [(LASTING, 86_400), (BRIEF, 30)] {
             let settings = json!({"pebble": {
                 "listenAddress": format!("127.0.0.1:{port}"), "managementListenAddress": format!("127.0.0.1:{}", port + 1),
@@ -52,11 +48,7 @@ impl Stage {
                 "externalAccountBindingRequired": port == BRIEF, "externalAccountMACKeys": {"shop": KEY},
             }});
             stage.write("pebble.json", &settings.to_string());
-            stage.daemon(
-                &port.to_string(),
-                "pebble -config pebble.json -dnsserver 127.0.0.1:5353",
-                "Listening on",
-            );
+            stage.start_pebble(port);
             stage.shows(
                 &format!("curl -sS --cacert DIR/pebble.crt https://127.0.0.1:{port}/dir"),
                 "newOrder",
@@ -77,24 +69,18 @@ impl Stage {
         line.split(' ').map(word).collect()
     }
 
-    fn daemon(&mut self, name: &str, line: &str, ready: &str) {
-        let (words, directory) = (self.words(line), self.servers.directory());
-        let log = File::create(directory.join(format!("{name}.log"))).unwrap();
-        let mut command = self.servers.namespace().command(&words[0]);
-        command.args(&words[1..]).current_dir(directory);
-        command.envs([
+    fn start_pebble(&mut self, port: u16) {
+        let directory = self.servers.directory();
+        let mut command = self.servers.namespace().command("pebble");
+        command.args(["-config", "pebble.json", "-dnsserver", "127.0.0.1:5353"]);
+        command.current_dir(directory).envs([
             ("PEBBLE_VA_NOSLEEP", "1"),
             ("PEBBLE_WFE_NONCEREJECT", "0"),
             ("PEBBLE_AUTHZREUSE", "0"),
         ]);
-        self.daemons.push(
-            command
-                .stdout(log.try_clone().unwrap())
-                .stderr(log)
-                .spawn()
-                .unwrap(),
-        );
-        self.shows(&format!("cat DIR/{name}.log"), ready);
+        let pebble = Logged::start(&mut command, directory.join(format!("{port}.log")));
+        pebble.says("Listening on");
+        self.daemons.push(pebble);
     }
 
     /// Both outputs of a command line.
@@ -108,14 +94,7 @@ impl Stage {
 
     #[track_caller]
     fn shows(&self, line: &str, words: &str) -> String {
-        eventually(&format!("`{line}` shows {words:?}"), || {
-            let said = self.run(line);
-            if said.contains(words) {
-                Ok(said)
-            } else {
-                Err(said)
-            }
-        })
+        until_has(words, || self.run(line))
     }
 
     fn authority(&self, name: &str, port: u16, more: &str) {
@@ -149,15 +128,6 @@ impl Stage {
     }
 }
 
-impl Drop for Stage {
-    fn drop(&mut self) {
-        for daemon in &mut self.daemons {
-            let _ = daemon.kill();
-            let _ = daemon.wait();
-        }
-    }
-}
-
 #[test]
 fn certificates_are_issued_by_every_challenge_served_and_renewed() {
     let stage = Stage::start(1);
@@ -171,13 +141,7 @@ fn certificates_are_issued_by_every_challenge_served_and_renewed() {
     let data = "pontoon get secret/brief -o=jsonpath={.data}";
     let first = stage.shows(data, "tls.crt");
 
-    let joining = [
-        "--server",
-        &Servers::url(1),
-        "--token",
-        &stage.servers.token(1, "agent"),
-    ];
-    let _node = AgentProcess::start(&stage.servers, "one", &joining);
+    let _node = join_node(&stage.servers, "one", &[]);
     stage.ingress("www", "http", &["www.shop.test", "shop.test"]);
     stage.shows(
         "pontoon why ingress/www",
@@ -187,10 +151,7 @@ fn certificates_are_issued_by_every_challenge_served_and_renewed() {
     stage.shows("curl -si http://127.0.0.1/", "404");
     stage.authority("http", LASTING, "--challenges http-01");
     stage.authority("alpn", LASTING, "--challenges tls-alpn-01");
-    let _ = stage
-        .servers
-        .pontoon(1, ["cluster", "enable-gateway-api"])
-        .ok();
+    stage.servers.must("cluster enable-gateway-api");
     let listener = json!({"name": "https", "protocol": "HTTPS", "port": 443, "hostname": "alpn.shop.test", "tls": {"certificateRefs": [{"name": "alpn"}]}});
     let spec = json!({"gatewayClassName": "pontoon", "listeners": [listener]});
     stage.apply(
@@ -236,7 +197,7 @@ fn certificates_are_issued_by_every_challenge_served_and_renewed() {
 #[test]
 fn the_next_leader_finishes_an_order_and_a_foreign_secret_stays() {
     let mut stage = Stage::start(3);
-    crate::servers::continuity::whole(&stage.servers, 1);
+    voters(&stage.servers, 1, 3);
     stage.write("key", "d3Jvbmc=");
     stage.authority("dns", LASTING, &format!("{DNS} 3"));
     stage.shows(
@@ -263,9 +224,7 @@ fn the_next_leader_finishes_an_order_and_a_foreign_secret_stays() {
         "the TSIG key is wrong, or the clocks differ. The next attempt is at",
     );
 
-    let leader = eventually("one leads", || {
-        stage.servers.leader(1).ok_or_else(String::new)
-    });
+    let leader = stage.servers.await_leader(1);
     stage.write("key", KEY);
     stage.authority("dns", LASTING, &format!("{DNS} 3"));
     stage.shows("cat DIR/named.log", "adding an RR");

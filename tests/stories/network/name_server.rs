@@ -1,13 +1,17 @@
 //! The name server's process: pods have DNS without an agent, and the agent keeps it running.
 
+use crate::background::pids_with;
+use crate::cli::Cli;
+use crate::dns_servers::resolve_all;
+use crate::expect::until_has;
+use crate::manifests::{host, pod, pod_spec};
+use crate::membership::join_node;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use pontoon_tests::{
-    AgentProcess, Cluster, Servers, User, binary, eventually, processes_of, testdata,
-};
+use pontoon_fixtures::Edit;
+use pontoon_tests::{Cluster, Servers, User, binary, eventually, testdata};
 use serde_json::json;
 use std::fs;
-use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 
 const API: &str = "kubernetes.default.svc.cluster.local";
@@ -18,16 +22,10 @@ struct Lookups(PathBuf);
 impl Lookups {
     fn manifest(directory: &Path, names: &[&str]) -> String {
         let script = fs::read_to_string(testdata("lookups.py")).unwrap();
-        let container = json!({
-            "name": "main", "image": "host", "command": ["python3", "-c", script, "/mnt/lookups"],
-            "args": names, "volumeMounts": [{"name": "out", "mountPath": "/mnt"}],
-        });
-        let spec = json!({
-            "terminationGracePeriodSeconds": 0, "containers": [container],
-            "volumes": [{"name": "out", "hostPath": {"path": directory}}],
-        });
-        json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "asker"}, "spec": spec})
-            .to_string()
+        let container = host(&["python3", "-c", &script, "/mnt/lookups"])
+            .with(json!({"args": names, "volumeMounts": [{"name": "out", "mountPath": "/mnt"}]}));
+        let volumes = json!([{"name": "out", "hostPath": {"path": directory}}]);
+        pod("asker", pod_spec(0, container).set("/volumes", volumes)).to_string()
     }
 
     fn rounds(&self) -> Vec<String> {
@@ -48,9 +46,7 @@ impl Lookups {
 }
 
 fn name_servers(directory: &Path) -> Vec<i32> {
-    let mut all = processes_of(directory, None);
-    all.retain(|process| process.command.contains("__dns"));
-    all.iter().map(|process| process.pid).collect()
+    pids_with(directory, "__dns")
 }
 
 /// Waits until exactly one runs, and it is not `but`.
@@ -67,19 +63,10 @@ fn name_server(directory: &Path, but: i32) -> i32 {
 #[test]
 fn names_are_answered_without_an_agent_and_by_a_new_process_after_a_fault_or_an_upgrade() {
     let servers = Servers::of(1);
-    let joining = [
-        "--server",
-        &Servers::url(1),
-        "--token",
-        &servers.token(1, "agent"),
-    ];
-    let mut agent = AgentProcess::start(&servers, "one", &joining);
+    let mut agent = join_node(&servers, "one", &[]);
     let (directory, lookups) = (servers.directory(), Lookups(servers.directory().into()));
     let run = |words: &str| servers.pontoon(1, words.split(' ')).ok();
-    let manifest = Lookups::manifest(directory, &[API]);
-    let _ = servers
-        .call(1, binary(), ["apply", "-f", "-"], &manifest)
-        .ok();
+    servers.submit(Lookups::manifest(directory, &[API]));
     let (failed, first) = (lookups.go_on(), name_server(directory, 0));
 
     agent.kill();
@@ -96,12 +83,7 @@ fn names_are_answered_without_an_agent_and_by_a_new_process_after_a_fault_or_an_
     kill(Pid::from_raw(first), Signal::SIGKILL).unwrap();
     let second = name_server(directory, first);
     lookups.go_on();
-    eventually("the node tells of it", || {
-        let told = run("why node/one");
-        told.contains("DNS server has ended")
-            .then_some(())
-            .ok_or(told)
-    });
+    until_has("DNS server has ended", || run("why node/one"));
 
     let upgraded = directory.join("upgraded");
     fs::copy(binary(), &upgraded).unwrap();
@@ -121,28 +103,11 @@ fn names_are_answered_without_an_agent_and_by_a_new_process_after_a_fault_or_an_
     assert_eq!(name_servers(directory), [0; 0]);
 }
 
-/// Gives every name one address, until nobody asks any more.
-fn answer_all(socket: &UdpSocket) {
-    let mut query = [0; 512];
-    while let Ok((12.., from)) = socket.recv_from(&mut query) {
-        let end = 12 + query[12..].iter().position(|byte| *byte == 0).unwrap() + 5;
-        let header = [0x81, 0x80, 0, 1, 0, 1, 0, 0, 0, 0];
-        let record = [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 5, 0, 4, 192, 0, 2, 1];
-        let answer = [&query[..2], &header, &query[12..end], &record].concat();
-        socket.send_to(&answer, from).unwrap();
-    }
-}
-
 #[test]
 fn without_root_outside_names_are_answered_while_dev_is_away() {
     let mut cluster = Cluster::new(User::Ordinary, &[]);
     crate::dev::rootless::equip(&mut cluster, crate::dev::rootless::RANGES, true);
-    let bind = || UdpSocket::bind("127.0.0.53:53").unwrap();
-    let upstream = cluster.namespace().inside(bind);
-    upstream
-        .set_read_timeout(Some(pontoon_tests::PATIENCE))
-        .unwrap();
-    std::thread::spawn(move || answer_all(&upstream));
+    resolve_all(cluster.namespace(), [192, 0, 2, 1], 5);
     cluster.run();
     cluster.wait_for_node();
     cluster.apply(&Lookups::manifest(

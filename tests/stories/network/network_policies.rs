@@ -1,5 +1,7 @@
 //! Network policies on three machines, as a user meets them.
 
+use crate::cli::{Cli, Kubectl};
+use crate::expect::until_holds;
 use crate::nodes::Machines;
 use pontoon_tests::{NetworkNamespace, Servers, eventually};
 
@@ -78,38 +80,16 @@ spec:
     )
 }
 
-fn pontoon(servers: &Servers, words: &str) -> String {
-    servers.pontoon(1, words.split(' ')).ok()
-}
-
-#[track_caller]
-fn says(servers: &Servers, words: &str, expected: &str) {
-    let said = pontoon(servers, words);
-    assert!(said.contains(expected), "{said}");
-}
-
 fn warnings(servers: &Servers, manifest: &str) -> String {
-    let path = servers.directory().join("warned.yaml");
-    std::fs::write(&path, manifest).unwrap();
-    let answer = servers.kubectl(
-        1,
-        [
-            "create",
-            "--validate=false",
-            "--dry-run=server",
-            "-f",
-            path.to_str().unwrap(),
-        ],
-    );
+    let answer = Kubectl(servers).feed("create --validate=false --dry-run=server -f -", manifest);
     assert_eq!(answer.code, 0, "{answer:?}");
     answer.stderr
 }
 
 fn curl_ends_with(servers: &Servers, from: &str, code: i32) {
-    eventually(&format!("curl of {from} ends with {code}"), || {
-        let answer = servers.pontoon(1, ["exec", from, "--", "curl", "-sS", "-m", "1", "web"]);
-        (answer.code == code).then_some(()).ok_or(answer.stderr)
-    });
+    let curl = || servers.ask(&format!("exec {from} -- curl -sS -m 1 web"));
+    let what = format!("curl of {from} ends with {code}");
+    until_holds(&what, curl, |answer| answer.code == code);
 }
 
 #[test]
@@ -123,8 +103,8 @@ kind: NetworkPolicy
 metadata: {name: guest, labels: {compose.pontoon/project: vpn}}
 spec: {podSelector: {}, policyTypes: [Ingress, Egress]}";
     assert!(!warnings(servers, of_compose).contains("cannot look up names"));
-    machines.apply(
-        &[
+    machines.servers.submit(
+        [
             &pod("web", "one"),
             &pod("friend", "two"),
             &pod("stranger", "three"),
@@ -133,36 +113,34 @@ spec: {podSelector: {}, policyTypes: [Ingress, Egress]}";
         .concat(),
     );
     for name in ["web", "friend", "stranger"] {
-        pontoon(
-            servers,
-            &format!("wait --for=condition=Ready pod/{name} --timeout=90s"),
-        );
+        servers.must(&format!(
+            "wait --for=condition=Ready pod/{name} --timeout=90s"
+        ));
         let log = eventually("the pod has logged", || {
-            let log = pontoon(servers, &format!("logs {name}"));
+            let log = servers.must(&format!("logs {name}"));
             log.trim().parse::<i32>().map_err(|_| log)
         });
         assert_eq!(log, TIMED_OUT);
     }
-    says(servers, "why friend", "cannot look up names");
+    servers.prints("why friend", "cannot look up names");
 
-    machines.apply(OPENINGS);
+    machines.servers.submit(OPENINGS);
     curl_ends_with(servers, "friend", 0);
     curl_ends_with(servers, "stranger", TIMED_OUT);
-    assert!(!pontoon(servers, "why friend").contains("cannot look up names"));
-    says(
-        servers,
+    assert!(!servers.must("why friend").contains("cannot look up names"));
+    servers.prints(
         "why svc/web --from default/pod/friend --port 80",
         "8080/tcp is allowed",
     );
-    says(servers, "why web --from gateway", "name=pontoon-gateway");
+    servers.prints("why web --from gateway", "name=pontoon-gateway");
     assert_eq!(
-        pontoon(servers, "why stranger --to svc/web"),
+        servers.must("why stranger --to svc/web"),
         "A connection from pod default/stranger to pod default/web on port 8080/tcp is stopped.
   - Egress of pod default/stranger: NetworkPolicy clients allows it.
   - Ingress of pod default/web: isolated by NetworkPolicy closed and web, and no rule there matches.
 "
     );
-    pontoon(servers, "label pod stranger app=friend --overwrite");
+    servers.must("label pod stranger app=friend --overwrite");
     curl_ends_with(servers, "stranger", 0);
     the_gateway_needs_a_rule_on_every_node(&machines);
     a_new_agent_needs_no_server(&mut machines);
@@ -170,7 +148,7 @@ spec: {podSelector: {}, policyTypes: [Ingress, Egress]}";
 
 fn the_gateway_needs_a_rule_on_every_node(machines: &Machines) {
     for (manifest, code) in [(INGRESS, TIMED_OUT), (ADMITS_GATEWAY, 0)] {
-        machines.apply(manifest);
+        machines.servers.submit(manifest);
         for node in [1, 2] {
             fetch_ends_with(
                 machines.servers.namespace(),
@@ -182,21 +160,18 @@ fn the_gateway_needs_a_rule_on_every_node(machines: &Machines) {
 }
 
 fn fetch_ends_with(machine: &NetworkNamespace, host: &str, code: i32) {
-    eventually(&format!("curl of {host} ends with {code}"), || {
-        let curl = machine
-            .command("curl")
-            .args(["--fail", "-m", "0.9", &format!("{host}/hosts")])
-            .output()
-            .unwrap();
-        (curl.status.code() == Some(code))
-            .then_some(())
-            .ok_or(format!("{curl:?}"))
-    });
+    let mut curl = machine.command("curl");
+    curl.args(["--fail", "-m", "0.9", &format!("{host}/hosts")]);
+    until_holds(
+        &format!("curl of {host} ends with {code}"),
+        || curl.output().unwrap(),
+        |it| it.status.code() == Some(code),
+    );
 }
 
 /// As after a restart of the machine, the kernel has no rules.
 fn a_new_agent_needs_no_server(machines: &mut Machines) {
-    let web = pontoon(&machines.servers, "get pod web -o=jsonpath={.status.podIP}");
+    let web = machines.servers.field("pod web", "{.status.podIP}");
     machines.servers.kill(1);
     machines.agents[0].kill();
     let (own, other) = (&machines.networks[0], &machines.networks[1]);

@@ -1,48 +1,18 @@
 //! Visitors follow the healthy gateways: by the records of a real BIND, and by a hook.
 
+use crate::cli::Cli;
+use crate::dns_servers::{Bind, KEY};
+use crate::files::install_script;
 use hickory_proto::op::{Message, Query};
 use hickory_proto::rr::{Name, RecordType};
 use pontoon_tests::{AgentProcess, Lan, eventually};
-use std::fs::{self, File};
+use std::fs;
 use std::net::UdpSocket;
-use std::process::Child;
 use std::time::{Duration, Instant};
 
-/// "a key for tests and for nothing else" in base64.
-const KEY: &str = "YSBrZXkgZm9yIHRlc3RzIGFuZCBmb3Igbm90aGluZyBlbHNl";
 const DNS_SERVER: &str = "192.168.78.100:5353";
 /// 192.0.2.9 is not the cluster's.
 const ZONE: &str = "$TTL 1\n@ SOA ns ops 1 1 1 1 1\n@ NS ns\nns A 192.168.78.100\n@ A 192.0.2.9\n";
-
-struct Bind(Child);
-
-impl Bind {
-    fn start(lan: &Lan) -> Self {
-        let directory = lan.servers.directory();
-        let config = format!(
-            r#"options {{ directory "."; pid-file none; session-keyfile none; recursion no; notify no;
-                 dnssec-validation no; listen-on port 5353 {{ 192.168.78.100; }}; listen-on-v6 {{ none; }}; }};
-               controls {{ }};
-               key edge {{ algorithm hmac-sha256; secret "{KEY}"; }};
-               zone shop.test {{ type primary; file "zone"; update-policy {{ grant edge zonesub A AAAA; }}; }};"#
-        );
-        fs::write(directory.join("zone"), ZONE).unwrap();
-        fs::write(directory.join("named.conf"), config).unwrap();
-        let mut command = lan.servers.namespace().command("/usr/sbin/named");
-        command
-            .args(["-g", "-n", "1", "-c"])
-            .arg(directory.join("named.conf"));
-        command.stderr(File::create(directory.join("named.log")).unwrap());
-        Self(command.current_dir(directory).spawn().unwrap())
-    }
-}
-
-impl Drop for Bind {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
 
 fn resolve() -> anyhow::Result<Vec<String>> {
     let mut query = Message::query();
@@ -67,16 +37,6 @@ fn await_records(lan: &Lan, nodes: &[u8]) {
     });
 }
 
-fn says(lan: &Lan, words: &str, part: &str) {
-    eventually(part, || {
-        let answer = lan
-            .servers
-            .pontoon(lan.servers.running()[0], words.split(' '));
-        let text = answer.stdout + &answer.stderr;
-        text.contains(part).then_some(()).ok_or(text)
-    });
-}
-
 /// Only a node that has reached another can be its witness.
 fn await_witnesses(lan: &Lan) {
     let tests = r#"jsonpath={.items[*].status.conditions[?(@.type=="PodsUnreachable")].message}"#;
@@ -93,12 +53,17 @@ fn await_witnesses(lan: &Lan) {
 #[test]
 fn a_dead_gateway_that_was_the_leader_leaves_the_records_before_its_grace_period_ends() {
     let mut lan = Lan::of_servers("192.168.78.200");
-    let _bind = Bind::start(&lan);
+    let bind = Bind {
+        address: "192.168.78.100",
+        zone: ZONE,
+        key_name: "edge",
+        types: "A AAAA",
+    };
+    let _bind = bind.start(&lan.servers);
     await_records(&lan, &[]);
     for n in 1..=3 {
         lan.join_agent(n, &format!("https://192.168.78.{n}:6443"));
-        says(
-            &lan,
+        lan.until(
             &format!("annotate node n{n} pontoon/public-addresses=192.0.2.{n}"),
             "annotated",
         );
@@ -110,14 +75,12 @@ fn a_dead_gateway_that_was_the_leader_leaves_the_records_before_its_grace_period
         )
     };
     lan.apply(&secret("d3Jvbmch"));
-    says(&lan, "why -n kube-system", "the TSIG key is wrong");
+    lan.until("why -n kube-system", "the TSIG key is wrong");
     lan.apply(&secret(KEY));
     await_records(&lan, &[1, 2, 3]);
     await_witnesses(&lan);
 
-    let leader = eventually("a server leads", || {
-        lan.servers.leader(1).ok_or_else(String::new)
-    });
+    let leader = lan.servers.await_leader(1);
     let others = Vec::from_iter((1..=3).filter(|it| *it != leader));
     let began = Instant::now();
     lan.set_port(leader, "down");
@@ -129,7 +92,7 @@ fn a_dead_gateway_that_was_the_leader_leaves_the_records_before_its_grace_period
     // Without its witnesses, the node would count as healthy for 50 seconds.
     assert!(took < Duration::from_secs(40), "{took:?}");
 
-    says(&lan, &format!("cordon n{}", others[0]), "cordoned");
+    lan.until(&format!("cordon n{}", others[0]), "cordoned");
     await_records(&lan, &others[1..]);
 }
 
@@ -137,38 +100,27 @@ fn a_dead_gateway_that_was_the_leader_leaves_the_records_before_its_grace_period
 fn only_the_active_gateway_runs_its_hook_and_a_failure_shows_in_why() {
     let mut lan = Lan::bare();
     lan.servers.start_at(1, "192.168.78.100:6443");
-    let [hook, calls] = ["hook", "hook.calls"].map(|it| lan.servers.directory().join(it));
-    let hook = hook.to_str().unwrap();
     let script = "#!/bin/sh\ntest -e \"$0.calls\" || exit 7\necho \"$@\" >> \"$0.calls\"\n";
-    let _ = lan
-        .servers
-        .call(1, "install", ["/dev/stdin", hook], script)
-        .ok();
+    let hook = install_script(&lan.servers, "hook", script);
+    let (calls, hook) = (hook.with_extension("calls"), hook.to_str().unwrap());
     for n in 1..=3 {
         // As on a rented network, no node hears who has the address.
         lan.machine(n).run("nft", "add table netdev rented { chain in { type filter hook ingress device uplink priority 0 ; arp saddr ip 192.0.2.80 drop ; } ; }");
-        let token = lan.servers.token(1, "agent");
-        let flags = [
-            "--server",
-            "https://192.168.78.100:6443",
-            "--token",
-            &token,
-            "--address-hook",
-            hook,
-        ];
+        let (url, token) = ("https://192.168.78.100:6443", lan.servers.token(1, "agent"));
+        let flags = ["--server", url, "--token", &token, "--address-hook", hook];
         let agent = AgentProcess::start_on(lan.machine(n), &lan.servers, &format!("n{n}"), &flags);
         lan.agents.push(agent);
     }
     await_witnesses(&lan);
     // With another candidate, a failing hook would cost n1 the label.
-    says(&lan, "label node n1 edge=true", "labeled");
+    lan.until("label node n1 edge=true", "labeled");
     lan.apply(
         "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: address-pools, namespace: kube-system}\n\
          data: {default: 192.0.2.80, default.nodes: 'pontoon/active-gateway=true,edge=true'}\n---\n\
          apiVersion: v1\nkind: Service\nspec: {type: LoadBalancer, ports: [{port: 80}]}\n\
          metadata: {name: edge, labels: {pontoon/gateway: ''}}",
     );
-    says(&lan, "why node/n1", "exit status: 7");
+    lan.until("why node/n1", "exit status: 7");
     fs::write(&calls, "").unwrap();
     let await_calls = |expected: &[&str]| {
         eventually(&format!("the calls are {expected:?}"), || {
@@ -179,7 +131,7 @@ fn only_the_active_gateway_runs_its_hook_and_a_failure_shows_in_why() {
         });
     };
     await_calls(&["192.0.2.80 n1"]);
-    says(&lan, "label node n2 n3 edge=true", "labeled");
+    lan.until("label node n2 n3 edge=true", "labeled");
     lan.set_port(1, "down");
     await_calls(&["192.0.2.80 n1", "192.0.2.80 n2"]);
 
@@ -189,7 +141,7 @@ fn only_the_active_gateway_runs_its_hook_and_a_failure_shows_in_why() {
     }
     lan.machine(2).run("nft", "add table ip cut { chain out { type filter hook output priority 0 ; tcp dport 6443 reject with tcp reset ; } ; }");
     // The label moves without the wait for a silent node.
-    says(&lan, "cordon n2", "cordoned");
+    lan.until("cordon n2", "cordoned");
     await_calls(&["192.0.2.80 n1", "192.0.2.80 n2", "192.0.2.80 n3"]);
     assert_eq!(lan.holder("192.0.2.80", Some(2)), 3);
 }

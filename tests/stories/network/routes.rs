@@ -1,20 +1,11 @@
 //! From an Ingress or a route to an answer, with the statuses and explanations on the way.
 
-use pontoon_tests::{Cluster, binary, client_program, eventually, root, testdata};
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{assert_has, until_equals, until_has};
+use pontoon_tests::{Cluster, binary, client_program, root, testdata};
 use serde_json::{Value, json};
 use std::fs;
 use std::process::Command;
-
-fn run(cluster: &Cluster, words: &str) -> String {
-    cluster.pontoon(words.split(' ')).ok()
-}
-
-fn until(wanted: &str, mut look: impl FnMut() -> String) {
-    eventually(wanted, || {
-        let found = look();
-        found.contains(wanted).then_some(()).ok_or(found)
-    });
-}
 
 fn fetch(cluster: &Cluster, url: &str) -> String {
     let words = format!(
@@ -26,31 +17,25 @@ fn fetch(cluster: &Cluster, url: &str) -> String {
 #[test]
 fn ingresses_and_routes_are_served_and_explained() {
     let cluster = Cluster::start();
-    let says = |words: &str, wanted: &str| until(wanted, || run(&cluster, words));
-    run(&cluster, "cluster enable-gateway-api");
+    let says = |words: &str, wanted: &str| until_has(wanted, || cluster.must(words));
+    cluster.must("cluster enable-gateway-api");
     let applied = cluster.kubectl(["apply", "-f", testdata("routes.yaml").to_str().unwrap()]);
-    assert!(
-        applied.stderr.contains("limit-rate is not supported"),
-        "{}",
-        applied.stderr
-    );
+    assert_has(&applied.stderr, "limit-rate is not supported");
     says("why ingress/web", "Service default/late does not exist");
     says("events", "Service default/late does not exist");
-    run(&cluster, "expose pod web --name late --port 8080");
-    until("hello", || fetch(&cluster, "http://ingress.test/"));
+    cluster.must("expose pod web --name late --port 8080");
+    until_has("hello", || fetch(&cluster, "http://ingress.test/"));
 
     cluster.wait("condition=Programmed", "gateway/web");
     says("why gateway/web", "Listener http has 1 route.");
     says("why httproute/web", "is accepted by 1 parent.");
     says("why listenerset/more", "does not admit it");
     says("why tcproute/web", "ListenerSet default/more is not served");
-    run(
-        &cluster,
-        r#"patch gateway web --type merge -p {"spec":{"allowedListeners":{"namespaces":{"from":"Same"}}}}"#,
-    );
-    until("hello", || fetch(&cluster, "http://any.test:5000/"));
+    let admits = r#"{"spec":{"allowedListeners":{"namespaces":{"from":"Same"}}}}"#;
+    cluster.must(&format!("patch gateway web --type merge -p {admits}"));
+    until_has("hello", || fetch(&cluster, "http://any.test:5000/"));
     says("why listenerset/more", "Listener tcp has 1 route.");
-    let pod = run(&cluster, "get pod web -o jsonpath={.status.podIP}");
+    let pod = cluster.must("get pod web -o jsonpath={.status.podIP}");
     for name in ["manual", "both"] {
         let slice = json!({
             "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
@@ -60,7 +45,7 @@ fn ingresses_and_routes_are_served_and_explained() {
         let _ = cluster.apply(&slice.to_string());
     }
     for name in ["headless", "manual", "both"] {
-        until("hello", || {
+        until_has("hello", || {
             fetch(&cluster, &format!("http://route.test/?to={name}"))
         });
     }
@@ -71,15 +56,15 @@ fn ingresses_and_routes_are_served_and_explained() {
          validation: {hostname: pod.test, caCertificateRefs: [{group: '', kind: ConfigMap, name: ca}]}}",
     );
     says("why backendtlspolicy/tls", "default/ca does not exist");
-    until("status=500", || {
+    until_has("status=500", || {
         fetch(&cluster, "http://route.test/?to=manual")
     });
-    let root = run(&cluster, "get configmap kube-root-ca.crt -o json");
+    let root = cluster.must("get configmap kube-root-ca.crt -o json");
     let root: Value = serde_json::from_str(&root).unwrap();
     let ca = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "ca"}, "data": root["data"]});
     let _ = cluster.apply(&ca.to_string());
     // The pod speaks no TLS.
-    until("status=502", || {
+    until_has("status=502", || {
         fetch(&cluster, "http://route.test/?to=manual")
     });
 
@@ -87,32 +72,24 @@ fn ingresses_and_routes_are_served_and_explained() {
     let _ = cluster.apply(
         "apiVersion: v1\nkind: Node\nmetadata: {name: other, labels: {pontoon/gateway: 'true'}}",
     );
-    until("exit=7", || fetch(&cluster, "http://ingress.test/"));
+    until_has("exit=7", || fetch(&cluster, "http://ingress.test/"));
     says("why gateway/web", "no node serves gateways");
-    run(&cluster, "delete node other");
-    until("hello", || fetch(&cluster, "http://ingress.test/"));
+    cluster.must("delete node other");
+    until_has("hello", || fetch(&cluster, "http://ingress.test/"));
 
     let holders = || {
-        format!(
-            "{} held",
-            run(&cluster, "get services -l pontoon/gateway -o name")
-                .lines()
-                .count()
-        )
+        cluster
+            .must("get services -l pontoon/gateway -o name")
+            .lines()
+            .count()
     };
-    run(
-        &cluster,
-        r#"patch gateway web --type merge -p {"spec":{"addresses":[{}]}}"#,
-    );
-    until("1 held", holders);
+    cluster.must(r#"patch gateway web --type merge -p {"spec":{"addresses":[{}]}}"#);
+    until_equals("Services that hold an address", 1_usize, holders);
     says("why gateway/web", "waits for an address from a pool");
-    run(
-        &cluster,
-        r#"patch gateway web --type merge -p {"spec":{"addresses":null}}"#,
-    );
-    until("0 held", holders);
+    cluster.must(r#"patch gateway web --type merge -p {"spec":{"addresses":null}}"#);
+    until_equals("Services that hold an address", 0_usize, holders);
 
-    run(&cluster, "delete gateway/web pod/web");
+    cluster.must("delete gateway/web pod/web");
     says("why httproute/web", "Gateway default/web does not exist");
     says("why ingress/web", "Service late has no ready endpoint");
 }
@@ -120,21 +97,19 @@ fn ingresses_and_routes_are_served_and_explained() {
 #[test]
 fn a_team_takes_no_host_port_or_guarded_service_of_another() {
     let cluster = Cluster::start();
-    let says = |words: &str, wanted: &str| until(wanted, || run(&cluster, words));
+    let says = |words: &str, wanted: &str| until_has(wanted, || cluster.must(words));
     let bob = |words: &str| cluster.kubectl(format!("--as=bob -n b {words}").split(' '));
     let (own, foreign) = ("http://ingress.test/", "http://b.test/");
-    run(&cluster, "cluster enable-gateway-api");
-    run(&cluster, "create namespace b");
-    let _ = (cluster
-        .kubectl("-n b create rolebinding bob --clusterrole=edit --user=bob".split(' ')))
-    .ok();
+    cluster.must("cluster enable-gateway-api");
+    cluster.must("create namespace b");
+    Kubectl(&cluster).must("-n b create rolebinding bob --clusterrole=edit --user=bob");
     let _ = bob("create service externalname alias --external-name=late.default.svc.cluster.local")
         .ok();
     let _ = bob("create ingress alias --rule=b.test/*=alias:8080").ok();
     let _ = (cluster.kubectl(["apply", "-f", testdata("routes.yaml").to_str().unwrap()])).ok();
-    run(&cluster, "expose pod web --name late --port 8080");
+    cluster.must("expose pod web --name late --port 8080");
     for url in [own, foreign] {
-        until("hello", || fetch(&cluster, url));
+        until_has("hello", || fetch(&cluster, url));
     }
 
     let taken = bob("create ingress mine --rule=ingress.test/*=none:80").stderr;
@@ -159,26 +134,23 @@ fn a_team_takes_no_host_port_or_guarded_service_of_another() {
         "why ingress/alias -n b",
         "NetworkPolicy gate keeps namespace b out",
     );
-    until("status=503", || fetch(&cluster, foreign));
+    until_has("status=503", || fetch(&cluster, foreign));
     for address in [
         "pod/web -o jsonpath={.status.podIP}",
         "service/late -o jsonpath={.spec.clusterIP}",
     ] {
-        let address = run(&cluster, &format!("get {address}"));
+        let address = cluster.must(&format!("get {address}"));
         let patch = json!({"spec": {"externalName": address.trim()}});
         let _ = bob(&format!("patch service alias -p {patch}")).ok();
         says(
             "why service/alias -n b",
             "has only addresses of pods, services or nodes",
         );
-        until("status=503", || fetch(&cluster, foreign));
+        until_has("status=503", || fetch(&cluster, foreign));
     }
-    run(
-        &cluster,
-        "label namespace b pontoon/external-names=anywhere",
-    );
+    cluster.must("label namespace b pontoon/external-names=anywhere");
     for url in [own, foreign] {
-        until("hello", || fetch(&cluster, url));
+        until_has("hello", || fetch(&cluster, url));
     }
 }
 
@@ -203,7 +175,7 @@ fn a_site_moves_from_k3s_with_its_volume() {
     let volume = old.join("pvc-u2_blog_data-web-0");
     fs::create_dir_all(&volume).unwrap();
     fs::write(volume.join("index.html"), "written under k3s").unwrap();
-    let node = run(&cluster, "get nodes -o jsonpath={.items[0].metadata.name}");
+    let node = cluster.must("get nodes -o jsonpath={.items[0].metadata.name}");
     let export = fs::read_to_string(testdata("k3s.yaml")).unwrap();
     let export = export
         .replace("NODE", &format!("{:?}", node.trim()))
@@ -219,23 +191,18 @@ fn a_site_moves_from_k3s_with_its_volume() {
     for left in ["Middleware blog/login", "Job blog/reset"] {
         assert!(notes.contains(&format!("{left}: left out")), "{notes}");
     }
-    let _ = cluster
-        .call(binary(), ["apply", "-f", "-"], &converted.ok())
-        .ok();
+    cluster.submit(converted.ok());
     // Whoever forgets the copy gets no pod with an empty volume.
-    until("FailedMount", || run(&cluster, "events -n blog"));
+    until_has("FailedMount", || cluster.must("events -n blog"));
     let (_, copy) = notes
         .lines()
         .find_map(|line| line.split_once(" run: "))
         .unwrap();
     let _ = cluster.call("sh", ["-c", copy], "").ok();
     fs::remove_dir_all(old).unwrap();
-    until("written under k3s", || fetch(&cluster, "http://blog.test/"));
+    until_has("written under k3s", || fetch(&cluster, "http://blog.test/"));
 
     // New claims of the class of k3s get volumes too.
-    run(&cluster, "scale -n blog statefulset/web --replicas 2");
-    run(
-        &cluster,
-        "rollout status -n blog statefulset/web --timeout 60s",
-    );
+    cluster.must("scale -n blog statefulset/web --replicas 2");
+    cluster.must("rollout status -n blog statefulset/web --timeout 60s");
 }

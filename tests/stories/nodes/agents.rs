@@ -1,7 +1,13 @@
 //! Nodes whose servers are elsewhere: they join once, and go on with whichever server is there.
 
+use crate::cli::{Cli, Via};
+use crate::expect::until_equals;
+use crate::manifests::{deployment, host, pod};
+use crate::membership::join_node;
+use pontoon_fixtures::Edit;
 use pontoon_tests::{AgentProcess, Servers, eventually, eventually_within};
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Far less than the grace after which a silent node is doubted (50 s), and room for a machine that is busy with other tests.
@@ -42,19 +48,10 @@ fn ready(servers: &Servers, via: u8, kind: &str, count: usize) -> Vec<Value> {
     })
 }
 
-fn deployment(replicas: usize) -> String {
-    format!(
-        "apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: web}}\nspec:\n  replicas: {replicas}\n  selector: {{matchLabels: {{app: web}}}}\n  \
-         template:\n    metadata: {{labels: {{app: web}}}}\n    spec:\n      containers:\n        - {{name: main, image: nginx, readinessProbe: {{httpGet: {{port: 80}}}}}}\n"
-    )
-}
-
-fn apply(servers: &Servers, via: u8, manifest: &str) {
-    let path = servers.directory().join("manifest.yaml");
-    std::fs::write(&path, manifest).unwrap();
-    let path = path.to_str().unwrap();
-    let applied = servers.pontoon(via, ["apply", "-f", path]);
-    assert_eq!(applied.code, 0, "{}", applied.stderr);
+fn web(replicas: usize) -> Value {
+    let probe = json!({"httpGet": {"port": 80}});
+    let container = json!({"name": "main", "image": "nginx", "readinessProbe": probe});
+    deployment("web", json!({"containers": [container]})).set("/spec/replicas", replicas)
 }
 
 /// What tells a pod from another, and each of its containers from the one before.
@@ -83,21 +80,14 @@ fn spoken(servers: &Servers, via: u8, pod: &str) -> Result<(), String> {
 #[test]
 fn a_rebalance_gives_a_new_node_its_share_and_changes_no_workload() {
     let servers = Servers::of(1);
-    let join = |name| {
-        let (token, url) = (servers.token(1, "agent"), Servers::url(1));
-        let flags = ["--runtime", "hollow", "--server", &url, "--token", &token];
-        AgentProcess::start(&servers, name, &flags)
-    };
+    let join = |name| join_node(&servers, name, &["--runtime", "hollow"]);
     let run = |line: &str| servers.pontoon(1, line.split(' ')).ok();
     let _old = join("old");
-    apply(&servers, 1, &deployment(4));
+    servers.submit(web(4));
     run("rollout status deployment/web");
     let _new = join("new");
-    eventually("two moves are shown", || {
-        let shown = run("rebalance --dry-run");
-        (shown.matches("default/web-").count() == 2)
-            .then_some(())
-            .ok_or(shown)
+    until_equals("the moves that are shown", 2_usize, || {
+        run("rebalance --dry-run").matches("default/web-").count()
     });
     let generations =
         || run("get deployments,replicasets -o jsonpath={.items[*].metadata.generation}");
@@ -127,7 +117,7 @@ fn a_node_goes_on_with_any_server_and_every_server_reaches_it() {
     let mut agent = AgentProcess::start(&servers, "edge", &joining);
     let nodes = ready(&servers, 1, "nodes", 1);
     assert_eq!(nodes[0]["spec"]["podCIDR"], "10.244.0.0/24");
-    apply(&servers, 1, &deployment(3));
+    servers.submit(web(3));
     let pods = ready(&servers, 1, "pods", 3);
     let before = identities(&pods);
     let pod = pods[0]["metadata"]["name"].as_str().unwrap();
@@ -163,17 +153,10 @@ fn a_node_goes_on_with_any_server_and_every_server_reaches_it() {
 #[test]
 fn processes_of_a_node_outlive_its_agent_and_are_reached_through_any_server() {
     let servers = Servers::of(2);
-    let token = servers.token(1, "agent");
     // One server is named; the other is learned.
-    let url = Servers::url(1);
-    let joining = ["--server", &url, "--token", &token];
-    let mut agent = AgentProcess::start(&servers, "worker", &joining);
-    apply(
-        &servers,
-        2,
-        "apiVersion: v1\nkind: Pod\nmetadata: {name: web}\nspec:\n  containers:\n  - name: main\n    image: host\n    \
-         command: [sh, -c, 'echo begun; exec sleep 1000']\n",
-    );
+    let mut agent = join_node(&servers, "worker", &[]);
+    let container = host(&["sh", "-c", "echo begun; exec sleep 1000"]);
+    Via(&servers, 2).submit(pod("web", json!({"containers": [container]})));
     let before = ready(&servers, 1, "pods", 1);
     let address = before[0]["status"]["podIP"].as_str().unwrap();
     assert!(address.starts_with("10.244.0."), "{address}");
@@ -207,38 +190,17 @@ fn many_hollow_nodes_fit_into_one_process_and_leave_no_file_for_a_pod() {
     let tokens: Vec<String> = (0..NODES).map(|_| servers.token(1, "agent")).collect();
     let file = servers.directory().join("tokens");
     std::fs::write(&file, tokens.join("\n")).unwrap();
-    let (url, count) = (Servers::url(1), NODES.to_string());
-    let agent = AgentProcess::start(
-        &servers,
-        "hollow",
-        &[
-            "--runtime",
-            "hollow",
-            "--nodes",
-            &count,
-            "--server",
-            &url,
-            "--token-file",
-            file.to_str().unwrap(),
-        ],
-    );
+    let (url, file) = (Servers::url(1), file.display());
+    let flags = format!("--runtime hollow --nodes {NODES} --server {url} --token-file {file}");
+    let agent = AgentProcess::start(&servers, "hollow", &Vec::from_iter(flags.split(' ')));
     let nodes = ready(&servers, 1, "nodes", NODES);
-    let mut ranges: Vec<&str> = nodes
-        .iter()
-        .filter_map(|node| node["spec"]["podCIDR"].as_str())
-        .collect();
-    ranges.sort_unstable();
-    ranges.dedup();
+    let ranges = BTreeSet::from_iter(nodes.iter().filter_map(|it| it["spec"]["podCIDR"].as_str()));
     assert_eq!(ranges.len(), NODES, "every node has a range of its own");
     let before = agent.files();
-    apply(&servers, 1, &deployment(PODS));
+    servers.submit(web(PODS));
     let pods = ready(&servers, 1, "pods", PODS);
-    let mut addresses: Vec<&str> = pods
-        .iter()
-        .filter_map(|pod| pod["status"]["podIP"].as_str())
-        .collect();
-    addresses.sort_unstable();
-    addresses.dedup();
+    let addresses =
+        BTreeSet::from_iter(pods.iter().filter_map(|it| it["status"]["podIP"].as_str()));
     assert_eq!(addresses.len(), PODS, "every pod has an address of its own");
     assert_eq!(agent.files(), before, "no file is made for a pod");
 }
@@ -247,28 +209,17 @@ fn many_hollow_nodes_fit_into_one_process_and_leave_no_file_for_a_pod() {
 fn an_agent_that_cannot_join_says_what_to_do() {
     let servers = Servers::of(1);
     let directory = servers.directory().join("agent");
-    let refused = |more: &[&str]| {
-        let mut words = vec!["agent", "--node-name", "edge", "--data-dir"];
-        words.push(directory.to_str().unwrap());
-        words.extend(more);
-        servers.pontoon(1, words).failed()
-    };
-    let url = Servers::url(1);
-    let words = refused(&[]);
-    assert!(words.contains("--server"), "{words}");
-    let words = refused(&["--server", &url]);
-    assert!(
-        words.contains("cluster token create --role agent"),
-        "{words}"
-    );
-    let words = refused(&["--server", &url, "--token", "nonsense"]);
-    assert!(words.contains("not a join token"), "{words}");
-    let token = servers.token(1, "server");
-    let words = refused(&["--server", &url, "--token", &token]);
-    assert!(words.contains("--role agent"), "{words}");
+    let agent = format!("agent --node-name edge --data-dir {}", directory.display());
+    servers.refuses(&agent, "--server");
+    let agent = format!("{agent} --server {}", Servers::url(1));
+    servers.refuses(&agent, "cluster token create --role agent");
     let token = servers.token(1, "agent");
     let (rest, pin) = token.rsplit_once('.').unwrap();
-    let elsewhere = format!("{rest}.{}", "0".repeat(pin.len()));
-    let words = refused(&["--server", &url, "--token", &elsewhere]);
-    assert!(words.contains("pinned"), "{words}");
+    for (token, words) in [
+        ("nonsense".to_owned(), "not a join token"),
+        (servers.token(1, "server"), "--role agent"),
+        (format!("{rest}.{}", "0".repeat(pin.len())), "pinned"),
+    ] {
+        servers.refuses(&format!("{agent} --token {token}"), words);
+    }
 }

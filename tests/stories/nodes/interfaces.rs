@@ -1,6 +1,8 @@
 //! Which machine a node is, and at which address: several interfaces, networks within the cluster's
 //! ranges, and a machine that is replaced.
 
+use crate::cli::{Cli, both_outputs};
+use crate::expect::{until_equals, until_has};
 use crate::nodes::machine;
 use pontoon_tests::{AgentProcess, Servers, eventually};
 
@@ -22,20 +24,9 @@ fn server(listen: &str) -> Servers {
 }
 
 #[track_caller]
-fn logs(agent: &AgentProcess, words: &str) {
-    eventually(words, || {
-        let log = agent.log();
-        log.contains(words).then_some(()).ok_or(log)
-    });
-}
-
-#[track_caller]
 fn has(servers: &Servers, object: &str, path: &str, wanted: &str) {
-    eventually(path, || {
-        let path = format!("-o=jsonpath={{{path}}}");
-        let found = servers.pontoon(1, ["get", object, &path]).stdout;
-        (found.trim() == wanted).then_some(()).ok_or(found)
-    });
+    let line = format!("get {object} -o=jsonpath={{{path}}}");
+    until_equals(path, wanted, || servers.ask(&line).stdout.trim().to_owned());
 }
 
 #[test]
@@ -48,9 +39,9 @@ fn a_node_keeps_the_address_by_which_it_joined_unless_it_is_given_another() {
     let mut agent = AgentProcess::start_on(&network, &servers, "n1", &joining);
     let has_address = |wanted| has(&servers, "node/n1", ".status.addresses[0].address", wanted);
     has_address("10.0.0.1");
-    logs(
-        &agent,
+    until_has(
         "several addresses: 192.168.77.1 (uplink), 10.0.0.1 (uplink)",
+        || agent.log(),
     );
     for (flags, address) in [
         (&["--node-ip", "192.168.77.1"][..], "192.168.77.1"),
@@ -62,7 +53,7 @@ fn a_node_keeps_the_address_by_which_it_joined_unless_it_is_given_another() {
     }
     let mut stranger = AgentProcess::new(&servers, "n2");
     stranger.launch_on(&network, &["--node-ip", "10.0.0.9"]);
-    logs(&stranger, "10.0.0.9 is no address of this machine");
+    until_has("10.0.0.9 is no address of this machine", || stranger.log());
 }
 
 #[test]
@@ -77,7 +68,7 @@ fn a_new_node_within_a_range_is_refused_and_one_that_has_worked_reports_it() {
         &network,
         &["--server", PUBLIC, "--token", &servers.token(1, "agent")],
     );
-    logs(&agent, &format!("error: {overlap}"));
+    until_has(&format!("error: {overlap}"), || agent.log());
     assert_eq!(servers.pontoon(1, ["get", "nodes", "-o=name"]).ok(), "");
     agent.kill();
     let condition = ".status.conditions[?(@.type==\"RangesOverlap\")].status";
@@ -88,21 +79,13 @@ fn a_new_node_within_a_range_is_refused_and_one_that_has_worked_reports_it() {
         assert_eq!(agent.stop(), 0);
     }
     let directory = servers.directory().join("second").display().to_string();
+    let second = format!("server --listen 127.0.0.1:0 --data-dir {directory}");
     for (verb, words) in [
-        (
-            &[
-                "server",
-                "--listen",
-                "127.0.0.1:0",
-                "--data-dir",
-                &directory,
-            ][..],
-            "choose other ranges",
-        ),
-        (&["cluster", "check"], "PROBLEM  ranges"),
+        (second.as_str(), "choose other ranges"),
+        ("cluster check", "PROBLEM  ranges"),
     ] {
-        let said = servers.pontoon(1, [verb, &["--pod-cidr", "10.0.0.0/16"]].concat());
-        let text = format!("{}{}", said.stdout, said.stderr);
+        let said = servers.ask(&format!("{verb} --pod-cidr 10.0.0.0/16"));
+        let text = both_outputs(&said);
         assert!(
             said.code == 1 && text.contains(words) && text.contains("10.0.0.100/24"),
             "{text}"
@@ -118,9 +101,7 @@ fn a_replaced_machine_ends_its_pods_and_says_why() {
     let mut old = AgentProcess::start_on(&networks[0], &servers, "n1", &joining);
     // The argument tells this pod's process from those of other tests.
     let seconds = format!("600.{}", std::process::id());
-    let _ = servers
-        .pontoon(1, ["run", "db", "--", "sleep", &seconds])
-        .ok();
+    servers.must(&format!("run db -- sleep {seconds}"));
     let runs = || {
         let processes = std::fs::read_dir("/proc").unwrap().flatten();
         let mut commands =
@@ -131,25 +112,17 @@ fn a_replaced_machine_ends_its_pods_and_says_why() {
         runs().then_some(()).ok_or_else(|| old.log())
     });
 
-    let token = servers
-        .pontoon(1, "cluster token create --role agent --node n1".split(' '))
-        .ok();
-    let joining = [
-        "--runtime",
-        "hollow",
-        "--server",
-        PUBLIC,
-        "--token",
-        token.trim(),
-    ];
+    let token = servers.must("cluster token create --role agent --node n1");
+    let token = token.trim();
+    let joining = ["--runtime", "hollow", "--server", PUBLIC, "--token", token];
     let elsewhere = Servers::new();
     let _new = AgentProcess::start_on(&networks[1], &elsewhere, "n1", &joining);
     let why = "error: another machine has joined as node n1";
-    logs(&old, why);
+    until_has(why, || old.log());
     assert!(!runs());
     old.kill();
     old.launch_on(&networks[0], &[]);
-    logs(&old, why);
+    until_has(why, || old.log());
     assert!(
         !old.log().contains("pods of this one end"),
         "it asks before it starts anything"

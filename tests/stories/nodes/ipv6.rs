@@ -1,6 +1,8 @@
 //! Machines that have only IPv6.
 
-use pontoon_tests::{Lan, eventually, root, shop_images};
+use crate::cli::{Cli, both_outputs};
+use crate::expect::until_equals;
+use pontoon_tests::{Lan, root, shop_images};
 use std::fs;
 
 /// Succeeds if a server shows its certificate behind the Service `kubernetes`.
@@ -31,13 +33,11 @@ fn compose_file() -> String {
 fn three_machines_with_only_ipv6_run_the_tutorials_application_across_nodes() {
     let (images, lan) = (shop_images(), Lan::of_ipv6_nodes());
     let servers = &lan.servers;
-    let wait = "wait --for=condition=Ready nodes --all --timeout=60s";
-    let _ = servers.pontoon(1, wait.split(' ')).ok();
+    servers.must("wait --for=condition=Ready nodes --all --timeout=60s");
     for (node, image) in [("n2", "api.tar"), ("n3", "db.tar")] {
         let archive = images.join(image).display().to_string();
-        let _ = servers
-            .pontoon(1, ["image", "load", "--node", node, &archive])
-            .ok();
+        let load = ["image", "load", "--node", node, &archive];
+        let _ = servers.pontoon(1, load).ok();
     }
     let project = servers.directory().join("shop");
     fs::create_dir(&project).unwrap();
@@ -53,13 +53,9 @@ fn three_machines_with_only_ipv6_run_the_tutorials_application_across_nodes() {
             "-HHost: shop.example.test",
             "http://[fd78::1]/orders",
         ];
-        let said = servers.call(1, "curl", request.iter().chain(more), "");
-        format!("{}{}", said.stdout, said.stderr)
+        both_outputs(&servers.call(1, "curl", request.iter().chain(more), ""))
     };
-    eventually("the shop answers", || {
-        let said = orders(&[]);
-        (said == "[]").then_some(()).ok_or(said)
-    });
+    until_equals("the shop answers", "[]", || orders(&[]));
     // It fills several packets on each way.
     let order = "tea".repeat(4_000);
     assert_eq!(orders(&["-d", &order]), format!("[\"{order}\"]"));

@@ -1,5 +1,7 @@
 //! What an operator does with machines: check them, make a cluster of them, and drain them.
 
+use crate::cli::Cli;
+use crate::files::binary_ahead;
 use crate::nodes::machine;
 use pontoon_tests::{
     AgentProcess, Caller, NetworkNamespace, Output, Servers, binary, eventually, root, testdata,
@@ -38,7 +40,8 @@ fn machines_become_a_cluster_with_two_commands_each_and_are_drained_within_budge
     lan.namespace()
         .run("ip", "address add 192.168.77.100/24 dev switch");
     let machines = [1, 2, 3, 4].map(|number| installed(&lan, number));
-    let on = |number: usize, words: &[&str]| {
+    let on = |number: usize, line: &str| {
+        let words = Vec::from_iter(line.split(' '));
         let ((network, root), program) = (&machines[number - 1], binary().display().to_string());
         let (network, path) = (network.path(), std::env::var("PATH").unwrap());
         let there = [
@@ -50,7 +53,13 @@ fn machines_become_a_cluster_with_two_commands_each_and_are_drained_within_budge
         lan.call(
             1,
             "nsenter",
-            [&there[..], &[&program, "cluster"], words, &["--root", root]].concat(),
+            [
+                &there[..],
+                &[&program, "cluster"],
+                &words[..],
+                &["--root", root],
+            ]
+            .concat(),
             "",
         )
     };
@@ -69,66 +78,45 @@ fn machines_become_a_cluster_with_two_commands_each_and_are_drained_within_budge
     let first = &machines[0].0;
     first.run("ip", "address add 203.0.113.1/24 dev uplink");
     first.run("ip", "route replace default via 203.0.113.254");
-    says(
-        &on(1, &["init", "--node-ip", "192.168.77.9"]),
-        1,
-        &["192.168.77.9 is no address", "203.0.113.1 (uplink)"],
-    );
-    says(
-        &on(1, &["init", "--acme", "letsencrpyt"]),
-        1,
-        &["directory"],
-    );
+    let (refused, done) = (1, 0);
+    let answers =
+        |number: usize, line: &str, code: i32, part: &str| says(&on(number, line), code, &[part]);
+    let stranger = ["192.168.77.9 is no address", "203.0.113.1 (uplink)"];
+    says(&on(1, "init --node-ip 192.168.77.9"), refused, &stranger);
+    answers(1, "init --acme letsencrpyt", refused, "directory");
     assert!(!fs::exists(format!("{}/var/lib/pontoon", machines[0].1)).unwrap());
-    let acme = "--acme=https://192.168.77.100/directory";
-    says(
-        &on(1, &["init", "--advertise", "192.168.77.1", acme]),
-        0,
-        &[&format!("pontoon cluster join {FIRST} TOKEN")],
+    let init = "init --advertise 192.168.77.1 --acme=https://192.168.77.100/directory";
+    answers(
+        1,
+        init,
+        done,
+        &format!("pontoon cluster join {FIRST} TOKEN"),
     );
     let secrets = admin.pontoon(["get", "secrets", "-n", "kube-system"]);
-    says(&secrets, 0, &["acme-authority-default"]);
-    says(
-        &on(1, &["init", "--advertise", "203.0.113.1"]),
-        1,
-        &["a server keeps its address"],
-    );
+    says(&secrets, done, &["acme-authority-default"]);
+    let moved = "init --advertise 203.0.113.1";
+    answers(1, moved, refused, "a server keeps its address");
     let revoked = token("server");
+    let unreached = on(2, &format!("join https://192.168.77.1:1 {revoked}"));
     says(
-        &on(2, &["join", "https://192.168.77.1:1", &revoked]),
-        1,
+        &unreached,
+        refused,
         &["is not reached", "nothing was changed"],
     );
-    says(
-        &admin.pontoon(["cluster", "token", "revoke", &revoked]),
-        0,
-        &[],
-    );
-    says(
-        &on(2, &["join", FIRST, &revoked]),
-        1,
-        &["journalctl -u pontoon-server"],
-    );
+    let _ = admin.pontoon(["cluster", "token", "revoke", &revoked]).ok();
+    let join = format!("join {FIRST} {revoked}");
+    answers(2, &join, refused, "journalctl -u pontoon-server");
     for (number, role) in [(2, "server"), (3, "server"), (4, "agent")] {
         let address = format!("192.168.77.{number}");
-        says(
-            &on(
-                number,
-                &["join", FIRST, &token(role), "--node-ip", &address],
-            ),
-            0,
-            &["pontoon-agent runs"],
-        );
+        let join = format!("join {FIRST} {} --node-ip {address}", token(role));
+        answers(number, &join, done, "pontoon-agent runs");
         let settings = format!("{}/etc/pontoon/agent.env", machines[number - 1].1);
         let settings = fs::read_to_string(settings).unwrap();
         assert!(settings.contains(&format!("\nPONTOON_NODE_IP={address}\n")));
     }
-    says(
-        &on(1, &["join", FIRST, &token("server")]),
-        1,
-        &["part of a cluster already"],
-    );
-    says(&on(4, &["init"]), 1, &["a node of a cluster already"]);
+    let join = format!("join {FIRST} {}", token("server"));
+    answers(1, &join, refused, "part of a cluster already");
+    answers(4, "init", refused, "a node of a cluster already");
     eventually("the cluster is well", || {
         let checked = admin.pontoon(["cluster", "check"]);
         let nodes = admin
@@ -194,20 +182,7 @@ fn a_check_names_a_taken_port_a_firewall_and_wrong_clocks() {
         &["is reached and ready", "No other program", "kernel", "disk"],
     );
 
-    let wrong = servers.directory().join("an-hour-ahead");
-    let script = "#!/bin/sh\nexport LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1) FAKETIME=+1h DONT_FAKE_MONOTONIC=1";
-    let script = format!("{script}\nexec '{}' \"$@\"\n", binary().display());
-    // By another process: a file that this one has open for writing cannot be run.
-    says(
-        &servers.call(
-            1,
-            "install",
-            ["/dev/stdin", wrong.to_str().unwrap()],
-            &script,
-        ),
-        0,
-        &[],
-    );
+    let wrong = binary_ahead(&servers, "1h");
     let _taken = network.inside(|| std::net::TcpListener::bind("127.0.0.1:80").unwrap());
     let rules = "table inet wall {\nchain input {\ntype filter hook input priority 0; policy drop;\niif lo accept\ntcp dport { 22, 80-443, 6443 } accept\n}\n}\n";
     says(&servers.call(1, "nft", ["-f", "-"], rules), 0, &[]);
@@ -230,16 +205,8 @@ fn a_check_names_a_taken_port_a_firewall_and_wrong_clocks() {
         &servers,
         &["--server", &url, "--token", &servers.token(1, "agent")],
     );
-    let becomes = |condition| {
-        says(
-            &servers.pontoon(
-                1,
-                ["wait", "node/early", "--timeout=60s", "--for", condition],
-            ),
-            0,
-            &[],
-        )
-    };
+    let becomes =
+        |condition: &str| servers.must(&format!("wait node/early --timeout=60s --for {condition}"));
     becomes("condition=ClockSkew");
     says(
         &servers.pontoon(1, ["cluster", "check"]),

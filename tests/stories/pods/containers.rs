@@ -1,6 +1,8 @@
 //! What containers leave behind, and what they find: their last words, and volumes in memory.
 
-use pontoon_tests::{Cluster, User, eventually};
+use crate::cli::{Cli, Kubectl};
+use crate::expect::until_holds;
+use pontoon_tests::{Cluster, User};
 use std::path::Path;
 
 /// Four programs: one writes why it ended, one says it in its log only, one has a limit, one looks at its volume.
@@ -68,15 +70,16 @@ fn containers_say_why_they_ended_and_volumes_in_memory_are_tmpfs_as_root_and_as_
         assert_eq!(pages, "tmpfs 256*4096\nfull\n");
         if user == User::Ordinary {
             cluster.wait("condition=Ready", "pod/limited");
-            eventually("its author is told that the limit is not enforced", || {
-                let told =
-                    cluster.kubectl(["get", "events", "--field-selector", "reason=RuntimeWarning"]);
-                if told.stdout.contains("memory limit") && told.stdout.contains("is not enforced") {
-                    Ok(())
-                } else {
-                    Err(format!("{told:?}"))
-                }
-            });
+            let told = || {
+                Kubectl(&cluster)
+                    .ask("get events --field-selector reason=RuntimeWarning")
+                    .stdout
+            };
+            until_holds(
+                "its author is told that the limit is not enforced",
+                told,
+                |told| told.contains("memory limit") && told.contains("is not enforced"),
+            );
         }
         assert!(
             !Path::new("/dev/termination-log").exists() && !Path::new("/var/why").exists(),

@@ -1,49 +1,16 @@
 //! Nodes get images from each other. `PONTOON_SHARING_NODES` sets how many pull at once.
 
 use crate::backups::site::Site;
-use pontoon_tests::{eventually, root};
+use crate::cli::Cli;
+use crate::expect::until_has;
+use crate::manifests::{documents, pod};
+use crate::registry::{HELLO, configure_registry, hello_archive, start_registry};
+use pontoon_tests::root;
 use serde_json::json;
-use std::fs::{self, File};
-use std::process::{Child, Command};
+use std::fs;
+use std::process::Command;
 
 const REGISTRY: &str = "192.168.79.101:5000";
-const LOADED: &str = "example.test/hello:1";
-
-/// Debian's docker-registry, at the site's switch.
-struct Registry(Child);
-
-impl Registry {
-    fn start(site: &Site) -> Self {
-        let settings = json!({
-            "version": "0.1", "http": {"addr": REGISTRY},
-            "storage": {"filesystem": {"rootdirectory": site.path("registry")}},
-        });
-        fs::write(site.path("registry.yml"), format!("{settings:#}")).unwrap();
-        let mut command = site.servers.namespace().command("docker-registry");
-        command.args(["serve", &site.path("registry.yml")]);
-        command.stdout(File::create(site.path("access.log")).unwrap());
-        command.stderr(File::create(site.path("registry.log")).unwrap());
-        let registry = Self(command.spawn().unwrap());
-        eventually("docker-registry listens", || {
-            let log = fs::read_to_string(site.path("registry.log")).unwrap();
-            log.contains("listening on").then_some(()).ok_or(log)
-        });
-        registry
-    }
-}
-
-impl Drop for Registry {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-fn archive(site: &Site) -> String {
-    let image = Command::new(root().join("examples/hello/build.sh")).output();
-    fs::write(site.path("hello.tar"), image.unwrap().stdout).unwrap();
-    site.path("hello.tar")
-}
 
 /// Moves the tag to an image whose containers have `$VERSION`. Returns its digest.
 fn push_version(site: &Site, image: &str, version: &str) -> String {
@@ -70,33 +37,16 @@ fn push_version(site: &Site, image: &str, version: &str) -> String {
 fn join(site: &mut Site) -> String {
     let name = format!("n{}", site.agents.len() + 1);
     site.join(&name);
-    let settings = site
-        .agents
-        .last()
-        .unwrap()
-        .data_dir()
-        .join("registries")
-        .join(REGISTRY);
-    fs::create_dir_all(&settings).unwrap();
-    fs::write(
-        settings.join("hosts.toml"),
-        format!("server = \"http://{REGISTRY}\"\n"),
-    )
-    .unwrap();
+    configure_registry(&site.agents.last().unwrap().data_dir(), REGISTRY, REGISTRY);
     name
 }
 
 /// Starts a pod on each node at the same time, and waits for all.
 fn run_pods(site: &Site, image: &str, nodes: &[String]) {
-    let pods = nodes.iter().map(|node| {
-        let pod = json!({
-            "apiVersion": "v1", "kind": "Pod", "metadata": {"name": node},
-            "spec": {"nodeName": node, "containers": [{"name": "main", "image": image}]},
-        });
-        format!("---\n{pod}\n")
-    });
-    fs::write(site.path("pods.yaml"), pods.collect::<String>()).unwrap();
-    site.run(&format!("apply -f {}", site.path("pods.yaml")));
+    let containers = json!([{"name": "main", "image": image}]);
+    let on = |node: &String| pod(node, json!({"nodeName": node, "containers": containers}));
+    site.servers
+        .submit(documents(&Vec::from_iter(nodes.iter().map(on))));
     for node in nodes {
         site.until(&format!("exec {node} -- ls /www"), "index.html");
     }
@@ -106,10 +56,11 @@ fn run_pods(site: &Site, image: &str, nodes: &[String]) {
 fn nodes_take_each_layer_from_the_registry_once_and_go_on_without_it() {
     let count: usize = std::env::var("PONTOON_SHARING_NODES").map_or(3, |it| it.parse().unwrap());
     let mut site = Site::new();
-    let (registry, image) = (Registry::start(&site), format!("{REGISTRY}/hello:latest"));
+    let registry = start_registry(&site.servers, REGISTRY);
+    let image = format!("{REGISTRY}/hello:latest");
     let push = format!(
         "copy --quiet --dest-tls-verify=false oci-archive:{} docker://{image}",
-        archive(&site)
+        hello_archive(&site.servers)
     );
     site.servers.namespace().run("skopeo", &push);
     let nodes = Vec::from_iter((0..count).map(|_| join(&mut site)));
@@ -129,27 +80,23 @@ fn a_loaded_image_is_uploaded_once_repaired_and_reaches_nodes_that_join_later() 
     let mut site = Site::new();
     join(&mut site);
     join(&mut site);
-    site.run(&format!("image load {}", archive(&site)));
-    eventually("n2 has the image from n1", || {
-        let log = site.agents[1].log();
-        log.contains("copied a loaded image")
-            .then_some(())
-            .ok_or(log)
-    });
+    site.run(&format!("image load {}", hello_archive(&site.servers)));
+    until_has("copied a loaded image", || site.agents[1].log());
 
     site.lose(0);
     site.run("delete node n1");
     join(&mut site);
-    site.until("image list --node n3", LOADED);
+    site.until("image list --node n3", HELLO);
 
     let late = join(&mut site);
-    run_pods(&site, LOADED, &[late]);
+    run_pods(&site, HELLO, &[late]);
 }
 
 #[test]
 fn a_compose_service_keeps_its_digest_until_a_pull_and_undo_returns_to_it() {
     let mut site = Site::new();
-    let (_registry, image) = (Registry::start(&site), format!("{REGISTRY}/db:1"));
+    let _registry = start_registry(&site.servers, REGISTRY);
+    let image = format!("{REGISTRY}/db:1");
     join(&mut site);
     let file = site.path("compose.yaml");
     let text = format!(
@@ -200,7 +147,8 @@ fn a_compose_service_keeps_its_digest_until_a_pull_and_undo_returns_to_it() {
 #[test]
 fn a_new_compose_service_gets_the_last_pull_and_no_stale_tag_of_a_node() {
     let mut site = Site::new();
-    let (_registry, image) = (Registry::start(&site), format!("{REGISTRY}/web:1"));
+    let _registry = start_registry(&site.servers, REGISTRY);
+    let image = format!("{REGISTRY}/web:1");
     let nodes = [join(&mut site), join(&mut site)];
     let file = site.path("compose.yaml");
     let up = |project: &str, node: &str, flags: &str| {

@@ -1,15 +1,17 @@
 //! An agent is killed at random points of the start and the stop of pods. No program runs twice, and
 //! nothing is left. `PONTOON_KILLS` sets the least number of kills for each runtime.
 
+use crate::cli::Cli;
+use crate::expect::until_equals;
+use crate::membership::join_node;
+use crate::registry::hello_archive;
 use pontoon_tests::{
-    AgentProcess, Engines, PATIENCE, Servers, control_groups_of, eventually, mounts_below,
-    processes_of, root,
+    AgentProcess, Engines, PATIENCE, Servers, control_groups_of, mounts_below, processes_of, root,
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 const KILLS: usize = 24;
@@ -41,11 +43,10 @@ impl Stage {
         let engines = Engines::start(&root());
         let servers = Servers::of(1);
         let flags = engines.flags(runtime);
-        let (url, token) = (Servers::url(1), servers.token(1, "agent"));
-        let mut joining = vec!["--server", &url, "--token", &token];
-        joining.extend(flags.iter().map(String::as_str));
-        let agent = AgentProcess::start(&servers, "one", &joining);
-        let stage = Self {
+        let agent = join_node(&servers, "one", &flags.each_ref().map(String::as_str));
+        servers.must("wait --for=condition=Ready node/one --timeout=60s");
+        servers.must(&format!("image load {}", hello_archive(&servers)));
+        Self {
             agent,
             servers,
             engines,
@@ -53,27 +54,11 @@ impl Stage {
             kills: 0,
             uids: Vec::new(),
             groups: BTreeSet::new(),
-        };
-        stage.pontoon("wait --for=condition=Ready node/one --timeout=60s");
-        let image = Command::new(root().join("examples/hello/build.sh"))
-            .output()
-            .unwrap();
-        stage.with_file("image load", &image.stdout);
-        stage
-    }
-
-    fn pontoon(&self, words: &str) -> String {
-        self.servers.pontoon(1, words.split(' ')).ok()
-    }
-
-    fn with_file(&self, words: &str, contents: &[u8]) {
-        let path = self.servers.directory().join("input");
-        fs::write(&path, contents).unwrap();
-        self.pontoon(&format!("{words} {}", path.display()));
+        }
     }
 
     fn pods(&self) -> Vec<Value> {
-        let list: Value = serde_json::from_str(&self.pontoon("get pods -o=json")).unwrap();
+        let list: Value = serde_json::from_str(&self.servers.must("get pods -o=json")).unwrap();
         list["items"].as_array().unwrap().clone()
     }
 
@@ -134,7 +119,7 @@ impl Stage {
             }})
         });
         let list = json!({"apiVersion": "v1", "kind": "List", "items": pods.collect::<Vec<_>>()});
-        self.with_file("apply -f", list.to_string().as_bytes());
+        self.servers.submit(list);
         let pods = self.kill_until(|pods| {
             let phases = pods.iter().map(|pod| &pod["status"]["phase"]);
             phases.eq(PODS.iter().map(|(_, _, phase)| phase))
@@ -148,7 +133,8 @@ impl Stage {
             self.servers.directory(),
             None,
         )));
-        self.pontoon("delete pods pod-0 pod-1 pod-2 --wait=false");
+        self.servers
+            .must("delete pods pod-0 pod-1 pod-2 --wait=false");
         self.kill_until(<[Value]>::is_empty);
         for number in 0..PODS.len() {
             let marked = fs::read_to_string(marks.join(number.to_string())).unwrap();
@@ -162,12 +148,8 @@ impl Stage {
             status["containerStatuses"][0]["restartCount"], 0,
             "{status:#}"
         );
-        eventually("the log has its line once", || {
-            let log = self.servers.pontoon(1, ["logs", &format!("pod-{number}")]);
-            (log.stdout == "started\n")
-                .then_some(())
-                .ok_or(format!("{log:?}"))
-        });
+        let log = || self.servers.ask(&format!("logs pod-{number}")).stdout;
+        until_equals("the log has its line once", "started\n", log);
         if status["phase"] == "Running" {
             let url = format!(
                 "http://{}:8080/marks/{number}",
@@ -228,10 +210,7 @@ fn nothing_leaks_or_restarts(runtime: &str) {
     while stage.kills < kills {
         stage.round();
     }
-    eventually("nothing of the pods is left", || {
-        let left = stage.leftovers();
-        (left == before).then_some(()).ok_or(format!("{left:#?}"))
-    });
+    until_equals("nothing of the pods is left", before, || stage.leftovers());
 }
 
 #[test]

@@ -6,13 +6,14 @@ mod faults;
 mod pressure;
 mod prometheus;
 
-use pontoon_tests::{AgentProcess, Engines, Servers, binary, eventually, root};
+use crate::cli::Cli;
+use crate::membership::join_node;
+use crate::registry::{HELLO, load_hello};
+use pontoon_tests::{AgentProcess, Engines, Output, Servers, eventually, root};
 use serde_json::{Value, json};
 use std::path::Path;
-use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
-const IMAGE: &str = "example.test/hello:1";
 const QUICK: [&str; 2] = [
     "--housekeeping-interval=250ms",
     "--eviction-pressure-transition-period=1h",
@@ -22,16 +23,6 @@ const QUICK: [&str; 2] = [
 struct Node {
     agent: AgentProcess,
     servers: Servers,
-}
-
-/// A program that is killed when this is dropped.
-struct Running(Child);
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 fn pod(name: &str, script: &str) -> Value {
@@ -66,15 +57,15 @@ fn small_disk(servers: &Servers, at: &Path) {
     shell(servers, script, at);
 }
 
+impl Cli for Node {
+    fn execute(&self, program: &Path, line: &str, input: &str) -> Output {
+        self.servers.execute(program, line, input)
+    }
+}
+
 impl Node {
     fn start(servers: Servers, flags: &[&str]) -> Self {
-        let joining = [
-            "--server",
-            &Servers::url(1),
-            "--token",
-            &servers.token(1, "agent"),
-        ];
-        let agent = AgentProcess::start(&servers, "one", &[&joining[..], flags].concat());
+        let agent = join_node(&servers, "one", flags);
         let node = Self { agent, servers };
         node.launch(&pod("neighbour", "true"));
         node
@@ -85,83 +76,40 @@ impl Node {
         self.agent.run(&self.servers, flags);
     }
 
-    #[track_caller]
-    fn run(&self, words: &str) -> String {
-        self.servers.pontoon(1, words.split(' ')).ok()
-    }
-
     fn page(&self, path: &str) -> String {
         let path = format!("/api/v1/nodes/one/proxy/{path}");
         self.servers.kubectl(1, ["get", "--raw", &path]).ok()
     }
 
-    /// Waits until a command prints this among other things.
-    #[track_caller]
-    fn sees(&self, words: &str, wanted: &str) {
-        eventually(&format!("`{words}` says {wanted:?}"), || {
-            let said = self.servers.pontoon(1, words.split(' '));
-            said.stdout
-                .contains(wanted)
-                .then_some(())
-                .ok_or(format!("{said:?}"))
-        });
-    }
-
     #[track_caller]
     fn status(&self, pod: &str, wanted: &str) {
-        self.sees(&format!("get pod {pod} -o jsonpath={{.status}}"), wanted);
-    }
-
-    fn apply(&self, object: &Value) {
-        let _ = self
-            .servers
-            .call(1, binary(), ["apply", "-f", "-"], &object.to_string())
-            .ok();
+        self.until_prints(&format!("get pod {pod} -o jsonpath={{.status}}"), wanted);
     }
 
     /// Waits until the pod's script is through.
     #[track_caller]
     fn launch(&self, pod: &Value) {
-        self.apply(pod);
+        self.submit(pod);
         let name = pod["metadata"]["name"].as_str().unwrap();
         self.status(name, "\"Running\"");
-        self.sees(&format!("logs --tail=1 {name}"), "ready");
-    }
-
-    /// Gives a runtime [`IMAGE`], and returns the path of its archive.
-    fn load_image(&self, runtime: &str) -> String {
-        let archive = self.servers.directory().join("hello.tar");
-        if !archive.exists() {
-            let built = Command::new(root().join("examples/hello/build.sh")).output();
-            std::fs::write(&archive, built.unwrap().stdout).unwrap();
-        }
-        self.run(&format!(
-            "image load --runtime {runtime} {}",
-            archive.display()
-        ));
-        archive.display().to_string()
+        self.until_prints(&format!("logs --tail=1 {name}"), "ready");
     }
 
     /// It is never restarted, so it has run all the time. It can still fork and write.
     #[track_caller]
     fn is_unharmed(&self, pod: &str) {
         let script = "echo well | cat >/scratch/note; cat /scratch/note";
-        assert_eq!(
-            self.servers
-                .pontoon(1, ["exec", pod, "--", "sh", "-c", script])
-                .ok(),
-            "well\n"
-        );
-        assert_eq!(
-            self.run(&format!("get pod {pod} -o jsonpath={{.status.reason}}"))
-                .trim(),
-            ""
-        );
+        let said = self
+            .servers
+            .pontoon(1, ["exec", pod, "--", "sh", "-c", script]);
+        assert_eq!(said.ok(), "well\n");
+        let reason = self.field(&format!("pod {pod}"), "{.status.reason}");
+        assert_eq!(reason.trim(), "");
     }
 
     fn finish(&self) {
         self.is_unharmed("neighbour");
-        self.run("delete pods --all");
+        self.must("delete pods --all");
     }
 }
 
@@ -174,11 +122,11 @@ fn memory_cpu_processes_files_and_disk_io_are_limited_on_every_runtime() {
     small_disk(&node.servers, &disk);
     let runtimes = ["process", "containerd", "docker"];
     for runtime in runtimes {
-        node.load_image(runtime);
+        load_hello(&node.servers, runtime);
         let pod = |name: &str, script: &str| {
-            of_image(pod(&format!("{name}-{runtime}"), script), runtime, IMAGE)
+            of_image(pod(&format!("{name}-{runtime}"), script), runtime, HELLO)
         };
-        node.apply(&limited(
+        node.submit(limited(
             pod(
                 "eater",
                 "sleep 1; exec busybox dd if=/dev/zero of=/dev/null bs=128M count=1",
@@ -186,11 +134,11 @@ fn memory_cpu_processes_files_and_disk_io_are_limited_on_every_runtime() {
             "memory",
             "32Mi",
         ));
-        node.apply(&pod(
+        node.submit(pod(
             "bomb",
             "for i in `busybox seq 300`; do sleep 600 & done",
         ));
-        node.apply(&limited(
+        node.submit(limited(
             pod("writer", "busybox dd if=/dev/zero of=/large bs=1M count=4"),
             "ephemeral-storage",
             "2Mi",
@@ -202,20 +150,20 @@ fn memory_cpu_processes_files_and_disk_io_are_limited_on_every_runtime() {
         let mut second = pod("", "true")["spec"]["containers"][0].take();
         second["name"] = json!("disk");
         spec["containers"].as_array_mut().unwrap().push(second);
-        node.apply(&busy);
+        node.submit(busy);
     }
     for runtime in runtimes {
         node.status(&format!("eater-{runtime}"), "\"exitCode\":137");
-        node.sees(&format!("logs bomb-{runtime}"), "can't fork");
+        node.until_prints(&format!("logs bomb-{runtime}"), "can't fork");
         node.status(
             &format!("writer-{runtime}"),
             "exceeds the total limit of containers 2Mi",
         );
-        node.run(&format!(
+        node.must(&format!(
             "wait --for=condition=Ready pod/busy-{runtime} --timeout=60s"
         ));
         let began = Instant::now();
-        node.run(&format!("exec busy-{runtime} -c disk -- busybox dd if=/dev/zero of=/scratch/file bs=64k count=32 oflag=direct"));
+        node.must(&format!("exec busy-{runtime} -c disk -- busybox dd if=/dev/zero of=/scratch/file bs=64k count=32 oflag=direct"));
         assert!(began.elapsed() > Duration::from_secs(1), "{runtime}");
         for metric in [
             "container_cpu_cfs_throttled_periods_total",
@@ -231,7 +179,7 @@ fn memory_cpu_processes_files_and_disk_io_are_limited_on_every_runtime() {
             });
         }
     }
-    node.run("annotate pod neighbour pontoon/disk-read-iops=many");
-    node.sees("get events", "pontoon/disk-read-iops: \"many\" must be");
+    node.must("annotate pod neighbour pontoon/disk-read-iops=many");
+    node.until_prints("get events", "pontoon/disk-read-iops: \"many\" must be");
     node.finish();
 }

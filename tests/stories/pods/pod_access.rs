@@ -1,7 +1,12 @@
 //! Ways to a pod and its node beside `logs` and `exec`: log files, `attach`, SPDY, `proxy`,
 //! and kubelet's port.
 
-use pontoon_tests::{AgentProcess, Caller, Servers, binary, client_program, eventually};
+use crate::cli::Cli;
+use crate::expect::{assert_has, until_equals, until_has};
+use crate::manifests::pod;
+use crate::membership::join_node;
+use pontoon_fixtures::Edit;
+use pontoon_tests::{AgentProcess, Caller, Servers, binary, client_program};
 use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -9,25 +14,11 @@ use std::path::{Path, PathBuf};
 /// A server, a node, and the pod `subject` that has printed `ready`.
 fn running(spec: serde_json::Value) -> (Servers, AgentProcess, Caller) {
     let servers = Servers::of(1);
-    let token = servers.token(1, "agent");
-    let agent = AgentProcess::start(
-        &servers,
-        "worker",
-        &["--server", &Servers::url(1), "--token", &token],
-    );
+    let agent = join_node(&servers, "worker", &[]);
     let caller = Caller::new(&servers, servers.kubeconfig(1));
-    let pod = serde_json::json!({"apiVersion": "v1", "kind": "Pod", "spec": spec, "metadata": {
-        "name": "subject", "annotations": {"kubernetes.io/ingress-bandwidth": "7M"}}});
-    let path = servers.directory().join("pod.json");
-    fs::write(&path, pod.to_string()).unwrap();
-    let _ = caller.pontoon(["apply", "-f", path.to_str().unwrap()]).ok();
-    eventually("the pod is ready", || {
-        let log = caller.pontoon(["logs", "subject"]);
-        log.stdout
-            .contains("ready\n")
-            .then_some(())
-            .ok_or(format!("{log:?}"))
-    });
+    let limit = serde_json::json!({"kubernetes.io/ingress-bandwidth": "7M"});
+    servers.submit(pod("subject", spec).set("/metadata/annotations", limit));
+    servers.until_prints("logs subject", "ready\n");
     (servers, agent, caller)
 }
 
@@ -45,12 +36,7 @@ fn a_pod_is_attached_to_and_its_log_is_where_collectors_look() {
         "name": "main", "image": "host", "stdin": true,
         "command": ["sh", "-c", "echo ready; read first; read second; echo $first $second"]}]}),
     );
-    assert!(
-        servers
-            .namespace()
-            .run("tc", "qdisc")
-            .contains("rate 7Mbit")
-    );
+    assert_has(&servers.namespace().run("tc", "qdisc"), "rate 7Mbit");
     let typing = |line: &[u8]| {
         let mut attach = caller
             .command(binary(), ["attach", "-i", "subject"])
@@ -71,9 +57,7 @@ fn a_pod_is_attached_to_and_its_log_is_where_collectors_look() {
     );
 
     let [pods, links] = ["pods", "containers"].map(|name| agent.container_logs().join(name));
-    let uid = caller
-        .pontoon(["get", "pod/subject", "-o=jsonpath={.metadata.uid}"])
-        .ok();
+    let uid = servers.field("pod/subject", "{.metadata.uid}");
     let [link] = entries(&links).try_into().unwrap();
     let file = pods.join(format!("default_subject_{}/main/0.log", uid.trim()));
     assert_eq!(link.canonicalize().unwrap(), file);
@@ -86,10 +70,7 @@ fn a_pod_is_attached_to_and_its_log_is_where_collectors_look() {
         (log.as_str(), "got it"),
     ] {
         let path = format!("/api/v1/nodes/worker/proxy/{page}");
-        eventually(&path, || {
-            let text = servers.kubectl(1, ["get", "--raw", &path]).ok();
-            text.contains(wanted).then_some(()).ok_or(text)
-        });
+        until_has(wanted, || servers.kubectl(1, ["get", "--raw", &path]).ok());
     }
     assert!(
         fs::read_to_string(file)
@@ -105,11 +86,8 @@ fn a_pod_is_attached_to_and_its_log_is_where_collectors_look() {
     let foreign = links.join("of-a-kubelet.log");
     std::os::unix::fs::symlink(pods.join("other/main/0.log"), &foreign).unwrap();
     let _ = caller.pontoon(["delete", "pod/subject"]).ok();
-    eventually("only the pod's own logs go", || {
-        let left = [entries(&pods), entries(&links)].concat();
-        (left == [&*foreign])
-            .then_some(())
-            .ok_or(format!("{left:?}"))
+    until_equals("only the pod's own logs go", [foreign], || {
+        [entries(&pods), entries(&links)].concat()
     });
 }
 
@@ -145,11 +123,8 @@ fn a_nodes_port_serves_metrics_to_those_whom_a_server_allows() {
     let answers = |servers: &Servers, token: &str, path: &str, wanted: &str| {
         let header = format!("Authorization: Bearer {}", token.trim());
         let url = format!("https://{node}{path}");
-        eventually(&format!("{url} answers {wanted}"), || {
-            let words = ["-sk", "-w", "code %{http_code}", "-H", &header, &url];
-            let page = servers.call(1, "curl", words, "").stdout;
-            page.contains(wanted).then_some(()).ok_or(page)
-        });
+        let words = ["-sk", "-w", "code %{http_code}", "-H", &header, &url];
+        until_has(wanted, || servers.call(1, "curl", words, "").stdout);
     };
     answers(&servers, &token, "/metrics/cadvisor", r#"pod="subject""#);
     for series in [

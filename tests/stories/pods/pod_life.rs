@@ -1,14 +1,17 @@
 //! What happens to a pod after its start, on every runtime, and what its node decides by itself.
 
+use crate::cli::{Cli, Kubectl};
+use crate::manifests::{object, pod};
+use crate::membership::join_node;
+use crate::registry::{HELLO, load_hello};
 use nix::sys::signal::Signal;
+use pontoon_fixtures::Edit;
 use pontoon_tests::{AgentProcess, Engines, Servers, eventually, mounts_below, root};
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
-use std::process::Command;
 
-const IMAGE: &str = "example.test/hello:1";
 const PENDING: &str = "{.status.conditions[?(@.type==\"PodResizePending\")].reason}";
 const MEMORY: &str = "{.status.containerStatuses[0].resources.limits.memory}";
 
@@ -23,62 +26,27 @@ struct Stage {
 
 impl Stage {
     fn start(servers: Servers, flags: &[String]) -> Self {
-        let (url, token) = (Servers::url(1), servers.token(1, "agent"));
-        let mut all = vec!["--server", &url, "--token", &token];
-        all.extend(flags.iter().map(String::as_str));
-        let agent = AgentProcess::start(&servers, "one", &all);
-        let stage = Self { agent, servers };
-        let image = Command::new(root().join("examples/hello/build.sh")).output();
-        fs::write(stage.path("image"), image.unwrap().stdout).unwrap();
-        stage.pontoon("wait --for=condition=Ready node/one --timeout=60s");
-        stage.load("process");
-        stage
+        let flags = Vec::from_iter(flags.iter().map(String::as_str));
+        let agent = join_node(&servers, "one", &flags);
+        servers.must("wait --for=condition=Ready node/one --timeout=60s");
+        load_hello(&servers, "process");
+        Self { agent, servers }
     }
 
     fn path(&self, name: &str) -> PathBuf {
         self.servers.directory().join(name)
     }
 
-    fn load(&self, runtime: &str) {
-        self.pontoon(&format!(
-            "image load --runtime {runtime} {}",
-            self.path("image").display()
-        ));
-    }
-
-    fn pontoon(&self, words: &str) -> String {
-        self.servers.pontoon(1, words.split(' ')).ok()
-    }
-
-    fn apply(&self, object: &Value) {
-        fs::write(self.path("input"), object.to_string()).unwrap();
-        self.pontoon(&format!("apply -f {}", self.path("input").display()));
-    }
-
     /// Makes a pod of one container. It sleeps, unless it has `args`.
     fn run(&self, name: &str, mut spec: Value, container: Value) {
-        let mut whole = json!({"name": "main", "image": IMAGE, "command": ["sh", "-c"], "args": ["exec sleep 86123"]});
-        whole
-            .as_object_mut()
-            .unwrap()
-            .extend(container.as_object().unwrap().clone());
-        (spec["containers"], spec["nodeName"]) = (json!([whole]), json!("one"));
-        self.apply(
-            &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}),
-        );
+        let sleeps = json!({"name": "main", "image": HELLO, "command": ["sh", "-c"], "args": ["exec sleep 86123"]});
+        (spec["containers"], spec["nodeName"]) = (json!([sleeps.with(container)]), json!("one"));
+        self.servers.submit(pod(name, spec));
     }
 
     fn patch(&self, pod: &str, part: &str, patch: &Value) {
-        let words = [
-            "patch",
-            "pod",
-            pod,
-            "--subresource",
-            part,
-            "-p",
-            &patch.to_string(),
-        ];
-        let _ = self.servers.kubectl(1, words).ok();
+        let line = format!("patch pod {pod} --subresource {part} -p {patch}");
+        Kubectl(&self.servers).must(&line);
     }
 
     fn resize(&self, pod: &str, resources: &Value) {
@@ -90,11 +58,10 @@ impl Stage {
     }
 
     fn until(&self, pod: &str, path: &str, wanted: &str) {
+        let field = |template: &str| self.servers.field(&format!("pod {pod}"), template);
         eventually(&format!("{path} of {pod} is {wanted:?}"), || {
-            let found = self.pontoon(&format!("get pod {pod} -o=jsonpath={path}"));
-            (found.trim() == wanted)
-                .then_some(())
-                .ok_or_else(|| self.pontoon(&format!("get pod {pod} -o=jsonpath={{.status}}")))
+            let is_wanted = field(path).trim() == wanted;
+            is_wanted.then_some(()).ok_or_else(|| field("{.status}"))
         });
     }
 
@@ -125,12 +92,10 @@ fn pods_are_resized_debugged_and_given_mounts_on_every_runtime() {
     ));
     flags.push("--allowed-unsafe-sysctls=net.core.*".to_owned());
     let stage = Stage::start(servers, &flags);
-    stage.apply(
-        &json!({"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass",
-        "metadata": {"name": "wrapped"}, "handler": "wrapped"}),
-    );
-    stage.load("containerd");
-    stage.load("docker");
+    let class = object("node.k8s.io/v1", "RuntimeClass", "wrapped");
+    stage.servers.submit(class.set("/handler", "wrapped"));
+    load_hello(&stage.servers, "containerd");
+    load_hello(&stage.servers, "docker");
     for class in ["process", "wrapped", "docker"] {
         println!("with {class}");
         starts_with_volumes_and_sysctls(&stage, class);
@@ -138,11 +103,11 @@ fn pods_are_resized_debugged_and_given_mounts_on_every_runtime() {
         is_debugged(&stage);
         has_the_nodes_ipc(&stage, class);
         sees_the_mounts_of_a_driver(&stage, class);
-        stage.pontoon("delete pods app driver ipc");
+        stage.servers.must("delete pods app driver ipc");
         eventually("nothing is left", || {
             let mut mounts = mounts_below(&stage.agent.data_dir());
             mounts.retain(|mount| mount.contains("/pods/") || mount.contains("/sandboxes/"));
-            let left = stage.pontoon("get pods -o=name") + &mounts.concat();
+            let left = stage.servers.must("get pods -o=name") + &mounts.concat();
             left.is_empty().then_some(()).ok_or(left)
         });
         assert!(stage.path(class).join("part/kept").exists());
@@ -159,7 +124,7 @@ fn starts_with_volumes_and_sysctls(stage: &Stage, class: &str) {
             {"name": "net.core.somaxconn", "value": "777"},
         ]},
         "volumes": [
-            {"name": "image", "image": {"reference": IMAGE}},
+            {"name": "image", "image": {"reference": HELLO}},
             {"name": "node", "hostPath": {"path": stage.path(class)}},
         ],
     });
@@ -197,15 +162,14 @@ fn is_resized(stage: &Stage) {
 
 fn is_debugged(stage: &Stage) {
     let words =
-        format!("debug app --profile=baseline --image={IMAGE} -c look --target=main -- busybox ps");
-    let _ = stage.servers.kubectl(1, words.split(' ')).ok();
+        format!("debug app --profile=baseline --image={HELLO} -c look --target=main -- busybox ps");
+    Kubectl(&stage.servers).must(&words);
     stage.until(
         "app",
         "{.status.ephemeralContainerStatuses[0].state.terminated.reason}",
         "Completed",
     );
-    let seen = stage.pontoon("logs app -c look");
-    assert!(seen.contains("sleep 86123"), "{seen}");
+    stage.servers.prints("logs app -c look", "sleep 86123");
 }
 
 fn has_the_nodes_ipc(stage: &Stage, class: &str) {
@@ -241,7 +205,7 @@ fn sees_the_mounts_of_a_driver(stage: &Stage, class: &str) {
 #[test]
 fn a_node_refuses_what_does_not_fit_and_defers_a_resize_until_it_does() {
     let mut stage = Stage::start(Servers::of(1), &[]);
-    let all = stage.pontoon("get node one -o=jsonpath={.status.allocatable.cpu}");
+    let all = stage.servers.field("node one", "{.status.allocatable.cpu}");
     let asks = |cpu: &str| json!({"requests": {"cpu": cpu.trim()}});
     let port =
         json!({"ports": [{"containerPort": 80, "hostPort": 8080}], "resources": asks("100m")});
@@ -271,15 +235,14 @@ fn a_node_refuses_what_does_not_fit_and_defers_a_resize_until_it_does() {
     stage.runs("grows");
     let patch = json!({"spec": {"containers": [{"name": "main", "resources": asks("9999")}]}});
     let words = format!("patch pod grows --subresource resize -p {patch}");
-    let refusal = stage.servers.kubectl(1, words.split(' ')).failed();
-    assert!(refusal.contains("enough allocatable"), "{refusal}");
+    Kubectl(&stage.servers).refuses(&words, "enough allocatable");
     stage.resize("grows", &asks(&all));
     stage.until("grows", PENDING, "Deferred");
     assert_eq!(stage.agent.stop(), 0);
     stage.agent.run(&stage.servers, &[]);
     let actual = "{.status.containerStatuses[0].resources.requests.cpu}";
     stage.until("grows", actual, "100m");
-    stage.pontoon("delete pod first");
+    stage.servers.must("delete pod first");
     stage.until("grows", actual, all.trim());
     stage.until("grows", PENDING, "");
     stage.until("grows", "{.status.containerStatuses[0].restartCount}", "0");
@@ -311,7 +274,7 @@ fn pods_follow_their_gates_and_end_in_order_when_the_machine_shuts_down() {
     );
     stage.runs("once");
     stage.runs("keeps");
-    stage.pontoon("exec keeps -- sh -c echo>/v/mark");
+    stage.servers.must("exec keeps -- sh -c echo>/v/mark");
     let ready = "{.status.conditions[?(@.type==\"Ready\")].status}";
     for status in ["True", "False"] {
         stage.patch(
@@ -329,16 +292,11 @@ fn pods_follow_their_gates_and_end_in_order_when_the_machine_shuts_down() {
     let end = "{.status.phase},{.status.reason},{.status.conditions[?(@.type==\"DisruptionTarget\")].status}";
     stage.until("once", end, "Failed,Terminated,True");
     stage.until("keeps", ready, "False");
-    assert_eq!(
-        stage
-            .pontoon(&format!("get node one -o=jsonpath={ready}"))
-            .trim(),
-        "False"
-    );
+    assert_eq!(stage.servers.field("node one", ready).trim(), "False");
     stage.agent.run(&stage.servers, &[]);
     for name in ["usual", "critical", "keeps"] {
         stage.until(name, "{.status.containerStatuses[0].restartCount}", "1");
     }
     stage.until("keeps", ready, "True");
-    stage.pontoon("exec keeps -- sh -c :</v/mark");
+    stage.servers.must("exec keeps -- sh -c :</v/mark");
 }

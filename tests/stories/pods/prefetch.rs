@@ -1,22 +1,10 @@
 //! A pod that must not run twice stops only when the images of its replacement are there.
 
-use pontoon_tests::{Lan, eventually, root};
-use std::fs;
-use std::process::Command;
-
-const WEB: &str = "
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web}
-spec:
-  strategy: {type: Recreate}
-  selector: {matchLabels: {app: web}}
-  template:
-    metadata: {labels: {app: web}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers: [{name: main, image: 'example.test/hello:1', imagePullPolicy: Never}]
-";
+use crate::cli::Cli;
+use crate::manifests::{deployment, pod_spec};
+use crate::registry::{hello_archive, hello_container};
+use pontoon_fixtures::Edit;
+use pontoon_tests::{Lan, eventually};
 
 #[test]
 fn a_wrong_tag_stops_no_pod_and_a_drain_gets_the_image_first() {
@@ -27,13 +15,10 @@ fn a_wrong_tag_stops_no_pod_and_a_drain_gets_the_image_first() {
     let call = |words: &str| lan.servers.pontoon(1, words.split(' '));
     let run = |words: &str| call(words).ok();
     run("wait --for=condition=Ready node/n1 node/n2 --timeout=60s");
-    let directory = tempfile::tempdir().unwrap();
-    let [archive, manifest] = ["hello.tar", "web.yaml"].map(|it| directory.path().join(it));
-    let image = Command::new(root().join("examples/hello/build.sh")).output();
-    fs::write(&archive, image.unwrap().stdout).unwrap();
-    fs::write(&manifest, WEB).unwrap();
-    run(&format!("image load {}", archive.display()));
-    run(&format!("apply -f {} --wait", manifest.display()));
+    run(&format!("image load {}", hello_archive(&lan.servers)));
+    let web = deployment("web", pod_spec(1, hello_container()));
+    let web = web.set("/spec/strategy/type", "Recreate").to_string();
+    let _ = lan.feed("apply -f - --wait", &web).ok();
     let pod = |field: &str| run(&format!("get pods -o jsonpath={{.items[*].{field}}}"));
     let first = pod("metadata.uid");
 

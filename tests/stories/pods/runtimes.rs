@@ -1,5 +1,7 @@
 //! The same manifest and the same images on every runtime.
 
+use crate::cli::Cli;
+use crate::expect::{until_equals, until_has};
 use crate::nodes::{Machines, NAMES};
 use pontoon_tests::{Engines, eventually, root, shop_images};
 
@@ -29,49 +31,30 @@ fn a_shop_runs_on_three_nodes_with_each_runtime() {
     for runtime in ["process", "containerd", "docker"] {
         for (node, tier) in NAMES.iter().zip(TIERS) {
             let archive = format!("{}/{tier}.tar", images.display());
-            let words = [
-                "image",
-                "load",
-                "--node",
-                node,
-                "--runtime",
-                runtime,
-                &archive,
-            ];
+            let load = format!("image load --node {node} --runtime {runtime}");
+            let words = load.split(' ').chain([archive.as_str()]);
             assert!(servers.pontoon(1, words).ok().contains(tier));
         }
-        let listed = pontoon(&format!("image list --runtime {runtime}"));
-        assert!(listed.contains("example.test/shop/db:1"), "{listed}");
+        servers.prints(
+            &format!("image list --runtime {runtime}"),
+            "example.test/shop/db:1",
+        );
         let class = format!("runtimeClassName: {runtime}");
-        machines.apply(&manifest.replace("runtimeClassName: process", &class));
+        servers.submit(manifest.replace("runtimeClassName: process", &class));
         eventually(&format!("the shop answers with {runtime}"), || {
             pontoon("wait --for=condition=Available deploy/web deploy/api deploy/db --timeout=90s");
             let said = orders(&[]);
             (said == "[]").then_some(()).ok_or(said)
         });
         assert_eq!(orders(&["--data", runtime]), format!("[\"{runtime}\"]"));
-        let stored = [
-            "exec",
-            "deploy/db",
-            "--",
-            "psql",
-            "-h/tmp",
-            "-Atc",
-            "SELECT item FROM orders",
-            "postgres",
-        ];
+        let psql = "exec deploy/db -- psql -h/tmp -Atc".split(' ');
+        let stored = psql.chain(["SELECT item FROM orders", "postgres"]);
         assert_eq!(servers.pontoon(1, stored).ok().trim(), runtime);
         let ids =
             pontoon("get pods -o=jsonpath={.items[*].status.containerStatuses[0].containerID}");
         assert_eq!(ids.matches(&format!("{runtime}://")).count(), 3, "{ids}");
-        eventually("nginx has logged the order", || {
-            let log = pontoon("logs deploy/web");
-            log.contains("POST /orders").then_some(()).ok_or(log)
-        });
+        until_has("POST /orders", || pontoon("logs deploy/web"));
         pontoon("delete deployments web api db");
-        eventually("the pods are gone", || {
-            let left = pontoon("get pods -o=name");
-            left.is_empty().then_some(()).ok_or(left)
-        });
+        until_equals("the pods are gone", "", || pontoon("get pods -o=name"));
     }
 }

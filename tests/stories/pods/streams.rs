@@ -1,9 +1,15 @@
 //! Logs, commands and forwarded ports beside everything else: readers that stop, nodes that go, and
 //! kubectl's own streams.
 
-use pontoon_tests::{AgentProcess, Caller, ProxyProcess, Servers, client_program, eventually};
+use crate::background::spawn;
+use crate::cli::Cli;
+use crate::expect::{until_equals, until_succeeds};
+use crate::manifests::service;
+use crate::membership::join_node;
+use pontoon_fixtures::KillOnDrop;
+use pontoon_tests::{AgentProcess, Caller, ProxyProcess, Servers, client_program};
 use std::io::{BufRead as _, Read as _, Write as _};
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 
 /// A pod that has printed more than all windows and pipes on the way to a reader hold, and runs on.
 const TALKER: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: talker}\nspec:\n  containers:\n  - name: main\n    image: host\n    \
@@ -13,21 +19,10 @@ const TALKER: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: talker}\nspec:
 /// everything.
 fn talking() -> (Servers, AgentProcess) {
     let servers = Servers::of(2);
-    let token = servers.token(1, "agent");
-    let agent = AgentProcess::start(
-        &servers,
-        "worker",
-        &["--server", &Servers::url(1), "--token", &token],
-    );
-    let path = servers.directory().join("pod.yaml");
-    std::fs::write(&path, TALKER).unwrap();
-    let _ = servers
-        .pontoon(1, ["apply", "-f", path.to_str().unwrap()])
-        .ok();
-    eventually("the pod has said everything", || {
-        let log = servers.pontoon(1, ["logs", "talker", "--tail=1"]);
-        (log.stdout == "done\n").then_some(()).ok_or(log.stderr)
-    });
+    let agent = join_node(&servers, "worker", &[]);
+    servers.submit(TALKER);
+    let log = || servers.ask("logs talker --tail=1").stdout;
+    until_equals("the pod has said everything", "done\n", log);
     (servers, agent)
 }
 
@@ -35,7 +30,7 @@ fn talking() -> (Servers, AgentProcess) {
 const AT_ONCE: usize = 6;
 
 /// Readers that read one byte and stop; killed when dropped.
-struct Stopped(Vec<Child>);
+struct Stopped(Vec<KillOnDrop>);
 
 impl Stopped {
     fn new(callers: &[Caller], count: usize) -> Self {
@@ -48,25 +43,14 @@ impl Stopped {
                 let caller = &callers[number % callers.len()];
                 let mut command =
                     caller.command(client_program("kubectl"), ["logs", "--follow", "talker"]);
-                readers
-                    .0
-                    .push(command.stderr(Stdio::inherit()).spawn().unwrap());
+                readers.0.push(spawn(command.stderr(Stdio::inherit())));
             }
             for reader in &mut readers.0[begun..] {
-                let output = reader.stdout.as_mut().unwrap();
+                let output = reader.0.stdout.as_mut().unwrap();
                 output.read_exact(&mut [0]).unwrap();
             }
         }
         readers
-    }
-}
-
-impl Drop for Stopped {
-    fn drop(&mut self) {
-        for reader in &mut self.0 {
-            let _ = reader.kill();
-            let _ = reader.wait();
-        }
     }
 }
 
@@ -173,15 +157,12 @@ fn kubectl_forwards_ports_to_programs_on_either_loopback() {
     let listen = "import socket\ns = socket.create_server(('::1', 8080), family=socket.AF_INET6)\n\
         while True:\n  c, _ = s.accept()\n  c.sendall(c.recv(100).upper())\n  c.close()";
     let serving = ["exec", "talker", "--", "python3", "-c", listen];
-    let mut serving = caller
-        .command(pontoon_tests::binary(), serving)
-        .spawn()
-        .unwrap();
+    let _serving = spawn(&mut caller.command(pontoon_tests::binary(), serving));
     let ask = "import socket, sys\nc = socket.create_connection(('127.0.0.1', int(sys.argv[1])))\nc.sendall(b'hello')\nprint(c.recv(100).decode())";
     for program in [client_program("kubectl"), pontoon_tests::binary()] {
         let mut command = caller.command(&program, ["port-forward", "talker", ":8080"]);
-        let mut forwarding = command.spawn().unwrap();
-        let mut told = std::io::BufReader::new(forwarding.stdout.take().unwrap());
+        let mut forwarding = spawn(&mut command);
+        let mut told = std::io::BufReader::new(forwarding.0.stdout.take().unwrap());
         let mut line = String::new();
         told.read_line(&mut line).unwrap();
         let port = line
@@ -190,21 +171,11 @@ fn kubectl_forwards_ports_to_programs_on_either_loopback() {
             .and_then(|from| from.rsplit(':').next())
             .unwrap()
             .to_owned();
-        eventually("the program in the pod answers", || {
-            let answer = caller.run("python3", ["-c", ask, &port]);
-            (answer.stdout == "HELLO\n")
-                .then_some(())
-                .ok_or(answer.stderr)
-        });
-        forwarding.kill().unwrap();
-        forwarding.wait().unwrap();
+        let answer = || caller.run("python3", ["-c", ask, &port]).stdout;
+        until_equals("the program in the pod answers", "HELLO\n", answer);
+        drop(forwarding);
     }
-    serving.kill().unwrap();
-    serving.wait().unwrap();
 }
-
-const SERVICE: &str = "apiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec:\n  selector: {app: web}\n  \
-     ports: [{port: 80, targetPort: 8080}]\n";
 
 #[test]
 fn kubectl_reads_pages_of_pods_and_services_through_the_api() {
@@ -215,29 +186,12 @@ fn kubectl_reads_pages_of_pods_and_services_through_the_api() {
         self.wfile.write((self.path + ' ' + str(self.headers.get('authorization'))).encode())\n\
         http.server.HTTPServer(('', 8080), Web).serve_forever()";
     let serving = ["exec", "talker", "--", "python3", "-c", serve];
-    let mut serving = caller
-        .command(pontoon_tests::binary(), serving)
-        .spawn()
-        .unwrap();
-    let _ = servers
-        .pontoon(1, ["label", "pod", "talker", "app=web"])
-        .ok();
-    let path = servers.directory().join("service.yaml");
-    std::fs::write(&path, SERVICE).unwrap();
-    let _ = servers
-        .pontoon(1, ["apply", "-f", path.to_str().unwrap()])
-        .ok();
+    let _serving = spawn(&mut caller.command(pontoon_tests::binary(), serving));
+    servers.must("label pod talker app=web");
+    servers.submit(service("web", 8080));
     for place in ["pods/talker:8080", "services/web", "services/web:80"] {
         let path = format!("/api/v1/namespaces/default/{place}/proxy/some/page?a=b");
-        let said = eventually(place, || {
-            let kubectl = client_program("kubectl");
-            let answer = caller.run(kubectl.to_str().unwrap(), ["get", "--raw", &path]);
-            (answer.code == 0)
-                .then_some(answer.stdout)
-                .ok_or(answer.stderr)
-        });
+        let said = until_succeeds(place, || caller.kubectl(["get", "--raw", &path]));
         assert_eq!(said, "/some/page?a=b None");
     }
-    serving.kill().unwrap();
-    serving.wait().unwrap();
 }

@@ -1,16 +1,11 @@
 //! People and programs that are not administrators: how they sign in, and what they may do.
 
-use pontoon_tests::{AgentProcess, Cluster, Output, Servers, client_program, eventually, testdata};
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{assert_has, until_holds};
+use crate::manifests::{host, pod};
+use pontoon_fixtures::Edit;
+use pontoon_tests::{AgentProcess, Cluster, Servers, client_program, testdata};
 use serde_json::{Value, json};
-
-fn kubectl(servers: &Servers, words: &str) -> Output {
-    servers.kubectl(1, words.split(' '))
-}
-
-#[track_caller]
-fn run(servers: &Servers, words: &str) {
-    let _ = kubectl(servers, words).ok();
-}
 
 /// The flags with which kubectl reaches a server without the administrator's certificate.
 fn stranger(servers: &Servers, via: u8) -> String {
@@ -24,30 +19,14 @@ fn stranger(servers: &Servers, via: u8) -> String {
 
 #[track_caller]
 fn create(servers: &Servers, object: &Value) {
-    let words = ["create", "--validate=false", "-f", "-"];
-    let _ = servers
-        .call(1, client_program("kubectl"), words, &object.to_string())
-        .ok();
+    let created = Kubectl(servers).feed("create --validate=false -f -", &object.to_string());
+    let _ = created.ok();
 }
 
 /// Waits until a field in Base64 is there, and decodes it.
 fn filled(servers: &Servers, object: &str, field: &str) -> String {
-    eventually(field, || {
-        let got = kubectl(
-            servers,
-            &format!("get {object} -o go-template={{{{{field}|base64decode}}}}"),
-        );
-        if got.code == 0 {
-            Ok(got.stdout)
-        } else {
-            Err(got.stderr)
-        }
-    })
-}
-
-#[track_caller]
-fn says(text: &str, part: &str) {
-    assert!(text.contains(part), "no {part:?} in: {text}");
+    let template = format!("go-template={{{{{field}|base64decode}}}}");
+    Kubectl(servers).until_ok(&format!("get {object} -o {template}"))
 }
 
 /// Makes a key with OpenSSL, asks for a certificate and approves it. Gives the path of the key.
@@ -66,7 +45,7 @@ fn request_certificate(servers: &Servers, name: &str, subject: &str) -> String {
             },
         }),
     );
-    run(servers, &format!("certificate approve {name}"));
+    Kubectl(servers).must(&format!("certificate approve {name}"));
     key
 }
 
@@ -83,38 +62,29 @@ fn a_person_gets_a_certificate_then_a_role_and_is_revoked() {
         "{} --client-key={key} --client-certificate={key}.crt",
         stranger(&servers, 2)
     );
-    let ann = |words: &str| kubectl(&servers, &format!("{flags} {words}"));
-    says(
+    let ann = |words: &str| Kubectl(&servers).ask(&format!("{flags} {words}"));
+    assert_has(
         &ann("auth whoami").ok(),
         "[dev ops qa system:authenticated]",
     );
     assert_eq!(ann("auth can-i list services").stdout, "no\n");
     let can_i = || servers.pontoon(1, "can-i list svc --as ann --as-group qa".split(' '));
-    says(
+    assert_has(
         &can_i().failed(),
         r#"{apiGroups: [""], resources: ["services"], verbs: ["list"]}"#,
     );
 
-    run(
-        &servers,
-        "create rolebinding testers --clusterrole=view --group=qa",
-    );
+    Kubectl(&servers).must("create rolebinding testers --clusterrole=view --group=qa");
     assert_eq!(ann("get services -o name").ok(), "service/kubernetes\n");
-    says(&ann("auth can-i --list").ok(), "deployments.apps");
-    says(
+    assert_has(&ann("auth can-i --list").ok(), "deployments.apps");
+    assert_has(
         &can_i().stderr,
         r#"RoleBinding "testers" of ClusterRole "view""#,
     );
 
     let _ = servers.pontoon(2, ["cluster", "revoke", "user/ann"]).ok();
-    eventually("the certificate is refused", || {
-        match ann("get --raw /api") {
-            Output {
-                code: 0, stdout, ..
-            } => Err(stdout),
-            _ => Ok(()),
-        }
-    });
+    let api = || ann("get --raw /api");
+    until_holds("the certificate is refused", api, |it| it.code != 0);
 }
 
 #[test]
@@ -128,16 +98,16 @@ fn a_node_has_the_address_of_a_server_only_when_it_connects_from_there() {
     let (url, token) = ("https://192.0.2.1:6443", servers.token(1, "agent"));
     let flags = ["--server", url, "--token", &token, "--node-ip", "192.0.2.1"];
     let mut agent = AgentProcess::start(&servers, "n1", &flags);
-    let addresses = || kubectl(&servers, "get node n1 -o jsonpath={.status.addresses}").ok();
-    says(&addresses(), "192.0.2.1");
+    let addresses = || Kubectl(&servers).field("node n1", "{.status.addresses}");
+    assert_has(&addresses(), "192.0.2.1");
 
     agent.kill();
-    run(&servers, "delete node n1");
+    Kubectl(&servers).must("delete node n1");
     let reroute = "route replace local 192.0.2.1 dev lo src 192.0.2.2 table local";
     servers.namespace().run("ip", reroute);
     agent.run(&servers, &flags[4..]);
     assert!(!addresses().contains("192.0.2.1"));
-    says(
+    assert_has(
         &servers.pontoon(1, ["why", "node/n1"]).stdout,
         "that of server 1",
     );
@@ -146,7 +116,7 @@ fn a_node_has_the_address_of_a_server_only_when_it_connects_from_there() {
 #[test]
 fn tokens_outlive_a_rotation_until_their_key_is_retired() {
     let servers = Servers::of(1);
-    run(&servers, "create serviceaccount robot");
+    Kubectl(&servers).must("create serviceaccount robot");
     create(
         &servers,
         &json!({
@@ -156,28 +126,20 @@ fn tokens_outlive_a_rotation_until_their_key_is_retired() {
     );
     let old = filled(&servers, "secret/lasting", ".data.token");
     let _ = servers.pontoon(1, ["cluster", "rotate-token-key"]).ok();
-    let new = kubectl(&servers, "create token robot").ok();
+    let new = Kubectl(&servers).must("create token robot");
     let whoami = |token: &str| {
-        kubectl(
-            &servers,
-            &format!(
-                "{} --token={} auth whoami",
-                stranger(&servers, 1),
-                token.trim()
-            ),
-        )
+        let (flags, token) = (stranger(&servers, 1), token.trim());
+        Kubectl(&servers).ask(&format!("{flags} --token={token} auth whoami"))
     };
-    says(&whoami(&old).ok(), "system:serviceaccount:default:robot");
-    assert_eq!(kubectl(&servers, "label secret lasting a=b").stderr, "");
+    assert_has(&whoami(&old).ok(), "system:serviceaccount:default:robot");
+    assert_eq!(Kubectl(&servers).ask("label secret lasting a=b").stderr, "");
     let removal = r#"patch secret lasting --dry-run=server -p {"data":{"token":null}}"#;
-    says(&kubectl(&servers, removal).stderr, "does not revoke");
-    let _ = servers
-        .pontoon(1, ["cluster", "rotate-token-key", "--retire"])
-        .ok();
-    says(&whoami(&old).failed(), "Unauthorized");
-    says(&whoami(&new).ok(), "system:serviceaccount:default:robot");
-    run(&servers, "delete serviceaccount robot");
-    run(&servers, "wait secret/lasting --for=delete");
+    assert_has(&Kubectl(&servers).ask(removal).stderr, "does not revoke");
+    servers.must("cluster rotate-token-key --retire");
+    assert_has(&whoami(&old).failed(), "Unauthorized");
+    assert_has(&whoami(&new).ok(), "system:serviceaccount:default:robot");
+    Kubectl(&servers).must("delete serviceaccount robot");
+    Kubectl(&servers).must("wait secret/lasting --for=delete");
 }
 
 #[test]
@@ -195,35 +157,25 @@ fn people_sign_in_at_a_provider_and_the_audit_log_tells_what_they_did() {
             log.to_str().unwrap(),
         ],
     );
-    run(
-        &servers,
-        "create rolebinding dev --clusterrole=view --group=dev",
-    );
+    Kubectl(&servers).must("create rolebinding dev --clusterrole=view --group=dev");
     let mut words = vec![testdata("sign_in.py"), client_program("kubectl")];
     words.extend(stranger(&servers, 1).split(' ').map(Into::into));
-    says(
+    assert_has(
         &servers.call(1, client_program("python3"), words, "").ok(),
         "done",
     );
-    let _ = kubectl(&servers, "--as=bob delete service kubernetes").failed();
-    let _ = servers
-        .pontoon(
-            1,
-            "create secret generic last --from-literal=a=hidden".split(' '),
-        )
-        .ok();
+    let _ = Kubectl(&servers)
+        .ask("--as=bob delete service kubernetes")
+        .failed();
+    servers.must("create secret generic last --from-literal=a=hidden");
 
-    let text = eventually("the last request is written", || {
-        let text = std::fs::read_to_string(&log).unwrap();
-        if text.contains("\"last\"") && text.ends_with('\n') {
-            Ok(text)
-        } else {
-            Err(text)
-        }
+    let text = || std::fs::read_to_string(&log).unwrap();
+    let text = until_holds("the last request is written", text, |text| {
+        text.contains("\"last\"") && text.ends_with('\n')
     });
     // Every token begins with the Base64 of `{"`.
     assert!(!text.contains("hidden") && !text.contains("eyJ"), "{text}");
-    says(&text, "the token is not for the client");
+    assert_has(&text, "the token is not for the client");
     let told = |line: &str| {
         let event: Value = serde_json::from_str(line).unwrap();
         let fields = "/user/username /impersonatedUser/username /verb /objectRef/resource /objectRef/name /responseStatus/code";
@@ -234,31 +186,20 @@ fn people_sign_in_at_a_provider_and_the_audit_log_tells_what_they_did() {
             + "\n"
     };
     let told: String = text.lines().map(told).collect();
-    says(&told, "alice@example.com list services 200");
-    says(&told, "alice@example.com list secrets 403");
-    says(&told, "pontoon-admin bob delete services kubernetes 403");
-    says(&told, "pontoon-admin create secrets last 200");
+    assert_has(&told, "alice@example.com list services 200");
+    assert_has(&told, "alice@example.com list secrets 403");
+    assert_has(&told, "pontoon-admin bob delete services kubernetes 403");
+    assert_has(&told, "pontoon-admin create secrets last 200");
 }
 
 #[test]
 fn why_names_the_rule_that_a_failed_pod_lacks() {
     let cluster = Cluster::start();
-    let command = json!([
-        client_program("kubectl"),
-        "get",
-        "--raw",
-        "/api/v1/namespaces/shop/secrets"
-    ]);
-    let pod = json!({
-        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "operator"},
-        "spec": {"restartPolicy": "Never", "containers": [{
-            "name": "main", "image": "host", "command": command, "env": [{"name": "HOME", "value": "/nowhere"}],
-        }]},
-    });
-    cluster.apply(&pod.to_string());
-    eventually("the rule is named", || {
-        let told = cluster.pontoon(["why", "operator"]).stdout;
-        let rule = r#""shop" to a role with the rule {apiGroups: [""], resources: ["secrets"]"#;
-        told.contains(rule).then_some(()).ok_or(told)
-    });
+    let (kubectl, secrets) = (client_program("kubectl"), "/api/v1/namespaces/shop/secrets");
+    let container = host(&[kubectl.to_str().unwrap(), "get", "--raw", secrets])
+        .set("/env", json!([{"name": "HOME", "value": "/nowhere"}]));
+    let spec = json!({"restartPolicy": "Never", "containers": [container]});
+    Kubectl(&cluster).submit(pod("operator", spec));
+    let rule = r#""shop" to a role with the rule {apiGroups: [""], resources: ["secrets"]"#;
+    cluster.until_prints("why operator", rule);
 }

@@ -1,31 +1,23 @@
 //! Pods that talk to the API with the token of their service account, and tokens for others.
 
+use crate::cli::{Cli, Kubectl};
+use crate::expect::assert_has;
+use crate::manifests::{documents, host, object, pod};
+use pontoon_fixtures::Edit;
 use pontoon_tests::{Cluster, User, client_program, eventually, testdata};
+use serde_json::json;
 
 /// Runs a program in the pod `talker` of the account `robot`; gives what it printed.
 #[track_caller]
 fn printed_in_a_pod(cluster: &Cluster, command: &[&str]) -> String {
-    let command = command.join(", ");
-    cluster.apply(&format!(
-        r"
-apiVersion: v1
-kind: ServiceAccount
-metadata: {{name: robot}}
----
-apiVersion: v1
-kind: Pod
-metadata: {{name: talker}}
-spec:
-  serviceAccountName: robot
-  restartPolicy: Never
-  containers:
-  - name: main
-    image: host
-    command: [{command}]
-    # Nobody's home has settings for clients.
-    env: [{{name: HOME, value: /nowhere}}]
-"
-    ));
+    // Nobody's home has settings for clients.
+    let container = host(command).set("/env", json!([{"name": "HOME", "value": "/nowhere"}]));
+    let spec =
+        json!({"serviceAccountName": "robot", "restartPolicy": "Never", "containers": [container]});
+    cluster.apply(&documents(&[
+        object("v1", "ServiceAccount", "robot"),
+        pod("talker", spec),
+    ]));
     eventually("the program ends", || {
         let phase = cluster.kubectl(["get", "pod", "talker", "-o", "jsonpath={.status.phase}"]);
         match phase.stdout.as_str() {
@@ -46,49 +38,19 @@ fn the_python_client_in_a_pod_needs_no_settings() {
     let command = [python.to_str().unwrap(), script.to_str().unwrap()];
     let printed = printed_in_a_pod(&cluster, &command);
     assert!(printed.ends_with("done\n"), "{printed}");
-    let mode = cluster.kubectl([
-        "auth",
-        "whoami",
-        "-o",
-        "jsonpath={.status.userInfo.username}",
-    ]);
-    assert_eq!(mode.ok(), "pontoon-admin");
-    let token = cluster
-        .kubectl(["create", "token", "robot", "--duration", "10m"])
-        .ok();
-    let api = cluster
-        .kubectl([
-            "config",
-            "view",
-            "-o",
-            "jsonpath={.clusters[0].cluster.server}",
-        ])
-        .ok();
-    let asked = |arguments: &[&str]| {
-        let authority = [
-            "--kubeconfig=/dev/null",
-            "--insecure-skip-tls-verify",
-            "-s",
-            api.trim(),
-        ];
-        let token = format!("--token={}", token.trim());
-        cluster.kubectl(authority.iter().chain(&[token.as_str()]).chain(arguments))
-    };
-    let name = asked(&[
-        "auth",
-        "whoami",
-        "-o",
-        "jsonpath={.status.userInfo.username}",
-    ])
-    .ok();
-    assert_eq!(name, "system:serviceaccount:default:robot");
-    let refused = asked(&["get", "pods"]).failed();
-    assert!(
-        refused.contains("cannot list resource \"pods\""),
-        "{refused}"
-    );
-    let _ = cluster.kubectl(["delete", "serviceaccount", "robot"]).ok();
-    let refused = asked(&["auth", "whoami"]).failed();
+    let kubectl = Kubectl(&cluster);
+    let whoami = "auth whoami -o jsonpath={.status.userInfo.username}";
+    assert_eq!(kubectl.must(whoami), "pontoon-admin");
+    let token = kubectl.must("create token robot --duration 10m");
+    let api = kubectl.must("config view -o jsonpath={.clusters[0].cluster.server}");
+    let (api, token) = (api.trim(), token.trim());
+    let flags =
+        format!("--kubeconfig=/dev/null --insecure-skip-tls-verify -s {api} --token={token}");
+    let asked = |line: &str| kubectl.ask(&format!("{flags} {line}"));
+    assert_eq!(asked(whoami).ok(), "system:serviceaccount:default:robot");
+    assert_has(&asked("get pods").failed(), "cannot list resource \"pods\"");
+    kubectl.must("delete serviceaccount robot");
+    let refused = asked("auth whoami").failed();
     assert!(
         refused.contains("Unauthorized") || refused.contains("logged in"),
         "{refused}"

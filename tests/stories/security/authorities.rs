@@ -1,8 +1,12 @@
 //! A server fell into wrong hands: the authorities are replaced under a running pod and a writer.
 
+use crate::background::Stop;
+use crate::cli::{Cli, Kubectl};
+use crate::kube_client::block_on;
+use crate::membership::join_node;
 use pontoon_client::{Client, Transport};
 use pontoon_identity::{Authorities, Kubeconfig, Member, Presented, Roots, tls};
-use pontoon_tests::{AgentProcess, Output, Replacing, Servers, binary, client_program, eventually};
+use pontoon_tests::{Replacing, Servers, eventually};
 use pontoon_world::World;
 use std::fs;
 use std::path::Path;
@@ -24,38 +28,15 @@ type: kubernetes.io/service-account-token
 metadata: {name: lasting, annotations: {kubernetes.io/service-account.name: default}}
 ";
 
-fn run(servers: &Servers, words: &str) -> Output {
-    servers.pontoon(1, words.split(' '))
-}
-
-fn with(servers: &Servers, kubeconfig: &Path, words: &str) -> Output {
-    run(
-        servers,
-        &format!("{words} --kubeconfig={}", kubeconfig.display()),
-    )
-}
-
-fn printed(servers: &Servers, words: &str) -> String {
-    eventually(words, || match servers.kubectl(1, words.split(' ')) {
-        Output {
-            code: 0, stdout, ..
-        } => Ok(stdout),
-        Output { stderr, .. } => Err(stderr),
-    })
-}
-
 /// The `ca.crt` and the token in the pod, and those in the Secret.
 fn credentials(servers: &Servers) -> [[String; 2]; 2] {
     let files = ["ca.crt", "token"];
     // Words are split at spaces, and a template takes a tab too.
     let template = |file| format!("go-template={{{{index\t.data\t\"{file}\"|base64decode}}}}");
     [
-        files.map(|file| printed(servers, &format!("exec web -- cat {ACCOUNT}/{file}"))),
+        files.map(|file| Kubectl(servers).until_ok(&format!("exec web -- cat {ACCOUNT}/{file}"))),
         files.map(|file| {
-            printed(
-                servers,
-                &format!("get secret lasting -o {}", template(file)),
-            )
+            Kubectl(servers).until_ok(&format!("get secret lasting -o {}", template(file)))
         }),
     ]
 }
@@ -69,10 +50,7 @@ fn signs_in(servers: &Servers, authority: &str, token: &str) -> bool {
         file.display(),
         Servers::url(2)
     );
-    servers
-        .call(1, client_program("kubectl"), words.split(' '), "")
-        .code
-        == 0
+    Kubectl(servers).ask(&words).code == 0
 }
 
 /// Whether the peers' port of server 1 talks to somebody who shows a certificate of `signer` in the
@@ -93,26 +71,14 @@ fn passes_for_a_member(servers: &Servers, signer: &Authorities, cluster: &str) -
         user_agent: "test".into(),
     };
     servers.namespace().inside(|| {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build();
         let asked = async {
             Client::new(&Transport::new(&config).unwrap())
                 .status()
                 .await
         };
         // That port has no such call, and says so only to a member.
-        runtime.unwrap().block_on(asked).unwrap_err().reason() == Some("MethodNotAllowed")
+        block_on(asked).unwrap_err().reason() == Some("MethodNotAllowed")
     })
-}
-
-/// Ends the writer, also when the story fails.
-struct Stop<'a>(&'a AtomicBool);
-
-impl Drop for Stop<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
 }
 
 /// Replaces the authorities through a change of the leader, while kubectl writes at both servers.
@@ -137,11 +103,10 @@ fn replace_under_writes(servers: &Servers, own: &Path) -> String {
             "cluster token create --role server",
             "cluster backup -o /dev/null",
         ] {
-            let said = run(servers, closed).failed();
-            assert!(said.contains("authorities are replaced"), "{said}");
+            servers.refuses(closed, "authorities are replaced");
         }
-        let _ = run(servers, "cluster transfer").ok();
-        let _ = run(servers, "cluster replace-authorities --leave-behind").ok();
+        servers.must("cluster transfer");
+        servers.must("cluster replace-authorities --leave-behind");
         let said = replacing.ends();
         drop(stop);
         assert!(writer.join().unwrap() > 2);
@@ -153,24 +118,9 @@ fn replace_under_writes(servers: &Servers, own: &Path) -> String {
 fn nothing_that_a_removed_server_held_gives_access_once_the_authorities_are_replaced() {
     let mut servers = Servers::of(3);
     let url = Servers::url(1);
-    let join = |servers: &Servers, name: &str, runtime: &str| {
-        let flags = [
-            "--server",
-            &url,
-            "--token",
-            &servers.token(1, "agent"),
-            "--runtime",
-            runtime,
-        ];
-        AgentProcess::start(servers, name, &flags)
-    };
-    let (mut stays, mut off) = (
-        join(&servers, "stays", "process"),
-        join(&servers, "off", "hollow"),
-    );
-    let _ = servers
-        .call(1, binary(), ["apply", "-f", "-"], OBJECTS)
-        .ok();
+    let mut stays = join_node(&servers, "stays", &["--runtime", "process"]);
+    let mut off = join_node(&servers, "off", &["--runtime", "hollow"]);
+    servers.submit(OBJECTS);
     let before = credentials(&servers);
     assert!(
         before
@@ -178,11 +128,11 @@ fn nothing_that_a_removed_server_held_gives_access_once_the_authorities_are_repl
             .all(|[authority, token]| signs_in(&servers, authority, token))
     );
     let pod = "get pod web -o jsonpath={.status.containerStatuses[0].state.running.startedAt}";
-    let (started, unused) = (printed(&servers, pod), servers.token(1, "agent"));
+    let (started, unused) = (Kubectl(&servers).until_ok(pod), servers.token(1, "agent"));
     let cluster = fs::read_to_string(servers.data_dir(1).join("server/cluster-id")).unwrap();
     let stolen =
         Authorities::open(&servers.data_dir(3).join("server/pki"), &World::real()).unwrap();
-    let _ = run(&servers, "cluster remove 3").ok();
+    servers.must("cluster remove 3");
     servers.kill(3);
     assert!(passes_for_a_member(&servers, &stolen, cluster.trim()));
     off.kill();
@@ -195,7 +145,8 @@ fn nothing_that_a_removed_server_held_gives_access_once_the_authorities_are_repl
         said.contains("- node off: ") && !said.contains("- node stays"),
         "{said}"
     );
-    let _ = with(&servers, &own, "get nodes").ok();
+    let get_nodes = |file: &Path| format!("get nodes --kubeconfig={}", file.display());
+    servers.must(&get_nodes(&own));
 
     let authority =
         fs::read_to_string(servers.data_dir(2).join("server/pki/cluster-ca.crt")).unwrap();
@@ -218,9 +169,8 @@ fn nothing_that_a_removed_server_held_gives_access_once_the_authorities_are_repl
     let forged = servers.directory().join("forged.kubeconfig");
     let administrator = stolen.cluster.administrator(World::real().now()).unwrap();
     Kubeconfig::write(&forged, &url, &[], &authority, "test", &administrator).unwrap();
-    let said = with(&servers, &forged, "get nodes").failed();
-    assert!(said.contains("refuses the certificate"), "{said}");
-    let tokens = run(&servers, "cluster token list").ok();
+    servers.refuses(&get_nodes(&forged), "refuses the certificate");
+    let tokens = servers.must("cluster token list");
     assert!(
         !tokens.contains(unused.split('.').nth(2).unwrap()),
         "{tokens}"
@@ -229,18 +179,12 @@ fn nothing_that_a_removed_server_held_gives_access_once_the_authorities_are_repl
     // One node has all that it needs on its disk, and the other returns as the command said.
     stays.kill();
     stays.run(&servers, &[]);
-    assert_eq!(printed(&servers, pod), started);
+    assert_eq!(Kubectl(&servers).until_ok(pod), started);
     fs::remove_file(off.data_dir().join("enrolment.json")).unwrap();
-    let token = run(&servers, "cluster token create --role agent --node off").ok();
+    let token = servers.must("cluster token create --role agent --node off");
+    let token = token.trim();
     off.run(
         &servers,
-        &[
-            "--server",
-            &url,
-            "--token",
-            token.trim(),
-            "--runtime",
-            "hollow",
-        ],
+        &["--server", &url, "--token", token, "--runtime", "hollow"],
     );
 }

@@ -1,12 +1,15 @@
 //! Certificates: who is refused with which, what both sides are told, and what is revoked.
 
+use crate::background::Logged;
+use crate::cli::{Cli, Kubectl, Via};
+use crate::expect::{assert_has, assert_has_all, until_has, until_succeeds};
+use crate::membership::join_node;
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::NodeName;
 use pontoon_identity::{Authorities, Credentials, Kubeconfig, Member, ServerNames};
-use pontoon_tests::{AgentProcess, Output, ProxyProcess, Servers, client_program, eventually};
+use pontoon_tests::{ProxyProcess, Servers, client_program, eventually};
 use pontoon_world::World;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Stdio};
 use std::time::Instant;
 
 /// The authorities of a cluster, which lie on each server's disk.
@@ -27,26 +30,23 @@ fn kubeconfig(
     path
 }
 
-fn with(servers: &Servers, program: &Path, kubeconfig: &Path, words: &[&str]) -> Output {
-    let flag = format!("--kubeconfig={}", kubeconfig.display());
-    let words = words.iter().copied().chain([flag.as_str()]);
-    servers.call(1, program, words, "")
+/// A command line that uses this kubeconfig.
+fn with(kubeconfig: &Path, line: &str) -> String {
+    format!("{line} --kubeconfig={}", kubeconfig.display())
 }
 
-fn pontoon(servers: &Servers, kubeconfig: &Path, words: &[&str]) -> Output {
-    with(servers, &pontoon_tests::binary(), kubeconfig, words)
-}
-
-fn kubectl(servers: &Servers, kubeconfig: &Path, words: &[&str]) -> Output {
-    with(servers, &client_program("kubectl"), kubeconfig, words)
+fn get_pods(kubeconfig: &Path) -> String {
+    with(kubeconfig, "get pods")
 }
 
 /// What kubectl says when its certificate is refused. Go's HTTP/2 client drops the TLS alert if
 /// that arrives before the first request is sent, so this uses HTTP/1.
 fn refusal_of_kubectl(servers: &Servers, kubeconfig: &Path) -> String {
     let kubectl = client_program("kubectl");
-    let words = ["DISABLE_HTTP2=1", kubectl.to_str().unwrap(), "get", "pods"];
-    with(servers, Path::new("/usr/bin/env"), kubeconfig, &words).failed()
+    let start = ["DISABLE_HTTP2=1", kubectl.to_str().unwrap()];
+    let line = get_pods(kubeconfig);
+    let words = start.into_iter().chain(line.split(' '));
+    servers.call(1, "/usr/bin/env", words, "").failed()
 }
 
 /// Waits until a server's log has a line with all of these words.
@@ -109,7 +109,7 @@ fn a_certificate_that_opens_no_door_is_refused_with_words_on_both_sides() {
     ] {
         let authority = ours.cluster.certificate_pem();
         let file = kubeconfig(&servers, name, &Servers::url(1), authority, &who);
-        let said = pontoon(&servers, &file, &["get", "pods"]).failed();
+        let said = servers.ask(&get_pods(&file)).failed();
         for words in told {
             assert!(
                 said.contains(words),
@@ -130,16 +130,8 @@ fn a_certificate_that_opens_no_door_is_refused_with_words_on_both_sides() {
     let admin = ours.cluster.administrator(now).unwrap();
     let authority = theirs.cluster.certificate_pem();
     let file = kubeconfig(&servers, "distrusts", &Servers::url(1), authority, &admin);
-    let said = pontoon(&servers, &file, &["get", "pods"]).failed();
-    assert!(
-        said.contains("not signed by the CA of this kubeconfig"),
-        "{said}"
-    );
-    let said = kubectl(&servers, &file, &["get", "pods"]).failed();
-    assert!(
-        said.contains("certificate signed by unknown authority"),
-        "{said}"
-    );
+    servers.refuses(&get_pods(&file), "not signed by the CA of this kubeconfig");
+    Kubectl(&servers).refuses(&get_pods(&file), "certificate signed by unknown authority");
     logged(&servers, 1, &["trusts a CA other than"]);
     let authority = ours.cluster.certificate_pem();
     let good = kubeconfig(&servers, "good", &Servers::url(1), authority, &admin);
@@ -153,17 +145,13 @@ fn a_certificate_that_opens_no_door_is_refused_with_words_on_both_sides() {
         path
     };
     let wrong = named("wrong.example");
-    let said = pontoon(&servers, &wrong, &["get", "pods"]).failed();
-    assert!(
-        said.contains("not for wrong.example") && said.contains("lb.example"),
-        "{said}"
-    );
-    let said = kubectl(&servers, &wrong, &["get", "pods"]).failed();
-    assert!(said.contains("x509: certificate is valid for"), "{said}");
+    let said = servers.ask(&get_pods(&wrong)).failed();
+    assert_has_all(&said, &["not for wrong.example", "lb.example"]);
+    Kubectl(&servers).refuses(&get_pods(&wrong), "x509: certificate is valid for");
     logged(&servers, 1, &["--tls-san"]);
     for right in ["lb.example", "10.9.9.9"] {
-        assert_eq!(pontoon(&servers, &named(right), &["get", "pods"]).code, 0);
-        assert_eq!(kubectl(&servers, &named(right), &["get", "pods"]).code, 0);
+        assert_eq!(servers.ask(&get_pods(&named(right))).code, 0);
+        assert_eq!(Kubectl(&servers).ask(&get_pods(&named(right))).code, 0);
     }
 
     // A client at the peers' port, which it trusts.
@@ -177,11 +165,7 @@ fn a_certificate_that_opens_no_door_is_refused_with_words_on_both_sides() {
         &format!("{line}    tls-server-name: member-1.pontoon.alt\n"),
     );
     std::fs::write(&file, named).unwrap();
-    let said = pontoon(&servers, &file, &["get", "pods"]).failed();
-    assert!(
-        said.contains("the server refuses the certificate"),
-        "{said}"
-    );
+    servers.refuses(&get_pods(&file), "the server refuses the certificate");
     logged(
         &servers,
         1,
@@ -191,15 +175,10 @@ fn a_certificate_that_opens_no_door_is_refused_with_words_on_both_sides() {
     // A node where an administrator is asked for, and nobody at all.
     let node = ours.cluster.node(&NodeName::new("n1"), now).unwrap();
     let file = kubeconfig(&servers, "node", &Servers::url(1), authority, &node);
-    for words in [
-        &["cluster", "token", "create", "--role", "agent"][..],
-        &["get", "secrets"],
-    ] {
-        let said = pontoon(&servers, &file, words).failed();
-        assert!(said.contains("Forbidden"), "{said}");
+    for line in ["cluster token create --role agent", "get secrets"] {
+        servers.refuses(&with(&file, line), "Forbidden");
     }
-    let said = kubectl(&servers, &file, &["get", "secrets"]).failed();
-    assert!(said.contains("Forbidden"), "{said}");
+    Kubectl(&servers).refuses(&with(&file, "get secrets"), "Forbidden");
     nobody(&servers, authority);
 }
 
@@ -210,16 +189,8 @@ fn nobody(servers: &Servers, authority: &str) {
     let file = file.to_str().unwrap();
     let get = |path: &str| {
         let url = format!("{}{path}", Servers::url(1));
-        let words = [
-            "-s",
-            "-o",
-            "/dev/null",
-            "-w",
-            "%{http_code}",
-            "--cacert",
-            file,
-            &url,
-        ];
+        let quiet = ["-s", "-o", "/dev/null", "-w", "%{http_code}"];
+        let words = quiet.into_iter().chain(["--cacert", file, &url]);
         servers.call(1, "curl", words, "").ok()
     };
     for open in [
@@ -236,66 +207,6 @@ fn nobody(servers: &Servers, authority: &str) {
     }
 }
 
-/// A program that goes on until it is told otherwise, and what it says.
-struct Going {
-    child: Child,
-    log: PathBuf,
-}
-
-impl Going {
-    fn start(
-        servers: &Servers,
-        name: &str,
-        program: &Path,
-        kubeconfig: &Path,
-        words: &[&str],
-    ) -> Self {
-        let log = servers.directory().join(format!("{name}.log"));
-        let file = std::fs::File::create(&log).unwrap();
-        let mut command = servers.namespace().command(program);
-        command
-            .args(words)
-            .arg(format!("--kubeconfig={}", kubeconfig.display()));
-        command
-            .env("HOME", servers.directory())
-            .env("NO_PROXY", "*");
-        command.stdin(Stdio::null());
-        command.stdout(file.try_clone().unwrap()).stderr(file);
-        Self {
-            child: command.spawn().unwrap(),
-            log,
-        }
-    }
-
-    fn said(&self) -> String {
-        std::fs::read_to_string(&self.log).unwrap()
-    }
-
-    #[track_caller]
-    fn says(&self, words: &str) {
-        eventually(&format!("{words:?} is said"), || {
-            let said = self.said();
-            said.contains(words).then_some(()).ok_or(said)
-        });
-    }
-
-    #[track_caller]
-    fn ends(mut self) -> String {
-        eventually("it ends", || match self.child.try_wait().unwrap() {
-            Some(_) => Ok(()),
-            None => Err(self.said()),
-        });
-        self.said()
-    }
-}
-
-impl Drop for Going {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 #[test]
 fn whoever_is_revoked_loses_every_connection_to_every_server_at_once() {
     let servers = Servers::of(3);
@@ -307,19 +218,18 @@ fn whoever_is_revoked_loses_every_connection_to_every_server_at_once() {
         kubeconfig(&servers, &name, &Servers::url(number), authority, &leaked)
     };
     let files = [1, 2, 3].map(at);
-    let made = servers.pontoon(1, ["create", "configmap", "seen", "--from-literal=a=b"]);
-    assert_eq!(made.code, 0, "{}", made.stderr);
-    let watch = ["get", "configmaps", "-w"];
-    let kubectl = client_program("kubectl");
+    servers.must("create configmap seen --from-literal=a=b");
+    let watch = |name: &str, program: PathBuf, kubeconfig: &Path| {
+        let mut command = servers.namespace().command(program);
+        command.args(with(kubeconfig, "get configmaps -w").split(' '));
+        command
+            .env("HOME", servers.directory())
+            .env("NO_PROXY", "*");
+        Logged::start(&mut command, servers.directory().join(name))
+    };
     let watches = [
-        Going::start(
-            &servers,
-            "watch-1",
-            &pontoon_tests::binary(),
-            &files[1],
-            &watch,
-        ),
-        Going::start(&servers, "watch-2", &kubectl, &files[2], &watch),
+        watch("watch-1.log", pontoon_tests::binary(), &files[1]),
+        watch("watch-2.log", client_program("kubectl"), &files[2]),
     ];
     for watch in &watches {
         watch.says("seen");
@@ -328,39 +238,21 @@ fn whoever_is_revoked_loses_every_connection_to_every_server_at_once() {
     let _ = proxy.caller().kubectl(["get", "configmap", "seen"]).ok();
     let file = files[0].to_str().unwrap();
     let began = Instant::now();
-    let said = servers.pontoon(
-        1,
-        [
-            "cluster",
-            "certificates",
-            "revoke",
-            "-f",
-            file,
-            "--reason",
-            "lost",
-        ],
-    );
-    let revoked = said.ok();
+    let revoked = servers.must(&format!(
+        "cluster certificates revoke -f {file} --reason lost"
+    ));
     assert!(
         revoked.starts_with("serial/") && revoked.contains("revoked"),
         "{revoked}"
     );
-    let told: Vec<String> = watches.into_iter().map(Going::ends).collect();
+    let told: Vec<String> = watches.into_iter().map(Logged::ends).collect();
     println!(
         "watches were cut {:?} after the revocation was asked for",
         began.elapsed()
     );
-    assert!(
-        told[0].contains("it was revoked: ask an administrator"),
-        "{}",
-        told[0]
-    );
+    assert_has(&told[0], "it was revoked: ask an administrator");
     for (number, file) in (1..).zip(&files) {
-        let said = pontoon(&servers, file, &["get", "pods"]).failed();
-        assert!(
-            said.contains("it was revoked: ask an administrator"),
-            "{said}"
-        );
+        servers.refuses(&get_pods(file), "it was revoked: ask an administrator");
         let said = refusal_of_kubectl(&servers, file);
         assert!(said.contains("revoked certificate"), "{said}");
         logged(
@@ -370,10 +262,12 @@ fn whoever_is_revoked_loses_every_connection_to_every_server_at_once() {
         );
     }
     let said = proxy.caller().kubectl(["get", "pods"]).failed();
-    assert!(
-        said.contains("You must be logged in")
-            && said.contains("it was revoked: ask an administrator"),
-        "{said}"
+    assert_has_all(
+        &said,
+        &[
+            "You must be logged in",
+            "it was revoked: ask an administrator",
+        ],
     );
     for number in [2, 3] {
         logged(&servers, number, &["a connection is cut"]);
@@ -383,55 +277,34 @@ fn whoever_is_revoked_loses_every_connection_to_every_server_at_once() {
         listed.contains(revoked.trim().trim_end_matches(" revoked")),
         "{listed}"
     );
-    assert!(
-        listed.contains("lost") && listed.contains("cluster"),
-        "{listed}"
-    );
+    assert_has_all(&listed, &["lost", "cluster"]);
 
     // Every administrator at once: the servers' own files are good again, and survive a restart.
     let said = servers.pontoon(1, ["cluster", "revoke", "user/pontoon-admin"]);
     assert_eq!(said.code, 0, "{}", said.stderr);
     for number in 1..=3 {
-        eventually("the server's own kubeconfig is written anew", || {
-            let answer = servers.pontoon(number, ["get", "configmaps"]);
-            (answer.code == 0).then_some(()).ok_or(answer.stderr)
-        });
+        Via(&servers, number).until_ok("get configmaps");
     }
 }
 
 #[test]
 fn a_revoked_node_is_out_until_it_is_let_back_with_a_token() {
     let servers = Servers::of(1);
-    let token = servers.token(1, "agent");
-    let url = Servers::url(1);
-    let flags = |token: &str| {
-        ["--runtime", "hollow", "--server", &url, "--token", token].map(str::to_owned)
-    };
-    let first = flags(&token);
-    let first: Vec<&str> = first.iter().map(String::as_str).collect();
-    let mut agent = AgentProcess::start(&servers, "n1", &first);
-    let said = servers.pontoon(1, ["cluster", "revoke", "node/n1", "--reason", "stolen"]);
-    assert_eq!(said.code, 0, "{}", said.stderr);
-    eventually("the agent learns why", || {
-        let log = agent.log();
-        let told = log.contains("it was revoked: ask an administrator");
-        told.then_some(()).ok_or(log)
-    });
+    let mut agent = join_node(&servers, "n1", &["--runtime", "hollow"]);
+    servers.must("cluster revoke node/n1 --reason stolen");
+    until_has("it was revoked: ask an administrator", || agent.log());
     logged(&servers, 1, &["127.0.0.1", "n1", "was revoked"]);
     // The token with which it joined is gone: asked again it does not give another certificate.
     let tokens = servers.pontoon(1, ["cluster", "token", "list"]).ok();
     assert!(!tokens.contains("node/n1"), "{tokens}");
     assert_eq!(agent.stop(), 0);
     std::fs::remove_file(agent.data_dir().join("enrolment.json")).unwrap();
-    let made = servers.pontoon(
-        1,
-        [
-            "cluster", "token", "create", "--role", "agent", "--node", "n1",
-        ],
+    let token = servers.must("cluster token create --role agent --node n1");
+    let (url, token) = (Servers::url(1), token.trim());
+    agent.run(
+        &servers,
+        &["--runtime", "hollow", "--server", &url, "--token", token],
     );
-    let second = flags(made.ok().trim());
-    let second: Vec<&str> = second.iter().map(String::as_str).collect();
-    agent.run(&servers, &second);
 }
 
 #[test]
@@ -456,8 +329,5 @@ fn a_proxy_shows_the_certificate_that_its_kubeconfig_has_now() {
     let said = proxy.caller().pontoon(["get", "namespaces"]).failed();
     assert!(said.contains("it expired at"), "{said}");
     write(now);
-    eventually("the new certificate is shown", || {
-        let asked = ask();
-        (asked.code == 0).then_some(()).ok_or(asked.stderr)
-    });
+    until_succeeds("the new certificate is shown", ask);
 }

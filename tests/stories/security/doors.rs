@@ -1,22 +1,16 @@
 //! What an input costs at each port of a cluster. The table is in `testdata/doors.py`. Also the
 //! objects of flow control that a cluster keeps.
 
-use pontoon_tests::{AgentProcess, Servers, client_program, eventually, testdata};
+use crate::cli::{Cli, Kubectl};
+use crate::expect::until_equals;
+use crate::membership::join_node;
+use pontoon_tests::{Servers, client_program, testdata};
 
 /// `make test-doors` sets `PONTOON_DOORS=all`. Without it, one or two shapes of each door are sent.
 #[test]
 fn no_input_costs_more_than_its_size() {
     let servers = Servers::of(1);
-    let (url, token) = (Servers::url(1), servers.token(1, "agent"));
-    let arguments = [
-        "--server",
-        &url,
-        "--token",
-        &token,
-        "--metrics-listen",
-        "127.0.0.1:9100",
-    ];
-    let _agent = AgentProcess::start(&servers, "one", &arguments);
+    let _agent = join_node(&servers, "one", &["--metrics-listen", "127.0.0.1:9100"]);
     let script = [testdata("doors.py"), servers.directory().to_owned()];
     println!(
         "{}",
@@ -27,26 +21,22 @@ fn no_input_costs_more_than_its_size() {
 #[test]
 fn the_built_in_flow_schemas_come_back_and_a_schema_says_when_its_level_is_missing() {
     let servers = Servers::of(1);
-    let run = |words: &str| servers.kubectl(1, words.split(' '));
+    let kubectl = Kubectl(&servers);
     let shows = |name: &str, wanted: &str| {
         let path = "{.spec.matchingPrecedence},{.status.conditions[0].status}";
-        eventually(name, || {
-            let found = run(&format!("get flowschema {name} -o jsonpath={path}")).stdout;
-            (found == wanted).then_some(()).ok_or(found)
-        });
+        let line = format!("get flowschema {name} -o jsonpath={path}");
+        until_equals(name, wanted, || kubectl.ask(&line).stdout);
     };
     shows("probes", "2,False");
     let change = r#""spec":{"matchingPrecedence":7,"priorityLevelConfiguration":{"name":"none"}}"#;
     let own = r#""metadata":{"annotations":{"apf.kubernetes.io/autoupdate-spec":"false"}}"#;
-    let _ = run(&format!(
+    kubectl.must(&format!(
         "patch flowschema system-nodes --type merge -p {{{own},{change}}}"
-    ))
-    .ok();
-    let _ = run(&format!(
+    ));
+    kubectl.must(&format!(
         "patch flowschema probes --type merge -p {{{change}}}"
-    ))
-    .ok();
-    let _ = run("delete flowschema catch-all --wait=false").ok();
+    ));
+    kubectl.must("delete flowschema catch-all --wait=false");
     shows("probes", "2,False");
     shows("catch-all", "10000,False");
     shows("system-nodes", "7,True");

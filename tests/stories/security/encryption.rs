@@ -1,5 +1,7 @@
 //! What servers store is encrypted: on disk, through rotations, and with a key from elsewhere around the keys.
 
+use crate::cli::{Cli, Via};
+use crate::files::files;
 use pontoon_tests::{Servers, eventually, eventually_within};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -13,20 +15,6 @@ const CANARY_BASE64: &str = "Y2FuYXJ5LXRoYXQtc2luZ3MtaW4tdGhlLWNsZWFyLTkz";
 
 /// Rewriting takes a moment, and the machine may be busy with other tests.
 const PATIENCE: Duration = Duration::from_secs(120);
-
-fn files(directory: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(directory).unwrap();
-    let paths = entries.map(|entry| entry.unwrap().path());
-    paths
-        .flat_map(|path| {
-            if path.is_dir() {
-                files(&path)
-            } else {
-                vec![path]
-            }
-        })
-        .collect()
-}
 
 /// The files of a server that hold one of these texts.
 fn holding(servers: &Servers, number: u8, texts: &[&str]) -> Vec<PathBuf> {
@@ -63,17 +51,13 @@ fn has_snapshot(servers: &Servers, number: u8) -> bool {
 }
 
 fn keep_secret(servers: &Servers, via: u8) {
-    let literal = format!("--from-literal=password={CANARY}");
-    let made = servers.pontoon(via, ["create", "secret", "generic", "kept", &literal]);
-    assert_eq!(made.code, 0, "{}", made.stderr);
+    Via(servers, via).must(&format!(
+        "create secret generic kept --from-literal=password={CANARY}"
+    ));
 }
 
 fn told_secret(servers: &Servers, via: u8) -> String {
-    let told = servers.pontoon(
-        via,
-        ["get", "secret", "kept", "-o", "jsonpath={.data.password}"],
-    );
-    told.ok()
+    Via(servers, via).field("secret kept", "{.data.password}")
 }
 
 /// Waits until `via` sees `count` servers encrypt with `key`, all of them done.
@@ -113,14 +97,11 @@ fn no_file_of_any_server_holds_a_secret_before_and_after_a_rotation_under_writes
         assert_eq!(told_secret(&servers, via), CANARY_BASE64);
     }
     for written in 0..110 {
-        let name = format!("before-{written}");
-        let made = servers.pontoon(1, ["create", "configmap", &name]);
-        assert_eq!(made.code, 0, "{}", made.stderr);
+        servers.must(&format!("create configmap before-{written}"));
     }
     for number in 1..=3 {
         eventually(&format!("server {number} has a snapshot"), || {
-            let made = has_snapshot(&servers, number);
-            made.then_some(()).ok_or_else(|| "there is none".to_owned())
+            has_snapshot(&servers, number)
         });
     }
     nowhere("written");
@@ -136,8 +117,7 @@ fn no_file_of_any_server_holds_a_secret_before_and_after_a_rotation_under_writes
             let mut written = 0;
             while !over.load(Ordering::Relaxed) || written < 10 {
                 let (via, name) = (1 + written % 3, format!("during-{written}"));
-                let made = servers.pontoon(via, ["create", "configmap", &name]);
-                assert_eq!(made.code, 0, "{name} through {via}: {}", made.stderr);
+                Via(&servers, via).must(&format!("create configmap {name}"));
                 written += 1;
             }
             written
@@ -206,10 +186,7 @@ fn a_key_from_elsewhere_wraps_the_keyring_and_no_other_opens_it() {
     join.extend(by_command);
     servers.start(2, &join);
     assert!(keyring(&servers, 2).contains("wrapped"));
-    eventually("it has what the other has", || {
-        let told = servers.pontoon(2, ["get", "secret", "kept", "-o", "name"]);
-        (told.code == 0).then_some(()).ok_or(told.stderr)
-    });
+    Via(&servers, 2).until_ok("get secret kept -o name");
     let before = keyring(&servers, 2);
     servers.stop(2);
     for (flags, words) in [

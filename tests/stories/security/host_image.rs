@@ -1,12 +1,9 @@
 //! `image: host` is root on the node: who may run it, and where.
 
+use crate::cli::{Cli, Kubectl};
+use crate::expect::assert_has;
 use nix::sys::signal::Signal;
-use pontoon_tests::{Cluster, eventually};
-
-#[track_caller]
-fn says(text: &str, part: &str) {
-    assert!(text.contains(part), "no {part:?} in: {text}");
-}
+use pontoon_tests::Cluster;
 
 #[test]
 fn an_editor_needs_the_namespaces_permission_and_a_node_can_refuse_everybody() {
@@ -24,13 +21,13 @@ fn an_editor_needs_the_namespaces_permission_and_a_node_can_refuse_everybody() {
         "rollout undo deployment/web",
         "exec deployment/web -- true",
     ] {
-        says(&ann(line).failed(), how);
+        assert_has(&ann(line).failed(), how);
     }
     let _ = ann(how).failed();
     let _ = kubectl(how).ok();
     let _ = ann("create job own --image=host -- true").ok();
     let _ = ann("wait job/own --for=condition=Complete --timeout=60s").ok();
-    says(
+    assert_has(
         &cluster.pontoon(["cluster", "check"]).stdout,
         "Only cluster administrators may run image: host, except in default.",
     );
@@ -39,16 +36,7 @@ fn an_editor_needs_the_namespaces_permission_and_a_node_can_refuse_everybody() {
     cluster.add_arguments(&["--host-image", "off"]);
     cluster.run();
     let bound = r#"--overrides={"spec":{"nodeName":"node-1"}}"#;
-    let _ = cluster
-        .kubectl(["run", "bound", "--image=host", bound])
-        .ok();
-    for (subject, words) in [
-        ("pod/bound", "this node runs with --host-image off"),
-        ("deployment/web", "1 node(s) refused image: host"),
-    ] {
-        eventually(words, || {
-            let story = cluster.pontoon(["why", subject]).stdout;
-            story.contains(words).then_some(()).ok_or(story)
-        });
-    }
+    Kubectl(&cluster).must(&format!("run bound --image=host {bound}"));
+    cluster.until_prints("why pod/bound", "this node runs with --host-image off");
+    cluster.until_prints("why deployment/web", "1 node(s) refused image: host");
 }

@@ -1,26 +1,15 @@
 //! What clients notice of servers that die, hang or are restarted: nothing.
 
+use crate::background::Stop;
+use crate::expect::until_equals;
+use crate::manifests::{deployment, documents};
+use crate::membership::{kubeconfig_names, voters};
 use nix::sys::signal::Signal;
+use pontoon_fixtures::Edit;
 use pontoon_tests::{AgentProcess, Caller, Output, ProxyProcess, Servers, eventually};
+use serde_json::json;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-
-/// Waits until `via` sees three voters, and all of them up.
-#[track_caller]
-pub(crate) fn whole(servers: &Servers, via: u8) {
-    eventually("three servers vote", || {
-        let status = servers.status(via);
-        let members = status["members"].as_array().cloned().unwrap_or_default();
-        let mut up = members
-            .iter()
-            .filter(|member| member["voter"] == true && member["state"] == "up");
-        if members.len() == 3 && up.by_ref().count() == 3 {
-            Ok(())
-        } else {
-            Err(status.to_string())
-        }
-    });
-}
 
 /// A client that counts in an object, one write after the other: a write that is lost, refused or done twice makes the next one's
 /// test fail.
@@ -56,11 +45,12 @@ impl<'a> Counting<'a> {
         self.done.fetch_add(1, Ordering::SeqCst);
     }
 
+    /// The command line that counts on from `n`.
     fn patch(&self, n: usize) -> String {
-        format!(
-            r#"[{{"op":"test","path":"/data/n","value":"{n}"}},{{"op":"replace","path":"/data/n","value":"{}"}}]"#,
-            n + 1
-        )
+        let (object, next) = (self.object, n + 1);
+        let test = json!({"op": "test", "path": "/data/n", "value": n.to_string()});
+        let replace = json!({"op": "replace", "path": "/data/n", "value": next.to_string()});
+        format!("patch configmap {object} --type=json -p [{test},{replace}]")
     }
 
     /// Runs `turn` until told to stop or something fails; gives how far it counted.
@@ -78,15 +68,7 @@ impl<'a> Counting<'a> {
     }
 
     pub(crate) fn count_with_kubectl(&self, n: usize) {
-        let patch = self.patch(n);
-        self.kubectl(&[
-            "patch",
-            "configmap",
-            self.object,
-            "--type=json",
-            "-p",
-            &patch,
-        ]);
+        self.took(&self.caller.kubectl(self.patch(n).split(' ')));
         match n % 3 {
             0 => {
                 let read = ["get", "configmap", self.object, "-o", "jsonpath={.data.n}"];
@@ -110,21 +92,9 @@ impl<'a> Counting<'a> {
     }
 
     pub(crate) fn count_with_pontoon(&self, n: usize) {
-        let patch = self.patch(n);
-        let counted = [
-            "patch",
-            "configmap",
-            self.object,
-            "--type=json",
-            "-p",
-            &patch,
-        ];
-        self.took(&self.caller.pontoon(counted));
-        self.took(
-            &self
-                .caller
-                .pontoon(["get", "configmap", self.object, "-o", "name"]),
-        );
+        self.took(&self.caller.pontoon(self.patch(n).split(' ')));
+        let read = ["get", "configmap", self.object, "-o", "name"];
+        self.took(&self.caller.pontoon(read));
     }
 
     /// Waits until it has done some more.
@@ -144,27 +114,19 @@ impl<'a> Counting<'a> {
     }
 }
 
-/// Stops a counting client at the end of a story, also of one that fails.
-pub(crate) struct Stop<'a>(pub(crate) &'a AtomicBool);
-
-impl Drop for Stop<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::SeqCst);
-    }
-}
-
-fn deployment(servers: &Servers) -> String {
+/// Writes a Deployment to a file, and applies it with kubectl.
+fn apply_web(servers: &Servers, caller: &Caller) {
     let path = servers.directory().join("web.yaml");
-    let manifest = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\nspec:\n  replicas: 1\n  selector: {matchLabels: {app: web}}\n  \
-         template:\n    metadata: {labels: {app: web}}\n    spec:\n      containers: [{name: main, image: nginx}]\n";
-    std::fs::write(&path, manifest).unwrap();
-    path.to_str().unwrap().to_owned()
+    let spec = json!({"containers": [{"name": "main", "image": "nginx"}]});
+    let web = deployment("web", spec).set("/spec/replicas", 1);
+    std::fs::write(&path, documents(&[web])).unwrap();
+    let _ = caller.kubectl(["apply", "-f", path.to_str().unwrap()]).ok();
 }
 
 #[test]
 fn kubectl_behind_the_proxy_notices_no_server_that_is_killed_or_hangs() {
     let mut servers = Servers::of(3);
-    whole(&servers, 1);
+    voters(&servers, 1, 3);
     let token = servers.token(1, "agent");
     let urls = [1, 2, 3].map(Servers::url).join(",");
     let _agent = AgentProcess::start(
@@ -174,8 +136,7 @@ fn kubectl_behind_the_proxy_notices_no_server_that_is_killed_or_hangs() {
     );
     let mut proxy = ProxyProcess::start(&servers, 1);
     let caller = proxy.caller();
-    let applied = caller.kubectl(["apply", "-f", &deployment(&servers)]);
-    assert_eq!(applied.code, 0, "{}", applied.stderr);
+    apply_web(&servers, &caller);
     let counting = Counting::new(caller.clone(), "counter");
     let follow = |name: &str, more: &[&str]| {
         let arguments = ["get", "configmap", "counter", "-w"].into_iter();
@@ -186,14 +147,8 @@ fn kubectl_behind_the_proxy_notices_no_server_that_is_killed_or_hangs() {
     };
     let mut objects = follow("objects.txt", &["-o", "jsonpath={.data.n}{\"\\n\"}"]);
     let mut rows = follow("rows.txt", &["--no-headers"]);
-    eventually("both watches have begun", || {
-        let begun = [objects.said(), rows.said()];
-        begun
-            .iter()
-            .all(|said| said.len() == 1)
-            .then_some(())
-            .ok_or(format!("{begun:?}"))
-    });
+    let lines = || [objects.said().len(), rows.said().len()];
+    until_equals("both watches have begun", [1_usize, 1], lines);
     let counted = std::thread::scope(|scope| {
         let _stop = Stop(&counting.stop);
         let counter = scope.spawn(|| counting.run(Counting::count_with_kubectl));
@@ -202,11 +157,11 @@ fn kubectl_behind_the_proxy_notices_no_server_that_is_killed_or_hangs() {
             servers.kill(number);
             counting.goes_on();
             servers.start(number, &[]);
-            whole(&servers, number);
+            voters(&servers, number, 3);
             servers.signal(number, Signal::SIGSTOP);
             counting.goes_on();
             servers.signal(number, Signal::SIGCONT);
-            whole(&servers, number);
+            voters(&servers, number, 3);
         }
         counting.goes_on();
         counting.stop.store(true, Ordering::SeqCst);
@@ -214,12 +169,11 @@ fn kubectl_behind_the_proxy_notices_no_server_that_is_killed_or_hangs() {
     });
     assert_eq!(*counting.errors.lock().unwrap(), Vec::<String>::new());
     let numbers: Vec<String> = (0..=counted).map(|n| n.to_string()).collect();
-    eventually("the watch of objects has seen every change once", || {
-        let said = objects.said();
-        (said == numbers)
-            .then_some(())
-            .ok_or(format!("{said:?} of {counted}"))
-    });
+    until_equals(
+        "the watch of objects has seen every change once",
+        &numbers[..],
+        || objects.said(),
+    );
     eventually("the watch of rows has seen every change once", || {
         let said = rows.said();
         let all = said.len() == numbers.len() && said.iter().all(|row| row.starts_with("counter "));
@@ -235,16 +189,11 @@ fn kubectl_behind_the_proxy_notices_no_server_that_is_killed_or_hangs() {
 #[test]
 fn servers_are_restarted_one_after_the_other_and_no_request_fails() {
     let mut servers = Servers::of(3);
-    whole(&servers, 1);
-    eventually("its kubeconfig names all servers", || {
-        let text = std::fs::read_to_string(servers.kubeconfig(1)).unwrap();
-        let all = (1..=3).all(|number| text.contains(&Servers::url(number)));
-        all.then_some(()).ok_or(text)
-    });
+    voters(&servers, 1, 3);
+    kubeconfig_names(&servers, 1, &[1, 2, 3].map(Servers::url));
     let proxy = ProxyProcess::start(&servers, 1);
     let caller = proxy.caller();
-    let applied = caller.kubectl(["apply", "-f", &deployment(&servers)]);
-    assert_eq!(applied.code, 0, "{}", applied.stderr);
+    apply_web(&servers, &caller);
     let plainly = |servers: &Servers, number| Caller::new(servers, servers.kubeconfig(number));
     let behind = Counting::new(caller, "behind-the-proxy");
     let direct = Counting::new(plainly(&servers, 1), "through-the-cli");
@@ -264,7 +213,7 @@ fn servers_are_restarted_one_after_the_other_and_no_request_fails() {
                 behind.goes_on();
                 direct.goes_on();
                 servers.start(number, &[]);
-                whole(&servers, number);
+                voters(&servers, number, 3);
             });
             assert_eq!(*beside.errors.lock().unwrap(), Vec::<String>::new());
         }
@@ -284,13 +233,8 @@ fn the_proxy_lets_nobody_in_without_its_own_kubeconfig() {
     let path = servers.directory().join("proxy/kubeconfig");
     let mode = std::fs::metadata(&path).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
-    assert_eq!(
-        proxy
-            .caller()
-            .kubectl(["get", "namespaces", "-o", "name"])
-            .code,
-        0
-    );
+    let read = proxy.caller().kubectl(["get", "namespaces", "-o", "name"]);
+    assert_eq!(read.code, 0);
     // The CLI passes too, whose calls are gRPC.
     let read = proxy
         .caller()
@@ -303,12 +247,9 @@ fn the_proxy_lets_nobody_in_without_its_own_kubeconfig() {
         let mut lines = text.lines().filter(|line| line.trim().starts_with(name));
         lines.next().unwrap().trim().to_owned()
     };
-    let mut stranger = ours.clone();
+    let (mut stranger, mut nobody) = (ours.clone(), ours.clone());
     for name in ["client-certificate-data:", "client-key-data:"] {
         stranger = stranger.replace(&line(&ours, name), &line(&theirs, name));
-    }
-    let mut nobody = ours.clone();
-    for name in ["client-certificate-data:", "client-key-data:"] {
         nobody = nobody.replace(&line(&ours, name), "");
     }
     for text in [stranger, nobody] {

@@ -3,14 +3,19 @@
 //! Writers count in ConfigMaps. A number whose write was acknowledged is never missing afterwards, and no number appears that nobody
 //! wrote. Meanwhile pods run: they are not to notice.
 
-use crate::api::kube_rs::client;
+use crate::background::Stop;
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{until_empty, until_equals};
+use crate::kube_client::{block_on, with_client};
+use crate::manifests::{deployment, documents, host, pod_spec};
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{ListParams, Patch, PatchParams, PostParams};
 use kube::{Api, Client};
-use pontoon_tests::{Cluster, Process, User, eventually, processes_of};
+use pontoon_fixtures::{Edit, typed};
+use pontoon_tests::{Cluster, Process, User, processes_of};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Mutex;
@@ -85,10 +90,7 @@ async fn count_up(maps: &Api<ConfigMap>, name: &str, ledger: &Ledger) -> bool {
     let write = async {
         if counter.acknowledged == 0 {
             match maps
-                .create(
-                    &PostParams::default(),
-                    &serde_json::from_value(body.clone()).unwrap(),
-                )
+                .create(&PostParams::default(), &typed(body.clone()))
                 .await
             {
                 // An earlier create whose answer was lost.
@@ -152,23 +154,8 @@ async fn check(client: Client, ledger: &Ledger) {
 const STEADY: &str = "91001";
 const CHANGING: &str = "91002";
 
-fn deployment(name: &str, replicas: u32, seconds: &str) -> String {
-    format!(
-        r#"
-apiVersion: apps/v1
-kind: Deployment
-metadata: {{name: {name}}}
-spec:
-  replicas: {replicas}
-  selector: {{matchLabels: {{app: {name}}}}}
-  template:
-    metadata: {{labels: {{app: {name}}}}}
-    spec:
-      terminationGracePeriodSeconds: 1
-      containers: [{{name: main, image: host, command: [sleep, "{seconds}"]}}]
----
-"#
-    )
+fn sleepers(name: &str, replicas: u32, seconds: &str) -> Value {
+    deployment(name, pod_spec(1, host(&["sleep", seconds]))).set("/spec/replicas", replicas)
 }
 
 fn programs(cluster: &Cluster, seconds: &str) -> Vec<i32> {
@@ -185,17 +172,8 @@ fn programs(cluster: &Cluster, seconds: &str) -> Vec<i32> {
 fn pods(cluster: &Cluster) -> String {
     let path = "jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[0].containerID} \
                 {.status.containerStatuses[0].restartCount}{\"\\n\"}{end}";
-    cluster
-        .kubectl([
-            "get",
-            "pods",
-            "-l",
-            "app=steady",
-            "--sort-by=.metadata.uid",
-            "-o",
-            path,
-        ])
-        .ok()
+    let words = "get pods -l app=steady --sort-by=.metadata.uid -o".split(' ');
+    cluster.kubectl(words.chain([path])).ok()
 }
 
 /// Kills the cluster again and again, at moments that `random` chooses.
@@ -209,15 +187,10 @@ fn kill_and_check(cluster: &mut Cluster, random: &mut StdRng, ledger: &Ledger, s
             cluster.kill();
         }
         cluster.run();
-        let kubeconfig = cluster.kubeconfig();
-        cluster.namespace().inside(|| {
-            runtime().block_on(async { check(client(&kubeconfig).await, ledger).await })
-        });
+        with_client(cluster, async |client| check(client, ledger).await);
         assert_eq!(programs(cluster, STEADY), steady, "after kill {kill}");
-        let replicas = random.random_range(0..4).to_string();
-        let _ = cluster
-            .kubectl(["scale", "deployment", "changing", "--replicas", &replicas])
-            .ok();
+        let replicas = random.random_range(0..4);
+        Kubectl(cluster).must(&format!("scale deployment changing --replicas {replicas}"));
         // The moment of the kill, not a wait: whatever happens by then is hit.
         std::thread::sleep(Duration::from_millis(random.random_range(0..1_000)));
         cluster.kill();
@@ -229,30 +202,14 @@ fn kill_and_check(cluster: &mut Cluster, random: &mut StdRng, ledger: &Ledger, s
     }
 }
 
-fn runtime() -> tokio::runtime::Runtime {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .unwrap()
-}
-
 fn converges(cluster: &Cluster, containers: &str, steady: &[i32]) {
     cluster.wait_for_node();
-    let _ = cluster
-        .kubectl(["scale", "deployment", "changing", "--replicas=2"])
-        .ok();
+    Kubectl(cluster).must("scale deployment changing --replicas=2");
     for name in ["deployment/changing", "deployment/steady"] {
-        let _ = cluster
-            .kubectl(["rollout", "status", name, "--timeout=60s"])
-            .ok();
+        Kubectl(cluster).must(&format!("rollout status {name} --timeout=60s"));
     }
-    eventually("as many programs run as were asked for", || {
-        let found = programs(cluster, CHANGING);
-        if found.len() == 2 {
-            Ok(())
-        } else {
-            Err(format!("{found:?}"))
-        }
+    until_equals("as many programs run as were asked for", 2_usize, || {
+        programs(cluster, CHANGING).len()
     });
     assert_eq!(
         pods(cluster),
@@ -260,16 +217,9 @@ fn converges(cluster: &Cluster, containers: &str, steady: &[i32]) {
         "the same containers, never restarted"
     );
     assert_eq!(programs(cluster, STEADY), steady);
-    let _ = cluster
-        .kubectl(["delete", "deployment", "changing", "steady"])
-        .ok();
-    eventually("what is deleted ends", || {
-        let left = [programs(cluster, CHANGING), programs(cluster, STEADY)].concat();
-        if left.is_empty() {
-            Ok(())
-        } else {
-            Err(format!("{left:?}"))
-        }
+    Kubectl(cluster).must("delete deployment changing steady");
+    until_empty("what is deleted ends", || {
+        [programs(cluster, CHANGING), programs(cluster, STEADY)].concat()
     });
 }
 
@@ -284,10 +234,11 @@ fn nothing_acknowledged_is_lost_and_no_pod_notices_when_dev_is_killed_again_and_
     let mut cluster = Cluster::new(User::Root, &[]);
     cluster.run();
     cluster.wait_for_node();
-    cluster.apply(&(deployment("steady", 3, STEADY) + &deployment("changing", 1, CHANGING)));
-    let _ = cluster
-        .kubectl(["rollout", "status", "deployment/steady", "--timeout=60s"])
-        .ok();
+    cluster.apply(&documents(&[
+        sleepers("steady", 3, STEADY),
+        sleepers("changing", 1, CHANGING),
+    ]));
+    Kubectl(&cluster).must("rollout status deployment/steady --timeout=60s");
     let (containers, steady) = (pods(&cluster), programs(&cluster, STEADY));
     assert_eq!(steady.len(), 3, "{containers}");
 
@@ -303,28 +254,17 @@ fn nothing_acknowledged_is_lost_and_no_pod_notices_when_dev_is_killed_again_and_
                     nix::sched::CloneFlags::CLONE_NEWNET,
                 )
                 .unwrap();
-                runtime().block_on(write_on(kubeconfig, writer, seed, ledger));
+                block_on(write_on(kubeconfig, writer, seed, ledger));
             });
         }
-        let stop = StopWhenDropped(&ledger);
+        let stop = Stop(&ledger.stop);
         cluster.kill();
         kill_and_check(&mut cluster, &mut random, &ledger, &steady);
         drop(stop);
     });
     cluster.run();
-    cluster
-        .namespace()
-        .inside(|| runtime().block_on(async { check(client(&kubeconfig).await, &ledger).await }));
+    with_client(&cluster, async |client| check(client, &ledger).await);
     let written = ledger.acknowledged.load(Ordering::Relaxed);
     assert!(written > 200, "only {written} writes: that is no load");
     converges(&cluster, &containers, &steady);
-}
-
-/// Lets the writers go also when an assertion fails.
-struct StopWhenDropped<'a>(&'a Ledger);
-
-impl Drop for StopWhenDropped<'_> {
-    fn drop(&mut self) {
-        self.0.stop.store(true, Ordering::Relaxed);
-    }
 }

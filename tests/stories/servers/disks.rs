@@ -1,6 +1,8 @@
 //! A server whose disk fills up: leadership moves, writes go on, and it takes part again when there is room.
 
-use crate::servers::repair::{create, three_agree};
+use crate::cli::{Cli, Kubectl, Via};
+use crate::expect::until_has;
+use crate::membership::{create, three_agree};
 use nix::mount::{MsFlags, mount};
 use pontoon_tests::{Servers, eventually};
 use std::fs::{self, File};
@@ -47,8 +49,7 @@ fn a_leader_whose_disk_fills_up_hands_over_and_takes_part_again_when_there_is_ro
     servers.join(3);
     three_agree(&servers, 1);
     let id = servers.status(1)["answeredBy"].to_string();
-    let said = servers.pontoon(2, ["cluster", "transfer", &id]);
-    assert_eq!(said.code, 0, "{}", said.stderr);
+    Via(&servers, 2).must(&format!("cluster transfer {id}"));
     create(&servers, 1, "kept-0");
 
     fill(&data_dir, 8 << 20);
@@ -65,10 +66,7 @@ fn a_leader_whose_disk_fills_up_hands_over_and_takes_part_again_when_there_is_ro
     room(&data_dir);
     three_agree(&servers, 1);
     // It looks at its disk now and then, and remembers slow syncs for a while.
-    eventually("its disk is well", || {
-        let ready = servers.kubectl(1, ["get", "--raw", "/readyz/disk"]);
-        (ready.code == 0).then_some(()).ok_or(ready.stderr)
-    });
+    Kubectl(&servers).until_ok("get --raw /readyz/disk");
     assert_eq!(servers.end_of(1), None, "it never stopped");
 
     // With nothing left at all it may stop at a write. Whoever starts it again need not do so over and over.
@@ -76,17 +74,9 @@ fn a_leader_whose_disk_fills_up_hands_over_and_takes_part_again_when_there_is_ro
     fill(&data_dir, 0);
     create(&servers, 2, "kept-4");
     servers.launch(1, &[]);
-    eventually("it waits for room", || {
-        let log = servers.log(1);
-        log.contains("Waiting for disk space")
-            .then_some(())
-            .ok_or(log)
-    });
+    until_has("Waiting for disk space", || servers.log(1));
     assert_eq!(servers.end_of(1), None);
     room(&data_dir);
-    eventually("it serves", || {
-        let log = servers.log(1);
-        log.contains(" serves https://").then_some(()).ok_or(log)
-    });
+    until_has(" serves https://", || servers.log(1));
     three_agree(&servers, 1);
 }

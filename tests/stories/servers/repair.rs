@@ -1,72 +1,21 @@
 //! Servers whose files are damaged while they are down: they take no part with what is left, and come back without a person.
 
-use pontoon_tests::{Servers, eventually, eventually_within};
+use crate::cli::{Cli, Via};
+use crate::expect::{assert_has_all, until_has};
+use crate::files::files;
+use crate::membership::{create, fails_to_start, three_agree};
+use pontoon_tests::{Servers, eventually};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::Value;
-use std::collections::BTreeSet;
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-/// A replacement is a snapshot or a log sent, and two changes of the membership; the machine may be busy with other tests.
-const REPAIRED: Duration = Duration::from_secs(60);
-
-/// Waits until three servers vote, are up, and hold the same; gives their ids.
-#[track_caller]
-pub fn three_agree(servers: &Servers, via: u8) -> BTreeSet<u64> {
-    eventually_within(REPAIRED, "three servers vote and agree", || {
-        let status = servers.status(via);
-        let members = status["members"].as_array().cloned().unwrap_or_default();
-        let fine = |member: &&Value| member["voter"] == true && member["state"] == "up";
-        let digests: BTreeSet<&str> = members
-            .iter()
-            .filter_map(|member| member["digest"].as_str())
-            .collect();
-        if members.len() == 3 && members.iter().filter(fine).count() == 3 && digests.len() == 1 {
-            Ok(members
-                .iter()
-                .filter_map(|member| member["id"].as_u64())
-                .collect())
-        } else {
-            Err(status.to_string())
-        }
-    })
-}
-
-pub fn create(servers: &Servers, via: u8, name: &str) {
-    eventually(&format!("{name} is written"), || {
-        let answer = servers.pontoon(via, ["create", "configmap", name, "--from-literal=a=b"]);
-        // A write whose answer was lost may have been done.
-        if answer.code == 0 || answer.stderr.contains("already exists") {
-            Ok(())
-        } else {
-            Err(answer.stderr)
-        }
-    });
-}
 
 /// How many of the stories' own objects a server has.
 fn count(servers: &Servers, via: u8) -> usize {
-    let read = servers
-        .pontoon(via, ["get", "configmap", "-o", "name"])
-        .ok();
+    let read = Via(servers, via).must("get configmap -o name");
     read.lines().filter(|line| line.contains("kept-")).count()
-}
-
-fn files(directory: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(directory).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            found.extend(files(&path));
-        } else {
-            found.push(path);
-        }
-    }
-    found.sort();
-    found
 }
 
 fn first(directory: &Path, named: &str) -> PathBuf {
@@ -211,12 +160,8 @@ fn a_damaged_server_waits_for_a_majority_with_what_it_has_untouched() {
     Damage::FlippedBitInLog.to(&servers.data_dir(3), &mut StdRng::seed_from_u64(1));
     for _ in 0..2 {
         servers.launch(3, &[]);
-        eventually("it says what it waits for", || {
-            let log = servers.log(3);
-            let waits =
-                log.contains("Waiting for the other servers to give this one another place");
-            waits.then_some(()).ok_or(log)
-        });
+        let waits = "Waiting for the other servers to give this one another place";
+        until_has(waits, || servers.log(3));
         assert!(servers.data_dir(3).join("server/log").exists());
         servers.kill(3);
     }
@@ -224,10 +169,7 @@ fn a_damaged_server_waits_for_a_majority_with_what_it_has_untouched() {
     servers.start(2, &[]);
     let ids = three_agree(&servers, 1);
     assert!(!ids.contains(&3) && ids.contains(&4), "{ids:?}");
-    eventually("the damaged one serves", || {
-        let log = servers.log(3);
-        log.contains(" serves https://").then_some(()).ok_or(log)
-    });
+    until_has(" serves https://", || servers.log(3));
     assert_eq!(count(&servers, 3), 1);
     let events = servers.kubectl(3, ["get", "--raw", "/readyz/vote"]);
     assert_eq!(events.code, 0, "{}", events.stderr);
@@ -239,23 +181,13 @@ fn a_damaged_server_that_may_not_or_cannot_be_replaced_says_what_is_wrong_and_en
     create(&servers, 1, "kept-0");
     servers.kill(1);
     Damage::CutLog.to(&servers.data_dir(1), &mut StdRng::seed_from_u64(2));
-    servers.launch(1, &[]);
-    assert_eq!(servers.ended(1), 1);
-    let log = servers.log(1);
-    assert!(
-        log.contains("is damaged") && log.contains("backup"),
-        "{log}"
-    );
+    let log = fails_to_start(&mut servers, 1, &[]);
+    assert_has_all(&log, &["is damaged", "backup"]);
 
     let mut servers = Servers::of(3);
     three_agree(&servers, 1);
     servers.kill(3);
     Damage::MarkRemoved.to(&servers.data_dir(3), &mut StdRng::seed_from_u64(3));
-    servers.launch(3, &["--repair", "off"]);
-    assert_eq!(servers.ended(3), 1);
-    let log = servers.log(3);
-    assert!(
-        log.contains("is damaged") && log.contains("--repair=auto"),
-        "{log}"
-    );
+    let log = fails_to_start(&mut servers, 3, &["--repair", "off"]);
+    assert_has_all(&log, &["is damaged", "--repair=auto"]);
 }

@@ -1,6 +1,8 @@
 //! The last server, and servers that come back at other addresses.
 
-use crate::servers::repair::{create, three_agree};
+use crate::cli::{Cli, Via};
+use crate::expect::{assert_has, until_has};
+use crate::membership::{create, fails_to_start, three_agree};
 use pontoon_tests::{Lan, Postgres, Servers, eventually};
 use std::time::{Duration, Instant};
 
@@ -44,10 +46,7 @@ fn one_server_and_then_all_come_back_at_other_addresses() {
         servers.launch(number, &["--join", "https://127.0.3.1:6443"]);
     }
     for number in 1..=3 {
-        eventually("it serves", || {
-            let log = servers.log(number);
-            log.contains(" serves https://").then_some(()).ok_or(log)
-        });
+        until_has(" serves https://", || servers.log(number));
     }
     are_at(&servers, 3, ["127.0.3."; 3]);
     let _ = servers.kubectl(2, ["get", "configmap", "kept"]).ok();
@@ -62,17 +61,11 @@ fn a_cloned_server_is_refused_and_reported_and_stays_out_while_the_original_rest
     copy.arg("-aT").args([2, 4].map(|it| servers.data_dir(it)));
     assert!(copy.status().unwrap().success());
     let is_refused = |servers: &mut Servers| {
-        servers.launch(4, &[]);
-        assert_eq!(servers.ended(4), 1);
-        let log = servers.log(4);
-        assert!(log.contains("one is a clone"), "{log}");
+        assert_has(&fails_to_start(servers, 4, &[]), "one is a clone");
     };
     servers.start(2, &[]);
     is_refused(&mut servers);
-    eventually("why names the clone", || {
-        let said = servers.pontoon(1, ["why"]).stdout;
-        said.contains("127.0.1.4:6443").then_some(()).ok_or(said)
-    });
+    servers.until_prints("why", "127.0.1.4:6443");
     servers.kill(2);
     is_refused(&mut servers);
     servers.start(2, &[]);
@@ -104,10 +97,7 @@ fn the_last_server_becomes_the_cluster_under_postgres_and_the_old_ones_stay_out(
         begun.elapsed()
     );
     assert!(begun.elapsed() < Duration::from_secs(30));
-    let _ = lan
-        .servers
-        .pontoon(3, ["get", "configmap", "acknowledged"])
-        .ok();
+    Via(&lan.servers, 3).must("get configmap acknowledged");
     writer.await_more(20);
     let acknowledged = writer.stop();
     restores_its_own_backup(&lan.servers);
@@ -128,11 +118,8 @@ fn the_last_server_becomes_the_cluster_under_postgres_and_the_old_ones_stay_out(
 
     // Their only node refuses them. They stop when the new cluster answers at a member's address.
     lan.launch_agent(0, 3, &["--server", "https://192.168.78.1:6443"]);
-    eventually("they see the stray", || {
-        let log = lan.servers.log(1) + &lan.servers.log(2);
-        log.contains("a node of another cluster dials")
-            .then_some(())
-            .ok_or(log)
+    until_has("a node of another cluster dials", || {
+        lan.servers.log(1) + &lan.servers.log(2)
     });
     lan.servers.start(3, &[]);
     is_superseded(&mut lan.servers, 1);
@@ -158,10 +145,7 @@ fn refuses(servers: &Servers, command: &str, words: &str) {
 
 fn says_that_it_is_alone(servers: &Servers) {
     let way_out = "`pontoon cluster recover` makes a cluster of this server";
-    eventually("its log tells", || {
-        let log = servers.log(3);
-        log.contains(way_out).then_some(()).ok_or(log)
-    });
+    until_has(way_out, || servers.log(3));
     for command in ["cluster status", "cluster check", "why", "get pods"] {
         refuses(servers, command, way_out);
     }
@@ -183,9 +167,7 @@ fn restores_its_own_backup(servers: &Servers) {
     let listed = servers.pontoon(3, ["cluster", "backup", "--list"]).ok();
     let file = listed.split_whitespace().last().unwrap();
     let copy = servers.directory().join("copy").display().to_string();
-    let restored = servers.pontoon(
-        3,
-        ["cluster", "restore", "--from", file, "--data-dir", &copy],
-    );
-    assert!(restored.ok().starts_with("Restored cluster"));
+    let restored =
+        Via(servers, 3).must(&format!("cluster restore --from {file} --data-dir {copy}"));
+    assert!(restored.starts_with("Restored cluster"));
 }

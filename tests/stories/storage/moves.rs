@@ -1,31 +1,17 @@
 //! `drain --move-volumes`: pods take their volumes to another node, with every acknowledged write.
 
+use crate::cli::{Cli, Kubectl};
+use crate::expect::{assert_has, until_empty};
 use pontoon_tests::{Lan, Postgres, eventually};
 use std::fs;
-use std::path::Path;
-
-fn run(lan: &Lan, words: &str) -> String {
-    let via = lan.servers.running()[0];
-    lan.servers.pontoon(via, words.split(' ')).ok()
-}
-
-fn until(lan: &Lan, words: &str, wanted: &str) {
-    eventually(&format!("`{words}` says {wanted:?}"), || {
-        let said = lan
-            .servers
-            .pontoon(lan.servers.running()[0], words.split(' '));
-        let said = said.stdout + &said.stderr;
-        said.contains(wanted).then_some(()).ok_or(said)
-    });
-}
+use std::path::{Path, PathBuf};
 
 /// Each node has its session with the server on its own machine.
 fn join(lan: &mut Lan, number: u8) {
     lan.join_agent(number, &format!("https://192.168.78.{number}:6443"));
-    run(
-        lan,
-        &format!("wait --for=condition=Ready node/n{number} --timeout=60s"),
-    );
+    lan.must(&format!(
+        "wait --for=condition=Ready node/n{number} --timeout=60s"
+    ));
 }
 
 #[test]
@@ -33,46 +19,38 @@ fn postgres_moves_under_writes_with_every_acknowledged_row() {
     let mut lan = Lan::of_servers("192.168.78.200");
     join(&mut lan, 1);
     let db = Postgres::start(&lan.servers, 1, "shop");
-    let alone = lan
-        .servers
-        .pontoon(1, ["drain", "n1", "--move-volumes", "--dry-run"]);
-    assert!(alone.failed().contains("shop/data-db-0 cannot move"));
+    lan.refuses(
+        "drain n1 --move-volumes --dry-run",
+        "shop/data-db-0 cannot move",
+    );
     join(&mut lan, 2);
     Postgres::load_image(&lan.servers, 1);
-    let claim = |field: &str| {
-        run(
-            &lan,
-            &format!("get pvc data-db-0 -n shop -o jsonpath={{.{field}}}"),
-        )
-    };
+    let claim = |field: &str| lan.field("pvc data-db-0 -n shop", &format!("{{.{field}}}"));
     let (uid, source) = (claim("metadata.uid"), claim("spec.volumeName"));
     let writer = db.writer(&lan.servers, 1);
     writer.await_more(50);
 
     let plain = lan.servers.pontoon(1, ["drain", "n1", "--dry-run"]);
-    assert!(
-        plain.stderr.contains("--move-volumes takes it along"),
-        "{plain:?}"
-    );
-    let preview = run(&lan, "drain n1 --move-volumes --dry-run");
+    assert_has(&plain.stderr, "--move-volumes takes it along");
+    let preview = lan.must("drain n1 --move-volumes --dry-run");
     let row = "shop data-db-0 256.00 MiB db-0 n1 n2";
     let words: Vec<&str> = preview.split_whitespace().collect();
     assert!(words.join(" ").contains(row), "{preview}");
     assert_eq!(claim("status.conditions"), "");
-    let said = run(&lan, "drain n1 --move-volumes --timeout=120s");
+    let said = lan.must("drain n1 --move-volumes --timeout=120s");
     assert!(said.contains("shop/data-db-0 moved to node n2"), "{said}");
     writer.await_more(50);
 
     println!("the longest pause: {:?}", writer.longest_pause());
     assert_eq!(db.missing(&lan.servers, 1, &writer.stop()), [0; 0]);
     assert_eq!(
-        run(&lan, "get pod db-0 -n shop -o jsonpath={.spec.nodeName}"),
+        lan.must("get pod db-0 -n shop -o jsonpath={.spec.nodeName}"),
         "n2"
     );
     assert_eq!(claim("metadata.uid"), uid);
     let state = format!("get pv {source} -o jsonpath={{.status.phase}},{{.status.reason}}");
-    until(&lan, &state, "Released,Kept");
-    until(&lan, "why pvc/data-db-0 -n shop", "Its data is on node n2");
+    lan.until(&state, "Released,Kept");
+    lan.until("why pvc/data-db-0 -n shop", "Its data is on node n2");
 }
 
 /// It counts the lines of its volume, so a lost write or a second writer repeats a number. It does
@@ -127,6 +105,17 @@ fn counts_on(here: &Path) {
     }
 }
 
+/// Also gives the directory that the counter writes to.
+fn counter_on_first_of_two_nodes() -> (Lan, PathBuf) {
+    let mut lan = Lan::of_servers("192.168.78.200");
+    join(&mut lan, 1);
+    let here = lan.servers.directory().to_owned();
+    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
+    counts_on(&here);
+    join(&mut lan, 2);
+    (lan, here)
+}
+
 /// The names of a node's volumes, and of its drafts of them.
 fn volumes(lan: &Lan, node: usize) -> Vec<String> {
     let all = fs::read_dir(lan.agents[node].data_dir().join("agent/volumes"));
@@ -137,75 +126,45 @@ fn volumes(lan: &Lan, node: usize) -> Vec<String> {
 
 /// Begins a move, and leaves it to the servers.
 fn begin(lan: &Lan) {
-    let words = ["drain", "n1", "--move-volumes", "--timeout=1ms"];
-    let said = lan
-        .servers
-        .pontoon(lan.servers.running()[0], words)
-        .failed();
-    assert!(said.contains("goes on"), "{said}");
+    lan.refuses("drain n1 --move-volumes --timeout=1ms", "goes on");
 }
 
 #[test]
 fn a_move_whose_destination_is_cordoned_goes_to_another_node() {
-    let mut lan = Lan::of_servers("192.168.78.200");
-    join(&mut lan, 1);
-    let here = lan.servers.directory().to_owned();
-    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
-    counts_on(&here);
-    join(&mut lan, 2);
+    let (mut lan, here) = counter_on_first_of_two_nodes();
     begin(&lan);
-    until(&lan, WHY, "The disruption budget counter needs 1");
-    let again = lan
-        .servers
-        .pontoon(1, ["drain", "n1", "--move-volumes", "--timeout=5s"]);
-    assert!(again.failed().contains("waits: pod counter-0 must wait"));
+    lan.until(WHY, "The disruption budget counter needs 1");
+    lan.refuses(
+        "drain n1 --move-volumes --timeout=5s",
+        "waits: pod counter-0 must wait",
+    );
     join(&mut lan, 3);
-    run(&lan, "cordon n2");
-    run(&lan, "delete pdb counter");
-    until(&lan, "get pod counter-0 -o jsonpath={.spec.nodeName}", "n3");
+    lan.must("cordon n2");
+    lan.must("delete pdb counter");
+    lan.until("get pod counter-0 -o jsonpath={.spec.nodeName}", "n3");
     counts_on(&here);
-    eventually("the first copy is gone", || {
-        let left = volumes(&lan, 1);
-        left.is_empty().then_some(()).ok_or(format!("{left:?}"))
-    });
+    until_empty("the first copy is gone", || volumes(&lan, 1));
 }
 
 #[test]
 fn a_move_whose_destination_is_tainted_after_the_stop_goes_to_another_node() {
-    let mut lan = Lan::of_servers("192.168.78.200");
-    join(&mut lan, 1);
-    let here = lan.servers.directory().to_owned();
-    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
-    counts_on(&here);
-    join(&mut lan, 2);
-    run(&lan, "delete pdb counter");
+    let (mut lan, here) = counter_on_first_of_two_nodes();
+    lan.must("delete pdb counter");
     fs::write(here.join("hold"), "").unwrap();
     begin(&lan);
-    until(&lan, STAGE, "Stopped");
+    lan.until(STAGE, "Stopped");
     join(&mut lan, 3);
-    until(
-        &lan,
-        "get node n3 -o jsonpath=<{.spec.taints[*].key}>",
-        "<>",
-    );
-    let _ = lan
-        .servers
-        .kubectl(1, ["taint", "node", "n2", "m=1:NoSchedule"])
-        .ok();
+    lan.until("get node n3 -o jsonpath=<{.spec.taints[*].key}>", "<>");
+    Kubectl(&lan.servers).must("taint node n2 m=1:NoSchedule");
     fs::remove_file(here.join("hold")).unwrap();
-    until(&lan, "get pod counter-0 -o jsonpath={.spec.nodeName}", "n3");
+    lan.until("get pod counter-0 -o jsonpath={.spec.nodeName}", "n3");
     counts_on(&here);
 }
 
 #[test]
 fn a_late_cordon_of_the_only_destination_is_warned_of_and_a_second_drain_frees_the_pod() {
-    let mut lan = Lan::of_servers("192.168.78.200");
-    join(&mut lan, 1);
-    let here = lan.servers.directory().to_owned();
-    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
-    counts_on(&here);
-    join(&mut lan, 2);
-    run(&lan, "delete pdb counter");
+    let (lan, here) = counter_on_first_of_two_nodes();
+    lan.must("delete pdb counter");
     fs::write(here.join("hold"), "").unwrap();
     let drain = |node| {
         let words =
@@ -214,7 +173,7 @@ fn a_late_cordon_of_the_only_destination_is_warned_of_and_a_second_drain_frees_t
     };
     let (cordon, drained) = std::thread::scope(|scope| {
         let draining = scope.spawn(|| drain("n1"));
-        until(&lan, STAGE, "Stopped");
+        lan.until(STAGE, "Stopped");
         let cordon = lan.servers.pontoon(1, ["cordon", "n2"]);
         fs::remove_file(here.join("hold")).unwrap();
         (cordon, draining.join().unwrap())
@@ -225,15 +184,12 @@ fn a_late_cordon_of_the_only_destination_is_warned_of_and_a_second_drain_frees_t
             .contains("PVC default/data-counter-0 is moving to node n2"),
         "{cordon:?}"
     );
-    assert!(
-        drained.stderr.contains("stay Pending until node n2"),
-        "{drained:?}"
-    );
-    until(&lan, "why pod/counter-0", "on node n2, which is cordoned");
+    assert_has(&drained.stderr, "stay Pending until node n2");
+    lan.until("why pod/counter-0", "on node n2, which is cordoned");
     let why = lan.servers.pontoon(1, ["why", "pod/counter-0"]).stdout;
     assert!(why.contains("Node n2") && !why.contains("Node n1"), "{why}");
 
-    run(&lan, "uncordon n1");
+    lan.must("uncordon n1");
     let said = drain("n2").ok();
     assert!(said.contains("data-counter-0 moved to node n1"), "{said}");
     counts_on(&here);
@@ -241,48 +197,35 @@ fn a_late_cordon_of_the_only_destination_is_warned_of_and_a_second_drain_frees_t
 
 #[test]
 fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_source_in_use() {
-    let mut lan = Lan::of_servers("192.168.78.200");
-    join(&mut lan, 1);
-    let here = lan.servers.directory().to_owned();
-    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
-    counts_on(&here);
-    join(&mut lan, 2);
+    let (mut lan, here) = counter_on_first_of_two_nodes();
     let backup = here.join("before.backup").display().to_string();
-    run(&lan, &format!("cluster backup -o {backup}"));
+    lan.must(&format!("cluster backup -o {backup}"));
 
     // The destination is killed with half a copy, while the budget keeps the pod.
     begin(&lan);
-    until(&lan, WHY, "The disruption budget counter needs 1");
+    lan.until(WHY, "The disruption budget counter needs 1");
     lan.agents[1].kill();
     assert_eq!(volumes(&lan, 1).len(), 1, "one attempt runs at a time");
-    run(&lan, "delete pdb counter");
-    let source = run(
-        &lan,
-        "get pvc data-counter-0 -o jsonpath={.spec.volumeName}",
-    );
-    until(&lan, WHY, "n2 is not connected");
-    run(&lan, "uncordon n1");
+    lan.must("delete pdb counter");
+    let source = lan.must("get pvc data-counter-0 -o jsonpath={.spec.volumeName}");
+    lan.until(WHY, "n2 is not connected");
+    lan.must("uncordon n1");
     counts_on(&here);
     lan.run_agent(2);
-    eventually("the half copy is gone", || {
-        let left = volumes(&lan, 1);
-        left.is_empty().then_some(()).ok_or(format!("{left:?}"))
-    });
-    until(&lan, WHY, "is bound to volume");
+    until_empty("the half copy is gone", || volumes(&lan, 1));
+    lan.until(WHY, "is bound to volume");
 
     // The source's agent and the leader are killed while the pod ends.
     fs::write(here.join("hold"), "").unwrap();
     begin(&lan);
-    until(&lan, STAGE, "Stopped");
+    lan.until(STAGE, "Stopped");
     lan.agents[0].kill();
-    let leader = eventually("a server leads", || {
-        lan.servers.leader(1).ok_or_else(String::new)
-    });
+    let leader = lan.servers.await_leader(1);
     lan.servers.kill(leader);
     counts_on(&here);
     lan.run_agent(1);
     fs::remove_file(here.join("hold")).unwrap();
-    until(&lan, "get pod counter-0 -o jsonpath={.spec.nodeName}", "n2");
+    lan.until("get pod counter-0 -o jsonpath={.spec.nodeName}", "n2");
     counts_on(&here);
     let seal = lan.agents[0].data_dir().join("agent/volumes").join(source);
     assert!(seal.join("seal").is_symlink());
@@ -300,7 +243,7 @@ fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_sourc
     );
     let _ = lan.servers.pontoon(1, restore.split(' ')).ok();
     lan.servers.start(1, &[]);
-    until(&lan, "why pod/counter-0", "before the cluster was restored");
-    until(&lan, WHY, "may have newer data in volume pvc-moved-");
+    lan.until("why pod/counter-0", "before the cluster was restored");
+    lan.until(WHY, "may have newer data in volume pvc-moved-");
     assert!(seal.join("seal").is_symlink());
 }

@@ -1,8 +1,9 @@
 //! The old version makes a backup, and the new one restores it.
 
-use pontoon_tests::{AgentProcess, PATIENCE, Servers, binary, eventually_within, old_binary};
+use super::join;
+use crate::cli::Cli;
+use pontoon_tests::{PATIENCE, Servers, binary, eventually_within, old_binary};
 use std::fs;
-use std::path::Path;
 
 const SHOP: &str = r"
 apiVersion: v1
@@ -82,42 +83,28 @@ fn a_backup_of_the_old_version_restores_after_an_upgrade_and_in_a_new_cluster() 
     agent.install(&binary());
     agent.run(&servers, &[]);
     assert_eq!(shell(&servers, "shop", DESCRIBE), changed);
-    run(&servers, "restore namespace/shop --as before --yes");
+    servers.must("restore namespace/shop --as before --yes");
     assert_eq!(shell(&servers, "before", DESCRIBE), saved);
 
     // The next backup shares data with the old one.
-    run(&servers, "backup now --wait");
-    run(&servers, "backup prune");
-    run(&servers, "backup check");
-    run(&servers, "restore namespace/shop --as after --yes");
+    servers.must("backup now --wait");
+    servers.must("backup prune");
+    servers.must("backup check");
+    servers.must("restore namespace/shop --as after --yes");
     assert_eq!(shell(&servers, "after", DESCRIBE), changed);
 }
 
 fn describe_in_new_cluster(access: &str) -> String {
     let mut servers = Servers::new();
     let into = servers.data_dir(1).display().to_string();
-    run(
-        &servers,
-        &format!("cluster restore --from {access} --data-dir {into} --forget-nodes"),
-    );
+    servers.must(&format!(
+        "cluster restore --from {access} --data-dir {into} --forget-nodes"
+    ));
     servers.install(&binary());
     servers.start(1, &[]);
     let _agent = join(&servers, "new", &binary());
-    run(&servers, "restore");
+    servers.must("restore");
     shell(&servers, "shop", DESCRIBE)
-}
-
-fn join(servers: &Servers, name: &str, program: &Path) -> AgentProcess {
-    let mut agent = AgentProcess::new(servers, name);
-    agent.install(program);
-    let (url, token) = (Servers::url(1), servers.token(1, "agent"));
-    agent.run(servers, &["--server", &url, "--token", &token]);
-    agent
-}
-
-#[track_caller]
-fn run(servers: &Servers, words: &str) {
-    let _ = servers.pontoon(1, words.split(' ')).ok();
 }
 
 /// Runs a script in the pod as soon as that runs.

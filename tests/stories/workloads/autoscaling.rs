@@ -1,21 +1,13 @@
 //! What a node measures reaches every server, `top` and the autoscaler.
 
-use pontoon_tests::{AgentProcess, Servers, binary, eventually_within};
+use crate::cli::{Cli, Via};
+use crate::manifests::{deployment, host};
+use pontoon_tests::{AgentProcess, Servers, eventually_within};
+use serde_json::json;
 use std::time::Duration;
 
 /// A shell that holds 8 MB, and a target far below that.
-const MANIFEST: &str = r#"
-apiVersion: apps/v1
-kind: Deployment
-metadata: {name: web}
-spec:
-  selector: {matchLabels: {app: web}}
-  template:
-    metadata: {labels: {app: web}}
-    spec:
-      containers:
-      - {name: main, image: host, command: [sh, -c, "a=`yes | head -c 8000000`; while sleep 1; do :; done"]}
-"#;
+const HOLDS_MEMORY: &str = "a=`yes | head -c 8000000`; while sleep 1; do :; done";
 
 const AUTOSCALER: &str = r"
 apiVersion: autoscaling/v2
@@ -33,31 +25,17 @@ const MEASURED: Duration = Duration::from_secs(90);
 #[test]
 fn every_server_knows_what_pods_use_and_the_autoscaler_follows_it() {
     let servers = Servers::of(2);
-    let apply = |manifest| {
-        servers
-            .call(1, binary(), ["apply", "-f", "-"], manifest)
-            .ok()
-    };
-    apply(MANIFEST);
-    let joining = [
-        "--server",
-        &Servers::url(2),
-        "--token",
-        &servers.token(1, "agent"),
-    ];
+    let container = host(&["sh", "-c", HOLDS_MEMORY]);
+    servers.submit(deployment("web", json!({"containers": [container]})));
+    let (url, token) = (Servers::url(2), servers.token(1, "agent"));
+    let joining = ["--server", &url, "--token", &token];
     let _agent = AgentProcess::start(&servers, "one", &joining);
     for via in [1, 2] {
         eventually_within(MEASURED, "the pod is measured", || {
-            let top = servers
-                .pontoon(via, ["top", "pods", "--containers", "--no-headers"])
-                .ok();
+            let top = Via(&servers, via).must("top pods --containers --no-headers");
             let memory = top.split_whitespace().nth(3);
             let mebibytes = memory.and_then(|it| it.strip_suffix("Mi")?.parse::<u32>().ok());
-            if mebibytes >= Some(7) {
-                Ok(())
-            } else {
-                Err(top)
-            }
+            (mebibytes >= Some(7)).then_some(()).ok_or(top)
         });
     }
     let pods = servers.kubectl(1, ["top", "pods", "-l", "app=web"]).ok();
@@ -68,11 +46,6 @@ fn every_server_knows_what_pods_use_and_the_autoscaler_follows_it() {
     ] {
         assert!(nodes.contains("one") && nodes.contains("Mi"), "{nodes}");
     }
-    apply(AUTOSCALER);
-    let scaled = [
-        "wait",
-        "--for=jsonpath={.spec.replicas}=2",
-        "deployment/web",
-    ];
-    let _ = servers.pontoon(1, scaled).ok();
+    servers.submit(AUTOSCALER);
+    servers.must("wait --for=jsonpath={.spec.replicas}=2 deployment/web");
 }

@@ -1,7 +1,10 @@
 //! A rollout under load: no request is lost, though no pod waits before it ends.
 
+use crate::cli::Cli;
+use crate::manifests::{deployment, documents, host, pod, pod_spec, service};
 use crate::nodes::Machines;
-use serde_json::Value;
+use pontoon_fixtures::Edit;
+use serde_json::{Value, json};
 
 /// A web server that ends as a good one does. After TERM it accepts nothing more, completes what has
 /// begun, and closes each connection after its next answer.
@@ -66,78 +69,41 @@ for thread in threads: thread.join()
 print(json.dumps({"versions": versions, "failures": failures}))
 "#;
 
-pub(crate) fn manifest() -> String {
-    let indented = SERVER.replace('\n', "\n          ");
-    format!(
-        r#"apiVersion: apps/v1
-kind: Deployment
-metadata: {{name: web}}
-spec:
-  replicas: 4
-  selector: {{matchLabels: {{app: web}}}}
-  template:
-    metadata: {{labels: {{app: web}}}}
-    spec:
-      terminationGracePeriodSeconds: 15
-      containers:
-      - name: main
-        image: host
-        command: [python3, -u, -c]
-        args:
-        - |{indented}
-        env: [{{name: VERSION, value: v0}}]
-        readinessProbe: {{httpGet: {{port: 8080}}, periodSeconds: 1}}
----
-apiVersion: v1
-kind: Service
-metadata: {{name: web}}
-spec:
-  selector: {{app: web}}
-  ports: [{{port: 80, targetPort: 8080}}]
----
-apiVersion: v1
-kind: Pod
-metadata: {{name: client}}
-spec:
-  terminationGracePeriodSeconds: 0
-  containers: [{{name: main, image: host, command: [sleep, infinity]}}]
-"#
-    )
+pub(crate) fn manifest(replicas: u32) -> String {
+    let container = host(&["python3", "-u", "-c"]).with(json!({
+        "args": [SERVER],
+        "env": [{"name": "VERSION", "value": "v0"}],
+        "readinessProbe": {"httpGet": {"port": 8080}, "periodSeconds": 1},
+    }));
+    documents(&[
+        deployment("web", pod_spec(15, container)).set("/spec/replicas", replicas),
+        service("web", 8080),
+        pod("client", pod_spec(0, host(&["sleep", "infinity"]))),
+    ])
 }
 
 #[test]
 fn a_rollout_under_load_loses_no_request() {
     let machines = Machines::start();
-    machines.apply(&manifest());
     let servers = &machines.servers;
-    let run = |words: &[&str]| {
-        let done = servers.pontoon(1, words);
-        assert_eq!(done.code, 0, "{words:?}: {}", done.stderr);
-        done.stdout
-    };
-    let rolled_out = ["rollout", "status", "deployment/web", "--timeout=120s"];
-    run(&rolled_out);
-    run(&[
-        "wait",
-        "--for=condition=Ready",
-        "pod/client",
-        "--timeout=60s",
-    ]);
+    servers.submit(manifest(4));
+    let rolled_out = "rollout status deployment/web --timeout=120s";
+    servers.must(rolled_out);
+    servers.must("wait --for=condition=Ready pod/client --timeout=60s");
     let stop = servers.directory().join("stop");
     let stop = stop.to_str().unwrap();
     let said = std::thread::scope(|scope| {
         let client = ["exec", "client", "--", "python3", "-c", CLIENT, stop];
-        let client = scope.spawn(move || run(&client));
+        let client = scope.spawn(move || servers.pontoon(1, client).ok());
         for version in ["v1", "v2", "v3"] {
-            let version = format!("VERSION={version}");
-            run(&["set", "env", "deployment/web", &version]);
-            run(&rolled_out);
+            servers.must(&format!("set env deployment/web VERSION={version}"));
+            servers.must(rolled_out);
         }
         std::fs::write(stop, "").unwrap();
         client.join().unwrap()
     });
     let said: Value = serde_json::from_str(&said).unwrap();
-    assert_eq!(said["failures"], serde_json::json!([]), "{said}");
+    assert_eq!(said["failures"], json!([]), "{said}");
     for version in ["v0", "v1", "v2", "v3"] {
         assert!(said["versions"][version].as_u64() > Some(0), "{said}");
     }

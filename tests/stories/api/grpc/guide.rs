@@ -1,8 +1,10 @@
 //! Runs the `sh` blocks of docs/guides/grpc.md, with the files that a release has.
 
+use crate::cli::{Cli, Via};
+use crate::manifests::{config_map, documents};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use pontoon_tests::{Servers, binary, client_program, eventually, root};
+use pontoon_tests::{Servers, client_program, eventually, root};
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -111,11 +113,9 @@ fn prepare(servers: &Servers) {
 
 /// Creates the ConfigMaps `PREFIX-000` and following, in one transaction.
 fn create(servers: &Servers, via: u8, prefix: &str, count: usize) {
-    let maps = Vec::from_iter((0..count).map(|number| {
-        format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {prefix}-{number:03}}}\n")
-    }));
-    let words = ["apply", "-n", "demo", "-f", "-"];
-    let _ = servers.call(via, binary(), words, &maps.join("---\n")).ok();
+    let maps = Vec::from_iter((0..count).map(|it| config_map(&format!("{prefix}-{it:03}"))));
+    let applied = Via(servers, via).feed("apply -n demo -f -", &documents(&maps));
+    let _ = applied.ok();
 }
 
 #[test]

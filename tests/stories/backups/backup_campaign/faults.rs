@@ -1,9 +1,9 @@
 //! One backup under one fault. To add a fault, put it into [`Fault::MIX`] and [`back_up`].
 
 use super::stage::{Stage, finish};
-use crate::servers::continuity::whole;
+use crate::membership::voters;
 use nix::sys::statvfs::statvfs;
-use pontoon_tests::{Output, eventually};
+use pontoon_tests::Output;
 use rand::{RngExt as _, rngs::SmallRng};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -111,9 +111,7 @@ fn with_s3_errors(stage: &Stage, seed: u64) -> (Fault, Output) {
 }
 
 fn with_killed_leader(stage: &mut Stage, delay: Duration) -> (Fault, Output) {
-    let leader = eventually("a server leads", || {
-        stage.servers.leader(1).ok_or_else(String::new)
-    });
+    let leader = stage.servers.await_leader(1);
     let backup = begin(stage);
     sleep(delay);
     if backup.is_finished() {
@@ -122,7 +120,7 @@ fn with_killed_leader(stage: &mut Stage, delay: Duration) -> (Fault, Output) {
     stage.servers.kill(leader);
     let output = backup.join().unwrap();
     stage.servers.start(leader, &[]);
-    whole(&stage.servers, leader);
+    voters(&stage.servers, leader, 3);
     (Fault::LeaderKilled, output)
 }
 

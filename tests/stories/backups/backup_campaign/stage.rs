@@ -1,13 +1,16 @@
 //! The campaign's cluster: servers, a node with a small disk, an S3 mock and four database pods.
 
 use super::Plan;
-use crate::servers::continuity::whole;
+use crate::background::spawn;
+use crate::cli::{Cli, both_outputs};
+use crate::membership::{kubeconfig_names, voters};
+use pontoon_fixtures::KillOnDrop;
 use pontoon_tests::{
     AgentProcess, Commits, Database, Output, Servers, Workload, binary, eventually, testdata,
 };
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 /// The nearly full disk stays above this threshold, so no pod is evicted.
@@ -26,7 +29,7 @@ pub(super) struct Stage {
     pub(super) usual_backup_time: Duration,
     /// For each database.
     known_starts: Vec<usize>,
-    s3: Child,
+    _s3: KillOnDrop,
 }
 
 impl Stage {
@@ -43,7 +46,7 @@ impl Stage {
         fs::create_dir(&home).unwrap();
         s3.arg(testdata("backups/s3.py")).arg(home).arg(S3_PORT);
         let stage = Self {
-            s3: s3.spawn().unwrap(),
+            _s3: spawn(&mut s3),
             agent: start_agent(&servers),
             servers,
             known_starts: vec![1; databases.len()],
@@ -53,10 +56,7 @@ impl Stage {
         stage.set_target();
         for database in &stage.databases {
             let manifest = database.manifest(plan.freeze_timeout, plan.probe_seconds);
-            let _ = stage
-                .servers
-                .call(1, binary(), ["apply", "-f", "-"], &manifest)
-                .ok();
+            stage.servers.submit(manifest);
         }
         stage.await_commits();
         stage
@@ -145,13 +145,6 @@ impl Stage {
     }
 }
 
-impl Drop for Stage {
-    fn drop(&mut self) {
-        let _ = self.s3.kill();
-        let _ = self.s3.wait();
-    }
-}
-
 pub(super) fn finish(mut command: Command) -> Output {
     let output = command
         .output()
@@ -165,15 +158,11 @@ pub(super) fn finish(mut command: Command) -> Output {
 }
 
 pub(super) fn succeed(command: Command) -> Result<String, String> {
-    let Output {
-        code,
-        stdout,
-        stderr,
-        command,
-    } = finish(command);
-    match code {
-        0 => Ok(stdout),
-        _ => Err(format!("{command} exited with {code}\n{stdout}{stderr}")),
+    let output = finish(command);
+    let (command, said) = (&output.command, both_outputs(&output));
+    match output.code {
+        0 => Ok(output.stdout),
+        code => Err(format!("{command} exited with {code}\n{said}")),
     }
 }
 
@@ -183,12 +172,8 @@ fn start_servers(count: u8) -> Servers {
     servers.start(1, &[]);
     if count > 1 {
         (2..=count).for_each(|number| servers.join(number));
-        whole(&servers, 1);
-        eventually("the kubeconfig names all servers", || {
-            let text = fs::read_to_string(servers.kubeconfig(1)).unwrap();
-            let last = format!("127.0.1.{count}:6443");
-            text.contains(&last).then_some(()).ok_or_else(String::new)
-        });
+        voters(&servers, 1, 3);
+        kubeconfig_names(&servers, 1, &[Servers::url(count)]);
     }
     servers
 }

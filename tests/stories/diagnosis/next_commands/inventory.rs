@@ -2,6 +2,7 @@
 //!
 //! A command is known by its literal words. A writing one has an entry for each place that builds it.
 
+use crate::files::files;
 use pontoon_tests::root;
 use std::fs;
 
@@ -76,7 +77,7 @@ const NOT_RUNNABLE: &[&str] = &[
 /// Each file as one line, without tests and comments.
 fn sources(directory: &str) -> Vec<String> {
     let directory = root().join(directory);
-    let mut paths = crate::backups::files(&directory);
+    let mut paths = files(&directory);
     paths.retain(|path| {
         let mut parts = path.strip_prefix(&directory).unwrap().iter();
         path.extension().is_some_and(|it| it == "rs")

@@ -1,9 +1,9 @@
 //! A web site in its own namespace, with its visitor and its operator.
 
 use crate::backups::site::Site;
+use crate::manifests::{documents, pvc};
+use crate::visitor::{front_page_request, send_request, with_status};
 use pontoon_tests::{binary, eventually};
-use std::io::{self, Write as _};
-use std::net::TcpStream;
 use std::time::Duration;
 use std::{fs, thread};
 
@@ -45,12 +45,6 @@ spec: {rules: [{host: NAME.test, http: {paths: [{path: /, pathType: Prefix, back
 # MORE
 "#;
 
-const PVC: &str = "---
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: data}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}";
-
 pub struct Shop<'a> {
     site: &'a Site,
     name: &'a str,
@@ -87,7 +81,8 @@ impl<'a> Shop<'a> {
 
     pub fn open_with_backup(site: &'a Site, name: &'a str) -> Self {
         let volume = ("emptyDir: {}", "persistentVolumeClaim: {claimName: data}");
-        let shop = Self::open_with(site, name, &[volume, ("# MORE", PVC)]);
+        let pvc = documents(&[pvc("data")]);
+        let shop = Self::open_with(site, name, &[volume, ("# MORE", &pvc)]);
         let (target, secret) = (site.path("target"), site.path("secret"));
         fs::write(&secret, "correct horse battery").unwrap();
         site.run(&format!(
@@ -196,19 +191,9 @@ impl<'a> Shop<'a> {
 
     /// Through the gateway of the first node.
     fn visit(&self) -> Result<(), String> {
-        let request = format!(
-            "GET / HTTP/1.1\r\nHost: {}.test\r\nConnection: close\r\n\r\n",
-            self.name
-        );
-        let answer = self.site.servers.namespace().inside(|| {
-            let mut stream = TcpStream::connect("192.168.79.1:80")?;
-            stream.set_read_timeout(Some(VISIT_TIMEOUT))?;
-            stream.write_all(request.as_bytes())?;
-            io::read_to_string(stream)
-        });
-        let answer = answer.map_err(|error| error.to_string())?;
-        (answer.split(' ').nth(1) == Some("200"))
-            .then_some(())
-            .ok_or(answer)
+        let request = front_page_request(&format!("{}.test", self.name));
+        let network = self.site.servers.namespace();
+        let answer = send_request(network, "192.168.79.1", &request, VISIT_TIMEOUT)?;
+        with_status(answer, "200").map(drop)
     }
 }

@@ -1,6 +1,8 @@
 //! Programs that go wrong in ways that no manifest foresees.
 
-use super::{IMAGE, Node, of_image, pod, shell};
+use super::{Node, of_image, pod, shell};
+use crate::cli::Cli;
+use crate::registry::{HELLO, load_hello};
 use pontoon_tests::{Servers, eventually, processes_of};
 use std::fs;
 use std::path::PathBuf;
@@ -14,7 +16,7 @@ try:
     for count in range(2000): os.posix_spawn(\"/bin/true\", [\"true\"], {})
 except BlockingIOError: print(count > 1000, \"and no more\")
 time.sleep(600)'";
-    node.apply(&pod("zombies", zombies));
+    node.submit(pod("zombies", zombies));
     node.launch(&pod("talker", "yes `printf %08000d 0` | head -n 8000"));
     let sizes = shell(
         &node.servers,
@@ -26,7 +28,7 @@ time.sleep(600)'";
         sizes.len() == 5 && sizes.iter().all(|it| *it < 11 << 20),
         "{sizes:?}"
     );
-    node.sees("logs zombies", "True and no more");
+    node.until_prints("logs zombies", "True and no more");
     node.finish();
 }
 
@@ -65,11 +67,11 @@ impl Drop for Frozen {
 #[test]
 fn a_pod_that_cannot_be_killed_stays_and_says_so_while_others_come_and_go() {
     let node = Node::start(Servers::of(1), &[]);
-    node.load_image("process");
+    load_hello(&node.servers, "process");
     node.launch(&of_image(
         pod("stuck", "echo ready; exec sleep 601"),
         "process",
-        IMAGE,
+        HELLO,
     ));
     let pid = eventually("its program runs", || {
         let all = processes_of(node.servers.directory(), None);
@@ -77,12 +79,12 @@ fn a_pod_that_cannot_be_killed_stays_and_says_so_while_others_come_and_go() {
         found.map(|it| it.pid).ok_or(format!("{all:?}"))
     });
     let frozen = Frozen::new(&node.servers, pid);
-    node.run("delete pod stuck --wait=false");
+    node.must("delete pod stuck --wait=false");
     node.launch(&pod("later", "true"));
-    node.run("delete pod later");
-    node.sees("get events", "stuck in the kernel");
-    assert!(node.run("get pod stuck").contains("Terminating"));
+    node.must("delete pod later");
+    node.until_prints("get events", "stuck in the kernel");
+    assert!(node.must("get pod stuck").contains("Terminating"));
     drop(frozen);
-    node.run("wait --for=delete pod/stuck --timeout=60s");
+    node.must("wait --for=delete pod/stuck --timeout=60s");
     node.finish();
 }

@@ -1,10 +1,13 @@
 //! The node as a whole runs short.
 
-use super::{IMAGE, Node, QUICK, Running, of_image, pod, small_disk};
+use super::{Node, QUICK, of_image, pod, small_disk};
+use crate::cli::Cli;
+use crate::expect::{until_holds, until_succeeds};
+use crate::registry::{HELLO, configure_registry, hello_archive, load_hello, start_registry};
+use pontoon_fixtures::KillOnDrop;
 use pontoon_tests::{Servers, eventually};
 use serde_json::{Value, json};
 use std::fs;
-use std::process::Stdio;
 
 const TAINTS: &str = "get node one -o jsonpath=[{.spec.taints[*].key}]";
 
@@ -12,14 +15,14 @@ fn is_evicted(node: &Node, pod: &str, resource: &str, taint: &str) {
     node.status(pod, "\"Failed\"");
     node.status(pod, &format!("The node was low on resource: {resource}."));
     node.status(pod, "DisruptionTarget");
-    node.sees(TAINTS, taint);
+    node.until_prints(TAINTS, taint);
 }
 
 /// The node reserves all but 100 MiB and 60 processes, so the machine is never short.
 #[test]
 fn without_memory_or_pids_the_pod_of_lower_priority_goes_though_it_uses_less() {
     let mut node = Node::start(Servers::of(1), &[]);
-    node.apply(&json!({"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 100}));
+    node.submit(json!({"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 100}));
     let using = |name: &str, mebibytes: u32, processes: u32| {
         let script = format!(
             "head -c {mebibytes}M /dev/zero >/scratch/held; for i in `seq {processes}`; do sleep 600 & done"
@@ -35,7 +38,7 @@ fn without_memory_or_pids_the_pod_of_lower_priority_goes_though_it_uses_less() {
     }
     let summary: Value = serde_json::from_str(&node.page("stats/summary")).unwrap();
     let pids = summary["node"]["rlimit"]["maxpid"].as_u64().unwrap();
-    let memory = node.run("get node one -o jsonpath={.status.capacity.memory}");
+    let memory = node.must("get node one -o jsonpath={.status.capacity.memory}");
     let memory: pontoon_api::quantity::Quantity = memory.trim().parse().unwrap();
     let reserved = format!(
         "--system-reserved=memory={},pid={}",
@@ -45,43 +48,24 @@ fn without_memory_or_pids_the_pod_of_lower_priority_goes_though_it_uses_less() {
     node.restart(&[QUICK[0], QUICK[1], &reserved]);
     is_evicted(&node, "eater", "memory", "memory-pressure");
     is_evicted(&node, "forker", "pids", "pid-pressure");
-    node.apply(&pod("late", "true"));
+    node.submit(pod("late", "true"));
     node.status("late", "untolerated taint");
     node.is_unharmed("important");
     node.finish();
 }
 
 /// A registry that has the image of an archive as `registry.test/used:1` and `registry.test/unused:1`.
-fn registry(node: &Node, archive: &str) -> Running {
-    let place = node.servers.directory();
-    let settings = json!({"version": "0.1", "http": {"addr": "127.0.0.1:5000"},
-        "storage": {"filesystem": {"rootdirectory": place.join("registry")}}});
-    fs::write(place.join("registry.yml"), settings.to_string()).unwrap();
-    let mut command = node.servers.namespace().command("docker-registry");
-    command.arg("serve").arg(place.join("registry.yml"));
-    let registry = Running(
-        command
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap(),
-    );
+fn registry(node: &Node, archive: &str) -> KillOnDrop {
+    let registry = start_registry(&node.servers, "127.0.0.1:5000");
     for name in ["used", "unused"] {
         let words = format!(
             "copy --dest-tls-verify=false oci-archive:{archive} docker://127.0.0.1:5000/{name}:1"
         );
-        eventually("the registry takes the image", || {
-            let said = node.servers.call(1, "skopeo", words.split(' '), "");
-            (said.code == 0).then_some(()).ok_or(said.stderr)
+        until_succeeds("the registry takes the image", || {
+            node.servers.call(1, "skopeo", words.split(' '), "")
         });
     }
-    let hosts = node.agent.data_dir().join("registries/registry.test");
-    fs::create_dir_all(&hosts).unwrap();
-    fs::write(
-        hosts.join("hosts.toml"),
-        "server = \"http://127.0.0.1:5000\"",
-    )
-    .unwrap();
+    configure_registry(&node.agent.data_dir(), "registry.test", "127.0.0.1:5000");
     registry
 }
 
@@ -93,39 +77,34 @@ fn on_a_full_disk_unused_images_go_and_then_the_pod_that_filled_it() {
         servers,
         &[QUICK[0], "--eviction-pressure-transition-period=0s"],
     );
-    let _registry = registry(&node, &node.load_image("process"));
+    load_hello(&node.servers, "process");
+    let _registry = registry(&node, &hello_archive(&node.servers));
     node.launch(&of_image(
         pod("user", "true"),
         "process",
         "registry.test/used:1",
     ));
-    node.run("image pull registry.test/unused:1");
+    node.must("image pull registry.test/unused:1");
 
     // Another program fills the disk: no pod is to blame.
     let foreign = node.agent.data_dir().join("foreign");
     fs::write(&foreign, vec![1; 64 << 20]).unwrap_err();
-    node.sees(TAINTS, "disk-pressure");
-    node.run("label pod neighbour told=while-full");
-    let images = eventually("the unused image goes", || {
-        let images = node.run("image list");
-        if images.contains("unused") {
-            Err(images)
-        } else {
-            Ok(images)
-        }
-    });
+    node.until_prints(TAINTS, "disk-pressure");
+    node.must("label pod neighbour told=while-full");
+    let images = || node.must("image list");
+    let images = until_holds("the unused image goes", images, |it| !it.contains("unused"));
     assert!(
-        images.contains(IMAGE) && images.contains("/used:1"),
+        images.contains(HELLO) && images.contains("/used:1"),
         "{images}"
     );
     fs::remove_file(foreign).unwrap();
 
     for (name, file) in [("into-volume", "/scratch/large"), ("into-root", "/large")] {
-        node.sees(TAINTS, "[]");
+        node.until_prints(TAINTS, "[]");
         let script = format!(
             "echo ready; until [ -e /go ]; do sleep 0.1; done; while :; do busybox head -c 70000000 /dev/zero >>{file} || sleep 0.1; done"
         );
-        node.launch(&of_image(pod(name, &script), "process", IMAGE));
+        node.launch(&of_image(pod(name, &script), "process", HELLO));
         // The pod may be evicted before this has answered.
         let _ = node
             .servers

@@ -1,6 +1,8 @@
 //! Debian's Prometheus reads a node through the API, with the settings of the manual.
 
-use super::{Node, Running, limited, pod, shell};
+use super::{Node, limited, pod, shell};
+use crate::background::spawn;
+use crate::expect::assert_has;
 use pontoon_tests::{Servers, eventually, root};
 use serde_json::Value;
 use std::fs;
@@ -53,7 +55,7 @@ fn prometheus_finds_the_use_of_containers_under_cadvisors_names() {
         .arg(place.join("prometheus.yml"));
     command.arg("--storage.tsdb.path").arg(place.join("series"));
     command.args(["--web.listen-address=127.0.0.1:9090", "--log.level=error"]);
-    let _prometheus = Running(command.spawn().unwrap());
+    let _prometheus = spawn(&mut command);
 
     let summary = eventually("the pod's files are measured", || {
         let summary: Value = serde_json::from_str(&node.page("stats/summary")).unwrap();
@@ -65,9 +67,9 @@ fn prometheus_finds_the_use_of_containers_under_cadvisors_names() {
         found.cloned().ok_or(summary.to_string())
     });
     assert_eq!(summary["podRef"]["name"], "subject");
-    assert!(
-        node.page("metrics/resource")
-            .contains("pod_cpu_usage_seconds_total{namespace=")
+    assert_has(
+        &node.page("metrics/resource"),
+        "pod_cpu_usage_seconds_total{namespace=",
     );
     for query in [
         r#"container_cpu_usage_seconds_total{pod="subject",container="main",instance="one"} > 0 < 60"#,
