@@ -55,7 +55,7 @@ pub(crate) use kinds::Purpose;
 pub use list::Listed;
 pub(crate) use list::Listing;
 pub use manager::managed_by;
-pub(crate) use pontoon_objects::json::{fit_type, meta_mut, meta_text, timestamp};
+pub(crate) use pontoon_objects::json::{fit_type, meta_mut, meta_text};
 pub use watch::{Event, EventKind, WatchStream};
 
 /// The verb layer over one replica.

@@ -16,7 +16,6 @@ use futures::future::{join_all, join3};
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::rbac::v1::RoleBinding;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIResourceList;
-use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use pontoon_api::{Part, Resource as _, kinds};
 use pontoon_identity::authority::front_proxy;
 use pontoon_leader::internal::{Fenced, Next, StepError, Task, async_trait};
