@@ -7,7 +7,6 @@ mod compat;
 pub use compat::Balance;
 
 use crate::labels::{has_label, label};
-
 use crate::summaries::PodSummary;
 use crate::write::Current;
 use crate::{Catalogue, Cause, Draft, VerbError};

@@ -5,13 +5,12 @@ use crate::{
     Authorities, Identity, Member, ServerNames, Told, lifetime,
     told::{Telling, farewell},
 };
+use ClientCertificate::{Optional, Required};
 use jiff::Timestamp;
 use pontoon_world::manual::{self, ManualClock};
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
-
-use ClientCertificate::{Optional, Required};
 
 struct Cluster {
     world: World,

@@ -1,13 +1,12 @@
 //! Makes the built-in roles and bindings, and puts back what is taken out of them. What was added
 //! stays. A key is a namespace, or the empty name for the cluster: a new cluster needs two writes.
 
-use pontoon_objects::internal::members::list_mut;
-
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::Resource as _;
 use pontoon_objects::access::GROUP;
 use pontoon_objects::access::built_in::{AUTOUPDATE, objects};
+use pontoon_objects::internal::members::list_mut;
 use pontoon_objects::json::items;
 use pontoon_state::records::{Member, Record as _};
 use pontoon_state::{Change, Key, View, level};

@@ -1,9 +1,6 @@
 //! Signs approved requests for client certificates, approves those of nodes that a role entitles,
 //! and removes old requests.
 
-use pontoon_objects::internal::members::conditions_mut;
-use pontoon_types::internal::conditions;
-
 use crate::controller::{Context, Controller, Intent, Plan, PlanError, keys_of};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::{SignedDuration, Timestamp};
@@ -17,7 +14,9 @@ use pontoon_objects::access::{
     Access, Issuer, Request,
     certificates::{FOR_NODES, FOR_USERS, GROUP, PLURAL, objection},
 };
+use pontoon_objects::internal::members::conditions_mut;
 use pontoon_state::{Change, Key, View};
+use pontoon_types::internal::conditions;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;

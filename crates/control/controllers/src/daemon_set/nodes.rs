@@ -4,11 +4,10 @@ use crate::controller::PlanError;
 use crate::node_health::NodeHealth;
 use crate::pod;
 use crate::summaries::may;
-use pontoon_scheduler::volumes::only_node;
-
 use crate::workload::Member;
 use k8s_openapi::api::core::v1::{Node, NodeSelector, Pod, PodSpec, Taint, Toleration};
 use pontoon_scheduler::suitability::{NodeRules, Suitability};
+use pontoon_scheduler::volumes::only_node;
 use pontoon_state::{Change, Object, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;

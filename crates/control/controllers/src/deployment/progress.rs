@@ -5,14 +5,13 @@ use super::{REVISION, Revisions, Rollout, Set};
 use crate::clock;
 use crate::controller::{Intent, Plan, PlanError};
 use crate::replica_set::REPLICA_FAILURE;
-use pontoon_api::volume::annotation;
-use pontoon_objects::internal::members::annotate;
-use pontoon_types::internal::conditions::{self, Conditions as _, time};
-
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::{DeploymentCondition, DeploymentStatus};
 use pontoon_api::internal::rollout::AWAITING_IMAGES;
 use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
+use pontoon_api::volume::annotation;
+use pontoon_objects::internal::members::annotate;
+use pontoon_types::internal::conditions::{self, Conditions as _, time};
 
 const PROGRESSING: &str = "Progressing";
 const AVAILABLE: &str = "Available";

@@ -3,14 +3,13 @@
 use super::Claim;
 use super::demand::{Alternative, is_meant};
 use super::search::Pick;
-use pontoon_scheduler::volumes::only_node;
-
 use k8s_openapi::api::core::v1::{NodeSelector, NodeSelectorTerm};
 use k8s_openapi::api::resource::v1::{
     AllocationResult, DeviceAllocationConfiguration, DeviceAllocationResult,
     DeviceRequestAllocationResult,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use pontoon_scheduler::volumes::only_node;
 use sha2::{Digest as _, Sha256};
 
 pub(super) fn of(claim: &Claim, picks: &[&Pick<'_>], node: &str) -> AllocationResult {

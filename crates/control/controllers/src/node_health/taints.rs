@@ -3,12 +3,11 @@
 use super::UNREACHABLE;
 use super::suspicion::SUSPECTED;
 use crate::controller::{Intent, PlanError};
-use pontoon_objects::internal::members;
-use pontoon_types::internal::conditions::{Conditions as _, time};
-
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, Taint};
+use pontoon_objects::internal::members;
 use pontoon_state::Object;
+use pontoon_types::internal::conditions::{Conditions as _, time};
 use std::sync::Arc;
 
 const NOT_READY: &str = "node.kubernetes.io/not-ready";

@@ -5,12 +5,11 @@
 
 use super::numbered;
 use crate::controller::{Plan, PlanError};
-use pontoon_objects::internal::members::annotate;
-
 use crate::limits::EXITED_REPLICAS_COUNT;
 use crate::pod::{self, Summarized};
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_objects::internal::members::annotate;
 use pontoon_state::Object;
 use pontoon_types::internal::restart::{
     EXITED_REPLICAS, HOLD, Hold, Outcome, RESTART, exited_replicas,

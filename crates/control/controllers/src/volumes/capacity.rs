@@ -1,7 +1,6 @@
 //! Where a CSI driver has room for a new volume, by its CSIStorageCapacity objects.
 
 use super::Claim;
-
 use crate::controller::PlanError;
 use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
 use k8s_openapi::api::storage::v1::{CSIDriver, CSIStorageCapacity};

@@ -15,7 +15,6 @@ use pontoon_objects::{Draft, Stop};
 use pontoon_replication::internal::{NODE_REPLICATES, Phase, ReplicaSummary, SUMMARY, Summary};
 use pontoon_scheduler::volumes::{among, only_node};
 use pontoon_state::Key;
-
 use pontoon_successors::internal::pods::replacement;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

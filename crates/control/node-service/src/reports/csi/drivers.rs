@@ -1,7 +1,5 @@
 //! The drivers of a node in its CSINode and in its labels, and the volumes that it uses.
 
-use pontoon_objects::internal::members::put;
-
 use crate::reports::Reporter;
 use k8s_openapi::api::core::v1::Node;
 use pontoon_api::validation::format;
@@ -9,6 +7,7 @@ use pontoon_api::{Resource as _, kinds};
 use pontoon_csi::notes::{Pairs, Registration};
 use pontoon_objects::access::nodes::labels;
 use pontoon_objects::internal::core_target;
+use pontoon_objects::internal::members::put;
 use pontoon_objects::{Draft, Stop, Target, VerbError};
 use pontoon_state::View;
 use serde_json::{Value, json};
