@@ -124,13 +124,13 @@ impl Daemon {
     /// Waits until its log has these words.
     ///
     /// # Errors
-    /// When it ends without them, or after `patience`.
+    /// When it has ended, or after `patience`.
     pub fn await_words(&mut self, words: &str, patience: Duration) -> Result<(), Error> {
-        // The check comes first, so that the log has the last words of a program that has ended.
-        let look = || match (self.check(), self.log().contains(words)) {
-            (_, true) => Ok(Ok(())),
-            (Err(ended), false) => Ok(Err(ended)),
-            (Ok(()), false) => Err(()),
+        // The log is read first, so that a program that says the words and ends does not pass.
+        let look = || match (self.log().contains(words), self.check()) {
+            (_, Err(ended)) => Ok(Err(ended)),
+            (true, Ok(())) => Ok(Ok(())),
+            (false, Ok(())) => Err(()),
         };
         let outcome = retry(patience, LOG_POLL, look);
         outcome.map_err(|()| self.timeout(format!("say {words:?}"), patience))?

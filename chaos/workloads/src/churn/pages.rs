@@ -20,7 +20,7 @@ use tonic::transport::Channel;
 type Objects = ObjectsClient<InterceptedService<Channel, Trace>>;
 
 impl Churn {
-    /// One client that reads lists in pages, until told to worker.stop.
+    /// One client that reads lists in pages, until told to stop.
     ///
     /// # Errors
     /// When it cannot be made.

@@ -144,7 +144,9 @@ mod tests {
     #[tokio::test]
     async fn pods_have_the_nodes_address_and_are_found_again() {
         let dir = tempfile::tempdir().unwrap();
-        let attached = start(dir.path()).attach(&pod("web")).await.unwrap();
+        let mut web = pod("web");
+        web.uid = PodUid::new("a");
+        let attached = start(dir.path()).attach(&web).await.unwrap();
         assert_eq!((attached.ip, attached.netns_path.clone()), (LOCAL, None));
         let plane = start(dir.path());
         assert_eq!(plane.attached(), [attached]);

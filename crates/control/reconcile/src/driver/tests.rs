@@ -96,6 +96,13 @@ impl Fixture {
         self.put(object("v1", "ConfigMap", &format!("default/{name}")));
     }
 
+    /// The limit is for the whole wait, so that a controller must not need its fallback timer.
+    async fn until(&self, what: &str, found: impl Fn(&View) -> bool) {
+        let wait = self.replica.until(what, found);
+        let ended = tokio::time::timeout(Duration::from_secs(20), wait).await;
+        assert!(ended.is_ok(), "never came: {what}");
+    }
+
     async fn has_secret(&self, name: &str) {
         let is_there = |view: &View| view.get(&secret(name)).is_some();
         self.until("the secret", is_there).await;

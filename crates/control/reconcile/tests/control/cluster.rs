@@ -109,6 +109,13 @@ impl Cluster {
         }
     }
 
+    /// The limit is for the whole wait, so that a controller must not need its fallback timer.
+    pub async fn until(&self, what: &str, found: impl Fn(&View) -> bool) {
+        let wait = self.replica.until(what, found);
+        let ended = tokio::time::timeout(Duration::from_secs(30), wait).await;
+        assert!(ended.is_ok(), "never came: {what}");
+    }
+
     pub async fn is_gone(&self, key: &Key) {
         let what = format!("the end of {key}");
         self.until(&what, |view| view.get(key).is_none()).await;

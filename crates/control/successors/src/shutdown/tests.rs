@@ -2,6 +2,7 @@
 
 use super::{replaceable, spares};
 use pontoon_fixtures::{Edit as _, Store as _, owner, pvc_volume};
+use pontoon_scheduler::volumes::only_node;
 use pontoon_state::{Replica as _, Solo};
 use serde_json::{Value, json};
 
@@ -66,8 +67,7 @@ fn a_node_waits_only_for_a_spare_that_can_start() {
 fn a_pod_without_a_spare_fails_only_if_its_replacement_can_run() {
     assert_eq!(answers(vec![]), "missing fails");
     let with = |field: &str, value: Value| pod("p", json!({"nodeName": "a", field: value}), "True");
-    let here =
-        json!({"nodeAffinity": {"required": {"nodeSelectorTerms": [crate::placement::only("a")]}}});
+    let here = json!({"nodeAffinity": {"required": {"nodeSelectorTerms": [only_node("a")]}}});
     let mut webhook = object(
         "admissionregistration.k8s.io/v1",
         "ValidatingWebhookConfiguration",

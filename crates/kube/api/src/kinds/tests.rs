@@ -410,7 +410,8 @@ fn cells_of_nodes_show_condition_and_roles() {
             "nodeInfo": {"kubeletVersion": "v1.36.0", "osImage": "Debian"}}});
         fields["metadata"] =
             json!({"name": "x", "labels": {"node-role.kubernetes.io/control-plane": ""}});
-        row("nodes", fields)
+        let shown = cells("nodes", &created("nodes", fields));
+        Vec::from_iter(shown.iter().map(|it| it.as_str().unwrap())).join("|")
     };
     assert_eq!(
         node("True", false),

@@ -41,7 +41,7 @@ fn a_stream_that_is_cut_anywhere_leaves_no_volume_and_a_whole_one_is_made_once()
     volumes.make("a", None).unwrap();
     let data = volumes.directory("a").unwrap();
     let content: Vec<u8> = (0..1 << 18).flat_map(u32::to_le_bytes).collect();
-    fs::write(data.join("file"), &content).unwrap();
+    fs::write(data.join("file"), content).unwrap();
     let passes = vec![
         Order::Send("a".into()),
         Order::Pass(true),
@@ -82,11 +82,13 @@ fn a_stream_that_is_cut_anywhere_leaves_no_volume_and_a_whole_one_is_made_once()
     receive(&stream, 0).unwrap();
     assert!(receive(&stream, 0).unwrap_err().contains("exists already"));
     let copy = LocalVolumes::new(to.path()).directory("b").unwrap();
-    assert_eq!(fs::read(copy.join("file")).unwrap(), content);
-    let progress = Progress::default();
-    let mut index = Index::default();
-    index
-        .update(&data, None, &progress, &mut |_| Ok(()))
-        .unwrap();
-    pontoon_copier::verify(&mut index, &copy, &progress).unwrap();
+    let archive = |root: &Path| {
+        let tar = "tar --sort=name --numeric-owner --xattrs --xattrs-include='*' --format=posix \
+                   --pax-option=exthdr.name=x,delete=atime,delete=ctime -cf - .";
+        let mut shell = std::process::Command::new("bash");
+        let output = shell.args(["-ec", tar]).current_dir(root).output().unwrap();
+        assert!(output.status.success());
+        output.stdout
+    };
+    assert!(archive(&copy) == archive(&data), "the copy differs");
 }

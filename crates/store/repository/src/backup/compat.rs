@@ -101,6 +101,10 @@ impl StagingSpace for Aside {
     fn create(&self, medium: Medium) -> io::Result<Arc<File>> {
         match medium {
             Medium::Disk => Err(io::ErrorKind::Unsupported.into()),
+            // A second one would overwrite the copies in the first.
+            Medium::Memory if self.0.metadata()?.len() > 0 => {
+                Err(io::ErrorKind::FileTooLarge.into())
+            }
             Medium::Memory => Ok(Arc::clone(&self.0)),
         }
     }

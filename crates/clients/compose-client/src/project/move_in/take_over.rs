@@ -18,7 +18,7 @@ use pontoon_copier::{Progress, Source};
 use pontoon_operations::internal::Session;
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io, time::Instant};
 
