@@ -101,6 +101,9 @@ impl Drop for Engines {
 }
 
 fn run(client: &mut Command, words: &str) -> String {
-    let output = pontoon_launcher::run(client.args(words.split(' ')));
-    crate::must(output).trim().to_owned()
+    let output = client.args(words.split(' ')).output();
+    let output = output.expect("the client is installed; run deploy/packages.sh");
+    let complaint = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{client:?}: {complaint}");
+    String::from_utf8_lossy(&output.stdout).trim().to_owned()
 }

@@ -1,6 +1,6 @@
 use crate::cluster::{Cluster, Rule, deployment, is_ready, nothing, rolling};
 use pontoon_api::deletion;
-use pontoon_fixtures::{Edit as _, Store as _, object, pod, service};
+use pontoon_fixtures::{Edit as _, object, pod, service};
 use pontoon_state::{Key, Replica as _, View};
 use serde_json::{Value, json};
 

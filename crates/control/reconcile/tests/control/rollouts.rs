@@ -1,7 +1,7 @@
 use crate::cluster::{
     Cluster, Rule, deployment, image, is_ready, nothing, pods, ready_with, rolling, set_image, web,
 };
-use pontoon_fixtures::{Store as _, key_of};
+use pontoon_fixtures::key_of;
 use pontoon_state::{Change, Object, Replica as _, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
