@@ -81,8 +81,11 @@ pub fn copy(source: Source, from: &Path, to: &Path, progress: &Progress) -> io::
         Source::Host => settle(from, jiff::Timestamp::now())?,
         Source::Volume | Source::Image => None,
     };
-    index.update(from, settled, progress, &mut |change| {
-        receiver.apply(change)
+    // The index names the file of an error.
+    with_deep_stack(|| {
+        index.update(from, settled, progress, &mut |change| {
+            receiver.perform(change)
+        })
     })?;
     rustix::fs::syncfs(root)?;
     Ok(index)
@@ -95,13 +98,24 @@ pub fn copy(source: Source, from: &Path, to: &Path, progress: &Progress) -> io::
 pub fn verify(index: &mut Index, directory: &Path, progress: &Progress) -> io::Result<()> {
     let differs = || io::Error::other("the copy differs from the source");
     let expected = index.digest();
-    index.update(directory, None, progress, &mut |change| match change {
-        // Each scan ends with the root's attributes, which the digest compares.
-        Change::Leave(_) => Ok(()),
-        _ => Err(differs()),
+    with_deep_stack(|| {
+        index.update(directory, None, progress, &mut |change| match change {
+            // Each scan ends with the root's attributes, which the digest compares.
+            Change::Leave(_) => Ok(()),
+            _ => Err(differs()),
+        })
     })?;
     if index.digest() != expected {
         return Err(differs());
     }
     Ok(())
+}
+
+/// A scan recurses, and its caller's thread may have too little stack for the deepest tree.
+fn with_deep_stack(scan: impl FnOnce() -> io::Result<()> + Send) -> io::Result<()> {
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().stack_size(limits::STACK_BYTES);
+        let ended = thread.spawn_scoped(scope, scan)?.join();
+        ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
 }

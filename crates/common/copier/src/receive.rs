@@ -98,7 +98,13 @@ impl Receiver {
     /// # Errors
     /// Those of the system. A change that has failed for lack of space can be applied again.
     pub fn apply(&mut self, change: Change) -> io::Result<()> {
-        let applied = match change {
+        let applied = self.perform(change);
+        applied.map_err(|error| handle::at(self.entered.iter().map(|(name, _)| name), &error))
+    }
+
+    /// [`Self::apply`], without the file's name in an error.
+    pub(crate) fn perform(&mut self, change: Change) -> io::Result<()> {
+        match change {
             Change::Enter(name) => self.enter(name),
             Change::Leave(attributes) => self.leave(&attributes),
             Change::Remove(name) => self.remove(&name),
@@ -107,8 +113,7 @@ impl Receiver {
             Change::Write(block) => self.write(block.offset, &block.data),
             Change::Clear(offset) => self.writer().and_then(|file| clear(file, offset, BLOCK)),
             Change::End(_) => Ok(()),
-        };
-        applied.map_err(|error| handle::at(self.entered.iter().map(|(name, _)| name), &error))
+        }
     }
 
     /// Hashes the files that were changed since the last call.

@@ -281,3 +281,25 @@ fn a_copy_on_one_machine_keeps_devices_and_each_difference_is_found() {
         assert!(verify(&mut index, &to, &progress).is_err(), "{damage}");
     }
 }
+
+#[test]
+fn the_deepest_tree_is_copied_from_a_usual_thread_and_a_deeper_one_is_refused() {
+    let copied = |levels: usize| {
+        let deepest = "d/".repeat(levels);
+        let pair = Pair::of(&format!("mkdir -p {deepest}; echo x >{deepest}f"));
+        let (to, progress) = (pair.path("to"), Progress::default());
+        let mut index = copy(Source::Host, &pair.path("from"), &to, &progress)?;
+        verify(&mut index, &to, &progress)
+    };
+    copied(255).unwrap();
+    let refusal = copied(256).unwrap_err().to_string();
+    assert!(refusal.contains("at most 256 levels"), "{refusal}");
+}
+
+#[test]
+fn an_error_of_the_target_names_its_file_once() {
+    let pair = Pair::of("mkdir -p a/b ../to/a/b");
+    let (from, to) = (pair.path("from"), pair.path("to"));
+    let error = copy(Source::Host, &from, &to, &Progress::default()).unwrap_err();
+    assert_eq!(error.to_string().matches("file \"").count(), 1, "{error}");
+}
