@@ -250,6 +250,15 @@ impl Kv for State {
         self.0.scan(family, from, until, limit)
     }
 
+    fn page(
+        &self,
+        family: pontoon_state::Family,
+        from: &[u8],
+        bytes: usize,
+    ) -> Result<Vec<pontoon_state::kv::Pair>, KvError> {
+        self.0.page(family, from, bytes)
+    }
+
     fn write(&self, batch: pontoon_state::kv::Batch) -> Result<(), KvError> {
         self.0.write(batch)
     }

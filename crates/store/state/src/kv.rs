@@ -84,6 +84,25 @@ pub trait Kv: Send + Sync + 'static {
         limit: usize,
     ) -> Result<Vec<Pair>, KvError>;
 
+    /// The first pairs from `from` on, up to the one with which keys and values reach `bytes`. It is
+    /// empty only at the family's end.
+    ///
+    /// # Errors
+    /// [`KvError`] when the engine fails.
+    #[doc(hidden)]
+    fn page(&self, family: Family, from: &[u8], bytes: usize) -> Result<Vec<Pair>, KvError> {
+        let (mut page, mut from, mut read) = (Vec::new(), from.to_vec(), 0);
+        while let Some((key, value)) = self.scan(family, &from, None, 1)?.pop() {
+            from = [&key[..], &[0]].concat();
+            read += key.len() + value.len();
+            page.push((key, value));
+            if read >= bytes {
+                break;
+            }
+        }
+        Ok(page)
+    }
+
     /// Applies all writes in order, as a whole. They need not be durable when it returns, because
     /// the log is.
     ///

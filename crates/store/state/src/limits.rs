@@ -37,6 +37,10 @@ pub const WATCH_BATCH: usize = 512;
 /// and holds a thread while it reads.
 pub(crate) const WATCH_BATCH_BYTES: usize = 1 << 20;
 
+/// Bytes of versions that a start reads at once. Old versions count too, and can be a thousand
+/// times what the current objects need.
+pub(crate) const LOAD_PAGE_BYTES: usize = 1 << 20;
+
 /// Requests with an id that are remembered. A client repeats a request within seconds. At 20,000
 /// such writes per second, these are the writes of the last thirteen seconds. Each needs about 80
 /// bytes of memory, 21 MB for all.

@@ -240,6 +240,7 @@ impl StateStore {
         from: &[u8],
         until: Option<&[u8]>,
         limit: usize,
+        bytes: usize,
     ) -> Result<Vec<Pair>, StorageError> {
         let mut options = ReadOptions::default();
         // A compaction reads all history once, to delete it. That would fill the cache with dead blocks.
@@ -251,7 +252,7 @@ impl StateStore {
         let iterator = generation
             .db
             .iterator_cf_opt(generation.family(family), options, mode);
-        let mut pairs = Vec::new();
+        let (mut pairs, mut read) = (Vec::new(), 0);
         for pair in iterator.take(limit) {
             let (key, value) = pair?;
             let value = if seal::sealed(family, &key) {
@@ -259,7 +260,11 @@ impl StateStore {
             } else {
                 Bytes::from(value)
             };
+            read += key.len() + value.len();
             pairs.push((Bytes::from(key), value));
+            if read >= bytes {
+                break;
+            }
         }
         Ok(pairs)
     }
@@ -408,7 +413,13 @@ impl Kv for StateStore {
         if until.is_some_and(|until| until <= from) {
             return Ok(Vec::new());
         }
-        let scan = || self.scan_generation(&generation, family, from, until, limit);
+        let scan = || self.scan_generation(&generation, family, from, until, limit, usize::MAX);
+        Ok(query_again(scan)?)
+    }
+
+    fn page(&self, family: Family, from: &[u8], bytes: usize) -> Result<Vec<Pair>, KvError> {
+        let generation = self.generation()?;
+        let scan = || self.scan_generation(&generation, family, from, None, usize::MAX, bytes);
         Ok(query_again(scan)?)
     }
 

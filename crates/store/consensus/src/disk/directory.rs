@@ -161,6 +161,11 @@ impl Kv for StateDirectory {
             .watch_state(self.store.scan(family, from, until, limit))
     }
 
+    fn page(&self, family: Family, from: &[u8], bytes: usize) -> Result<Vec<Pair>, KvError> {
+        self.damage
+            .watch_state(self.store.page(family, from, bytes))
+    }
+
     fn write(&self, batch: Batch) -> Result<(), KvError> {
         self.damage.watch_state(self.store.write(batch))
     }

@@ -8,7 +8,7 @@ use crate::digest::Digest;
 use crate::journal::Journal;
 use crate::key::Key;
 use crate::kv::{Family, Kv, KvError, Pair};
-use crate::limits::{WATCH_BATCH, WATCH_BATCH_BYTES};
+use crate::limits::{LOAD_PAGE_BYTES, WATCH_BATCH, WATCH_BATCH_BYTES};
 use crate::object::{Meta, Object};
 use crate::packing::Packer;
 use crate::requests;
@@ -17,7 +17,7 @@ use bytes::Bytes;
 use pontoon_types::Revision;
 use std::sync::Arc;
 
-/// Pairs read at once when scanning.
+/// Entries of the history that are read at once. Each is about as small as a key.
 const PAGE: usize = 4_096;
 
 /// `key \0 !revision`: the versions of an object are next to each other, the newest first.
@@ -109,8 +109,8 @@ pub(super) fn view<K: Kv>(kv: &K, packer: &mut Packer) -> Result<View, KvError> 
     let mut previous: Option<Arc<Object>> = None;
     let mut retained = 0;
     loop {
-        let page = kv.scan(Family::Versions, &from, None, PAGE)?;
-        let more = page.len() == PAGE;
+        let page = kv.page(Family::Versions, &from, LOAD_PAGE_BYTES)?;
+        let more = !page.is_empty();
         for (version, json) in page {
             let (key, revision) = split_version_key(&version)?;
             retained += usize::from(revision > view.compacted);

@@ -6,4 +6,5 @@ mod large_transactions;
 mod machine;
 mod markers;
 mod restore;
+mod starts;
 mod store;

@@ -72,6 +72,7 @@ proptest! {
                     let backwards = until.as_ref().is_some_and(|until| *until <= from);
                     let expected = if backwards { Vec::new() } else { model.scan(family, &from, until.as_deref(), limit).unwrap() };
                     prop_assert_eq!(found, expected);
+                    prop_assert_eq!(store.page(family, &from, limit).unwrap(), model.page(family, &from, limit).unwrap());
                 }
                 Step::Reopen => {
                     drop(store);
