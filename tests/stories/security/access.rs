@@ -132,12 +132,19 @@ fn tokens_outlive_a_rotation_until_their_key_is_retired() {
         Kubectl(&servers).ask(&format!("{flags} --token={token} auth whoami"))
     };
     assert_has(&whoami(&old).ok(), "system:serviceaccount:default:robot");
-    assert_eq!(Kubectl(&servers).ask("label secret lasting a=b").stderr, "");
-    let removal = r#"patch secret lasting --dry-run=server -p {"data":{"token":null}}"#;
-    assert_has(&Kubectl(&servers).ask(removal).stderr, "does not revoke");
     servers.must("cluster rotate-token-key --retire");
     assert_has(&whoami(&old).failed(), "Unauthorized");
     assert_has(&whoami(&new).ok(), "system:serviceaccount:default:robot");
+    let replace = || {
+        Kubectl(&servers).must(r#"patch secret lasting -p {"data":{"token":null}}"#);
+        filled(&servers, "secret/lasting", ".data.token")
+    };
+    let (replaced, current) = (replace(), replace());
+    assert_has(&whoami(&replaced).failed(), "Unauthorized");
+    assert_has(
+        &whoami(&current).ok(),
+        "system:serviceaccount:default:robot",
+    );
     Kubectl(&servers).must("delete serviceaccount robot");
     Kubectl(&servers).must("wait secret/lasting --for=delete");
 }

@@ -6,6 +6,7 @@
 //!
 //! Invariants:
 //! - a token ends with its account, and with the object that it is bound to;
+//! - the token of a Secret ends when the Secret no longer holds it;
 //! - a token is refused only after the newest objects were looked at: this server may be behind the
 //!   one that issued it;
 //! - no token is issued while a server of the cluster would not accept it.
@@ -14,6 +15,7 @@ mod check;
 mod issuer;
 mod request;
 mod rotation;
+mod secret_tokens;
 mod verified;
 
 use crate::limits::CONFLICT_RETRIES;
@@ -180,7 +182,10 @@ impl Accounts {
         } else {
             audiences
         };
-        Ok(self.judge(view, &claims, wanted))
+        Ok(self.judge(view, &claims, wanted).and_then(|bearer| {
+            self.check_current(view, &keys, &claims)?;
+            Ok(bearer)
+        }))
     }
 
     fn judge(&self, view: &View, claims: &Claims, wanted: &[String]) -> Result<Bearer, Fault> {

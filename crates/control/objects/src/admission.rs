@@ -38,7 +38,6 @@ mod pods;
 mod runtimes;
 mod scratch;
 mod shared_networks;
-mod token_secrets;
 mod traffic;
 mod two_writers;
 
@@ -119,7 +118,6 @@ const VALIDATIONS: &[Validation] = &[
     network_policies::validate,
     node_paths::validate,
     runtimes::validate,
-    token_secrets::validate,
     two_writers::validate,
 ];
 

@@ -1,7 +1,5 @@
 //! What the server signs for controllers.
 
-use super::Accounts;
-use super::request::{self, Wanted};
 use crate::Registrar;
 use crate::authorities::not_while_replacing;
 use crate::issue_time;
@@ -10,7 +8,7 @@ use jiff::Timestamp;
 use pontoon_identity::Target;
 use pontoon_identity::authority::requested::Requested;
 use pontoon_objects::User;
-use pontoon_state::{Key, View};
+use pontoon_state::View;
 use std::time::Duration;
 
 fn text(error: impl ToString) -> String {
@@ -49,36 +47,5 @@ impl Registrar {
             .cluster
             .client(&request, life, issue_time(view, &whose, now))
             .map_err(text)
-    }
-}
-
-impl Accounts {
-    /// The token of a Secret of the type `kubernetes.io/service-account-token`.
-    ///
-    /// # Errors
-    /// Why there is none.
-    pub fn token_of_secret(
-        &self,
-        view: &View,
-        account: &str,
-        secret: &Key,
-        now: Timestamp,
-    ) -> Result<String, String> {
-        let keys = self
-            .known(view)
-            .map_err(text)?
-            .ok_or("the cluster has no key for tokens yet")?;
-        let (wanted, id) = (
-            Wanted::of_secret(&secret.name),
-            self.world.entropy().uuid().to_string(),
-        );
-        let claims = request::claims(
-            view,
-            (&secret.namespace, account),
-            &wanted,
-            &self.issuer,
-            (now, id),
-        );
-        keys.sign(&claims.map_err(text)?).map_err(text)
     }
 }

@@ -22,7 +22,7 @@ const SECONDS: i64 = 3_600;
 const SECONDS_MIN: i64 = 600;
 
 /// The most that can be asked for, in seconds, as in Kubernetes.
-const SECONDS_MAX: i64 = 1 << 32;
+pub(super) const SECONDS_MAX: i64 = 1 << 32;
 
 /// The spec of a `TokenRequest`.
 #[derive(Debug, Clone, Default, Deserialize)]

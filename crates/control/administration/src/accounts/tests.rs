@@ -116,6 +116,44 @@ async fn a_token_ends_with_the_pod_that_it_is_bound_to() {
 }
 
 #[tokio::test]
+async fn a_secrets_token_ends_when_it_is_replaced_but_not_when_it_is_signed_again() {
+    let (stage, key) = (Stage::new(), Key::new("secrets", "shop", "ci"));
+    let hold = |token: &str| {
+        let data = json!({"token": k8s_openapi::ByteString(token.into())});
+        let secret = json!({"metadata": {"uid": "s"}, "type": "kubernetes.io/service-account-token", "data": data});
+        stage.solo.put_at(key.clone(), secret);
+    };
+    let fill = || {
+        let (view, now) = (stage.solo.view(), stage.accounts.world.now());
+        let token = stage
+            .accounts
+            .token_of_secret(&view, "robot", &key, now)
+            .unwrap();
+        hold(&token);
+        token
+    };
+    hold("");
+    let bound = json!({"boundObjectRef": {"apiVersion": "v1", "kind": "Secret", "name": "ci"}});
+    let requested = stage.issue(bound).await.unwrap();
+    let first = fill();
+    stage.clock.advance(Duration::from_secs(1));
+    let signed_again = fill();
+    for token in [&first, &signed_again] {
+        assert_eq!(stage.user(token).await.as_deref(), Ok(USER));
+    }
+    hold("");
+    assert!(stage.user(&signed_again).await.is_err());
+    let second = fill();
+    for token in [&first, &signed_again] {
+        let refused = stage.user(token).await.unwrap_err();
+        assert_eq!(refused, "Secret shop/ci no longer holds this token");
+    }
+    for token in [&second, &requested] {
+        assert_eq!(stage.user(token).await.as_deref(), Ok(USER));
+    }
+}
+
+#[tokio::test]
 async fn a_token_is_good_for_its_audiences_alone() {
     let stage = Stage::new();
     let token = stage
