@@ -158,7 +158,7 @@ impl Controller for LoadBalancers {
                                 gateway_ports::refusal(view, &service.json).map_or(Ok(()), Err)?;
                                 check_external_ips(&grants, &nodes, &service)
                                     .map_err(|it| it.to_string())?;
-                                claim(key, &service, &mut holders)?;
+                                claim(view, &service, &mut holders)?;
                             }
                             Ok(Given::OfNodes(addresses))
                         },
@@ -309,8 +309,14 @@ fn check_external_ips(
 }
 
 /// Gives a service all its ports, or says why it gets none.
-fn claim(key: &Key, service: &Balancer, holders: &mut Holders) -> Result<(), String> {
-    let wanted = service.ports();
+fn claim(view: &View, service: &Balancer, holders: &mut Holders) -> Result<(), String> {
+    let (key, wanted) = (&service.base.key, service.ports());
+    let health = reserved_ports::HEALTH;
+    if wanted.contains(&(health, "TCP".to_owned())) && !allows_host_ports(view, &key.namespace) {
+        return Err(format!(
+            "port {health}/TCP of the nodes belongs to their health check: choose another port"
+        ));
+    }
     if let Some(((port, protocol), holder)) =
         wanted.iter().find_map(|port| holders.get_key_value(port))
     {

@@ -233,11 +233,25 @@ fn localhost_needs_the_annotation_the_right_to_host_ports_and_no_source_ranges()
 #[test]
 fn a_load_balancer_may_have_the_ports_of_kube_proxy() {
     for port in [10_249, 10_256] {
-        assert_eq!(
-            addresses(&plan([node(1, "True"), service("web", port, 1)])),
-            ["192.0.2.1"]
-        );
+        assert_eq!(addresses(&plan_at("privileged", port)), ["192.0.2.1"]);
     }
+}
+
+#[test]
+fn a_namespace_without_host_ports_does_not_get_the_nodes_health_port() {
+    assert_eq!(addresses(&plan_at("baseline", 10_249)), ["192.0.2.1"]);
+    let refused = plan_at("baseline", 10_256);
+    assert!(addresses(&refused).is_empty());
+    assert!(refused.events[0].message.contains("health check"));
+}
+
+/// The plan for a service in a namespace with this level of Pod Security.
+fn plan_at(level: &str, port: u16) -> Plan {
+    let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {
+        "name": "shop", "labels": {"pod-security.kubernetes.io/enforce": level}}});
+    let mut web = service("web", port, 1);
+    web["metadata"]["namespace"] = json!("shop");
+    plan([node(1, "True"), namespace, web])
 }
 
 #[test]

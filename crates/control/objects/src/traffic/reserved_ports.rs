@@ -3,6 +3,9 @@
 use k8s_openapi::api::core::v1::Endpoints;
 use pontoon_state::{DecodeError, Stored, View};
 
+/// Where outside load balancers probe a node. Only a namespace that may have host ports can take it.
+pub const HEALTH: i32 = 10_256;
+
 /// The number, protocol and use of each port.
 ///
 /// # Errors

@@ -212,12 +212,12 @@ pub(super) fn refusal(spec: &ListenerSpec, parent: &Parent) -> Option<Fault> {
     }
     if matches!(
         spec.port,
-        22 | 53 | 6_443 | 6_444 | 10_250 | 30_000..=32_767
+        22 | 53 | 6_443 | 6_444 | 10_250 | 10_256 | 30_000..=32_767
     ) {
         return Some(Fault::new(
             "PortUnavailable",
             format!(
-                "port {} is kept for SSH, DNS, servers, metrics or node ports",
+                "port {} is kept for SSH, DNS, servers, metrics, health checks or node ports",
                 spec.port
             ),
         ));
