@@ -50,3 +50,4 @@ pub use crate::target::{core_target, key_target};
 pub use crate::unreadable::{find_readable, readable};
 pub use crate::volumes::USED_BYTES;
 pub use crate::write::own::OwnStore;
+pub use pontoon_types::internal::container_dns;

@@ -15,6 +15,7 @@ use pontoon_api::internal::restart::STOPPED_WORKLOAD;
 use pontoon_api::pod_metadata::MAX_RESTART_PERIOD;
 use pontoon_api::sleep::SLEEP_AFTER;
 use pontoon_api::start_order::{Dependency, START_AFTER};
+use pontoon_objects::internal::container_dns::{NAMES, NETWORK_PREFIX, SPELLING_PREFIX};
 use pontoon_objects::internal::scratch::{Changes, ORIGINAL, confine, list, retain, take};
 use pontoon_objects::json::items;
 use pontoon_objects::volumes::KEEP_DELETED;
@@ -198,13 +199,20 @@ fn rewrite_metadata(item: &mut Item, original: &str) {
         ["name", "namespace", "labels", "annotations"].contains(&it)
     });
     if !is_pod {
-        // What Pod Security refuses to the original, it refuses to the copy.
+        // What Pod Security refuses to the original, it refuses to the copy. Compose's DNS
+        // names stay, and do not reach beyond a scratch namespace.
         retain(body, "/metadata/labels", |it| {
-            it.starts_with("pod-security.kubernetes.io/enforce")
+            let kept = [
+                "pod-security.kubernetes.io/enforce",
+                NETWORK_PREFIX,
+                SPELLING_PREFIX,
+            ];
+            kept.iter().any(|prefix| it.starts_with(prefix))
         });
         retain(body, "/metadata/annotations", |it| {
             [
                 START_AFTER,
+                NAMES,
                 "pontoon/all-ports",
                 "kubernetes.io/service-account.name",
             ]

@@ -3,6 +3,9 @@
 //! Policies come before webhooks, and each sort goes by name. If anything changed the object, the
 //! built-in mutations run once more, and so does each mutator that asked for it. Without policies
 //! and webhooks, a write costs one look at a cached value for each phase.
+//!
+//! A pod of a rehearsal is judged as one of the original namespace. Only mutating webhooks see where
+//! it really is: the sidecars that they add would not reach their services from there.
 
 mod configuration;
 mod expressions;
@@ -17,7 +20,9 @@ mod webhook;
 pub use configuration::VALIDATING_POLICIES;
 pub use expressions::type_warnings;
 
-use crate::{Review, Stop, VerbError};
+use super::scratch::original_place;
+use crate::json::meta_mut;
+use crate::{Review, Stop, Target, VerbError};
 use configuration::{Configuration, GROUP};
 use policy::Bound;
 use pontoon_api::Body;
@@ -25,7 +30,7 @@ use serde_json::Value;
 use webhook::Webhook;
 
 enum Mutator<'a> {
-    Policy(&'a Bound),
+    Policy(&'a Bound, &'a Review<'a>),
     Webhook(&'a Webhook),
 }
 
@@ -53,7 +58,11 @@ pub(crate) fn is_configured_for(review: &Review<'_>) -> bool {
 
 pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
     let configuration = Configuration::of(review.view);
-    let policies = configuration.mutating.policies(review).map(Mutator::Policy);
+    let place = original_place(review);
+    let original = place.as_ref().map(|place| review_at(review, place));
+    let judged = original.as_ref().unwrap_or(review);
+    let policies = configuration.mutating.policies(judged);
+    let policies = policies.map(|policy| Mutator::Policy(policy, judged));
     let webhooks = configuration
         .mutating
         .webhooks(review)
@@ -83,6 +92,19 @@ pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop>
 }
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    if let Some((place, pod)) = original_place(review).zip(object) {
+        let mut pod = pod.clone();
+        meta_mut(&mut pod)?.insert("namespace".into(), place.namespace.as_str().into());
+        return judge(&review_at(review, &place), Some(&pod));
+    }
+    judge(review, object)
+}
+
+fn review_at<'a>(review: &Review<'a>, place: &'a Target) -> Review<'a> {
+    Review::new(review.view, review.request, review.operation, place, None)
+}
+
+fn judge(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
     if let Some(object) = object.filter(|_| review.target.descriptor().group == GROUP) {
         expressions::validate(review, object)?;
         params::authorize(review, object)?;
@@ -125,7 +147,7 @@ impl Mutator<'_> {
         changes: &mut usize,
     ) -> Result<bool, Stop> {
         let mutated = match self {
-            Self::Policy(policy) => policy.mutate(review, object)?,
+            Self::Policy(policy, judged) => policy.mutate(judged, object)?,
             Self::Webhook(webhook) => webhook.call(review, Some(&**object))?,
         };
         match mutated {
@@ -141,7 +163,7 @@ impl Mutator<'_> {
 
     fn reinvokes(&self) -> bool {
         let policy = match self {
-            Self::Policy(bound) => &bound.policy.spec.reinvocation_policy,
+            Self::Policy(bound, _) => &bound.policy.spec.reinvocation_policy,
             Self::Webhook(webhook) => &webhook.spec.reinvocation_policy,
         };
         policy.as_deref() == Some("IfNeeded")

@@ -2,7 +2,7 @@
 
 use crate::json::namespace_key;
 use crate::restore::scratch::{ORIGINAL, confine, is_scratch, retain, take};
-use crate::{Operation, Origin, Review, Stop, references};
+use crate::{Operation, Origin, Review, Stop, Target, references};
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Pod};
 use pontoon_api::Body;
 use pontoon_state::Key;
@@ -10,6 +10,22 @@ use serde_json::Value;
 
 /// Other pods preempt these, and a node evicts these first.
 const PRIORITY: i32 = -1_000_000_000;
+
+/// For a new pod of a rehearsal, its place in the original namespace, whose policies it must obey.
+/// Other objects have lost the labels that policies may demand.
+pub(super) fn original_place(review: &Review<'_>) -> Option<Target> {
+    if !is_scratch(&review.target.namespace) || !review.creates_kind::<Pod>() {
+        return None;
+    }
+    let namespaces = review.view.of::<Namespace>();
+    let scratch = namespaces
+        .find("", &review.target.namespace)?
+        .content()
+        .ok()?;
+    let mut target = review.target.clone();
+    target.namespace = scratch.metadata.annotations?.remove(ORIGINAL)?;
+    namespaces.find("", &target.namespace).map(|_| target)
+}
 
 pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
     let (namespace, origin) = (&review.target.namespace, review.request.origin);
@@ -73,7 +89,61 @@ mod tests {
     use super::*;
     use crate::admission::host_image::tests::{Cluster, Who};
     use crate::restore::scratch::scratch_name;
+    use crate::tests::{object, refused};
     use serde_json::json;
+
+    #[test]
+    fn a_pod_obeys_the_policies_of_the_original_namespace() {
+        let (cluster, name) = (Cluster::new(), scratch_name(7));
+        cluster
+            .label(Who::Administrator, "shop", "tenant", "yes")
+            .unwrap();
+        let scratch = json!({"metadata": {"annotations": {ORIGINAL: "shop"}}});
+        cluster.add(Who::Controller, &object("Namespace", &name, scratch));
+        let enforce = |kind: &str, mut policy: Value, mut binding: Value| {
+            let pods = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["pods"]});
+            policy["matchConstraints"] = json!({"resourceRules": [pods]});
+            binding["policyName"] = "p".into();
+            binding["matchResources"] =
+                json!({"namespaceSelector": {"matchLabels": {"tenant": "yes"}}});
+            for (kind, spec) in [
+                (kind.to_owned(), policy),
+                (format!("{kind}Binding"), binding),
+            ] {
+                cluster.add(
+                    Who::Administrator,
+                    &object(&kind, "p", json!({"spec": spec})),
+                );
+            }
+        };
+        let rule = "object.metadata.namespace != 'shop' || !object.spec.?tolerations.orValue([]).exists(t, !has(t.key))";
+        enforce(
+            "ValidatingAdmissionPolicy",
+            json!({"validations": [{"expression": rule, "message": "stay off the servers"}]}),
+            json!({"validationActions": ["Deny"]}),
+        );
+        let pin = "[JSONPatch{op: 'add', path: '/spec/nodeSelector', value: {'team': request.namespace}}]";
+        enforce(
+            "MutatingAdmissionPolicy",
+            json!({"reinvocationPolicy": "Never", "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": pin}}]}),
+            json!({}),
+        );
+        let create = |tolerations: Value| {
+            let spec =
+                json!({"tolerations": tolerations, "containers": [{"name": "c", "image": "i"}]});
+            cluster.create(
+                Who::Controller,
+                &object("Pod", &format!("{name}/a"), json!({"spec": spec})),
+            )
+        };
+        refused(
+            create(json!([{"operator": "Exists"}])),
+            "stay off the servers",
+        );
+        let pod = create(json!([])).unwrap().object;
+        assert_eq!(pod["metadata"]["namespace"], name);
+        assert_eq!(pod["spec"]["nodeSelector"], json!({"team": "shop"}));
+    }
 
     #[test]
     fn no_client_writes_there_and_what_controllers_make_is_confined() {

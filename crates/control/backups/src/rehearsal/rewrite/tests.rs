@@ -105,3 +105,13 @@ fn what_tests_nothing_or_could_harm_a_node_fails() {
         assert!(error.contains(words), "{error}");
     }
 }
+
+#[test]
+fn a_service_keeps_its_names_in_its_compose_networks() {
+    let mut service = item("v1", "Service", json!({}));
+    let labels = json!({"network.compose.pontoon/default": "shop"});
+    let metadata = json!({"name": "a", "labels": labels, "annotations": {NAMES: "shop-a-1"}});
+    service.body["metadata"] = metadata.clone();
+    let (bodies, _) = rewritten(vec![service, deployment(json!({}))], &Options::default()).unwrap();
+    assert_eq!(bodies[0]["metadata"], metadata);
+}
