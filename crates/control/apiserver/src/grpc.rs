@@ -2,6 +2,7 @@
 //!
 //! It turns messages into the verb layer's requests and back, and nothing else.
 
+mod applied;
 mod authorities;
 mod backup;
 mod cluster;

@@ -376,6 +376,10 @@ pub const APPLY_OBJECTS_BESIDE_OTHERS: usize = 1_000;
 /// The same for the bytes of its objects.
 pub const APPLY_BYTES_BESIDE_OTHERS: usize = 2 << 20;
 
+/// Bytes of results in the answer to an apply: the 4 MiB that gRPC libraries accept by default, less
+/// the framing of ten thousand results.
+pub(crate) const APPLY_ANSWER_BYTES: usize = (4 << 20) - (64 << 10);
+
 /// Of the name of a set, which is the value of a label.
 pub const SET_NAME_BYTES: usize = 63;
 

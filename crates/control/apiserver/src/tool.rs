@@ -2,7 +2,7 @@
 //!
 //! kubectl names its run and its command in headers (KEP-859). Pontoon's CLI has a session in its
 //! user agent. Helm names nothing, but sends all requests of a run over one connection. All this is
-//! the client's own word, so it only ever groups the writes of one user.
+//! the client's own word, so it gives no right, and only ever groups the writes of one user.
 
 use crate::limits::TOOL_TEXT_BYTES;
 use crate::verbs::manager::of_user_agent;
@@ -50,6 +50,12 @@ impl Tool {
     /// The tool of the running request.
     pub(crate) fn current() -> Self {
         TOOL.try_with(Self::clone).unwrap_or_default()
+    }
+
+    /// Whether it says that it is Pontoon's command or console.
+    pub(crate) fn is_pontoon(&self) -> bool {
+        let name = of_user_agent(text(self.agent.as_ref()));
+        ["pontoon", "pontoon-console"].contains(&name.as_str())
     }
 
     /// The same, with all writes of the request as one change.

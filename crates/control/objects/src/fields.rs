@@ -27,7 +27,7 @@ mod tests;
 pub use apply::Mode;
 pub(crate) use entry::{Recorded, same_content, take};
 pub use last_applied::LAST_APPLIED;
-pub(crate) use last_applied::remembered;
+pub(crate) use last_applied::{remembered, same_beside_records};
 pub(crate) use revert::revert;
 
 use crate::json::timestamp;

@@ -357,8 +357,12 @@ impl Front {
         let documents = documents(&request.objects)?;
         let work = verbs.apply(caller, documents, &request.default_namespace, &options);
         let (applied, revision) = managed_by(manager, Box::pin(work)).await?;
+        let mut results = Vec::from_iter(applied.into_iter().map(result));
+        if !options.dry_run {
+            super::applied::fit(&mut results);
+        }
         Ok(wire::ApplyResponse {
-            results: applied.into_iter().map(result).collect(),
+            results,
             revision: revision.0,
         })
     }

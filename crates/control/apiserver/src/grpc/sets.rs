@@ -52,8 +52,12 @@ impl Front {
             managed_by(manager, Box::pin(work)).await?
         };
         verbs.conceal(&caller.identity, &mut planned.forecast);
+        let mut outcome = outcome(planned);
+        if !request.plan && !options.dry_run {
+            super::applied::fit(&mut outcome.results);
+        }
         Ok(wire::ApplySetResponse {
-            outcome: Some(outcome(planned)),
+            outcome: Some(outcome),
             leftovers: leftovers.into_iter().map(leftover).collect(),
         })
     }

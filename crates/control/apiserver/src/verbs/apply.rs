@@ -10,14 +10,15 @@ pub(crate) mod set;
 
 pub use folder::Folder;
 
-use super::Verbs;
 use super::repeat::Outcome;
-use super::update::{check_revision, plain_json};
+use super::update::{check_version, plain_json};
+use super::{Verbs, meta_text};
 use crate::audit;
 use crate::error::VerbError;
 use crate::limits::{APPLY_BYTES_BESIDE_OTHERS, APPLY_OBJECTS_BESIDE_OTHERS};
 use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb, WriteOptions};
+use crate::tool::Tool;
 use bytes::Bytes;
 use input::{Item, items};
 use pontoon_api::decode::Document;
@@ -327,6 +328,10 @@ impl Verbs {
         let sent = member.as_ref().unwrap_or(item.sent.as_ref());
         let drafted = match current {
             Some(current) => draft_change(draft, target, sent, &draft.read(target, current)?)?,
+            None if expects_stored(sent, set) => {
+                let why = "the object names a uid or resourceVersion, and does not exist; to create it, remove them";
+                return Err(target.conflict(why).into());
+            }
             None => draft.apply(target, None, sent, Part::Main, Mode::TakeOver)?,
         };
         Ok(Applied {
@@ -345,6 +350,17 @@ impl Verbs {
     }
 }
 
+/// Whether an object names the stored version that it is to change. Sets and Pontoon's command apply
+/// files, and one that was exported from a cluster creates its objects again, as with kubectl.
+fn expects_stored(sent: &Value, set: Option<&Set>) -> bool {
+    let names_version = !matches!(meta_text(sent, "resourceVersion"), "" | "0");
+    let is_export = || {
+        !meta_text(sent, "creationTimestamp").is_empty()
+            && (set.is_some() || Tool::current().is_pontoon())
+    };
+    (names_version || !meta_text(sent, "uid").is_empty()) && !is_export()
+}
+
 fn draft_change(
     draft: &mut Draft<'_>,
     target: &Target,
@@ -356,7 +372,7 @@ fn draft_change(
             .conflict("the object is being deleted; wait until it is gone, then apply again")
             .into());
     }
-    check_revision(target, sent, current.object)?;
+    check_version(target, sent, current.object)?;
     let mut drafted = draft.apply(target, Some(current), sent, Part::Main, Mode::TakeOver)?;
     let metadata = &current.value["metadata"];
     let applied =

@@ -28,6 +28,7 @@ mod spdy;
 mod streams;
 mod suite;
 mod tls;
+mod transactions;
 
 mod over_rest {
     use crate::suite;

@@ -42,8 +42,26 @@ pub(crate) fn remembered(configuration: &Value) -> Value {
     // A file that was made from a stored object may have them.
     super::take(&mut plain);
     let mut remembered = plain.clone();
+    // It is a condition of this one apply.
+    if let Some(Value::Object(metadata)) = plain.get_mut("metadata") {
+        metadata.remove("resourceVersion");
+    }
     write(&mut remembered, plain);
     remembered
+}
+
+/// Whether two objects differ at most in the annotation and in their managed fields.
+pub(crate) fn same_beside_records(objects: [&Value; 2]) -> bool {
+    let [a, b] = objects.map(|object| {
+        let mut object = object.clone();
+        if without(&mut object).is_some_and(|others| others.is_empty())
+            && let Some(Value::Object(metadata)) = object.get_mut("metadata")
+        {
+            metadata.remove("annotations");
+        }
+        object
+    });
+    super::same_content(&a, &b)
 }
 
 /// Writes the annotation, or removes it where the annotations have no room for it.

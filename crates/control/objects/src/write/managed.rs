@@ -1,8 +1,9 @@
 //! Where a draft meets [managed fields](crate::fields): server-side apply, and the record of every
 //! other write.
 
-use super::{Current, Draft, Drafted, Source, Stop};
+use super::{Current, Draft, Drafted, Effect, Source, Stop};
 use crate::fields::{self, Convert, Mode, Recorded, Tracker};
+use crate::json::meta_text;
 use crate::{Origin, Target, VerbError, show};
 use pontoon_api::schema::Schema;
 use pontoon_api::{Body, Part};
@@ -33,6 +34,21 @@ impl Draft<'_> {
             crate::traffic::ports::recall(&mut body, sent);
         }
         let body = defaulted(target, body)?;
+        // An object that only states a condition gets no new records, or two programs that rely on
+        // one version would conflict.
+        if let Some((current, live)) = current.zip(live.as_deref())
+            && mode == Mode::TakeOver
+            && !meta_text(sent, "resourceVersion").is_empty()
+            && fields::same_beside_records([live, &*body])
+        {
+            self.require(current.object);
+            return Ok(Drafted {
+                key: current.object.key.clone(),
+                object: current.value.clone(),
+                effect: Effect::Unchanged,
+                warnings: Vec::new(),
+            });
+        }
         match current {
             Some(current) => self.update_recorded(
                 target,
