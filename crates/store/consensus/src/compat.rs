@@ -43,6 +43,7 @@ mod tests {
         let report = LogReport {
             committed: Some(At { term: 1, index: 2 }),
             last: Some(At { term: 1, index: 3 }),
+            is_receiving: Some(true),
         };
         sent.extend(report.encode_to_vec());
         assert_eq!(LogReport::decode(&*sent), Ok(report));

@@ -23,6 +23,7 @@
 //!   claims to be.
 
 mod agreement;
+mod arrivals;
 mod batcher;
 mod beside;
 mod compat;

@@ -93,8 +93,14 @@ pub const RETRY_ELECTION: Duration = Duration::from_millis(50);
 /// may be on its way, and some more.
 pub const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// Time a peer may take to answer an append on a stream before the stream is given up.
+/// Time a peer may take to answer an append. Then the stream is given up, unless its bytes still arrive.
 pub const APPEND_STALL: Duration = Duration::from_millis(2_000);
+
+/// How long a transfer that has moved may stand still: TCP repeats a lost packet several times in it.
+pub(crate) const TRANSFER_STALL: Duration = Duration::from_secs(10);
+
+/// The smallest frame that counts as part of a transfer. Heartbeats and probes are far smaller.
+pub(crate) const BULK_FRAME_BYTES: usize = 1 << 10;
 
 /// How often an open connection to a peer is probed, and how long the answer may take.
 pub const KEEPALIVE: Duration = Duration::from_secs(2);
@@ -107,7 +113,7 @@ pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 /// of nodes, and must not hold it up.
 pub const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
-/// Time for a whole snapshot: at 10 MB/s this is 6 GB.
+/// Time for a whole snapshot to a member of 0.3.0, which does not tell its progress: at 10 MB/s this is 6 GB.
 pub const SNAPSHOT_DEADLINE: Duration = Duration::from_mins(10);
 
 /// Bytes of entries in one append: well below the largest message, above the largest transaction's
@@ -132,7 +138,7 @@ pub const SNAPSHOT_FRAMES: usize = 2;
 pub const WAITING_PROPOSALS: usize = 65_536;
 
 /// Connections of replicas that may be accepted and not yet served at once. A cluster has five
-/// servers with three connections each.
+/// servers with five connections each.
 pub const ACCEPTING: usize = 32;
 
 /// Connections that may be in their handshake at once. One more pushes out the oldest of the address

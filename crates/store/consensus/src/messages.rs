@@ -301,6 +301,9 @@ pub(crate) struct LogReport {
     /// The end of its log, if it can be elected.
     #[prost(message, optional, tag = "101")]
     pub last: Option<At>,
+    /// Whether entries or a snapshot are arriving. Members of 0.3.0 do not say.
+    #[prost(bool, optional, tag = "102")]
+    pub is_receiving: Option<bool>,
 }
 
 /// What a leader answers to several proposals.

@@ -1,6 +1,7 @@
 //! openraft's network over `raft.v1`.
 //!
-//! Appends are pipelined on one stream for each follower. Every call has a deadline; a failed connection is
+//! Appends are pipelined on one stream for each follower. Appends and snapshots end when they make no progress,
+//! and every other call has a deadline. A failed connection is
 //! forgotten, so that the next call makes another.
 //!
 //! An answer says how far the follower's log matches; openraft takes it for the answer to every append that it covers, and counts
@@ -11,10 +12,11 @@
 //! A stream that the log's purge has overtaken ends with an error: openraft would ask it for the purged entries for ever,
 //! though it had sent a snapshot in their place.
 
+use crate::arrivals::Transfer;
 use crate::disk::{SnapshotData, SnapshotFiles};
 use crate::durable::VoteForm;
 use crate::keys::OwnKeys;
-use crate::limits::{APPEND_STALL, SNAPSHOT_DEADLINE, SNAPSHOT_FRAMES};
+use crate::limits::{APPEND_STALL, SNAPSHOT_DEADLINE, SNAPSHOT_FRAMES, TRANSFER_STALL};
 use crate::log_store::PurgePoint;
 use crate::messages::{self, AppendResult, SnapshotHeader};
 use crate::outgoing::Outgoing;
@@ -229,7 +231,7 @@ struct Flight {
 }
 
 impl Flight {
-    fn has_stalled(&self) -> bool {
+    fn is_overdue(&self) -> bool {
         let waiting = self.waiting.lock();
         let first = waiting.front();
         first.is_some_and(|sent| sent.at.elapsed() > APPEND_STALL)
@@ -364,8 +366,10 @@ impl RaftNetworkV2<TypeConfig> for Link {
         let _sending = self.outgoing.begin();
         tokio::select! {
             closed = cancel => Err(StreamingError::Closed(closed)),
-            sent = tokio::time::timeout(SNAPSHOT_DEADLINE, self.send_snapshot(vote, snapshot.snapshot)) => {
-                sent.unwrap_or_else(|_| Err(self.timeout(RPCTypes::InstallSnapshot, SNAPSHOT_DEADLINE).into()))
+            sent = self.send_snapshot(vote, snapshot.snapshot) => sent,
+            () = self.snapshot_stalls() => {
+                self.peers.forget(self.target, self.lane);
+                Err(self.timeout(RPCTypes::InstallSnapshot, TRANSFER_STALL).into())
             }
         }
     }
@@ -394,20 +398,22 @@ impl Link {
         flight: &Flight,
     ) -> Option<Result<AppendResult, RpcError>> {
         loop {
-            let message = tokio::time::timeout(APPEND_STALL / 2, answers.message()).await;
-            let answer = match message {
-                Ok(Ok(Some(answer))) => answer,
-                Ok(Ok(None)) if flight.overtaken.load(Ordering::Relaxed) => {
-                    let purged = NetworkError::from_string("what comes next is purged");
-                    return Some(Err(RPCError::Network(purged)));
-                }
-                Ok(Ok(None)) => return None,
-                Ok(Err(status)) => return Some(Err(self.failed(&status))),
-                Err(_) if flight.has_stalled() => {
+            let message = tokio::select! {
+                biased;
+                message = answers.message() => message,
+                () = self.appends_stall(flight) => {
                     self.peers.forget(self.target, self.lane);
                     return Some(Err(self.timeout(RPCTypes::AppendEntries, APPEND_STALL)));
                 }
-                Err(_) => continue,
+            };
+            let answer = match message {
+                Ok(Some(answer)) => answer,
+                Ok(None) if flight.overtaken.load(Ordering::Relaxed) => {
+                    let purged = NetworkError::from_string("what comes next is purged");
+                    return Some(Err(RPCError::Network(purged)));
+                }
+                Ok(None) => return None,
+                Err(status) => return Some(Err(self.failed(&status))),
             };
             let decoded = self
                 .open(answer)
@@ -417,6 +423,33 @@ impl Link {
                 continue;
             }
             return Some(decoded);
+        }
+    }
+
+    /// Ends when an append is overdue, and its bytes do not arrive.
+    async fn appends_stall(&self, flight: &Flight) {
+        let (mut transfer, receiver) = (Transfer::default(), (self.target, &*self.address));
+        loop {
+            tokio::time::sleep(APPEND_STALL / 2).await;
+            if flight.is_overdue()
+                && !(self.lane == Lane::Log
+                    && Box::pin(transfer.is_moving(&self.peers, receiver, false)).await)
+            {
+                return;
+            }
+        }
+    }
+
+    /// Ends when the follower neither receives nor installs the snapshot.
+    async fn snapshot_stalls(&self) {
+        let (mut transfer, receiver) = (Transfer::begun(), (self.target, &*self.address));
+        let begun = Instant::now();
+        loop {
+            tokio::time::sleep(APPEND_STALL).await;
+            let is_early = begun.elapsed() < SNAPSHOT_DEADLINE;
+            if !transfer.is_moving(&self.peers, receiver, is_early).await {
+                return;
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 //! Connections to the other replicas.
 
+use crate::arrivals::Arrivals;
 use crate::limits::{
     CONNECT_TIMEOUT, CONNECTION_WINDOW_BYTES, FIRST_CONNECT_TIMEOUT, KEEPALIVE, STREAM_WINDOW_BYTES,
 };
@@ -30,6 +31,8 @@ pub(crate) struct Peers {
     pub floor: Floor,
     /// What they have acknowledged to this member.
     pub followers: Mutex<Followers>,
+    /// What they are sending to it.
+    pub arrivals: Arrivals,
     tls: Option<TlsParts>,
     dialer: Arc<dyn Dialer>,
     /// Raft's runtime. A connection that a caller opens must not depend on the caller's, which may be busy.
@@ -56,8 +59,10 @@ struct Address {
 /// What a connection is for: bulk must not hold up heartbeats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Lane {
-    /// Log entries, forwarded proposals and reads.
+    /// Log entries.
     Log,
+    /// Forwarded proposals and reads.
+    Requests,
     /// Heartbeats and votes.
     Control,
     /// Snapshots.
@@ -71,9 +76,14 @@ impl Lane {
     /// that was lost when the connection was cut; what takes long anyway can.
     const fn first_timeout(self) -> Duration {
         match self {
-            Self::Log | Self::Control => FIRST_CONNECT_TIMEOUT,
+            Self::Log | Self::Requests | Self::Control => FIRST_CONNECT_TIMEOUT,
             Self::Snapshot | Self::Services => CONNECT_TIMEOUT,
         }
+    }
+
+    /// A ping would wait behind a large transfer, and end it. Those have their own check (`arrivals`).
+    const fn is_pinged(self) -> bool {
+        !matches!(self, Self::Log | Self::Snapshot)
     }
 }
 
@@ -112,6 +122,7 @@ impl Peers {
             me,
             floor: Floor::default(),
             followers: Mutex::default(),
+            arrivals: Arrivals::default(),
             tls,
             dialer,
             runtime: Handle::try_current().ok(),
@@ -237,7 +248,7 @@ impl Peers {
                         Some((before, true)) => (2 * before).min(CONNECT_TIMEOUT),
                         _ => lane.first_timeout(),
                     };
-                    let opening = self.open(peer, address, timeout);
+                    let opening = self.open(peer, address, lane, timeout);
                     let line = Line {
                         address: address.to_owned(),
                         timeout,
@@ -261,7 +272,7 @@ impl Peers {
         self.lines.lock().clear();
     }
 
-    fn open(&self, peer: u64, address: &str, timeout: Duration) -> Opening {
+    fn open(&self, peer: u64, address: &str, lane: Lane, timeout: Duration) -> Opening {
         let unreachable = Unreachable {
             peer,
             address: address.to_owned(),
@@ -283,7 +294,7 @@ impl Peers {
                 ..because
             };
             let endpoint = match endpoint {
-                Ok(endpoint) => configured(endpoint),
+                Ok(endpoint) => configured(endpoint, lane),
                 Err(error) => return Err(failed(error.to_string(), false)),
             };
             let connecting = connect(&endpoint, tls, dialer, address, member);
@@ -297,11 +308,14 @@ impl Peers {
     }
 }
 
-fn configured(endpoint: Endpoint) -> Endpoint {
+fn configured(mut endpoint: Endpoint, lane: Lane) -> Endpoint {
+    if lane.is_pinged() {
+        endpoint = endpoint
+            .http2_keep_alive_interval(KEEPALIVE)
+            .keep_alive_timeout(KEEPALIVE)
+            .keep_alive_while_idle(true);
+    }
     endpoint
-        .http2_keep_alive_interval(KEEPALIVE)
-        .keep_alive_timeout(KEEPALIVE)
-        .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         // Where it is made anew on a call after it broke.

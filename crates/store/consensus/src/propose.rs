@@ -305,7 +305,7 @@ impl Consensus {
         request: Request,
         deadline: Instant,
     ) -> Result<Answer, AskError> {
-        self.ask_on(Lane::Log, member, address, request, deadline)
+        self.ask_on(Lane::Requests, member, address, request, deadline)
             .await
     }
 

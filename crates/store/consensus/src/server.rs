@@ -19,8 +19,12 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
+use tonic::body::Body;
+use tonic::codegen::http;
+use tonic::service::LayerExt as _;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
+use tower::util::MapRequestLayer;
 
 /// Serves `service`, and what is beside it, to the other replicas until `stop` ends. Without `tls`
 /// nobody is known by more than their word: for tests alone.
@@ -46,6 +50,10 @@ pub async fn serve(
         served,
     ));
     let beside = service.beside.clone().unwrap_or_default();
+    let peers = service.peers.clone();
+    let watching = MapRequestLayer::new(move |request: http::Request<Body>| {
+        request.map(|body| peers.arrivals.watch(body))
+    });
     let server = RaftServer::new(service)
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
@@ -55,7 +63,7 @@ pub async fn serve(
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .add_routes(beside)
-        .add_service(server)
+        .add_service(watching.named_layer(server))
         .serve_with_incoming(ReceiverStream::new(connections));
     // Append streams are made to last: there is nothing to wait for.
     tokio::select! {

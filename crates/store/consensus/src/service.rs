@@ -283,6 +283,7 @@ impl Service {
         LogReport {
             committed: Some(self.peers.floor.committed().max(applied)),
             last: self.last_log_id().filter(|_| may_lead).map(At::from),
+            is_receiving: Some(self.peers.arrivals.are_under_way()),
         }
     }
 
@@ -460,6 +461,7 @@ impl raft_server::Raft for Service {
         };
         let from = envelope.from;
         let body = open(&self.peers, sender.as_ref(), envelope)?;
+        let _under_way = self.peers.arrivals.hold_for_snapshot();
         let header: SnapshotHeader = read_whole(body).map_err(garbled)?;
         let vote = header
             .vote

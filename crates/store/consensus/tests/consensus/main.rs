@@ -10,6 +10,7 @@ mod distance;
 mod keys;
 mod members;
 mod membership;
+mod narrow;
 mod partition;
 mod reclaim;
 mod records;

@@ -20,6 +20,8 @@ pub struct Cuts {
     cut: Mutex<BTreeSet<(u64, String)>>,
     stuck: Mutex<Vec<Waker>>,
     round_trip_ms: AtomicU64,
+    /// Zero is no limit.
+    bytes_per_second: Arc<AtomicU64>,
 }
 
 impl Cuts {
@@ -32,6 +34,12 @@ impl Cuts {
     pub fn stretch(&self, round_trip: Duration) {
         let milliseconds = u64::try_from(round_trip.as_millis()).unwrap();
         self.round_trip_ms.store(milliseconds, Ordering::Relaxed);
+    }
+
+    /// Stretched connections carry no more from here on, behind a buffer without a limit.
+    pub fn narrow(&self, bytes_per_second: u64) {
+        self.bytes_per_second
+            .store(bytes_per_second, Ordering::Relaxed);
     }
 
     /// Everything passes again, late.
@@ -66,7 +74,7 @@ impl Dialer for Cuttable {
         if !round_trip.is_zero() {
             // Whoever dials hears after a round trip that somebody listens.
             tokio::time::sleep(round_trip).await;
-            stream = stretched(stream, round_trip / 2);
+            stream = stretched(stream, round_trip / 2, &self.cuts.bytes_per_second);
         }
         Ok(Box::pin(Line {
             stream,
@@ -77,12 +85,12 @@ impl Dialer for Cuttable {
 }
 
 /// A connection on which everything arrives so much later.
-fn stretched(stream: Stream, one_way: Duration) -> Stream {
+fn stretched(stream: Stream, one_way: Duration, rate: &Arc<AtomicU64>) -> Stream {
     let (near, far) = tokio::io::duplex(1 << 20);
     let (from_near, to_near) = tokio::io::split(far);
     let (from_peer, to_peer) = tokio::io::split(stream);
-    tokio::spawn(carry(from_near, to_peer, one_way));
-    tokio::spawn(carry(from_peer, to_near, one_way));
+    tokio::spawn(carry(from_near, to_peer, one_way, rate.clone()));
+    tokio::spawn(carry(from_peer, to_near, one_way, rate.clone()));
     Box::pin(near)
 }
 
@@ -90,12 +98,16 @@ async fn carry(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,
     one_way: Duration,
+    rate: Arc<AtomicU64>,
 ) {
     let (sent, mut arriving) = mpsc::unbounded_channel();
     let sending = async move {
-        let mut buffer = vec![0; 64 << 10];
+        let mut buffer = vec![0; 16 << 10];
+        let mut left = Instant::now();
         while let Ok(read) = from.read(&mut buffer).await {
-            let due = Instant::now() + one_way;
+            let micros = (read as u64 * 1_000_000).checked_div(rate.load(Ordering::Relaxed));
+            left = left.max(Instant::now()) + Duration::from_micros(micros.unwrap_or(0));
+            let due = left + one_way;
             if read == 0 || sent.send((due, buffer[..read].to_vec())).is_err() {
                 return;
             }
