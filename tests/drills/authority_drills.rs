@@ -51,6 +51,8 @@ fn stage(servers: &Servers, number: u8) -> String {
 fn progress(servers: &Servers, number: u8, old: &str) -> Option<usize> {
     let stage = stage(servers, number);
     let has_begun = !stage.is_empty() || authority(servers, number) != old;
+    // A server records the last stage just before it makes the new CAs the current ones.
+    let stage = if stage == "retiring" { "" } else { &stage };
     let position = STAGES.iter().position(|it| *it == stage);
     has_begun.then(|| position.unwrap_or_else(|| panic!("the stage {stage} is not listed")))
 }
