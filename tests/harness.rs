@@ -13,6 +13,8 @@
 mod agents;
 #[path = "harness/cluster.rs"]
 mod cluster;
+#[path = "harness/compat.rs"]
+mod compat;
 #[path = "harness/databases.rs"]
 mod databases;
 #[path = "harness/engines.rs"]
@@ -34,11 +36,12 @@ mod servers;
 
 pub use agents::AgentProcess;
 pub use cluster::{Cluster, User};
+pub use compat::{eventually, eventually_within};
 pub use databases::{Commits, Database, Workload, reported_pause};
 pub use engines::Engines;
 pub use lan::Lan;
 pub use netns::{NetworkNamespace, NetworkTraces};
-pub use pontoon_fixtures::{PATIENCE, eventually, eventually_within};
+pub use pontoon_fixtures::PATIENCE;
 pub use pontoon_launcher::Output;
 pub use pontoon_launcher::leftovers::{Process, control_groups_of, mounts_below, processes_of};
 pub use postgres::{Postgres, Writer, shop_images};

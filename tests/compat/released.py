@@ -17,7 +17,7 @@ from rustdoc_json import HERE, document_built, read_api
 from signatures import Api, Surface, compare_with
 
 STORED = HERE / "released.json.xz"
-# Only these get new public items. `pontoon_types` is internal but for what `pontoon_api` exports.
+# Only these get new public items, among them the tools of tests. `pontoon_types` is internal but for what `pontoon_api` exports.
 MAY_GROW = (
     "pontoon_client::",
     "pontoon_runtime::Runtime.",
@@ -25,6 +25,9 @@ MAY_GROW = (
     "pontoon_types::",
     "pontoon_test",
     "pontoon_sim::",
+    "pontoon_fixtures::",
+    "pontoon_launcher::",
+    "pontoon_campaign::",
 )
 
 

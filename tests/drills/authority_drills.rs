@@ -1,7 +1,8 @@
 //! The authorities are replaced while servers die. `make test-authorities` runs these drills.
 #![allow(clippy::unwrap_used)]
 
-use pontoon_tests::{AgentProcess, Replacing, Servers, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{AgentProcess, Replacing, Servers};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -5,8 +5,9 @@
 #[allow(dead_code, reason = "the stories of backups use the rest")]
 mod site;
 
+use pontoon_fixtures::eventually;
 use pontoon_launcher::Daemon;
-use pontoon_tests::{Postgres, eventually};
+use pontoon_tests::Postgres;
 use site::Site;
 use std::fs;
 

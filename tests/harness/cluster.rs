@@ -1,8 +1,9 @@
 //! A cluster of the real binary, and the clients that talk to it.
 
 use crate::netns::NetworkNamespace;
-use crate::{PATIENCE, binary, client_program, eventually, eventually_succeeds, must, root};
+use crate::{PATIENCE, binary, client_program, eventually_succeeds, must, root};
 use nix::sys::signal::Signal;
+use pontoon_fixtures::eventually;
 use pontoon_launcher::arguments::{self, Mode};
 use pontoon_launcher::{Daemon, Output, finish, leftovers, read_log, set_user, tail};
 use std::ffi::OsStr;

@@ -3,7 +3,8 @@
 //! Their pods run `testdata/backups/databases.py`. It reports through files, so a test sees the
 //! writers also while no agent or server runs.
 
-use crate::{NetworkNamespace, eventually_within, testdata};
+use crate::{NetworkNamespace, testdata};
+use pontoon_fixtures::eventually_within;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,7 @@
 //! Three machines on a switch, for addresses that move between them.
 
-use crate::{AgentProcess, NetworkNamespace, Servers, eventually, eventually_succeeds};
+use crate::{AgentProcess, NetworkNamespace, Servers, eventually_succeeds};
+use pontoon_fixtures::eventually;
 
 /// Machine `n` has 192.168.78.`n` and fd78::`n`. The servers' namespace is the switch and the
 /// client, at number 100.

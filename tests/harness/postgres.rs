@@ -12,7 +12,8 @@
 //!
 //! Clients reach the database through `pontoon exec`, so they need a server and no route to the pod.
 
-use crate::{Caller, Servers, binary, eventually_within, must, root};
+use crate::{Caller, Servers, binary, must, root};
+use pontoon_fixtures::eventually_within;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;

@@ -83,7 +83,7 @@ impl Caller {
 
 /// A program that goes on; killed when dropped.
 #[derive(Debug)]
-pub struct Following(Daemon);
+pub struct Following(pub(crate) Daemon);
 
 impl Following {
     /// Everything it said so far, on both outputs, by lines.

@@ -1,12 +1,13 @@
 //! `pontoon cluster replace-authorities` in the background, while a story does other things.
 
-use crate::{Caller, PATIENCE, Servers, binary, eventually, must};
+use crate::{Caller, PATIENCE, Servers, binary, must};
+use pontoon_fixtures::eventually;
 use pontoon_launcher::Daemon;
 use std::path::Path;
 
 /// The command. It is killed when dropped, and the servers go on.
 #[derive(Debug)]
-pub struct Replacing(Daemon);
+pub struct Replacing(pub(crate) Daemon);
 
 impl Replacing {
     /// Begins a replacement as the user of a kubeconfig, with a grace in seconds.

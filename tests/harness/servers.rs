@@ -2,8 +2,9 @@
 //! talk to it.
 
 use crate::netns::NetworkNamespace;
-use crate::{Caller, Output, PATIENCE, binary, client_program, eventually, must, old_binary};
+use crate::{Caller, Output, PATIENCE, binary, client_program, must, old_binary};
 use nix::sys::signal::Signal;
+use pontoon_fixtures::eventually;
 use pontoon_launcher::arguments::{self, Mode};
 use pontoon_launcher::{Daemon, finish, leftovers, netns};
 use std::collections::BTreeMap;

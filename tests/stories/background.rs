@@ -2,7 +2,8 @@
 
 use crate::expect::until_has;
 use pontoon_fixtures::KillOnDrop;
-use pontoon_tests::{eventually, processes_of};
+use pontoon_fixtures::eventually;
+use pontoon_tests::processes_of;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};

@@ -11,7 +11,7 @@ mod trial_restore;
 use crate::cli::{Cli, Kubectl, Via};
 use crate::expect::assert_has;
 use crate::files::files;
-use pontoon_tests::eventually;
+use pontoon_fixtures::eventually;
 use site::Site;
 use std::fs;
 use std::path::Path;

@@ -2,7 +2,8 @@
 
 use crate::cli::Cli;
 use crate::expect::{assert_has, until_holds};
-use pontoon_tests::{Cluster, Engines, Output, binary, eventually, root, shop_images};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Cluster, Engines, Output, binary, root, shop_images};
 use serde_json::{Value, json};
 use std::{fs, path::Path};
 

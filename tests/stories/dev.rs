@@ -9,9 +9,9 @@ use crate::expect::{assert_has_all, until_empty, until_equals, until_holds};
 use crate::manifests::{app_pod, documents, host, pod_spec, service};
 use nix::sys::signal::Signal;
 use pontoon_fixtures::Edit;
+use pontoon_fixtures::eventually;
 use pontoon_tests::{
-    Cluster, NetworkTraces, Process, User, control_groups_of, eventually, mounts_below,
-    processes_of,
+    Cluster, NetworkTraces, Process, User, control_groups_of, mounts_below, processes_of,
 };
 use std::path::PathBuf;
 

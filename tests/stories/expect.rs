@@ -1,6 +1,7 @@
 //! What a story expects to see, at once or after a wait. A failure shows what was seen instead.
 
-use pontoon_tests::{Output, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::Output;
 use std::fmt::Debug;
 
 #[track_caller]

@@ -1,8 +1,9 @@
 //! `cluster upgrade` and `cluster reboot` with real updaters.
 
 use crate::cli::Cli;
+use pontoon_fixtures::eventually;
 use pontoon_release::internal::testing::{Publisher, wrapper};
-use pontoon_tests::{Lan, Output, binary, eventually, testdata};
+use pontoon_tests::{Lan, Output, binary, testdata};
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::os::unix::fs::{PermissionsExt as _, symlink};

@@ -2,7 +2,8 @@
 
 use crate::cli::{Cli, Via};
 use crate::expect::until_holds;
-use pontoon_tests::{AgentProcess, Servers, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{AgentProcess, Servers};
 use serde_json::Value;
 use std::collections::BTreeSet;
 

@@ -11,7 +11,8 @@ mod routes;
 use crate::cli::{Cli, Kubectl};
 use crate::expect::{until_equals, until_holds};
 use crate::manifests::{documents, host, pod, pod_spec};
-use pontoon_tests::{Cluster, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::Cluster;
 use std::io::{self, Write as _};
 use std::net::TcpStream;
 

@@ -12,7 +12,8 @@ use crate::expect::until_has;
 use crate::manifests::{deployment, documents, host, pod_spec};
 use crate::membership::join_node;
 use pontoon_fixtures::Edit;
-use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{AgentProcess, NetworkNamespace, Servers};
 use serde_json::Value;
 
 const SERVER: &str = "192.168.77.100:6443";

@@ -8,9 +8,8 @@ use crate::manifests::{documents, pvc};
 use crate::membership::join_node;
 use crate::registry::load_hello;
 use pontoon_fixtures::Edit;
-use pontoon_tests::{
-    Cluster, Engines, Servers, User, binary, client_program, eventually, root, testdata,
-};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Cluster, Engines, Servers, User, binary, client_program, root, testdata};
 use std::io::Write as _;
 use std::path::Path;
 

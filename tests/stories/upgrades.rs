@@ -11,9 +11,9 @@ use crate::cli::{Cli, Kubectl};
 use crate::membership::{kubeconfig_names, voters};
 use crate::nodes::machine;
 use crate::servers::continuity::Counting;
+use pontoon_fixtures::eventually;
 use pontoon_tests::{
-    AgentProcess, Caller, NetworkNamespace, ProxyProcess, Servers, binary, eventually, old_binary,
-    root,
+    AgentProcess, Caller, NetworkNamespace, ProxyProcess, Servers, binary, old_binary, root,
 };
 use std::collections::BTreeSet;
 use std::path::Path;

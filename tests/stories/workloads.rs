@@ -8,7 +8,8 @@ mod sleep;
 use crate::cli::Cli;
 use crate::expect::assert_has;
 use crate::nodes::Machines;
-use pontoon_tests::{Servers, eventually, root};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Servers, root};
 
 const WORKLOADS: &str = r#"apiVersion: v1
 kind: Service

@@ -15,7 +15,7 @@ use pontoon_workloads::lock::Lock;
 use pontoon_workloads::once::Once;
 use pontoon_workloads::register::Register;
 use pontoon_workloads::set::Set;
-use pontoon_workloads::{Servers, Stop, Worker};
+use pontoon_workloads::{DotEnd, Servers, Stop};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
@@ -107,53 +107,76 @@ impl Load {
                 },
                 _ => Scope::Key(4),
             };
+            let (churn, servers) = (Arc::clone(&self.churn), self.servers.clone());
             let seed = seed.wrapping_add(u64::from(number)).wrapping_mul(7_919);
-            let worker = self.worker(number, seed);
             self.watchers
-                .spawn(self.churn.clone().watcher(worker, scope));
+                .spawn(async move { churn.watcher(&servers, number, scope, seed).await });
         }
         for number in 0..DEPLOYMENTS {
+            let (kubernetes, servers, stop) = (
+                Arc::clone(&self.kubernetes),
+                self.servers.clone(),
+                self.stop.clone(),
+            );
             let seed = seed.wrapping_add(u64::from(number)).wrapping_mul(104_729);
-            let worker = self.worker(number, seed);
-            self.clients.spawn(self.kubernetes.clone().operator(worker));
+            self.clients
+                .spawn(async move { kubernetes.operator(&servers, number, seed, &stop).await });
         }
-        let mut worker = self.worker(0, seed);
-        let controllers = Arc::clone(&self.controllers);
-        self.clients
-            .spawn(controllers.clone().operator(worker.clone()));
-        worker.stop = self.stop_watching.clone();
+        let (kubernetes, servers, stop) = (
+            Arc::clone(&self.kubernetes),
+            self.servers.clone(),
+            self.stop_watching.clone(),
+        );
         self.watchers
-            .spawn(self.kubernetes.clone().witness(worker.clone()));
-        self.watchers.spawn(Box::pin(controllers.witness(worker)));
-    }
-
-    fn worker(&self, number: u32, seed: u64) -> Worker {
-        Worker {
-            servers: self.servers.clone(),
-            number,
-            seed,
-            stop: self.stop.clone(),
-        }
+            .spawn(async move { kubernetes.witness(&servers, seed, &stop).await });
+        let own = |stop: &Stop| {
+            (
+                Arc::clone(&self.controllers),
+                self.servers.clone(),
+                stop.clone(),
+            )
+        };
+        let (controllers, servers, stop) = own(&self.stop);
+        self.clients
+            .spawn(async move { controllers.operator(&servers, seed, &stop).await });
+        let (controllers, servers, stop) = own(&self.stop_watching);
+        self.watchers
+            .spawn(async move { Box::pin(controllers.witness(&servers, seed, &stop)).await });
     }
 
     /// One client of each workload that has its clients' histories judged. Each begins with another
     /// server.
     fn spawn_process(&mut self, process: u32, seed: u64) {
-        let first = self.worker(process, seed);
-        let worker = |nth: u64| Worker {
-            seed: seed + nth,
-            ..first.clone()
-        };
-        let clients = &mut self.clients;
-        clients.spawn(self.register.clone().client(worker(0)));
-        clients.spawn(self.set.clone().client(worker(1)));
-        clients.spawn(self.append.clone().client(worker(2)));
-        clients.spawn(self.lock.clone().client(worker(3)));
-        let stop = self.stop.paced(self.period * STEADY_ONCE_SLOWER);
-        clients.spawn(self.once.clone().client(Worker { stop, ..worker(6) }));
-        clients.spawn(self.churn.clone().writer(worker(4)));
-        clients.spawn(self.churn.clone().lister(worker(5)));
-        clients.spawn(self.kubernetes.clone().onlooker(worker(7)));
+        let (servers, stop) = (&self.servers, &self.stop);
+        let own = || (servers.clone(), stop.clone());
+        let (register, (servers, stop)) = (Arc::clone(&self.register), own());
+        self.clients
+            .spawn(async move { register.client(&servers, process, seed, &stop).await });
+        let (set, (servers, stop)) = (Arc::clone(&self.set), own());
+        self.clients
+            .spawn(async move { set.client(&servers, process, seed + 1, &stop).await });
+        let (append, (servers, stop)) = (Arc::clone(&self.append), own());
+        self.clients
+            .spawn(async move { append.client(&servers, process, seed + 2, &stop).await });
+        let (lock, (servers, stop)) = (Arc::clone(&self.lock), own());
+        self.clients
+            .spawn(async move { lock.client(&servers, process, seed + 3, &stop).await });
+        let (once, (servers, stop)) = (Arc::clone(&self.once), own());
+        let stop = stop.paced(self.period * STEADY_ONCE_SLOWER);
+        self.clients
+            .spawn(async move { once.client(&servers, process, seed + 6, &stop).await });
+        let (churn, (servers, stop)) = (Arc::clone(&self.churn), own());
+        self.clients
+            .spawn(async move { churn.writer(&servers, process, seed + 4, &stop).await });
+        let (churn, (servers, stop)) = (Arc::clone(&self.churn), own());
+        self.clients
+            .spawn(async move { churn.lister(&servers, process, seed + 5, &stop).await });
+        let (kubernetes, (servers, stop)) = (Arc::clone(&self.kubernetes), own());
+        self.clients.spawn(async move {
+            kubernetes
+                .onlooker(&servers, process, seed + 7, &stop)
+                .await
+        });
     }
 
     /// Lets clients go on a little, stops them, and judges. Nodes were taken away at the times
@@ -218,7 +241,7 @@ pub(crate) fn complaints(results: &[pontoon_workloads::Result], length: Duration
         let done = result
             .dots
             .iter()
-            .filter(|dot| dot.end == End::Done)
+            .filter(|dot| dot.end == DotEnd::Done)
             .count();
         total += done;
         if done < OPERATIONS_PER_WORKLOAD {
@@ -244,7 +267,14 @@ pub(crate) fn shown(result: &pontoon_workloads::Result) -> Workload {
         .dots
         .iter()
         .filter(|dot| dot.to != Moment::NEVER)
-        .map(|dot| (seconds(dot.from), seconds(dot.to), dot.end));
+        .map(|dot| {
+            let end = match dot.end {
+                DotEnd::Done => End::Done,
+                DotEnd::Failed => End::Failed,
+                DotEnd::Indeterminate => End::Indeterminate,
+            };
+            (seconds(dot.from), seconds(dot.to), end)
+        });
     Workload {
         name: result.name.to_owned(),
         valid: result.verdict.is_valid(),

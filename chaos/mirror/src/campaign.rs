@@ -62,7 +62,7 @@ pub fn run(options: &Options) -> Result<()> {
 impl Campaign {
     fn play(&mut self, options: &Options, mut random: StdRng) -> Result<()> {
         self.cluster.heal().context("the first start")?;
-        let flushes = self.cluster.machines[0].disk_faults().syncs();
+        let flushes = self.cluster.machines[0].disk_faults().counts().1;
         ensure!(flushes > 0, "the guests' flushes do not reach their disks");
         let mut kinds = options.chosen_kinds();
         let faults = options

@@ -47,6 +47,7 @@ pub struct Wishes {
     full: AtomicBool,
     sync_millis: AtomicU64,
     injected: AtomicU64,
+    writes: AtomicU64,
     syncs: AtomicU64,
 }
 
@@ -92,10 +93,13 @@ impl Wishes {
         self.injected.load(Ordering::SeqCst)
     }
 
-    /// How many syncs there were.
+    /// How many writes and syncs there were.
     #[must_use]
-    pub fn syncs(&self) -> u64 {
-        self.syncs.load(Ordering::SeqCst)
+    pub fn counts(&self) -> (u64, u64) {
+        (
+            self.writes.load(Ordering::SeqCst),
+            self.syncs.load(Ordering::SeqCst),
+        )
     }
 }
 

@@ -3,6 +3,8 @@
 //! A run that ends removes its own; a run that was killed is cleaned up by the next, which finds names of processes that are gone. Nothing
 //! else on the machine is touched.
 
+#[allow(deprecated)]
+pub use crate::compat::{namespace_file, run};
 use anyhow::{Context as _, Result};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;

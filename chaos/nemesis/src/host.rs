@@ -47,6 +47,7 @@ pub struct Host {
 
 /// Machines on one switch. Fields are dropped in this order.
 #[derive(Debug)]
+#[doc(hidden)]
 pub struct Rack {
     /// By port of the switch.
     pub hosts: Vec<Host>,
@@ -70,17 +71,13 @@ impl Rack {
         netns::enter(&netns::file(&namespaces[router])).context("enter the clients' network")?;
         let mut hosts = Vec::new();
         for (port, namespace) in namespaces.into_iter().enumerate() {
-            let directory = ground.directory().join(names[port]);
-            fs::create_dir(&directory)?;
-            hosts.push(Host {
-                name: names[port].to_owned(),
-                running: Daemon::new(directory.join("log")),
-                directory,
+            hosts.push(Host::new(
+                &ground,
+                names[port],
                 namespace,
-                address: address(port),
-                router: address(router),
-                power_cuts: 0,
-            });
+                address(port),
+                address(router),
+            )?);
         }
         Ok(Self {
             hosts,
@@ -92,11 +89,36 @@ impl Rack {
 
 /// The address that the switch gives to a port.
 #[must_use]
+#[doc(hidden)]
 pub fn address(port: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 77, 0, u8::try_from(port + 1).expect("there are few"))
 }
 
 impl Host {
+    /// A machine that is off. `namespace` has its `eth0`, with `address` in a /24.
+    ///
+    /// # Errors
+    /// When its directory cannot be made.
+    pub fn new(
+        ground: &Ground,
+        name: &str,
+        namespace: String,
+        address: Ipv4Addr,
+        router: Ipv4Addr,
+    ) -> Result<Self> {
+        let directory = ground.directory().join(name);
+        fs::create_dir(&directory)?;
+        Ok(Self {
+            name: name.to_owned(),
+            running: Daemon::new(directory.join("log")),
+            directory,
+            namespace,
+            address,
+            router,
+            power_cuts: 0,
+        })
+    }
+
     /// Its name.
     #[must_use]
     pub fn name(&self) -> &str {

@@ -15,6 +15,7 @@
 //! program provides the file systems. So faults of real network cards, disks and their firmware are
 //! not covered.
 
+mod compat;
 mod control_groups;
 pub mod damage;
 pub mod disk;

@@ -30,6 +30,7 @@ pub struct Machines {
 #[derive(Debug)]
 pub struct Machine {
     /// Its log has the output of all runs since the machine was made.
+    #[doc(hidden)]
     pub program: Daemon,
     disk: Disk,
     namespace: String,

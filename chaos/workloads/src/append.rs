@@ -2,15 +2,15 @@
 //! nothing read has changed.
 
 use crate::limits::{LISTS_AT_ONCE, TRANSACTIONS_PER_LIST_SET};
-use crate::objects::{Servers, Worker, body, labelled, options, outcome, target, text};
-use crate::{Result, by_key, dots, record};
+use crate::objects::{Servers, Stop, body, options, outcome, target, text};
+use crate::{Result, dots};
+use pontoon_client::api::Selection;
 use pontoon_client::{Client, ClientError};
 use pontoon_history::append::{Answer, Call, Mop, check};
-use pontoon_history::{Outcome, Recorder, Verdict, edn};
-use rand::RngExt;
+use pontoon_history::{Operation, Outcome, Recorder, Verdict, edn};
 use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
@@ -47,9 +47,16 @@ impl Append {
     ///
     /// # Errors
     /// When it cannot be made, or the history is full.
-    pub async fn client(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
-        let (client, mut random) = (worker.client()?, worker.random());
-        while !worker.stop.said() {
+    pub async fn client(
+        &self,
+        servers: &Servers,
+        process: u32,
+        seed: u64,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
+        let client = servers.client(process as usize)?;
+        let mut random = StdRng::seed_from_u64(seed);
+        while !stop.said() {
             let since = Instant::now();
             let count = self.count.fetch_add(1, Ordering::Relaxed);
             // A transaction keeps to one set of lists, and after a while all go on to the next:
@@ -57,9 +64,8 @@ impl Append {
             // each of them is so for all.
             let set = count / TRANSACTIONS_PER_LIST_SET;
             let call = transaction(set, count, &mut random);
-            let request = Box::pin(ask(&client, set, &call));
-            let failed = record(&self.recorder, worker.number, set, call.clone(), request).await?;
-            worker.stop.rest(since, failed).await;
+            let failed = self.step(&client, process, set, call).await?;
+            stop.rest(since, failed).await;
         }
         Ok(())
     }
@@ -73,11 +79,24 @@ impl Append {
         for set in 0..=self.count.load(Ordering::Relaxed) / TRANSACTIONS_PER_LIST_SET {
             let client = servers.client(usize::try_from(set)?)?;
             let keys = set * LISTS_AT_ONCE..(set + 1) * LISTS_AT_ONCE;
-            let call: Call = keys.map(|key| Mop::Read { key }).collect();
-            let request = Box::pin(ask(&client, set, &call));
-            record(&self.recorder, 1_000, set, call.clone(), request).await?;
+            let call = keys.map(|key| Mop::Read { key }).collect();
+            let _ = self.step(&client, 1_000, set, call).await?;
         }
         Ok(())
+    }
+
+    async fn step(
+        &self,
+        client: &Client,
+        process: u32,
+        set: u64,
+        call: Call,
+    ) -> anyhow::Result<bool> {
+        let ticket = self.recorder.begin(process, set, call.clone())?;
+        let result = ask(client, set, &call).await;
+        let failed = !matches!(result, Outcome::Done(_));
+        self.recorder.end(ticket, result);
+        Ok(failed)
     }
 
     /// The judgement.
@@ -85,8 +104,11 @@ impl Append {
     pub fn judge(self) -> Result {
         let history = self.recorder.finish();
         let (shown, text) = (dots(&history), edn::write(&history));
-        let sets = by_key(history);
-        let verdicts = sets.iter().map(|own| check(own));
+        let mut sets: BTreeMap<u64, Vec<Operation<Call, Answer>>> = BTreeMap::new();
+        for one in history {
+            sets.entry(one.key).or_default().push(one);
+        }
+        let verdicts = sets.values().map(|own| check(own));
         Result {
             name: "append",
             verdict: verdicts.fold(Verdict::Valid, Verdict::and),
@@ -193,7 +215,10 @@ async fn read(
     client: &Client,
     set: u64,
 ) -> std::result::Result<BTreeMap<String, Read>, ClientError> {
-    let selection = labelled(&label(set));
+    let selection = Selection {
+        labels: format!("chaos={}", label(set)),
+        ..Selection::default()
+    };
     let listing = client.list(&target(NAMESPACE, ""), &selection).await?;
     let lists = listing.items.iter().map(|object| {
         let elements = text(object)

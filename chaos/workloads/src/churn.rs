@@ -5,23 +5,22 @@ mod follow;
 mod pages;
 
 use crate::limits::{CATCH_UP_PATIENCE, CHURNING, PACE_OF_FAILURE};
-use crate::objects::{Servers, Worker, body, namespace, options, target};
-use crate::{Dot, Result, end_of_error, since_start};
+use crate::objects::{Servers, Stop, body, options, outcome, target};
+use crate::{Dot, DotEnd, Result};
 use anyhow::Context as _;
-use parking_lot::Mutex;
+use bytes::Bytes;
 use pontoon_client::api::DeleteOptions;
 use pontoon_client::messages::applied::Action;
 use pontoon_client::{Client, ClientError};
-use pontoon_history::Moment;
 use pontoon_history::ledger::{Change, Ledger, Unplaced};
 use pontoon_history::paging::{self, List};
-use pontoon_history::watch::{self, Stream};
-use pontoon_report::End;
-use rand::RngExt;
+use pontoon_history::watch::{self, Scope, Stream};
+use pontoon_history::{Moment, Outcome};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
-use std::sync::Arc;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::time::Instant;
 
 /// The namespace that is churned.
@@ -85,18 +84,42 @@ impl Churn {
     /// # Errors
     /// When the servers do not.
     pub async fn prepare(servers: &Servers) -> anyhow::Result<()> {
-        servers.apply("default", vec![namespace(NAMESPACE)]).await
+        let namespace = format!(
+            r#"{{"apiVersion": "v1", "kind": "Namespace", "metadata": {{"name": "{NAMESPACE}"}}}}"#
+        );
+        servers
+            .client(0)?
+            .apply(vec![Bytes::from(namespace)], "default", options())
+            .await?;
+        Ok(())
+    }
+
+    fn now(&self) -> Moment {
+        Moment(u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX))
+    }
+
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
     /// One client that writes, until told to stop.
     ///
     /// # Errors
     /// When it cannot be made.
-    pub async fn writer(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
-        let (client, mut random) = (worker.client()?, worker.random());
-        while !worker.stop.said() {
+    pub async fn writer(
+        &self,
+        servers: &Servers,
+        process: u32,
+        seed: u64,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
+        let client = servers.client(process as usize)?;
+        let mut random = StdRng::seed_from_u64(seed);
+        while !stop.said() {
             let since = Instant::now();
-            let from = since_start(self.start);
+            let from = self.now();
             let result = if random.random_ratio(1, 5) {
                 self.delete(&client, random.random_range(0..CHURNING)).await
             } else {
@@ -107,13 +130,16 @@ impl Churn {
                 self.write(&client, &keys).await.map(|_| ())
             };
             let end = match &result {
-                Ok(()) => End::Done,
-                Err(error) if error.is_not_found() || error.is_conflict() => End::Done,
-                Err(error) => end_of_error(error),
+                Ok(()) => DotEnd::Done,
+                Err(error) if error.is_not_found() || error.is_conflict() => DotEnd::Done,
+                Err(error) => match outcome::<()>(error) {
+                    Outcome::Failed(_) => DotEnd::Failed,
+                    _ => DotEnd::Indeterminate,
+                },
             };
-            let to = since_start(self.start);
-            self.seen.lock().writes.push(Dot { from, to, end });
-            worker.stop.rest(since, result.is_err()).await;
+            let to = self.now();
+            self.seen().writes.push(Dot { from, to, end });
+            stop.rest(since, result.is_err()).await;
         }
         Ok(())
     }
@@ -157,12 +183,12 @@ impl Churn {
         match deleted {
             Ok(objects) => {
                 let ended = objects.iter().map(|object| unplaced(object.revision, true));
-                self.seen.lock().unplaced.extend(ended);
+                self.seen().unplaced.extend(ended);
                 Ok(())
             }
             Err(error) => {
                 if is_unknown(&error) {
-                    self.seen.lock().unplaced.push(unplaced(after, false));
+                    self.seen().unplaced.push(unplaced(after, false));
                 }
                 Err(error)
             }
@@ -177,8 +203,7 @@ impl Churn {
     ) -> std::result::Result<u64, ClientError> {
         let after = self.latest.load(Ordering::SeqCst);
         let value = self.count.fetch_add(1, Ordering::Relaxed);
-        self.seen
-            .lock()
+        self.seen()
             .attempts
             .extend(keys.iter().map(|key| (*key, value)));
         let objects = keys.iter().map(|key| {
@@ -191,8 +216,8 @@ impl Churn {
             )
         });
         let written = client.apply(objects.collect(), NAMESPACE, options()).await;
-        let ended = since_start(self.start);
-        let mut seen = self.seen.lock();
+        let ended = self.now();
+        let mut seen = self.seen();
         let response = match written {
             Ok(response) => response,
             Err(error) => {
@@ -227,10 +252,41 @@ impl Churn {
         Ok(response.revision)
     }
 
+    /// One watcher of `scope`, until it has seen the last write.
+    ///
+    /// # Errors
+    /// When it cannot be made.
+    pub async fn watcher(
+        &self,
+        servers: &Servers,
+        number: u32,
+        scope: Scope,
+        seed: u64,
+    ) -> anyhow::Result<()> {
+        follow::follow(self, servers, number, scope, seed).await
+    }
+
+    /// One client that reads lists in pages, until told to stop.
+    ///
+    /// # Errors
+    /// When it cannot be made.
+    pub async fn lister(
+        &self,
+        servers: &Servers,
+        number: u32,
+        seed: u64,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
+        pages::list(self, servers, number, seed, stop).await
+    }
+
     /// The judgement on streams, and the one on lists.
     #[must_use]
     pub fn judge(self) -> [Result; 2] {
-        let seen = self.seen.into_inner();
+        let seen = self
+            .seen
+            .into_inner()
+            .unwrap_or_else(std::sync::PoisonError::into_inner);
         let mut ledger = Ledger::default();
         for (key, value) in &seen.attempts {
             ledger.attempt(*key, *value);
@@ -275,5 +331,5 @@ impl Churn {
 }
 
 fn is_unknown(error: &ClientError) -> bool {
-    end_of_error(error) == End::Indeterminate
+    matches!(outcome::<()>(error), Outcome::Indeterminate(_))
 }

@@ -7,19 +7,18 @@ mod holds;
 mod manifests;
 
 use crate::limits::{DEPLOYMENT_PACE, PACE_OF_FAILURE, SETTLE_LOOK, SETTLE_PATIENCE};
-use crate::objects::{Servers, Worker, options, outcome};
+use crate::objects::{Servers, Stop, options, outcome};
 use crate::{Result, dots, witness};
 use holds::Holds;
 use manifests::{COMPLETIONS, template};
-use parking_lot::Mutex;
 use pontoon_client::api::{Patch, Selection};
 use pontoon_client::messages::Target;
 use pontoon_client::{Client, ClientError, DeleteOptions};
 use pontoon_history::{Anomaly, Outcome, Recorder, Verdict};
-use rand::RngExt;
 use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
-use std::sync::Arc;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 const NAMESPACE: &str = "controlled";
@@ -60,6 +59,10 @@ impl Controllers {
         }
     }
 
+    fn found(&self) -> MutexGuard<'_, Found> {
+        self.found.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Makes the namespace and what stays in it.
     ///
     /// # Errors
@@ -78,17 +81,21 @@ impl Controllers {
                 .patch(target("", "nodes", &node.name), patch, options())
                 .await?;
         }
-        servers.apply(NAMESPACE, manifests::standing()).await
+        client
+            .apply(manifests::standing(), NAMESPACE, options())
+            .await?;
+        Ok(())
     }
 
     /// Changes something now and then, and checks the counts of Jobs in between, until told to stop.
     ///
     /// # Errors
     /// When its client cannot be made, or the history is full.
-    pub async fn operator(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
-        let (client, mut random) = (worker.moving_client()?, worker.random());
+    pub async fn operator(&self, servers: &Servers, seed: u64, stop: &Stop) -> anyhow::Result<()> {
+        let client = servers.moving_client(0)?;
+        let mut random = StdRng::seed_from_u64(seed);
         let (mut due, mut number) = (Instant::now(), 0);
-        while !worker.stop.said() {
+        while !stop.said() {
             let ticket = self.calls.begin(0, 0, ())?;
             let done = if due <= Instant::now() {
                 number += 1;
@@ -116,8 +123,7 @@ impl Controllers {
             let succeeded = status["succeeded"].as_u64().unwrap_or(0);
             let too_few = succeeded < COMPLETIONS && !status["completionTime"].is_null();
             if succeeded > COMPLETIONS || too_few {
-                self.found
-                    .lock()
+                self.found()
                     .anomalies
                     .push(Anomaly::new("miscounted", format!("{name}: {status}")));
             }
@@ -129,10 +135,10 @@ impl Controllers {
     ///
     /// # Errors
     /// When its clients cannot be made, or it has seen too much.
-    pub async fn witness(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
+    pub async fn witness(&self, servers: &Servers, seed: u64, stop: &Stop) -> anyhow::Result<()> {
         let watch = |resource: &str| {
-            witness::watch(target("", resource, ""), &worker, |seen| {
-                self.found.lock().holds.take(&seen)
+            witness::watch(target("", resource, ""), servers, seed, stop, |seen| {
+                self.found().holds.take(&seen)
             })
         };
         tokio::try_join!(
@@ -151,8 +157,7 @@ impl Controllers {
         let (client, since) = (servers.moving_client(0)?, Instant::now());
         while let Err(error) = is_complete(&client).await {
             if since.elapsed() > SETTLE_PATIENCE {
-                self.found
-                    .lock()
+                self.found()
                     .anomalies
                     .push(Anomaly::new("unsettled", format!("{error:#}")));
                 break;
@@ -165,7 +170,10 @@ impl Controllers {
     /// The judgement.
     #[must_use]
     pub fn judge(self) -> Result {
-        let found = self.found.into_inner();
+        let found = self
+            .found
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner);
         let holdings = found.holds.holdings;
         let [jobs, cron, daemons, volumes] =
             ["job ", "cron ", "daemon ", "volume "].map(|kind| holdings.holders(kind));

@@ -12,22 +12,21 @@
 mod witness;
 
 use crate::limits::{DEPLOYMENT_PACE, PACE_OF_FAILURE, SETTLE_LOOK, SETTLE_PATIENCE};
-use crate::objects::{Servers, Worker, namespace, options, outcome};
-use crate::{Result, by_key, dots, record};
+use crate::objects::{Servers, Stop, options, outcome};
+use crate::{Result, dots};
 use bytes::Bytes;
-use parking_lot::Mutex;
 use pontoon_client::Client;
 use pontoon_client::api::{Patch, Selection};
 use pontoon_client::messages::{Object, Target};
 use pontoon_history::availability::{Expectation, Settled, Sight, check, settled};
 use pontoon_history::register::{self, Answer, Call, Version};
 use pontoon_history::{Moment, Operation, Outcome, Recorder, Verdict, edn};
-use rand::RngExt;
 use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::sync::Arc;
+use std::sync::{Mutex, MutexGuard};
 use std::time::Instant;
 
 /// Where the deployments are.
@@ -151,8 +150,11 @@ fn image(version: u64) -> String {
 fn target(group: &str, resource: &str, name: &str) -> Target {
     Target {
         group: group.to_owned(),
+        version: "v1".to_owned(),
         resource: resource.to_owned(),
-        ..crate::objects::target(NAMESPACE, name)
+        namespace: NAMESPACE.to_owned(),
+        name: name.to_owned(),
+        ..Target::default()
     }
 }
 
@@ -167,27 +169,50 @@ impl Kubernetes {
         }
     }
 
+    fn now(&self) -> Moment {
+        Moment(u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX))
+    }
+
+    fn seen(&self) -> MutexGuard<'_, Seen> {
+        self.seen
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner)
+    }
+
     /// Makes the namespace and the deployments.
     ///
     /// # Errors
     /// When the servers do not.
     pub async fn prepare(servers: &Servers) -> anyhow::Result<()> {
-        let mut objects = vec![namespace(NAMESPACE)];
+        let namespace = format!(
+            r#"{{"apiVersion": "v1", "kind": "Namespace", "metadata": {{"name": "{NAMESPACE}"}}}}"#
+        );
+        let mut objects = vec![Bytes::from(namespace)];
         objects.extend(PROMISES.iter().map(Promise::manifest));
-        servers.apply(NAMESPACE, objects).await
+        servers
+            .client(0)?
+            .apply(objects, NAMESPACE, options())
+            .await?;
+        Ok(())
     }
 
-    /// Whoever changes the deployment with the worker's number, until told to stop.
+    /// Whoever changes deployment `number`, until told to stop.
     ///
     /// # Errors
     /// When its client cannot be made, or the history is full.
-    pub async fn operator(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
-        let number = worker.number;
+    pub async fn operator(
+        &self,
+        servers: &Servers,
+        number: u32,
+        seed: u64,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
         let promise = &PROMISES[number as usize % PROMISES.len()];
-        let (client, mut random) = (worker.moving_client()?, worker.random());
+        let client = servers.moving_client(number as usize)?;
+        let mut random = StdRng::seed_from_u64(seed);
         let mut version = 0;
         let mut value = 0;
-        while !worker.stop.said() {
+        while !stop.said() {
             value += 1;
             let patch = change(promise, value, &mut version, &mut random);
             let call = Call::Write { value };
@@ -211,25 +236,33 @@ impl Kubernetes {
     ///
     /// # Errors
     /// As [`operator`](Self::operator).
-    pub async fn onlooker(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
-        let (client, mut random) = (worker.client()?, worker.random());
-        while !worker.stop.said() {
+    pub async fn onlooker(
+        &self,
+        servers: &Servers,
+        number: u32,
+        seed: u64,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
+        let client = servers.client(number as usize)?;
+        let mut random = StdRng::seed_from_u64(seed);
+        while !stop.said() {
             let since = Instant::now();
             let place = random.random_range(0..PROMISES.len());
-            let request = async {
-                match client.get(deployment(&PROMISES[place]), 0).await {
-                    Ok(object) => {
-                        let (revision, value) = asked_for(&object);
-                        // Nobody has asked for anything yet but who made it.
-                        let version = (value > 0).then_some(Version { revision, value });
-                        Outcome::Done(Answer::Read(version))
-                    }
-                    Err(error) => Outcome::Failed(error.to_string()),
+            let process = DEPLOYMENTS + number;
+            let ticket = self.asked.begin(process, place as u64, Call::Read)?;
+            let found = client.get(deployment(&PROMISES[place]), 0).await;
+            let outcome = match found {
+                Ok(object) => {
+                    let (revision, value) = asked_for(&object);
+                    // Nobody has asked for anything yet but who made it.
+                    let version = (value > 0).then_some(Version { revision, value });
+                    Outcome::Done(Answer::Read(version))
                 }
+                Err(error) => Outcome::Failed(error.to_string()),
             };
-            let process = DEPLOYMENTS + worker.number;
-            let failed = record(&self.asked, process, place as u64, Call::Read, request).await?;
-            worker.stop.rest(since, failed).await;
+            let failed = !matches!(outcome, Outcome::Done(_));
+            self.asked.end(ticket, outcome);
+            stop.rest(since, failed).await;
         }
         Ok(())
     }
@@ -238,13 +271,13 @@ impl Kubernetes {
     ///
     /// # Errors
     /// When its clients cannot be made, or it has seen too much.
-    pub async fn witness(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
+    pub async fn witness(&self, servers: &Servers, seed: u64, stop: &Stop) -> anyhow::Result<()> {
         let pods = target("", "pods", "");
-        let watching = crate::witness::watch(pods, &worker, |seen| {
+        let watching = crate::witness::watch(pods, servers, seed, stop, |seen| {
             self.note(seen.revision, seen.object, seen.gone)
         });
         let gaps = watching.await?;
-        self.seen.lock().gaps += gaps;
+        self.seen().gaps += gaps;
         Ok(())
     }
 
@@ -268,7 +301,7 @@ impl Kubernetes {
                 }
                 tokio::time::sleep(SETTLE_LOOK).await;
             };
-            self.seen.lock().settled.push(Settled {
+            self.seen().settled.push(Settled {
                 owner: promise.name.to_owned(),
                 wrong,
             });
@@ -279,7 +312,10 @@ impl Kubernetes {
     /// The judgement. `excused` are the times at which nodes were taken away, from and to.
     #[must_use]
     pub fn judge(self, excused: &[(Moment, Moment)]) -> Result {
-        let seen = self.seen.into_inner();
+        let seen = self
+            .seen
+            .into_inner()
+            .unwrap_or_else(std::sync::PoisonError::into_inner);
         let history = self.asked.finish();
         let uids: BTreeSet<&str> = seen.sights.iter().map(|sight| sight.uid.as_str()).collect();
         let changes = history.iter().filter(|one| one.call != Call::Read).count();
@@ -302,8 +338,11 @@ impl Kubernetes {
 
 /// Generations are each deployment's own, and so is the judgement.
 fn specs(history: &[Operation<Call, Answer>]) -> Verdict {
-    let deployments = by_key(history.to_vec());
-    let verdicts = deployments.iter().map(|own| register::check(own));
+    let mut deployments: BTreeMap<u64, Vec<Operation<Call, Answer>>> = BTreeMap::new();
+    for one in history {
+        deployments.entry(one.key).or_default().push(one.clone());
+    }
+    let verdicts = deployments.values().map(|own| register::check(own));
     verdicts.fold(Verdict::Valid, Verdict::and)
 }
 

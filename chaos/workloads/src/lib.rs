@@ -10,7 +10,6 @@
 
 pub mod append;
 pub mod churn;
-pub mod collections;
 pub mod controllers;
 pub mod kubernetes;
 pub mod limits;
@@ -21,13 +20,9 @@ pub mod register;
 pub mod set;
 mod witness;
 
-pub use objects::{Servers, Stop, Worker};
+pub use objects::{Servers, Stop};
 
-use pontoon_client::ClientError;
-use pontoon_history::{Moment, Operation, Outcome, Recorder, Verdict};
-use pontoon_report::End;
-use std::collections::BTreeMap;
-use std::time::Instant;
+use pontoon_history::{Moment, Verdict};
 
 /// One operation for the report.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -37,7 +32,18 @@ pub struct Dot {
     /// When its outcome was known.
     pub to: Moment,
     /// What became of it.
-    pub end: End,
+    pub end: DotEnd,
+}
+
+/// What became of an operation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DotEnd {
+    /// Done, or refused for a reason.
+    Done,
+    /// Certainly not done.
+    Failed,
+    /// Nobody knows.
+    Indeterminate,
 }
 
 /// What a workload says at the end.
@@ -57,51 +63,15 @@ pub struct Result {
 
 /// Operations for the report.
 #[must_use]
-pub fn dots<C, A>(history: &[Operation<C, A>]) -> Vec<Dot> {
-    let dot = |one: &Operation<C, A>| Dot {
+pub fn dots<C, A>(history: &[pontoon_history::Operation<C, A>]) -> Vec<Dot> {
+    let dot = |one: &pontoon_history::Operation<C, A>| Dot {
         from: one.invoked,
         to: one.ended,
-        end: end_of(&one.outcome),
+        end: match one.outcome {
+            pontoon_history::Outcome::Done(_) => DotEnd::Done,
+            pontoon_history::Outcome::Failed(_) => DotEnd::Failed,
+            pontoon_history::Outcome::Indeterminate(_) => DotEnd::Indeterminate,
+        },
     };
     history.iter().map(dot).collect()
-}
-
-/// Records a call around its request. Returns whether it failed or its outcome is unknown.
-async fn record<C, A>(
-    recorder: &Recorder<C, A>,
-    process: u32,
-    key: u64,
-    call: C,
-    request: impl Future<Output = Outcome<A>>,
-) -> anyhow::Result<bool> {
-    let ticket = recorder.begin(process, key, call)?;
-    let outcome = request.await;
-    let failed = !matches!(outcome, Outcome::Done(_));
-    recorder.end(ticket, outcome);
-    Ok(failed)
-}
-
-/// The history of each key.
-fn by_key<C, A>(history: Vec<Operation<C, A>>) -> Vec<Vec<Operation<C, A>>> {
-    let mut keys: BTreeMap<u64, Vec<_>> = BTreeMap::new();
-    for one in history {
-        keys.entry(one.key).or_default().push(one);
-    }
-    keys.into_values().collect()
-}
-
-fn since_start(start: Instant) -> Moment {
-    Moment(u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX))
-}
-
-const fn end_of<A>(outcome: &Outcome<A>) -> End {
-    match outcome {
-        Outcome::Done(_) => End::Done,
-        Outcome::Failed(_) => End::Failed,
-        Outcome::Indeterminate(_) => End::Indeterminate,
-    }
-}
-
-fn end_of_error(error: &ClientError) -> End {
-    end_of(&objects::outcome::<()>(error))
 }

@@ -2,16 +2,15 @@
 //! token.
 
 use crate::limits::{DALLY, LOCKS};
-use crate::objects::{Servers, Worker, body, options, target};
-use crate::{Dot, Result, end_of_error, since_start};
-use parking_lot::Mutex;
+use crate::objects::{Servers, Stop, body, options, target};
+use crate::{Dot, DotEnd, Result};
 use pontoon_client::{Client, ClientError};
 use pontoon_history::lock::{Deed, check};
 use pontoon_history::{Moment, Verdict};
-use pontoon_report::End;
-use rand::RngExt;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::Mutex;
 use std::time::Instant;
 
 const NAMESPACE: &str = "default";
@@ -40,6 +39,10 @@ impl Lock {
         }
     }
 
+    fn now(&self) -> Moment {
+        Moment(u64::try_from(self.start.elapsed().as_nanos()).unwrap_or(u64::MAX))
+    }
+
     /// Makes the locks, which nobody has, and what they guard.
     ///
     /// # Errors
@@ -47,35 +50,46 @@ impl Lock {
     pub async fn prepare(servers: &Servers) -> anyhow::Result<()> {
         let names = (0..LOCKS).flat_map(|lock| [name(lock), guarded(lock)]);
         let objects = names.map(|name| body(NAMESPACE, &name, "lock", "0", None));
-        servers.apply(NAMESPACE, objects.collect()).await
+        servers
+            .client(0)?
+            .apply(objects.collect(), NAMESPACE, options())
+            .await?;
+        Ok(())
     }
 
     /// One client, until told to stop.
     ///
     /// # Errors
     /// When it cannot be made.
-    pub async fn client(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
-        let (client, mut random) = (worker.client()?, worker.random());
-        let holder = u64::from(worker.number);
+    pub async fn client(
+        &self,
+        servers: &Servers,
+        process: u32,
+        seed: u64,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
+        let client = servers.client(process as usize)?;
+        let mut random = StdRng::seed_from_u64(seed);
+        let holder = u64::from(process);
         let mut count = 0_u64;
-        while !worker.stop.said() {
+        while !stop.said() {
             let since = Instant::now();
             let lock = random.random_range(0..LOCKS);
-            let from = since_start(self.start);
+            let from = self.now();
             let taken = take(&client, lock, holder).await;
             let faster = taken.as_ref().is_err_and(ClientError::is_conflict);
             let Some(token) = self.note(from, lock, taken, Deed::Take { holder }) else {
-                worker.stop.rest(since, !faster).await;
+                stop.rest(since, !faster).await;
                 continue;
             };
             for _ in 0..random.random_range(1..5) {
                 count += 1;
                 tokio::time::sleep(DALLY.mul_f64(random.random_range(0.0..1.0))).await;
-                let (since, from) = (Instant::now(), since_start(self.start));
+                let (since, from) = (Instant::now(), self.now());
                 let written = write(&client, lock, holder, token, count).await;
                 let deed = Deed::Write { holder, token };
                 let wrote = self.note(from, lock, written, deed).is_some();
-                worker.stop.rest(since, false).await;
+                stop.rest(since, false).await;
                 if !wrote {
                     break;
                 }
@@ -92,12 +106,18 @@ impl Lock {
         result: std::result::Result<u64, ClientError>,
         deed: Deed,
     ) -> Option<u64> {
-        let to = since_start(self.start);
-        let mut seen = self.seen.lock();
+        let to = self.now();
+        let mut seen = self
+            .seen
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner);
         let end = match &result {
-            Ok(_) => End::Done,
-            Err(error) if error.is_conflict() => End::Done,
-            Err(error) => end_of_error(error),
+            Ok(_) => DotEnd::Done,
+            Err(error) if error.is_conflict() => DotEnd::Done,
+            Err(error) => match crate::objects::outcome::<()>(error) {
+                pontoon_history::Outcome::Failed(_) => DotEnd::Failed,
+                _ => DotEnd::Indeterminate,
+            },
         };
         seen.dots.push(Dot { from, to, end });
         let revision = result.ok()?;
@@ -108,7 +128,10 @@ impl Lock {
     /// The judgement.
     #[must_use]
     pub fn judge(self) -> Result {
-        let Seen { deeds, dots } = self.seen.into_inner();
+        let Seen { deeds, dots } = self
+            .seen
+            .into_inner()
+            .unwrap_or_else(std::sync::PoisonError::into_inner);
         let all = deeds.values().flatten();
         let taken = all
             .clone()

@@ -3,13 +3,11 @@
 use crate::limits::{CALL_DEADLINE, PACE, PACE_OF_FAILURE, REST};
 use anyhow::{Context as _, Result};
 use bytes::Bytes;
-use pontoon_client::api::Selection;
 use pontoon_client::messages::{Object, Target, WriteOptions};
 use pontoon_client::transport::Config;
 use pontoon_client::{Client, ClientError, Transport};
 use pontoon_history::Outcome;
 use pontoon_identity::{Kubeconfig, tls};
-use rand::{SeedableRng as _, rngs::StdRng};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,33 +54,6 @@ pub async fn rest(since: Instant, failed: bool) {
     tokio::time::sleep(shortest.max(since.elapsed() * REST)).await;
 }
 
-/// What one client or watcher of a workload is given.
-#[derive(Debug, Clone)]
-pub struct Worker {
-    /// Whom it asks.
-    pub servers: Servers,
-    /// Its process in the history, and the server that it begins with.
-    pub number: u32,
-    /// What chooses its requests.
-    pub seed: u64,
-    /// When it ends.
-    pub stop: Stop,
-}
-
-impl Worker {
-    pub(crate) fn client(&self) -> Result<Client> {
-        self.servers.client(self.number as usize)
-    }
-
-    pub(crate) fn moving_client(&self) -> Result<Client> {
-        self.servers.moving_client(self.number as usize)
-    }
-
-    pub(crate) fn random(&self) -> StdRng {
-        StdRng::seed_from_u64(self.seed)
-    }
-}
-
 /// The servers of a cluster and who clients are there.
 #[derive(Debug, Clone)]
 pub struct Servers {
@@ -101,12 +72,6 @@ impl Servers {
     #[must_use]
     pub fn count(&self) -> usize {
         self.urls.len()
-    }
-
-    /// Makes what a workload needs beforehand.
-    pub(crate) async fn apply(&self, namespace: &str, objects: Vec<Bytes>) -> Result<()> {
-        self.client(0)?.apply(objects, namespace, options()).await?;
-        Ok(())
     }
 
     /// A connection to one server and no other.
@@ -159,11 +124,6 @@ pub fn target(namespace: &str, name: &str) -> Target {
     }
 }
 
-pub(crate) fn namespace(name: &str) -> Bytes {
-    let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
-    object.to_string().into()
-}
-
 /// A ConfigMap that holds `text`. With a revision it must be at that one.
 #[must_use]
 pub fn body(namespace: &str, name: &str, label: &str, text: &str, revision: Option<u64>) -> Bytes {
@@ -176,14 +136,6 @@ pub fn body(namespace: &str, name: &str, label: &str, text: &str, revision: Opti
         object["metadata"]["resourceVersion"] = json!(revision.to_string());
     }
     Bytes::from(object.to_string())
-}
-
-/// Selects the objects that have a label of [`body`].
-pub(crate) fn labelled(label: &str) -> Selection {
-    Selection {
-        labels: format!("chaos={label}"),
-        ..Selection::default()
-    }
 }
 
 /// What a ConfigMap holds.

@@ -2,14 +2,14 @@
 //! several clients, each through its own server.
 
 use crate::limits::{KEYS_AT_ONCE, OPERATIONS_PER_KEY};
-use crate::objects::{Worker, body, number, options, outcome, target};
+use crate::objects::{Servers, Stop, body, number, options, outcome, target};
 use crate::{Result, dots};
 use pontoon_client::Client;
 use pontoon_history::register::{Answer, Call, Version, check};
 use pontoon_history::{Outcome, Recorder, edn};
-use rand::RngExt;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
@@ -32,14 +32,27 @@ impl Register {
         }
     }
 
+    /// How many operations are known to be done.
+    #[must_use]
+    pub fn done(&self) -> usize {
+        self.recorder.counts().1
+    }
+
     /// One client, until told to stop.
     ///
     /// # Errors
     /// When it cannot be made, or the history is full.
-    pub async fn client(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
-        let (client, mut random) = (worker.client()?, worker.random());
+    pub async fn client(
+        &self,
+        servers: &Servers,
+        process: u32,
+        seed: u64,
+        stop: &Stop,
+    ) -> anyhow::Result<()> {
+        let client = servers.client(process as usize)?;
+        let mut random = StdRng::seed_from_u64(seed);
         let mut known: BTreeMap<u64, u64> = BTreeMap::new();
-        while !worker.stop.said() {
+        while !stop.said() {
             let since = Instant::now();
             let count = self.count.fetch_add(1, Ordering::Relaxed);
             // A window of keys moves on, so that each has its share and then rests.
@@ -54,7 +67,7 @@ impl Register {
                     value,
                 },
             };
-            let ticket = self.recorder.begin(worker.number, key, call)?;
+            let ticket = self.recorder.begin(process, key, call)?;
             let result = ask(&client, key, call).await;
             match &result {
                 Outcome::Done(
@@ -69,7 +82,7 @@ impl Register {
             }
             let failed = !matches!(result, Outcome::Done(_));
             self.recorder.end(ticket, result);
-            worker.stop.rest(since, failed).await;
+            stop.rest(since, failed).await;
         }
         Ok(())
     }
@@ -92,8 +105,6 @@ impl Register {
 async fn ask(client: &Client, key: u64, call: Call) -> Outcome<Answer> {
     let name = format!("register-{key}");
     let named = target(NAMESPACE, &name);
-    let json =
-        |value: u64, revision| body(NAMESPACE, &name, "register", &value.to_string(), revision);
     let written = match call {
         Call::Read => {
             return match client.get(named, 0).await {
@@ -106,13 +117,22 @@ async fn ask(client: &Client, key: u64, call: Call) -> Outcome<Answer> {
                 Err(error) => Outcome::Failed(error.to_string()),
             };
         }
-        Call::Write { value } => client.update(named, json(value, None), options()).await,
+        Call::Write { value } => {
+            let json = body(NAMESPACE, &name, "register", &value.to_string(), None);
+            client.update(named, json, options()).await
+        }
         Call::Cas { expected: 0, value } => {
-            let all = target(NAMESPACE, "");
-            client.create(all, json(value, None), options()).await
+            let json = body(NAMESPACE, &name, "register", &value.to_string(), None);
+            client.create(target(NAMESPACE, ""), json, options()).await
         }
         Call::Cas { expected, value } => {
-            let json = json(value, Some(expected));
+            let json = body(
+                NAMESPACE,
+                &name,
+                "register",
+                &value.to_string(),
+                Some(expected),
+            );
             client.update(named, json, options()).await
         }
     };

@@ -2,13 +2,14 @@
 //! between, what exists stands for what was missed.
 
 use crate::limits::{PACE_OF_FAILURE, SIGHTS};
-use crate::objects::{Stop, Worker};
+use crate::objects::{Servers, Stop};
 use anyhow::bail;
 use futures::StreamExt as _;
 use pontoon_client::api::Selection;
 use pontoon_client::messages::{Object, Target, WatchEvent, watch_event::Type};
 use pontoon_client::{Client, ClientError};
-use rand::RngExt;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -39,11 +40,13 @@ struct Witness<F> {
 /// Tells of each change until told to stop. Returns the number of gaps.
 pub(crate) async fn watch(
     target: Target,
-    worker: &Worker,
+    servers: &Servers,
+    seed: u64,
+    stop: &Stop,
     tell: impl FnMut(Seen<'_>),
 ) -> anyhow::Result<usize> {
     let mut gaps = 0;
-    let (servers, stop, mut random) = (&worker.servers, &worker.stop, worker.random());
+    let mut random = StdRng::seed_from_u64(seed);
     let mut witness = Witness {
         target,
         tell,

@@ -1,9 +1,10 @@
 //! One node beside the server, and one behind NAT. A pod of each sends a marker to the other all the
 //! time, and a capture on the router looks for it.
 
+use pontoon_fixtures::eventually;
 use pontoon_launcher::netns;
 use pontoon_test_guest::Capture;
-use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, eventually};
+use pontoon_tests::{AgentProcess, NetworkNamespace, Servers};
 use std::net::UdpSocket;
 use std::time::Duration;
 

@@ -29,6 +29,12 @@ pub struct Daemon {
 }
 
 impl Daemon {
+    /// Where its output goes.
+    #[must_use]
+    pub fn log_path(&self) -> &Path {
+        &self.log
+    }
+
     /// One that does not run yet. Errors call it by the path of its log.
     #[must_use]
     pub const fn new(log: PathBuf) -> Self {

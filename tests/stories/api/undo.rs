@@ -4,9 +4,8 @@ use crate::cli::{Cli, Kubectl, Via};
 use crate::expect::assert_has;
 use crate::manifests::{deployment, documents, host, object, pod_spec};
 use pontoon_fixtures::Edit;
-use pontoon_tests::{
-    Cluster, Lan, Output, Postgres, Servers, binary, client_program, eventually, testdata,
-};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Cluster, Lan, Output, Postgres, Servers, binary, client_program, testdata};
 
 /// A Deployment and a Secret.
 fn web(command: &[&str]) -> String {

@@ -10,7 +10,8 @@ mod stage;
 mod summary;
 
 use faults::Fault;
-use pontoon_tests::{Output, eventually, reported_pause};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Output, reported_pause};
 use rand::{SeedableRng as _, rngs::SmallRng, seq::SliceRandom as _};
 use stage::Stage;
 use std::time::Instant;

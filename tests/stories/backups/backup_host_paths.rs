@@ -1,7 +1,8 @@
 //! A host path is listed or backed up, and comes back before its pod starts.
 
 use crate::expect::{assert_has_all, until_holds};
-use pontoon_tests::{Cluster, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::Cluster;
 use std::fs;
 
 const POD: &str = r#"

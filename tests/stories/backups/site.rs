@@ -1,6 +1,7 @@
 //! Machines on a switch that can be lost and replaced. The servers run at the switch.
 
-use pontoon_tests::{AgentProcess, NetworkNamespace, Output, Servers, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{AgentProcess, NetworkNamespace, Output, Servers};
 
 /// The first three numbers of a /24.
 const SUBNET: &str = "192.168.79";

@@ -6,7 +6,8 @@ use crate::dev::{assert_nothing_left, holdings, program_of, sleeper};
 use crate::expect::{assert_has, until_has};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use pontoon_tests::{Cluster, Output, User, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Cluster, Output, User};
 use std::fs;
 use std::net::TcpListener;
 

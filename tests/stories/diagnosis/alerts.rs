@@ -3,7 +3,8 @@
 use crate::cli::Cli;
 use crate::expect::until_has;
 use nix::sys::signal::Signal;
-use pontoon_tests::{Cluster, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::Cluster;
 use serde_json::Value;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;

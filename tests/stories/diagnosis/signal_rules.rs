@@ -3,7 +3,8 @@
 use crate::manifests::{app_pod, documents, host, ingress, pod_spec, service};
 use crate::visitor::front_page;
 use pontoon_fixtures::Edit;
-use pontoon_tests::{Cluster, User, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Cluster, User};
 
 /// `front` answers 500, and fails at four things. Each loop has its own pace.
 const SHOP: &str = r#"

@@ -14,7 +14,8 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 use opentelemetry_proto::tonic::common::v1::any_value::Value;
 use opentelemetry_proto::tonic::trace::v1::{Span, span::SpanKind, status::StatusCode};
 use pontoon_fixtures::Edit;
-use pontoon_tests::{Cluster, PATIENCE, User, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Cluster, PATIENCE, User};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};

@@ -5,7 +5,8 @@ use crate::cli::Cli;
 use crate::dns_servers::{Bind, KEY};
 use crate::expect::until_has;
 use crate::membership::{join_node, voters};
-use pontoon_tests::{Servers, binary, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Servers, binary};
 use serde_json::{Value, json};
 use std::fs;
 

@@ -3,7 +3,8 @@
 use crate::cli::{Cli, Kubectl};
 use crate::expect::until_holds;
 use crate::nodes::Machines;
-use pontoon_tests::{NetworkNamespace, Servers, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{NetworkNamespace, Servers};
 
 const CLOSED: &str = "
 apiVersion: networking.k8s.io/v1

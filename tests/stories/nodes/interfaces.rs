@@ -4,7 +4,8 @@
 use crate::cli::{Cli, both_outputs};
 use crate::expect::{until_equals, until_has};
 use crate::nodes::machine;
-use pontoon_tests::{AgentProcess, Servers, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{AgentProcess, Servers};
 
 const PUBLIC: &str = "https://192.168.77.100:6443";
 

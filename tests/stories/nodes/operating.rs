@@ -3,8 +3,9 @@
 use crate::cli::Cli;
 use crate::files::binary_ahead;
 use crate::nodes::machine;
+use pontoon_fixtures::eventually;
 use pontoon_tests::{
-    AgentProcess, Caller, NetworkNamespace, Output, Servers, binary, eventually, root, testdata,
+    AgentProcess, Caller, NetworkNamespace, Output, Servers, binary, root, testdata,
 };
 use std::fs;
 

@@ -4,7 +4,8 @@ use crate::cli::Cli;
 use crate::manifests::{deployment, pod_spec};
 use crate::registry::{hello_archive, hello_container};
 use pontoon_fixtures::Edit;
-use pontoon_tests::{Lan, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::Lan;
 
 #[test]
 fn a_wrong_tag_stops_no_pod_and_a_drain_gets_the_image_first() {

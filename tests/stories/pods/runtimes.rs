@@ -3,7 +3,8 @@
 use crate::cli::Cli;
 use crate::expect::{until_equals, until_has};
 use crate::nodes::{Machines, NAMES};
-use pontoon_tests::{Engines, eventually, root, shop_images};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Engines, root, shop_images};
 
 const TIERS: [&str; 3] = ["web", "api", "db"];
 

@@ -4,7 +4,8 @@ use crate::cli::{Cli, Kubectl};
 use crate::expect::assert_has;
 use crate::manifests::{documents, host, object, pod};
 use pontoon_fixtures::Edit;
-use pontoon_tests::{Cluster, User, client_program, eventually, testdata};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Cluster, User, client_program, testdata};
 use serde_json::json;
 
 /// Runs a program in the pod `talker` of the account `robot`; gives what it printed.

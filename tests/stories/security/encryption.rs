@@ -2,7 +2,8 @@
 
 use crate::cli::{Cli, Via};
 use crate::files::files;
-use pontoon_tests::{Servers, eventually, eventually_within};
+use pontoon_fixtures::{eventually, eventually_within};
+use pontoon_tests::Servers;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};

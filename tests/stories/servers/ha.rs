@@ -3,7 +3,8 @@
 use crate::cli::{Cli, Kubectl, Via};
 use crate::expect::assert_has;
 use crate::membership::{fails_to_start, kubeconfig_names, try_create, voters};
-use pontoon_tests::{Servers, eventually, eventually_within};
+use pontoon_fixtures::{eventually, eventually_within};
+use pontoon_tests::Servers;
 use std::time::Duration;
 
 /// An acknowledged write is promised within three seconds of a leader's death; the machine may be busy with other tests.

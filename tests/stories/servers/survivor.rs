@@ -3,7 +3,8 @@
 use crate::cli::{Cli, Via};
 use crate::expect::{assert_has, until_has};
 use crate::membership::{create, fails_to_start, three_agree};
-use pontoon_tests::{Lan, Postgres, Servers, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Lan, Postgres, Servers};
 use std::time::{Duration, Instant};
 
 /// Waits until a server has ended because its cluster was replaced.

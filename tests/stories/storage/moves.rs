@@ -2,7 +2,8 @@
 
 use crate::cli::{Cli, Kubectl};
 use crate::expect::{assert_has, until_empty};
-use pontoon_tests::{Lan, Postgres, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Lan, Postgres};
 use std::fs;
 use std::path::{Path, PathBuf};
 

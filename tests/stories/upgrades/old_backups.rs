@@ -2,7 +2,8 @@
 
 use super::join;
 use crate::cli::Cli;
-use pontoon_tests::{PATIENCE, Servers, binary, eventually_within, old_binary};
+use pontoon_fixtures::eventually_within;
+use pontoon_tests::{PATIENCE, Servers, binary, old_binary};
 use std::fs;
 
 const SHOP: &str = r"

@@ -1,9 +1,8 @@
 //! The old version applies a compose project, and the new one applies it again.
 
 use super::{first_server, node};
-use pontoon_tests::{
-    AgentProcess, NetworkNamespace, Output, Servers, binary, eventually, old_binary, root,
-};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{AgentProcess, NetworkNamespace, Output, Servers, binary, old_binary, root};
 use std::{fs, os::unix::fs::symlink, path::Path, process::Command};
 
 const SHOP: &str = r"

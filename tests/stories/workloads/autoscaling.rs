@@ -2,7 +2,8 @@
 
 use crate::cli::{Cli, Via};
 use crate::manifests::{deployment, host};
-use pontoon_tests::{AgentProcess, Servers, eventually_within};
+use pontoon_fixtures::eventually_within;
+use pontoon_tests::{AgentProcess, Servers};
 use serde_json::json;
 use std::time::Duration;
 

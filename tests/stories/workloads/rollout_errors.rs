@@ -4,7 +4,8 @@ use crate::cli::Cli;
 use crate::manifests::{deployment, documents, host, ingress, pod_spec, service};
 use crate::visitor::{front_page, with_status};
 use pontoon_fixtures::Edit;
-use pontoon_tests::{Cluster, User, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Cluster, User};
 use serde_json::json;
 
 const SERVER: &str = "import http.server

@@ -205,6 +205,7 @@ impl Passthrough {
 
     fn do_write(&self, handle: FileHandle, offset: u64, data: &[u8]) -> io::Result<u32> {
         self.has_room()?;
+        self.shared.wishes.writes.fetch_add(1, Ordering::Relaxed);
         let file = self.file(handle)?;
         let found = file.metadata()?;
         let new_end = offset + data.len() as u64;

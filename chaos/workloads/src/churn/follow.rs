@@ -2,64 +2,65 @@
 
 use super::{Churn, DIVISOR, NAMESPACE, key};
 use crate::limits::{CATCH_UP_PATIENCE, CHANGES_PER_STREAM, PACE_OF_FAILURE};
-use crate::objects::{Worker, number as value_of, target};
+use crate::objects::{Servers, number as value_of, target};
 use futures::StreamExt as _;
 use pontoon_client::api::Selection;
 use pontoon_client::messages::{WatchEvent, watch_event::Type};
 use pontoon_client::{Client, ClientError};
 use pontoon_history::ledger::Version;
 use pontoon_history::watch::{Item, Kind, Scope, Stream};
-use rand::RngExt;
-use std::sync::Arc;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
 /// How often a watcher looks whether it has seen everything.
 const LOOK: Duration = Duration::from_millis(100);
 
-impl Churn {
-    /// One watcher of `scope`, until it has seen the last write.
-    ///
-    /// # Errors
-    /// When it cannot be made.
-    pub async fn watcher(self: Arc<Self>, worker: Worker, scope: Scope) -> anyhow::Result<()> {
-        let (servers, number, mut random) = (&worker.servers, worker.number, worker.random());
-        let mut from = 0;
-        let mut attempt = 0;
-        loop {
-            attempt += 1;
-            // Another server each time: time must not go backwards between them.
-            let server = random.random_range(0..servers.count());
-            let mut stream = Stream {
-                name: format!("watcher {number}, stream {attempt} from {from}, server {server}"),
-                scope: scope.clone(),
-                from,
-                present: None,
-                items: Vec::new(),
-                until: 0,
-            };
-            let stays = if random.random_ratio(1, 4) { 20 } else { 1 };
-            let leave_after =
-                stays * random.random_range(CHANGES_PER_STREAM / 4..CHANGES_PER_STREAM);
-            let ended = read(&self, &servers.client(server)?, &mut stream, leave_after).await;
-            let over = matches!(ended, Ok(End::Over)) || self.is_over(0);
-            if over && let Some((last, _)) = self.last.get() {
-                // Whoever was there to the end must have seen everything, and everybody had the time to be.
-                stream.until = *last;
-            }
-            let expired = ended.as_ref().is_err_and(ClientError::is_expired);
-            if over || stream.present.is_some() || from != 0 {
-                from = if expired { 0 } else { stream.resume_from() };
-                self.seen.lock().streams.push(stream);
-            }
-            if over {
-                return Ok(());
-            }
-            if ended.is_err() {
-                tokio::time::sleep(PACE_OF_FAILURE).await;
-            }
+pub(super) async fn follow(
+    churn: &Churn,
+    servers: &Servers,
+    number: u32,
+    scope: Scope,
+    seed: u64,
+) -> anyhow::Result<()> {
+    let mut random = StdRng::seed_from_u64(seed);
+    let mut from = 0;
+    let mut attempt = 0;
+    loop {
+        attempt += 1;
+        // Another server each time: time must not go backwards between them.
+        let server = random.random_range(0..servers.count());
+        let mut stream = Stream {
+            name: format!("watcher {number}, stream {attempt} from {from}, server {server}"),
+            scope: scope.clone(),
+            from,
+            present: None,
+            items: Vec::new(),
+            until: 0,
+        };
+        let stays = if random.random_ratio(1, 4) { 20 } else { 1 };
+        let leave_after = stays * random.random_range(CHANGES_PER_STREAM / 4..CHANGES_PER_STREAM);
+        let ended = read(churn, &servers.client(server)?, &mut stream, leave_after).await;
+        let over = matches!(ended, Ok(End::Over)) || churn.is_over(0);
+        if over && let Some((last, _)) = churn.last.get() {
+            // Whoever was there to the end must have seen everything, and everybody had the time to be.
+            stream.until = *last;
+        }
+        let expired = ended.as_ref().is_err_and(ClientError::is_expired);
+        if over || stream.present.is_some() || from != 0 {
+            from = if expired { 0 } else { stream.resume_from() };
+            churn.seen().streams.push(stream);
+        }
+        if over {
+            return Ok(());
+        }
+        if ended.is_err() {
+            tokio::time::sleep(PACE_OF_FAILURE).await;
         }
     }
+}
 
+impl Churn {
     /// Whether a watcher that has come to revision `reached` has seen everything, or had its time to.
     fn is_over(&self, reached: u64) -> bool {
         let last = self.last.get();

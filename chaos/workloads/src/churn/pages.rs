@@ -1,17 +1,16 @@
 //! A reader of lists in small pages, of the present and of the past.
 
 use super::{Churn, NAMESPACE, key};
-use crate::Dot;
 use crate::limits::{CALL_DEADLINE, PACE, PAGE_ITEMS};
-use crate::objects::{Worker, number as value_of, target};
+use crate::objects::{Servers, Stop, number as value_of, target};
+use crate::{Dot, DotEnd};
 use pontoon_client::messages::{ListRequest, ListResponse, objects_client::ObjectsClient};
 use pontoon_client::transport::Trace;
 use pontoon_client::{ClientError, Transport};
 use pontoon_history::ledger::Version;
 use pontoon_history::paging::{End, List, Page};
-use pontoon_report::End as DotEnd;
-use rand::RngExt;
-use std::sync::Arc;
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 use tonic::service::interceptor::InterceptedService;
@@ -19,46 +18,46 @@ use tonic::transport::Channel;
 
 type Objects = ObjectsClient<InterceptedService<Channel, Trace>>;
 
-impl Churn {
-    /// One client that reads lists in pages, until told to stop.
-    ///
-    /// # Errors
-    /// When it cannot be made.
-    pub async fn lister(self: Arc<Self>, worker: Worker) -> anyhow::Result<()> {
-        let (number, mut random) = (worker.number, worker.random());
-        let transport: Transport = worker.servers.transport(number as usize)?;
-        let mut client = ObjectsClient::new(transport.channel());
-        let mut count = 0;
-        while !worker.stop.said() {
-            let since = Instant::now();
-            count += 1;
-            let latest = self.latest.load(Ordering::SeqCst);
-            // Of the last moments, or of so long ago that it may be forgotten.
-            let ago = if random.random_ratio(1, 4) {
-                10_000
-            } else {
-                200
-            };
-            let past = latest.saturating_sub(random.random_range(0..ago));
-            let mut list = List {
-                name: format!("lister {number}, list {count}"),
-                invoked: crate::since_start(self.start),
-                at: (past > 0 && random.random_ratio(1, 3)).then_some(past),
-                pages: Vec::new(),
-                end: End::Complete,
-            };
-            read(&mut client, &mut list).await;
-            let end = match list.end {
-                End::Complete | End::Expired => DotEnd::Done,
-                End::Broken => DotEnd::Failed,
-            };
-            let (from, to) = (list.invoked, crate::since_start(self.start));
-            self.seen.lock().reads.push(Dot { from, to, end });
-            self.seen.lock().lists.push(list);
-            worker.stop.rest(since, end != DotEnd::Done).await;
-        }
-        Ok(())
+pub(super) async fn list(
+    churn: &Churn,
+    servers: &Servers,
+    number: u32,
+    seed: u64,
+    stop: &Stop,
+) -> anyhow::Result<()> {
+    let mut random = StdRng::seed_from_u64(seed);
+    let transport: Transport = servers.transport(number as usize)?;
+    let mut client = ObjectsClient::new(transport.channel());
+    let mut count = 0;
+    while !stop.said() {
+        let since = Instant::now();
+        count += 1;
+        let latest = churn.latest.load(Ordering::SeqCst);
+        // Of the last moments, or of so long ago that it may be forgotten.
+        let ago = if random.random_ratio(1, 4) {
+            10_000
+        } else {
+            200
+        };
+        let past = latest.saturating_sub(random.random_range(0..ago));
+        let mut list = List {
+            name: format!("lister {number}, list {count}"),
+            invoked: churn.now(),
+            at: (past > 0 && random.random_ratio(1, 3)).then_some(past),
+            pages: Vec::new(),
+            end: End::Complete,
+        };
+        read(&mut client, &mut list).await;
+        let end = match list.end {
+            End::Complete | End::Expired => DotEnd::Done,
+            End::Broken => DotEnd::Failed,
+        };
+        let (from, to) = (list.invoked, churn.now());
+        churn.seen().reads.push(Dot { from, to, end });
+        churn.seen().lists.push(list);
+        stop.rest(since, end != DotEnd::Done).await;
     }
+    Ok(())
 }
 
 /// Reads one page after another, with a pause in which objects change.

@@ -19,8 +19,8 @@ impl Kubernetes {
             .any(|one| one["type"] == "Ready" && one["status"] == "True");
         let phase = &pod["status"]["phase"];
         let ended = phase == "Succeeded" || phase == "Failed";
-        let at = crate::since_start(self.start);
-        let mut seen = self.seen.lock();
+        let at = self.now();
+        let mut seen = self.seen();
         for owner in [deployment.clone(), format!("{deployment}-{hash}")] {
             seen.sights.push(Sight {
                 revision,

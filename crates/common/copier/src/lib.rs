@@ -13,8 +13,11 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
 pub use limits::BLOCK_BYTES;
+#[doc(hidden)]
 pub use receive::{Paused, Receiver};
+#[doc(hidden)]
 pub use scan::{Index, settle};
 
 use pontoon_wire::internal::node::v1::file_change::Change;
@@ -25,6 +28,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// What is copied. That decides about special files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Source {
     /// A pod's volume. A device fails the copy, because its number means nothing on another node.
     #[default]
@@ -38,6 +42,7 @@ pub enum Source {
 
 /// What the thread that handles the files shares with whoever waits for it.
 #[derive(Debug, Default)]
+#[doc(hidden)]
 pub struct Progress {
     read_bytes: AtomicU64,
     is_cancelled: AtomicBool,
@@ -72,6 +77,7 @@ impl Progress {
 ///
 /// # Errors
 /// The first one of the system, with the file's name.
+#[doc(hidden)]
 pub fn copy(source: Source, from: &Path, to: &Path, progress: &Progress) -> io::Result<Index> {
     // A sync reports the errors since its file was opened.
     let root = File::open(to)?;
@@ -95,6 +101,7 @@ pub fn copy(source: Source, from: &Path, to: &Path, progress: &Progress) -> io::
 ///
 /// # Errors
 /// At the first difference, with the file's name.
+#[doc(hidden)]
 pub fn verify(index: &mut Index, directory: &Path, progress: &Progress) -> io::Result<()> {
     let differs = || io::Error::other("the copy differs from the source");
     let expected = index.digest();

@@ -3,6 +3,7 @@
 //! The content goes into a new file beside the target, which is then renamed. That file has its mode
 //! from the first byte on. All errors are those of the file system, and leave the old content.
 
+#[doc(hidden)]
 pub mod tree;
 
 use std::fs::{self, File, Permissions};

@@ -64,7 +64,6 @@ pub use contract::status::{
     RuntimeVersion, SandboxState, SandboxStatus,
 };
 pub use error::RuntimeError;
-pub use pontoon_files::tree;
 
 #[doc(hidden)]
 pub mod internal {
@@ -85,4 +84,9 @@ pub mod internal {
     pub mod machine {
         pub use crate::machine::*;
     }
+}
+
+/// Walks and removes trees of files, and follows no symbolic link.
+pub mod tree {
+    pub use pontoon_files::tree::{Entry, remove, set_mode, walk};
 }

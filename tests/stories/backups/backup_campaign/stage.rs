@@ -5,9 +5,8 @@ use crate::background::spawn;
 use crate::cli::{Cli, both_outputs};
 use crate::membership::{kubeconfig_names, voters};
 use pontoon_fixtures::KillOnDrop;
-use pontoon_tests::{
-    AgentProcess, Commits, Database, Output, Servers, Workload, binary, eventually, testdata,
-};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{AgentProcess, Commits, Database, Output, Servers, Workload, binary, testdata};
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};

@@ -3,7 +3,8 @@
 use crate::backups::site::Site;
 use crate::manifests::{documents, pvc};
 use crate::visitor::{front_page_request, send_request, with_status};
-use pontoon_tests::{binary, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::binary;
 use std::time::Duration;
 use std::{fs, thread};
 

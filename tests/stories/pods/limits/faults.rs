@@ -3,7 +3,8 @@
 use super::{Node, of_image, pod, shell};
 use crate::cli::Cli;
 use crate::registry::{HELLO, load_hello};
-use pontoon_tests::{Servers, eventually, processes_of};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Servers, processes_of};
 use std::fs;
 use std::path::PathBuf;
 

@@ -5,7 +5,8 @@ use crate::cli::Cli;
 use crate::expect::{until_holds, until_succeeds};
 use crate::registry::{HELLO, configure_registry, hello_archive, load_hello, start_registry};
 use pontoon_fixtures::KillOnDrop;
-use pontoon_tests::{Servers, eventually};
+use pontoon_fixtures::eventually;
+use pontoon_tests::Servers;
 use serde_json::{Value, json};
 use std::fs;
 

@@ -3,7 +3,8 @@
 use super::{Node, limited, pod, shell};
 use crate::background::spawn;
 use crate::expect::assert_has;
-use pontoon_tests::{Servers, eventually, root};
+use pontoon_fixtures::eventually;
+use pontoon_tests::{Servers, root};
 use serde_json::Value;
 use std::fs;
 
